@@ -448,6 +448,7 @@ func (b *Broker) close() (err error) {
 		b.membership.controlledShutdown(b.engine)
 	}
 	if b.server != nil {
+		b.coordinators.drain()
 		err = errors.Join(err, b.server.Drain())
 	}
 	b.tasks.stop()

@@ -76,6 +76,13 @@ func (c *coordination) open(ctx context.Context, m *membership) error {
 	return c.openTransactions(ctx)
 }
 
+// drain precedes the closing of the clients' connections.
+func (c *coordination) drain() {
+	if c.shares != nil {
+		c.shares.Drain()
+	}
+}
+
 // close fails the requests that wait for a coordinator, and returns when no marker is being written.
 func (c *coordination) close() {
 	if c.shares != nil {

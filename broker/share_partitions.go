@@ -13,9 +13,10 @@ import (
 
 // openShares prepares to serve share consumers from the partitions that this broker leads.
 func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
-	settings := &shareSettingsCache{topics: c.topics}
+	settings := &shareSettingsCache{topics: c.topics, standalone: c.leaders.Standalone}
 	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
-		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded, Logger: c.logger})
+		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded,
+		Backlogs: settings.backlogs, Logger: c.logger})
 	c.probed.Store(c.shares)
 }
 
@@ -34,22 +35,32 @@ func (c *coordination) succeeded() <-chan struct{} {
 
 // shareSettingsCache parses a share group's settings once for each version of the metadata.
 type shareSettingsCache struct {
-	topics *topics.Manager
-	latest atomic.Pointer[parsedShareSettings]
+	topics     *topics.Manager
+	standalone bool
+	latest     atomic.Pointer[parsedShareSettings]
 }
 
 type parsedShareSettings struct {
-	image   *meta.Image
-	byGroup sync.Map // of *config.Share; the groups without settings of their own share the key ""
+	image    *meta.Image
+	backlogs bool     // all brokers have meta.ShareBacklogs
+	byGroup  sync.Map // of *config.Share; the groups without settings of their own share the key ""
 }
 
-func (c *shareSettingsCache) of(group string) *config.Share {
+func (c *shareSettingsCache) current() *parsedShareSettings {
 	image, parsed := c.topics.Store().Image(), c.latest.Load()
 	if parsed == nil || parsed.image != image {
-		parsed = &parsedShareSettings{image: image}
+		parsed = &parsedShareSettings{image: image, backlogs: len(image.Lacking(meta.ShareBacklogs)) == 0}
 		c.latest.Store(parsed)
 	}
-	own := image.GroupSettings[group]
+	return parsed
+}
+
+// backlogs implements share.Options.Backlogs.
+func (c *shareSettingsCache) backlogs() bool { return c.standalone || c.current().backlogs }
+
+func (c *shareSettingsCache) of(group string) *config.Share {
+	parsed := c.current()
+	own := parsed.image.GroupSettings[group]
 	if len(own) == 0 {
 		group = ""
 	}

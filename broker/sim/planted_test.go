@@ -230,7 +230,7 @@ var plantedFull = []bug{
 const (
 	sharePersist = "broker/internal/coordination/share/persist.go"
 	shareLease   = "broker/internal/coordination/share/lease.go"
-	shareOrder   = "broker/internal/coordination/share/window/order.go"
+	shareWindow  = "broker/internal/coordination/share/window/"
 	orderTests   = "^TestOrderAgainstModel$" // in package window
 	shareState   = "broker/internal/coordination/group/share/partitions.go"
 	shareTests   = "^TestSimulation$" // in package share
@@ -301,24 +301,25 @@ var plantedShare = []bug{
 	{"a failed dead letter is dropped", []edit{{"broker/internal/coordination/share/deadletter.go",
 		"		return err\n	case half == 0:", "		l.finish(s, letters)\n	case half == 0:"}}},
 	{"a leader delivers without a lease", []edit{{shareLease, "lease == 0 || time.Since(p.confirmed) < lease", "lease >= 0"}}},
-	{"a Save commits the changes made after it was sent",
-		[]edit{{sharePersist, "		p.w.Committed(p.sent)", "		p.w.Committed(p.w.Version())"}}},
+	{"a record is delivered before its lock is committed", []edit{{"broker/internal/coordination/share/fetch.go", "	f.awaitLocks(ctx)\n", ""}}},
 }
 
 // plantedOrder are bugs of ordering by key. Both the simulation and the window's model must find them.
 var plantedOrder = []bug{
-	{"a successor is unblocked before the commit", []edit{{"broker/internal/coordination/share/window/acknowledge.go",
-		"	})\n	return nil", "	})\n	w.Committed(w.version)\n	return nil"}}},
-	{"a response has two records of a key", []edit{{shareOrder,
-		"if len(x.queues[k.Hash]) > 0 {", "if q := x.queues[k.Hash]; len(q) > 0 && q[0] < x.scanned {"}}},
-	{"a key stays blocked after a reject", []edit{{"broker/internal/coordination/share/window/window.go",
+	{"a new leader does not know the locks", []edit{{shareWindow + "codec.go", "r.Count-1, 0; !w.Ordered() {", "r.Count-1, 0; true {"}}},
+	{"a response has two records of a key", []edit{{shareWindow + "order.go", "return len(q) == 0", "return len(q) == 0 || q[0] >= x.scanned"}}},
+	{"a key stays blocked after a reject", []edit{{shareWindow + "window.go",
 		"piece.finished() && !rest.finished()", "piece.State == Done && !rest.finished()"}}},
 }
 
-// plantedRebuild is only for the model, because the simulation's back-offs end before a new leader delivers.
+// plantedRebuild is only for the model, because the simulation has no renewals, deletions or backlogs.
 var plantedRebuild = []bug{
-	{"a new leader's index skips the offsets that back off", []edit{{shareOrder,
-		"!w.runs[w.search(k.Offset)].finished())", "!w.runs[w.search(k.Offset)].finished() && w.runs[w.search(k.Offset)].Due.IsZero())"}}},
+	{"a new leader's index skips the offsets that back off", []edit{{shareWindow + "scan.go",
+		"!w.runs[w.search(k.Offset)].finished() {", "!w.runs[w.search(k.Offset)].finished() && w.runs[w.search(k.Offset)].Due.IsZero() {"}}},
+	{"a renewal is not saved", []edit{{shareWindow + "acknowledge.go", "			w.lockChanged()\n", ""}}},
+	{"a new leader passes a locked record that is deleted", []edit{{shareWindow + "order.go", "!r.Due.After(w.inherited)", "false"}}},
+	{"the start offset passes a backlog", []edit{{shareWindow + "window.go", "min(r.Next, w.totals().floor)", "r.Next"}}},
+	{"a new leader does not restore the backlogs", []edit{{shareWindow + "codec.go", "		w.index.storedEnd = w.End()\n", ""}}},
 }
 
 // plans assign each bug to the tests that must find it.

@@ -66,7 +66,7 @@ var shareGroupDefs = []Def{
 	{Name: "share.isolation.level", Kind: String, Default: "read_uncommitted", Check: oneOf("read_committed", "read_uncommitted"),
 		Doc: "read_committed delivers transactional records only after their transaction commits. read_uncommitted delivers all records."},
 	{Name: "share.partition.max.record.locks", Kind: Int, Lo: 100, Hi: maxInt32, Broker: "group.share.partition.max.record.locks",
-		Doc: "The maximum number of delivered but unfinished records per partition. At the limit, only redeliveries continue. With share.delivery.order=key, the records that wait for an earlier one with their key count too."},
+		Doc: "The maximum number of delivered but unfinished records per partition. At the limit, only redeliveries continue. With share.delivery.order=key, the records that wait for an earlier one with their key do not count."},
 	{Name: "share.record.lock.duration.ms", Kind: Int, Lo: 1000, Hi: maxInt32, Broker: "group.share.record.lock.duration.ms",
 		Doc: "How long a member has to acknowledge or renew a record before the broker delivers it again."},
 	{Name: "share.redelivery.backoff.max.ms", Kind: Int, Default: "300000", Lo: 0, Hi: maxInt32, Own: true,

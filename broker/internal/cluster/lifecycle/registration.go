@@ -39,6 +39,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	}
 	b.SetCapacity(l.o.Capacity)
 	b.Features[meta.ShareDelivery] = meta.Range{Max: 1}
+	b.Features[meta.ShareBacklogs] = meta.Range{Max: 1}
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex

@@ -23,6 +23,9 @@ const DeletionGuard = "streambus.deletion.guard"
 // GroupACLs is the capability of a broker to apply the ACLs of a client's groups, also to a forwarded request.
 const GroupACLs = "streambus.group.acls"
 
+// ShareBacklogs is the capability of a broker to read the state of a share partition that has backlogs of keys.
+const ShareBacklogs = "streambus.share.backlogs"
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {

@@ -21,7 +21,7 @@ const (
 // acquire locks records for a fetch, and adds them to out. It returns an error only if it acquired nothing.
 func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, out *Result) (err error) {
 	_, upper := p.log.ends(f.settings.Share)
-	work, renewal := p.prepare(f, gate, upper)
+	work, ordered, renewal := p.prepare(f, gate, upper)
 	if !work { // the common case of a long poll needs no turn
 		return nil
 	}
@@ -38,7 +38,7 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 		return nil
 	}
 	var scanErr error // the records that are already scanned can be delivered nevertheless
-	if f.settings.Ordered {
+	if ordered {
 		scanErr = p.scan(ctx, f, upper)
 	}
 	from, more := batch.Offset(0), true
@@ -60,24 +60,22 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 
 // prepare applies the group's settings and the log's bounds to the window, and reports whether the fetch has work to do.
 // If so, it may acquire once renewal has succeeded.
-func (p *sharePartition) prepare(f *fetch, gate *Commit, upper batch.Offset) (work bool, renewal *Commit) {
+func (p *sharePartition) prepare(f *fetch, gate *Commit, upper batch.Offset) (work, ordered bool, renewal *Commit) {
 	logStart := p.log.start()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.usable(gate) {
-		return false, nil
+		return false, false, nil
 	}
-	p.w.SetOrdered(f.settings.Ordered)
-	if p.w.Trim(logStart); f.settings.Ordered {
-		p.commit() // scanning may wait for it
-	}
+	p.w.Configure(&f.settings.policy)
+	p.w.Trim(logStart)
 	if f.settings.Delay > 0 {
 		p.w.Saw(upper, time.Now())
 	}
-	if _, work = p.w.Next(upper, &f.settings.policy); work {
+	if _, work = p.w.Next(upper, &f.settings.policy); work && !p.w.Ordered() { // the Save of the locks proves more than a lease
 		renewal = p.renewLease()
 	}
-	return work, renewal
+	return work, p.w.Ordered(), renewal
 }
 
 // candidate returns the lowest range in [from, upper) that the fetch could acquire.
@@ -100,13 +98,19 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 	if err != nil {
 		return 0, false, err
 	}
-	before, earlier := f.claim.Records, len(out.Acquired)
+	before, earlier, batches := f.claim.Records, len(out.Acquired), c.batches
+	if f.settings.Ordered {
+		batches = p.withoutGaps(&c, cached)
+	}
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
 		_ = p.change(&f.settings, func(w *window.Window) error { // it may have been dropped
 			// Nothing would release the locks of a closed session. And a successor may deliver as soon as the role has
 			// changed, before watch has dropped p.
 			if !f.session.closed.Load() && p.log.leads() {
-				out.Acquired, more = w.Acquire(out.Acquired, &f.claim, c.Range, c.batches, time.Now(), &f.settings.policy)
+				out.Acquired, more = w.Acquire(out.Acquired, &f.claim, c.Range, batches, time.Now(), &f.settings.policy)
+			}
+			if w.Ordered() && f.claim.Records < before {
+				out.locks = p.saveLocks(&f.settings)
 			}
 			return nil
 		})

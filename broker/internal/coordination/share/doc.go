@@ -9,6 +9,7 @@
 //	acquire.go      reading batches and locking their offsets
 //	scan.go         reading keys, for a group that is ordered by key
 //	lease.go        delivering only while no other broker can be the leader
+//	locks.go        delivering ordered records only once their locks are committed
 //	excerpt.go      sending a few records of a large batch
 //	persist.go      Open and Save
 //	deadletter.go   writing dead letters (KIP-1191)
@@ -31,17 +32,19 @@
 //	S6   After Open is answered, no Save with an earlier token succeeds, across coordinator failovers too.
 //	S7   Acquired ranges are ascending, disjoint, below the readable end of the log, and covered by the batches sent.
 //	S8   A refused acknowledgement changes nothing.
-//	S9   Unfinished offsets never grow beyond the limit plus one batch.
+//	S9   First deliveries and scans stop within one batch of the limits on unfinished and on blocked offsets.
 //	S10  Dead becomes Done only after its dead letter is committed, or the group's dead-letter topic is cleared.
 //	S11  No fetch keeps waiting while it could acquire something.
 //	S12  No I/O and no callback runs under a share partition's mutex.
 //
 // With share.delivery.order=key:
 //
-//	K1   When an offset is acquired, every lower offset with its key is Done or Dead in a committed state.
+//	K1   When an offset is delivered, every lower offset with its key is Done or Dead in a committed state.
 //	K2   A key has at most one Acquired offset, apart from those acquired before the setting.
 //	K3   An offset within the look-ahead that K1 allows is delivered to a waiting fetch, whatever other keys do.
 //	K4   The index equals the one rebuilt from the log and the saved state.
+//	K5   A lock is committed before its record is delivered or its renewal succeeds. No later leader delivers the record,
+//	     or another with its key, before the lock ends, as far as the brokers' clocks agree.
 //
 // # Locks
 //

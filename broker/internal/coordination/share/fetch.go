@@ -28,6 +28,15 @@ type Result struct {
 	Acquired []window.Delivery
 	Spans    []engine.Span // the batches that hold them; the caller must release them
 	Err      error
+
+	locks unsavedLocks // zero unless the window is ordered
+}
+
+// Release releases the spans.
+func (r *Result) Release() {
+	for i := range r.Spans {
+		r.Spans[i].Release()
+	}
 }
 
 // fetch is a Fetch in progress.
@@ -98,6 +107,7 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 		}
 	}
 	f.passOn()
+	f.awaitLocks(ctx)
 	return f.report(entries)
 }
 

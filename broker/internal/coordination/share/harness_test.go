@@ -44,6 +44,7 @@ type testStore struct {
 	tokens state.Token
 	saves  int
 	bytes  int
+	latest []byte // the runs of the latest Save
 }
 
 func (s *testStore) with(f func()) {
@@ -75,7 +76,10 @@ func (s *testStore) Open(ctx context.Context, o state.Open) (got state.Opened, r
 }
 
 func (s *testStore) Save(ctx context.Context, x state.Save) (refused error) {
-	err := s.call(ctx, func() { s.saves, s.bytes = s.saves+1, s.bytes+len(x.Runs); _, refused = s.state.Save(x) })
+	err := s.call(ctx, func() {
+		s.saves, s.bytes, s.latest = s.saves+1, s.bytes+len(x.Runs), x.Runs
+		_, refused = s.state.Save(x)
+	})
 	return errors.Join(err, refused)
 }
 
@@ -140,6 +144,8 @@ type node struct {
 	store    *testStore
 	sink     *testSink
 	settings atomic.Pointer[config.Share]
+
+	oldBroker atomic.Bool // the cluster has one that cannot read backlogs
 }
 
 func inBubble(t *testing.T, f func(*node)) {
@@ -171,7 +177,7 @@ func newNode(t *testing.T) *node {
 func (n *node) newManager(store state.Store) *Manager {
 	c := &callbacks{node: n, to: store}
 	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.DiscardHandler),
-		Succeeded: func() <-chan struct{} { return nil }})
+		Succeeded: func() <-chan struct{} { return nil }, Backlogs: func() bool { return !n.oldBroker.Load() }})
 	n.t.Cleanup(c.m.Close)
 	return c.m
 }

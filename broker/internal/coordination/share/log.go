@@ -164,6 +164,7 @@ func (l *sourceLog) read(ctx context.Context, w tier.Waker, want window.Range, u
 // aborted transactions, so the broker must filter them.
 func describe(h batch.Batch, aborted []engine.AbortedTxn) window.Batch {
 	b := window.Batch{Range: window.Range{First: h.BaseOffset(), Next: h.NextOffset()}, Timestamp: h.MaxTimestamp()}
+	b.Sparse = int64(h.Count()) < b.Len()
 	b.Skip = h.Control() || h.Count() == 0 || h.Transactional() && slices.ContainsFunc(aborted, func(a engine.AbortedTxn) bool {
 		return a.ProducerID == h.ProducerID() && a.First <= b.First && b.First < a.Last
 	})

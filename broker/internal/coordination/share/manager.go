@@ -49,7 +49,9 @@ type Options struct {
 	// Succeeded returns a channel that is closed once no other broker acts as the leader of a partition that this one
 	// leads now. That may never be known. It is needed only with a Lease, and must not block.
 	Succeeded func() <-chan struct{}
-	Logger    *slog.Logger
+	// Backlogs reports whether every broker can read a state with backlogs. It must be fast.
+	Backlogs func() bool
+	Logger   *slog.Logger
 }
 
 // TopicPartition identifies a partition.
@@ -64,13 +66,15 @@ type Manager struct {
 	running  sync.WaitGroup
 	counters counters
 
-	cachedBytes atomic.Int64 // of the share partitions' cached batches
+	cachedBytes  atomic.Int64 // of the share partitions' cached batches
+	backlogBytes atomic.Int64 // of their windows
 
 	mu         sync.Mutex
 	sessions   map[SessionID]*Session
 	partitions map[state.Key]*sharePartition
 	entries    int // of all sessions
 	lastOwner  window.Owner
+	draining   bool
 	closed     bool
 }
 
@@ -79,14 +83,22 @@ func New(o Options) *Manager {
 	return &Manager{o: o, sessions: map[SessionID]*Session{}, partitions: map[state.Key]*sharePartition{}}
 }
 
+// Drain tells the Manager that the broker is about to close its connections. Their sessions then keep their locks,
+// because the workers have not failed.
+func (m *Manager) Drain() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.draining = true
+}
+
 // closeTimeout is how long Close waits for the saves in progress.
 const closeTimeout = time.Second
 
 // Close drops all share partitions, so that their next leader redelivers the locked records without counting an
-// attempt. It first lets the acknowledgements in progress commit.
+// attempt; in an ordered group, once their locks have expired. It first lets the acknowledgements in progress commit.
 func (m *Manager) Close() {
 	m.mu.Lock()
-	m.closed = true
+	m.draining, m.closed = true, true
 	all := slices.Collect(maps.Values(m.partitions))
 	m.mu.Unlock()
 	deadline := time.Now().Add(closeTimeout)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -86,15 +87,73 @@ func TestOrder(t *testing.T) {
 				a.ack(o, o, accept)
 			}
 		},
-		"a hot key fills the look-ahead, and the leader names it": func(n *node) {
-			n.configure(func(s *config.Share) { s.MaxLocks = 4 })
-			n.ordered("ba aa c")
+		"K5 a new leader holds only the keys in flight, until their locks expire": func(n *node) {
+			n.ordered("ab abc")
+			a, b := n.join("a", 1), n.join("b", 1)
+			a.fetch(1, "0-0#1")
+			time.Sleep(20 * time.Second)
+			a.ack(0, 0, renew)
+			for range 2 {
+				time.Sleep(10 * time.Second)
+				n.failOver()
+			}
+			b.fetch(10, "1-1#1 4-4#1")
+			time.Sleep(9 * time.Second)
+			b.fetch(10, "")
+			time.Sleep(2 * time.Second)
+			b.fetch(10, "0-0#1")
+		},
+		"K5 a restart keeps the locks, although it closes the sessions": func(n *node) {
+			n.ordered("aab")
+			a := n.join("a", 1)
+			a.fetch(1, "0-0#1")
+			n.Drain()
+			a.disconnect()
+			n.Close()
+			n.Manager = n.newManager(n.store)
+			n.join("b", 1).fetch(10, "2-2#1")
+		},
+		"K5 a lock that cannot be saved is not delivered, and uses no attempt": func(n *node) {
+			n.ordered("ab")
+			a := n.join("a", 1)
+			a.fetch(1, "0-0#1")
+			n.store.pause()
+			a.fetch(1, "")
+			n.store.resume()
+			n.equal("after the pause", a.fetchWith(a.options(1, time.Second)), "1-1#1")
+		},
+		"at the limit of blocked records, the leader names the one that blocks them": func(n *node) {
+			n.oldBroker.Store(true)
+			n.configure(func(s *config.Share) { s.MaxLocks = 3 })
+			n.ordered("ba aaa c")
 			a := n.join("a", 1)
 			a.fetch(10, "0-1#1")
 			got := n.probe(0, Retention{})
-			n.equal("blocker, blocked and next", []int64{got.Blocker, got.Blocked, got.Next}, "[1 2 5]")
-			a.ack(0, 0, accept)
-			a.fetch(10, "4-4#1")
+			n.equal("blocker, blocked and next", []int64{got.Blocker, got.Blocked, got.Next}, "[1 3 6]")
+			a.ack(1, 1, accept)
+			a.fetch(10, "2-2#1 5-5#1")
+		},
+		"a broker's backlogs have a memory limit": func(n *node) {
+			n.backlogBytes.Add(maxBacklogBytes)
+			n.ordered(strings.Repeat("a", 2001) + " b")
+			a := n.join("a", 1)
+			a.fetch(10, "0-0#1")
+			n.equal("blocked", n.probe(0, Retention{}).Blocked, 2000)
+			n.backlogBytes.Add(-maxBacklogBytes)
+			a.fetch(10, "2001-2001#1")
+			n.equal("counted", n.Stats().BacklogBytes >= 8*(2000-deferFrom), true)
+			n.failOver()
+			n.equal("bytes after the leadership", n.Stats().BacklogBytes, 0)
+		},
+		"the state returns to the earlier format for an older broker": func(n *node) {
+			n.ordered(strings.Repeat("a", 1000) + "b")
+			a := n.join("a", 1)
+			a.fetch(10, "0-0#1 1000-1000#1")
+			n.equal("format", n.storedRuns()[0], 1)
+			n.oldBroker.Store(true)
+			time.Sleep(2 * tickInterval)
+			n.equal("format", n.storedRuns()[0], 0)
+			n.equal("counts", n.Stats().Partitions[0].Counts, window.Counts{Acquired: 2, Blocked: 999})
 		},
 		"the setting changes without ending a lock": func(n *node) {
 			n.write(0, keyed("aaab"))
@@ -122,6 +181,89 @@ func TestOrder(t *testing.T) {
 			n.equal("offsets", sent, "[0 2 6 8 12 14]")
 		},
 	})
+}
+
+// storedRuns returns the runs of partition 0 at the coordinator, without fencing its leader.
+func (n *node) storedRuns() (runs []byte) {
+	synctest.Wait()
+	n.store.with(func() { runs = n.store.latest })
+	return runs
+}
+
+// TestBusyKey lets other keys pass 100,000 records of one key that lie between theirs, also after a failover.
+func TestBusyKey(t *testing.T) {
+	const batches, each = 100, 2000 // every other record has the busy key
+	inBubble(t, func(n *node) {
+		n.ordered("")
+		for i := range batches {
+			var b batch.Builder
+			for j := range each / 2 {
+				b.Add(time.Now(), []byte("busy"), nil)
+				b.Add(time.Now(), fmt.Append(nil, i, "/", j), nil)
+			}
+			n.write(0, b.Batch())
+		}
+		slow, a := n.join("slow", 1), n.join("a", 1)
+		slow.fetch(1, "0-0#1")
+		for others, failed := 0, false; others < batches*each/2; {
+			var acks []window.Ack
+			for _, out := range a.Fetch(n.t.Context(), a.options(each, time.Second)) {
+				for _, d := range out.Acquired {
+					if d.Len() != 1 || d.First%2 == 0 || d.Count != 1 {
+						n.t.Fatalf("acquired %v, want only first deliveries of the other keys", d)
+					}
+					acks = append(acks, window.Ack{First: d.First, Last: d.First, Types: []window.AckType{accept}})
+				}
+				out.Release()
+			}
+			c, err := a.Acknowledge(TopicPartition{Topic: topicID}, acks, false)
+			if others += len(acks); len(acks) == 0 || err != nil || c.Wait(n.t.Context(), time.Now().Add(SaveTimeout)) != nil {
+				n.t.Fatalf("stuck after %d records of other keys: %v", others, err)
+			}
+			if !failed && others > batches*each/4 {
+				failed = true
+				n.failOver()
+			}
+		}
+		n.equal("counts", n.Stats().Partitions[0].Counts, window.Counts{BackingOff: 1, Blocked: batches*each/2 - 1, Done: batches * each / 2})
+		if state, memory := len(n.storedRuns()), n.Stats().BacklogBytes; state > 4<<10 || memory < 8*99_000 || memory > 2<<20 {
+			n.t.Errorf("the state has %d bytes, and the backlog %d", state, memory)
+		}
+		time.Sleep(time.Minute)
+		for o := batch.Offset(0); o < 2*(deferFrom+600); o += 2 {
+			a.fetch(10, fmt.Sprintf("%d-%d#1", o, o))
+			a.ack(o, o, accept)
+			time.Sleep(10 * time.Millisecond) // Saves are paced
+		}
+	})
+}
+
+// An ordered window must not lock an offset that compaction has removed from within a batch since the scan.
+func TestWithoutGaps(t *testing.T) {
+	whole := &cachedBatch{Batch: window.Batch{Range: window.Range{First: 0, Next: 6}}}
+	whole.index(keyed("abcdef"))
+	span := whole.excerpt([]window.Delivery{{Range: window.Range{First: 0, Next: 1}}, {Range: window.Range{First: 3, Next: 5}}})
+	data, _ := span.AppendTo(nil)
+	compacted := &cachedBatch{Batch: describe(data, nil)}
+	compacted.index(data)
+	p := &sharePartition{log: sourceLog{rules: &admit.Any}}
+	for _, cached := range []*cachedBatch{nil, compacted} {
+		c := chunk{Span: span, Range: window.Range{First: 1, Next: 6}, batches: []window.Batch{compacted.Batch}}
+		w, policy := window.New(1), &window.Policy{MaxUnfinished: 10, MaxBlocked: 10, DeliveryLimit: 5, Ordered: true}
+		w.Configure(policy)
+		scanned := window.KeyedBatch{Batch: whole.Batch}
+		for o := range batch.Offset(6) {
+			scanned.Keys = append(scanned.Keys, window.Key{Offset: o, Hash: 7 + uint64(o%3)})
+		}
+		w.Scan(c.Range, []window.KeyedBatch{scanned}, time.Now(), policy)
+		var got []window.Delivery
+		for range 2 {
+			got, _ = w.Acquire(got, &window.Fetch{Owner: 1, Records: 10, Exact: true}, c.Range, p.withoutGaps(&c, cached), time.Now(), policy)
+		}
+		if fmt.Sprint(got) != "[{{3 5} 1}]" || w.Counts() != (window.Counts{Acquired: 2, Done: 1}) {
+			t.Errorf("cached %v: acquired %v, and the counts are %+v", cached != nil, got, w.Counts())
+		}
+	}
 }
 
 func TestExcerptOfCompactedBatch(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
@@ -32,8 +31,7 @@ type sharePartition struct {
 	batches  []window.Batch // scratch space
 	batchLen int64          // offsets in the last batch read
 
-	cached batchCache   // for excerpts
-	seed   maphash.Seed // of the keys' hashes
+	cached batchCache // for excerpts
 
 	mu       sync.Mutex
 	w        *window.Window // nil until it is open
@@ -43,6 +41,7 @@ type sharePartition struct {
 	blocked  []*waiter      // fetches that wait for Open or a Save
 	nextTick time.Time
 	writing  bool         // the writer of dead letters runs
+	counted  int64        // its part of Manager.backlogBytes
 	lost     int64        // state.State.Lost
 	empty    window.Range // a probe has found nothing to deliver there; the next tick finishes it
 	saves
@@ -55,7 +54,7 @@ func newPartition(m *Manager, key state.Key, log sourceLog) *sharePartition {
 	log.records = m.o.Tier.Log(log.topic, key.Topic, key.Partition, log.Partition)
 	p := &sharePartition{m: m, key: key, log: log, sessions: 1, records: partition.NewReader(),
 		rearm: make(chan struct{}, 1), save: make(chan struct{}, 1), turn: make(chan struct{}, 1),
-		died: make(chan struct{}, 1), cached: batchCache{total: &m.cachedBytes}, seed: maphash.MakeSeed()}
+		died: make(chan struct{}, 1), cached: batchCache{total: &m.cachedBytes}}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -68,9 +67,15 @@ type settings struct {
 
 func (m *Manager) settings(group string) settings {
 	s := m.o.Settings(group)
-	return settings{s, window.Policy{LockDuration: s.LockDuration, DeliveryLimit: int16(s.DeliveryLimit),
+	p := window.Policy{LockDuration: s.LockDuration, DeliveryLimit: int16(s.DeliveryLimit),
 		MaxUnfinished: int64(s.MaxLocks), Renewal: s.Renew, DeadLetters: s.DeadLetterTopic != "",
-		Backoff: s.Backoff, MaxBackoff: s.MaxBackoff, Delay: s.Delay}}
+		Backoff: s.Backoff, MaxBackoff: s.MaxBackoff, Delay: s.Delay, Ordered: s.Ordered, MaxBlocked: int64(s.MaxLocks)}
+	if s.Ordered && m.o.Backlogs() {
+		if p.DeferFrom = deferFrom; m.backlogBytes.Load() < maxBacklogBytes {
+			p.MaxBlocked = maxBlocked
+		}
+	}
+	return settings{s, p}
 }
 
 func (p *sharePartition) logArgs(more ...any) []any {
@@ -117,10 +122,19 @@ func (p *sharePartition) dropLocked(err error) {
 	}
 	p.err = err
 	p.cancel()
+	p.countBacklogs(0)
 	p.inFlight.finish(err)
 	p.next.finish(err)
 	p.inFlight, p.next, p.blocked, p.waiting = nil, nil, append(p.blocked, p.waiting...), nil
 	p.unblock()
+}
+
+// countBacklogs sets p's part of Manager.backlogBytes. The caller holds mu.
+func (p *sharePartition) countBacklogs(bytes int64) {
+	if bytes != p.counted {
+		p.m.backlogBytes.Add(bytes - p.counted)
+		p.counted = bytes
+	}
 }
 
 // unblock wakes the fetches that wait for Open or a Save. The caller holds mu.
@@ -150,6 +164,7 @@ func (p *sharePartition) change(s *settings, f func(w *window.Window) error) err
 	}
 	dead := p.w.Counts().Dead
 	err := f(p.w)
+	p.countBacklogs(p.w.BacklogBytes())
 	if due := p.w.Due(&s.policy); !due.IsZero() && due.Before(p.nextTick) {
 		p.nextTick = due
 		signal(p.rearm)
@@ -176,7 +191,7 @@ func (p *sharePartition) acknowledge(owner window.Owner, acks []window.Ack, rene
 	})
 	err = p.update(s, func(w *window.Window) error {
 		err := w.Acknowledge(owner, acks, renews, time.Now(), &s.policy)
-		if err == nil && durable {
+		if err == nil && (durable || w.Ordered()) {
 			c = p.commit()
 		}
 		return err
@@ -184,8 +199,12 @@ func (p *sharePartition) acknowledge(owner window.Owner, acks []window.Ack, rene
 	return c, err
 }
 
-// release ends the locks of a closed session.
+// release ends the locks of a closed session. After a change of leader it does not: a client may close the session for
+// that reason, and go on with its jobs.
 func (p *sharePartition) release(owner window.Owner, s *settings) (c *Commit) {
+	if !p.log.leads() {
+		return nil
+	}
 	_ = p.update(s, func(w *window.Window) error { // a dropped share partition has no locks
 		w.ReleaseAll(owner, &s.policy)
 		c = p.commit()
@@ -290,7 +309,7 @@ func (p *sharePartition) tick() time.Duration {
 	next := now.Add(tickInterval)
 	p.cached.expire(now)
 	_ = p.update(&s, func(w *window.Window) error { // it may not be open yet
-		w.SetOrdered(s.Ordered)
+		w.Configure(&s.policy)
 		w.Expire(now, &s.policy)
 		w.Skip(p.empty) // first, so that it is not counted as lost
 		p.empty = window.Range{}

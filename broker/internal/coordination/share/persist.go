@@ -128,14 +128,8 @@ func (p *sharePartition) persist() {
 		p.mu.Lock()
 		p.inFlight.finish(nil) // unless p was dropped meanwhile
 		p.inFlight, p.confirmed = nil, began
-		p.w.Committed(p.sent)
-		ordered := p.w.Ordered()
 		p.unblock()
 		p.mu.Unlock()
-		if ordered { // the next record of a key may be ready
-			s := p.m.settings(p.key.Group)
-			p.notify(&s)
-		}
 		if pause := time.Duration(len(last.Runs))*time.Second/savedBytesPerSecond - time.Since(began); pause > time.Millisecond {
 			ok = p.sleep(pause, nil)
 		}
@@ -233,8 +227,8 @@ func (p *sharePartition) open() (last state.Save, err error) {
 			return last, err
 		}
 		p.sent = w.Version()
-		w.Committed(p.sent)
 	}
+	w.Configure(&s.policy)
 	p.m.o.Logger.Debug("opened a share partition", p.logArgs("start_offset", w.Start(), "epoch", epoch)...)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -3,7 +3,7 @@ package share
 import (
 	"context"
 	"errors"
-	"hash/maphash"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
@@ -15,6 +15,16 @@ import (
 const (
 	scanRecords = 256
 	scanBytes   = 1 << 20
+)
+
+// Limits of the records that wait for an earlier one with their key.
+const (
+	// deferFrom keeps the runs, and so each Save, small.
+	deferFrom = 500
+	// maxBlocked is for one share partition. Even with a run for each, its state fits a record batch of 1 MiB.
+	maxBlocked = 1 << 17
+	// maxBacklogBytes is for one broker. Beyond it, a share partition has as many blocked records as it may have locks.
+	maxBacklogBytes = 64 << 20
 )
 
 // scan reads keys from the log until an ordered window has as many ready records as the fetch wants, or may not look
@@ -42,7 +52,7 @@ func (p *sharePartition) scan(ctx context.Context, f *fetch, upper batch.Offset)
 func (p *sharePartition) unscanned(f *fetch, upper batch.Offset) window.Range {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.err != nil || p.w.Counts().Available >= f.claim.Records {
+	if p.err != nil || p.w.Counts().Available >= f.claim.Records && !p.w.Restoring() {
 		return window.Range{}
 	}
 	want := p.w.Unscanned(upper, &f.settings.policy)
@@ -78,6 +88,45 @@ func (p *sharePartition) readKeys(ctx context.Context, f *fetch, want window.Ran
 	return read, all, nil
 }
 
+// withoutGaps splits the sparse batches of a chunk around the records that compaction has removed, so that an ordered
+// window finishes those offsets instead of locking them. A client need not acknowledge an offset without a record, and
+// its key would wait for every attempt to expire. cached is the chunk's batch, if it has no span.
+func (p *sharePartition) withoutGaps(c *chunk, cached *cachedBatch) (all []window.Batch) {
+	if !slices.ContainsFunc(c.batches, func(b window.Batch) bool { return b.Sparse }) {
+		return c.batches
+	}
+	add := func(b window.Batch, o batch.Offset) {
+		if n := len(all); n > 0 && all[n-1].Next == o && o > b.First {
+			all[n-1].Next++
+		} else if o >= c.First {
+			b.Range = window.Range{First: o, Next: o + 1}
+			all = append(all, b)
+		}
+	}
+	if cached != nil {
+		for _, delta := range cached.deltas {
+			add(cached.Batch, cached.First+batch.Offset(delta))
+		}
+		return all
+	}
+	data, _ := c.AppendTo(nil) // a batch that cannot be read or decoded stays whole
+	for _, b := range c.batches {
+		stored, err := batch.First(data)
+		var keys []window.Key
+		if data = data[len(stored):]; err == nil && b.Sparse && !b.Skip {
+			keys, err = p.keysOf(stored, b.Range)
+		}
+		if err != nil || len(keys) == 0 {
+			all = append(all, b)
+			continue
+		}
+		for _, k := range keys {
+			add(b, k.Offset)
+		}
+	}
+	return all
+}
+
 // keysOf returns the keys of a batch's records within a range.
 func (p *sharePartition) keysOf(stored batch.Batch, within window.Range) (keys []window.Key, err error) {
 	if err := stored.Check(); err != nil {
@@ -88,12 +137,8 @@ func (p *sharePartition) keysOf(stored batch.Batch, within window.Range) (keys [
 			return err
 		}
 		return plain.Each(func(r batch.Record) bool {
-			k := window.Key{Offset: r.Offset, Hash: window.NoKey}
-			if r.Key != nil {
-				k.Hash = max(maphash.Bytes(p.seed, r.Key), window.NoKey+1)
-			}
 			if within.First <= r.Offset && r.Offset < within.Next {
-				keys = append(keys, k)
+				keys = append(keys, window.Key{Offset: r.Offset, Hash: window.HashKey(r.Key)})
 			}
 			return r.Offset < within.Next
 		})

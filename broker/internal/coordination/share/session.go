@@ -222,6 +222,9 @@ func (s *Session) Size() int {
 // LockDuration returns the group's share.record.lock.duration.ms.
 func (s *Session) LockDuration() time.Duration { return s.m.o.Settings(s.id.Group).LockDuration }
 
+// Ordered reports whether the group has share.delivery.order=key.
+func (s *Session) Ordered() bool { return s.m.o.Settings(s.id.Group).Ordered }
+
 // Acknowledge applies all of a partition's acknowledgements or none. They have succeeded only once the Commit has.
 // Errors: window.ErrInvalidAck, window.ErrRecordState.
 func (s *Session) Acknowledge(at TopicPartition, acks []window.Ack, renews bool) (*Commit, error) {
@@ -250,13 +253,13 @@ func (s *Session) close(opens int) {
 	s.m.mu.Lock()
 	delete(s.m.sessions, s.id)
 	s.m.entries -= len(entries)
-	closing := s.m.closed
+	draining := s.m.draining
 	s.m.mu.Unlock()
 	s.mu.Unlock()
 
 	settings := s.m.settings(s.id.Group)
 	for _, e := range entries {
-		if e.p != nil && !closing {
+		if e.p != nil && !draining {
 			e.p.release(s.owner, &settings)
 		}
 		if e.attached {

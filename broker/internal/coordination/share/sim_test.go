@@ -40,7 +40,7 @@ func TestSimulation(t *testing.T) {
 		inBubble(t, func(n *node) { newSim(n, seed, seen).run() })
 	}
 	for _, event := range []string{"duplicate", "stale Save", "fenced Save", "lost write", "new leader", "stale leader's fetch",
-		"successor", "renewal",
+		"successor", "renewal", "job outlasts its leader",
 		"acknowledged", "refused", "redelivered", "dead letter"} {
 		if seen[event] == 0 && seeds >= 10 && !t.Failed() {
 			t.Errorf("no seed had the event %q", event)
@@ -90,6 +90,7 @@ type lock struct {
 type pendingFetch struct {
 	done     chan []Result                // capacity 1
 	finished map[batch.Offset]state.Token // when it began
+	began    time.Time
 }
 
 type pendingAck struct {
@@ -106,6 +107,7 @@ type sim struct {
 	brokers []*simBroker
 	epoch   batch.Epoch
 	keys    string // of each offset, if the group is ordered
+	slow    bool   // some jobs take most of their lock
 
 	sentMu    sync.Mutex
 	sent      []*call // since the last step
@@ -138,7 +140,7 @@ func newSim(n *node, seed uint64, seen map[string]int) *sim {
 		keys = append(keys, pick(s, []byte("aaabbcdefg-")))
 	}
 	if seed%2 == 0 {
-		s.keys = string(keys)
+		s.keys, s.slow = string(keys), true
 		n.ordered("")
 	}
 	resetTo(&s.live, coordinator.Unresolved)
@@ -250,6 +252,7 @@ func (s *sim) run() {
 
 // drain ends the faults. Then every record must be finished, and for a reason.
 func (s *sim) drain() {
+	s.slow = false
 	s.propagate()
 	s.sink.fail(false)
 	for round := 0; s.durable.Offsets()[0].Start < simRecords; round++ {
@@ -407,7 +410,7 @@ func (s *sim) fetch() {
 	if b.token != 0 && b.token < s.fence {
 		s.seen["stale leader's fetch"]++
 	}
-	c, f := b.members[i], &pendingFetch{make(chan []Result, 1), maps.Clone(s.finished)}
+	c, f := b.members[i], &pendingFetch{make(chan []Result, 1), maps.Clone(s.finished), time.Now()}
 	o := c.options(1+s.rng.IntN(4), 0)
 	b.fetches[i] = f
 	go func() { f.done <- c.Fetch(s.t.Context(), o) }()
@@ -418,12 +421,13 @@ func (s *sim) fetch() {
 
 func (s *sim) fetched(b *simBroker, c *member, f *pendingFetch) {
 	for _, out := range <-f.done {
-		for i := range out.Spans {
-			out.Spans[i].Release()
-		}
+		out.Release()
 		for _, d := range out.Acquired {
 			for o := d.First; o < d.Next; o++ {
 				l := lock{c, b.token, o, d.Count, time.Now().Add(s.settings.Load().LockDuration)}
+				if s.keys != "" { // it has waited for the Save of its locks, not for a lease
+					l.until = f.began.Add(s.settings.Load().LockDuration)
+				}
 				if token, ok := f.finished[o]; ok {
 					s.violation("S3: offset %d was finished under token %d, and a later fetch acquires it under %d", o, token, l.token)
 				}
@@ -440,8 +444,14 @@ func (s *sim) inOrder(l lock) {
 		return
 	}
 	for _, x := range s.locks {
-		if x.offset != l.offset && s.keys[x.offset] == s.keys[l.offset] && x.token == l.token && time.Now().Before(x.until) {
-			s.violation("K2: offsets %d and %d have the same key, and are both locked", x.offset, l.offset)
+		if !time.Now().Before(x.until) {
+			continue
+		}
+		if x.token != l.token {
+			s.seen["job outlasts its leader"]++
+		}
+		if s.keys[x.offset] == s.keys[l.offset] {
+			s.violation("K2, K5: offset %d is delivered under token %d, while %d is locked under %d", l.offset, l.token, x.offset, x.token)
 		}
 	}
 	if before := batch.Offset(strings.LastIndexByte(s.keys[:l.offset], s.keys[l.offset])); before >= 0 {
@@ -467,9 +477,17 @@ func (s *sim) acknowledge(kind window.AckType) {
 	if !ok {
 		return
 	}
+	if s.slow && l.offset%3 == 0 && time.Until(l.until) > time.Second { // a long job, which may outlast its leader
+		s.locks = append(s.locks, l)
+		return
+	}
 	if c, err := l.by.send(l.offset, l.offset, kind); err == nil {
 		for _, b := range s.brokers {
 			if b.manager == l.by.m && (b.token != l.token || !time.Now().Before(l.until)) {
+				if i := slices.Index(b.members[:], l.by); i >= 0 && b.fetches[i] != nil { // that fetch may have locked it again
+					s.accepted[l.offset] = s.accepted[l.offset] || kind == accept
+					return
+				}
 				l.token, kind = b.token, window.Gap // another member finished it, so the verdict had no effect
 			}
 		}

@@ -17,6 +17,7 @@ type Stats struct {
 	WithoutCopy      int64 // dead letters that lack the copy that their group asked for
 	DeadLetterErrors int64 // failed attempts to write a batch of them
 	Sessions         int
+	BacklogBytes     int64           // memory for the blocked records of ordered groups
 	Saves            timing.Snapshot // latencies
 	Partitions       []PartitionStats
 }
@@ -56,7 +57,7 @@ func (c *counters) add(e *window.Events) {
 func (m *Manager) Stats() Stats {
 	c := &m.counters
 	s := Stats{DeadLetters: c.deadLetters.Load(), WithoutCopy: c.withoutCopy.Load(), DeadLetterErrors: c.deadLetterErrors.Load(),
-		Saves: c.saves.Snapshot()}
+		Saves: c.saves.Snapshot(), BacklogBytes: m.backlogBytes.Load()}
 	c.mu.Lock()
 	s.Events = c.events
 	c.mu.Unlock()

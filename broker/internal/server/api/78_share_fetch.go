@@ -21,7 +21,8 @@ import (
 )
 
 // pendingShareFetch is a ShareFetch whose acknowledgements are applied. In the connection's writer it waits for their
-// commit, and then acquires records.
+// commit, and then acquires records. An ordered group's locks need a commit too, so its fetch acquires first, and both
+// share one.
 type pendingShareFetch struct {
 	caller
 	s            *Server
@@ -120,8 +121,11 @@ func (f *pendingShareFetch) throttle(d time.Duration) { f.throttleTime = max(f.t
 
 // Finish implements listen.Pending.
 func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
-	if err := f.acks.wait(ctx); err != nil {
-		return err
+	ordered := f.share.Ordered()
+	if !ordered {
+		if err := f.acks.wait(ctx); err != nil {
+			return err
+		}
 	}
 	var results []share.Result
 	if f.fetches {
@@ -129,6 +133,14 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 		if f.throttle(debt); debt == 0 {
 			f.options.Resolve = f.resolve
 			results = f.share.Fetch(ctx, f.options)
+		}
+	}
+	if ordered {
+		if err := f.acks.wait(ctx); err != nil {
+			for i := range results {
+				results[i].Release()
+			}
+			return err
 		}
 	}
 	resp, spans, size := f.response(results)

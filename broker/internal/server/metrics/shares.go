@@ -20,6 +20,7 @@ func (e *emitter) shares(r *Sources) {
 		s = r.Shares.Stats()
 	}
 	e.num("streambus_share_sessions", float64(s.Sessions))
+	e.num("streambus_share_backlog_bytes", float64(s.BacklogBytes))
 	e.num("streambus_share_delivered_records_total", float64(s.Delivered-s.Redelivered), "first")
 	e.num("streambus_share_delivered_records_total", float64(s.Redelivered), "redelivery")
 	for i, name := range ackTypes {

@@ -60,6 +60,7 @@ func (w *Window) Acknowledge(owner Owner, acks []Ack, renews bool, now time.Time
 		switch types[i] {
 		case Renew:
 			r.Due = now.Add(p.LockDuration)
+			w.lockChanged()
 		case Release:
 			w.release(r, p, now.Add(p.backoff(r, now)), now)
 		case Reject:

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -26,6 +27,7 @@ type Fetch struct {
 type Batch struct {
 	Range
 	Skip      bool  // it has nothing to deliver: a marker, an aborted batch or an empty one
+	Sparse    bool  // compaction has removed some of its records
 	Timestamp int64 // the largest, in ms
 }
 
@@ -73,7 +75,7 @@ func (w *Window) Next(upper batch.Offset, p *Policy) (at batch.Offset, ok bool) 
 // undelivered returns the offsets from End on that the window has room for. It is empty during a delivery delay.
 func (w *Window) undelivered(p *Policy) Range {
 	r := Range{w.End(), w.End()}
-	if w.young.IsZero() {
+	if w.young.IsZero() && (!w.Ordered() || w.Counts().Blocked < p.MaxBlocked) {
 		r.Next += batch.Offset(max(p.MaxUnfinished-w.counts.Unfinished(), 0))
 	}
 	return r
@@ -106,7 +108,9 @@ func (w *Window) Acquire(out []Delivery, f *Fetch, read Range, batches []Batch, 
 		a.skip(Range{at, read.Next})
 	}
 	if n := len(a.ranges); n > 0 {
-		w.extend(a.ranges[n-1].Next)
+		if w.extend(a.ranges[n-1].Next); slices.Contains(a.skipped, true) {
+			w.skipDeferred(a.skips)
+		}
 		w.rewrite(a.ranges, a.apply)
 	}
 	if !a.young.IsZero() {
@@ -136,11 +140,18 @@ func (a *acquisition) skip(r Range) {
 	}
 }
 
+// skips reports whether the read has found nothing to deliver at an offset.
+func (a *acquisition) skips(o batch.Offset) bool {
+	i := sort.Search(len(a.ranges), func(i int) bool { return a.ranges[i].Next > o })
+	return i < len(a.ranges) && a.ranges[i].First <= o && a.skipped[i]
+}
+
 func (a *acquisition) apply(r *Run, i int) {
 	switch {
 	case !a.skipped[i]:
 		r.State, r.Count, r.Owner, r.Due = Acquired, r.Count+1, a.f.Owner, a.now.Add(a.p.LockDuration)
-	case r.State == Available:
+		a.w.lockChanged()
+	case r.State == Available && !a.w.locked(r):
 		r.finish()
 		a.w.version++
 	}

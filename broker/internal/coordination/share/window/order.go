@@ -1,8 +1,8 @@
 package window
 
 import (
+	"hash/fnv"
 	"slices"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -16,217 +16,110 @@ type Key struct {
 // NoKey is the hash of a null key. Such records are not ordered.
 const NoKey uint64 = 0
 
+// HashKey returns the hash of a record's key: FNV-1a, which the stored backlogs depend on.
+func HashKey(key []byte) uint64 {
+	if key == nil {
+		return NoKey
+	}
+	h := fnv.New64a()
+	h.Write(key)
+	return max(h.Sum64(), opaqueKey+1)
+}
+
 // opaqueKey stands for all keys of a batch that cannot be decoded.
 const opaqueKey uint64 = 1
 
-// KeyedBatch is a batch with the keys of its records.
-type KeyedBatch struct {
-	Batch
-	Keys   []Key // ascending; an offset without one has no record
-	Opaque bool  // the records cannot be decoded, so they may have any key
-}
-
-// index orders the offsets of each key (share.delivery.order=key). It exists only in memory: Scan builds it from the
-// log, in offset order, and a run is Blocked until Scan or Committed finds it first in its key's queue.
+// index orders the offsets of each key (share.delivery.order=key). Scan builds it from the log, in offset order, and a
+// run is Blocked until it is first in its key's queue.
 //
-// An offset leaves its queue only when the state that finishes it is committed. Otherwise a failover could deliver it
-// again after its successor (K1).
+// An offset leaves its queue as soon as it is finished. That is safe because the caller delivers its successor only once
+// a state with the successor's lock is committed, and that state also finishes the offset (K1).
 type index struct {
 	scanned  batch.Offset // the unfinished offsets below it are indexed, unless they have no key
 	queues   map[uint64][]batch.Offset
-	hashes   map[batch.Offset]uint64
-	finished []finish // not committed yet, oldest first
+	hashes   map[batch.Offset]uint64 // of the offsets in the queues
+	finished []Range                 // by the rewrite in progress
 
-	// Where a key is unknown, nothing after it is scanned until it is finished and that is committed.
-	awaited uint64 // a version that finished offsets which were never scanned
-	barrier bool   // an opaque batch is indexed, or is next; the queues must empty first
+	backlogs  map[uint64]*backlog
+	totals    backlogTotals
+	storedEnd batch.Offset // the backlogs of the stored state lie below it
+
+	// Where a key is unknown, nothing after it is scanned while a worker may have its record.
+	deleted batch.Offset // the offsets from scanned up to it have no records anymore
+	barrier bool         // an opaque batch is indexed, or is next; the queues must empty first
 }
 
-type finish struct {
-	Range
-	version uint64
+func newIndex(start batch.Offset) *index {
+	return &index{scanned: start, queues: map[uint64][]batch.Offset{}, hashes: map[batch.Offset]uint64{},
+		backlogs: map[uint64]*backlog{}, totals: noBacklogs}
 }
 
-// SetOrdered turns ordering by key on or off. Locks survive either change.
-func (w *Window) SetOrdered(on bool) {
-	if on == w.Ordered() {
+// Configure applies Policy.Ordered and Policy.DeferFrom. Locks survive every change. While the window is Restoring, it
+// stays as it is.
+func (w *Window) Configure(p *Policy) {
+	if w.Restoring() {
 		return
 	}
-	if w.index = nil; on {
-		w.index = &index{scanned: w.start, queues: map[uint64][]batch.Offset{}, hashes: map[batch.Offset]uint64{},
-			awaited: w.version}
+	if w.Ordered() && len(w.index.backlogs) > 0 && (!p.Ordered || p.DeferFrom == 0) {
+		w.dissolveBacklogs()
 	}
-	w.rewriteAll(func(r *Run) { r.Blocked = on && !r.finished() })
+	if p.Ordered == w.Ordered() {
+		return
+	}
+	if w.index = nil; p.Ordered {
+		w.index = newIndex(w.start)
+	}
+	if w.counts.Acquired > 0 { // only an ordered window stores them
+		w.version++
+	}
+	w.blockUnscanned()
+}
+
+func (w *Window) blockUnscanned() {
+	w.rewriteAll(func(r *Run) { r.Blocked = w.Ordered() && !r.finished() })
 }
 
 // Ordered reports whether the window orders by key.
 func (w *Window) Ordered() bool { return w.index != nil }
 
-// Unscanned returns the lowest offsets below upper whose keys Scan needs. It is empty if the window is not ordered, or
-// may not look further ahead.
-func (w *Window) Unscanned(upper batch.Offset, p *Policy) Range {
+// locked reports whether a worker may have the records of a run, from this leader or an earlier one.
+func (w *Window) locked(r *Run) bool {
+	return r.State == Acquired || w.Ordered() && !r.Due.IsZero() && !r.Due.After(w.inherited)
+}
+
+// lockChanged notes a new or renewed lock, which an ordered window must save.
+func (w *Window) lockChanged() {
+	if w.Ordered() {
+		w.version++
+	}
+}
+
+// enqueue appends an offset to its key's queue, and reports whether it is the first.
+func (x *index) enqueue(k Key) (first bool) {
+	q := x.queues[k.Hash]
+	x.queues[k.Hash], x.hashes[k.Offset] = append(q, k.Offset), k.Hash
+	return len(q) == 0
+}
+
+// unblockSuccessors takes the offsets that a rewrite has finished out of their queues.
+func (w *Window) unblockSuccessors() {
 	x := w.index
-	if x == nil || x.barrier || x.awaited > w.committed {
-		return Range{}
-	}
-	next := w.undelivered(p)
-	for _, r := range w.runs[w.search(x.scanned):] {
-		if !r.finished() {
-			next = Range{max(r.First, x.scanned), r.Next}
-			break
-		}
-	}
-	next.Next = max(min(next.Next, upper), next.First)
-	return next
-}
-
-// Scan indexes the batches of a read that began at Unscanned, and ignores any other. Offsets without a record become
-// Done. The new offsets count as unfinished, so the caller must end the read within MaxOvershoot of Unscanned (S9).
-func (w *Window) Scan(read Range, batches []KeyedBatch, now time.Time, p *Policy) {
-	if next := w.Unscanned(maxOffset, p); next.Len() == 0 || next.First != read.First {
-		return
-	}
-	s := scan{w: w, at: read.First, end: w.End(), room: p.MaxUnfinished - w.counts.Unfinished()}
-	var young time.Time
-	more := true
-	for _, b := range batches {
-		s.skipTo(min(b.First, read.Next))
-		b.Next = min(b.Next, read.Next)
-		if !b.Skip && b.Next > s.end {
-			if young = w.heldSince(b.Batch, now, p); s.room <= 0 || !young.IsZero() {
-				b.Next, more = s.end, false // those below the end were admitted before
-			}
-		}
-		if more = s.add(b) && more; !more {
-			break
-		}
-	}
-	if more {
-		s.skipTo(read.Next)
-	}
-	w.index.scanned = s.at
-	w.extend(s.at)
-	w.rewrite(s.ranges, func(r *Run, i int) {
-		switch {
-		case r.finished():
-		case s.verdicts[i] == missing && r.State == Available:
-			r.finish()
-			w.version++
-		default:
-			r.Blocked = s.verdicts[i] == blocked
-		}
-	})
-	if !young.IsZero() {
-		w.young = young
-	}
-}
-
-// verdict is what a scan has found at an offset.
-type verdict uint8
-
-const (
-	missing verdict = iota
-	ready
-	blocked
-)
-
-// scan collects the changes of one Scan, so that they take a single rewrite.
-type scan struct {
-	w        *Window
-	at       batch.Offset // the next offset
-	end      batch.Offset // the window's, before the changes
-	room     int64
-	ranges   []Range
-	verdicts []verdict // for each range
-}
-
-// add indexes a batch, and reports whether the scan may continue.
-func (s *scan) add(b KeyedBatch) bool {
-	x := s.w.index
-	switch {
-	case b.Skip:
-	case b.Opaque && s.at < b.Next:
-		for empty := len(x.queues) == 0; empty && s.at < b.Next; {
-			s.enqueue(Key{s.at, opaqueKey})
-		}
-		x.barrier = len(x.queues) > 0
-		return false
-	default:
-		for _, k := range b.Keys {
-			if s.at <= k.Offset && k.Offset < b.Next {
-				s.skipTo(k.Offset)
-				s.enqueue(k)
-			}
-		}
-	}
-	s.skipTo(b.Next)
-	return true
-}
-
-func (s *scan) enqueue(k Key) {
-	w, x, v := s.w, s.w.index, ready
-	if k.Offset >= s.end {
-		s.room--
-	}
-	if k.Hash != NoKey && (k.Offset >= s.end || !w.runs[w.search(k.Offset)].finished()) {
-		if len(x.queues[k.Hash]) > 0 {
-			v = blocked
-		}
-		x.queues[k.Hash], x.hashes[k.Offset] = append(x.queues[k.Hash], k.Offset), k.Hash
-	}
-	s.advance(k.Offset+1, v)
-}
-
-func (s *scan) skipTo(next batch.Offset) { s.advance(next, missing) }
-
-func (s *scan) advance(next batch.Offset, v verdict) {
-	if next <= s.at {
-		return
-	}
-	if n := len(s.ranges); n > 0 && s.verdicts[n-1] == v {
-		s.ranges[n-1].Next = next
-	} else {
-		s.ranges, s.verdicts = append(s.ranges, Range{s.at, next}), append(s.verdicts, v)
-	}
-	s.at = next
-}
-
-// noteFinished records that a version of the window has finished a range.
-func (x *index) noteFinished(r Range, version uint64) {
-	if r.Next > x.scanned {
-		x.awaited, r.Next = version, x.scanned
-	}
-	if r.Len() > 0 && len(x.hashes) > 0 {
-		x.finished = append(x.finished, finish{r, version})
-	}
-}
-
-// Committed tells the window that the state of a Version is committed. It unblocks the successors of the offsets that
-// are finished in that state.
-func (w *Window) Committed(version uint64) {
-	w.committed = version
-	x := w.index
-	if x == nil {
-		return
-	}
 	var heads []batch.Offset
-	for ; len(x.finished) > 0 && x.finished[0].version <= version; x.finished = x.finished[1:] {
-		for _, o := range x.within(x.finished[0].Range) {
+	for _, r := range x.finished {
+		for _, o := range x.within(r) {
 			if next, ok := x.remove(o); ok {
 				heads = append(heads, next)
 			}
 		}
 	}
-	x.barrier = x.barrier && len(x.queues) > 0
-	if len(heads) == 0 {
-		return
+	x.finished, x.barrier = x.finished[:0], x.barrier && len(x.queues) > 0
+	heads = slices.DeleteFunc(heads, func(o batch.Offset) bool { _, queued := x.hashes[o]; return !queued })
+	if len(heads) > 0 {
+		w.rewrite(rangesOf(heads), func(r *Run, i int) {
+			undefer(r, i)
+			r.Blocked = false
+		})
 	}
-	slices.Sort(heads)
-	ranges := make([]Range, len(heads))
-	for i, o := range heads {
-		ranges[i] = Range{o, o + 1}
-	}
-	w.rewrite(ranges, func(r *Run, _ int) { r.Blocked = false })
 }
 
 // within returns the indexed offsets of a range, ascending. A gap that compaction left can be far larger than the index.
@@ -255,6 +148,9 @@ func (x *index) remove(o batch.Offset) (next batch.Offset, ok bool) {
 	switch q := x.queues[hash]; {
 	case len(q) == 1:
 		delete(x.queues, hash)
+		if next, ok = x.backlogs[hash].pop(); ok {
+			x.enqueue(Key{next, hash})
+		}
 	case q[0] == o:
 		x.queues[hash] = q[1:]
 		return q[1], true
@@ -262,17 +158,17 @@ func (x *index) remove(o batch.Offset) (next batch.Offset, ok bool) {
 		i, _ := slices.BinarySearch(q, o)
 		x.queues[hash] = slices.Delete(q, i, i+1)
 	}
-	return 0, false
+	return next, ok
 }
 
 // Blocker returns the offset for which the most others wait, and their number. That is 0 unless blocked offsets keep
 // the window from looking further ahead.
 func (w *Window) Blocker(p *Policy) (at batch.Offset, waiting int64) {
-	if w.index == nil || w.counts.Unfinished() < p.MaxUnfinished {
+	if w.index == nil || w.Counts().Blocked < p.MaxBlocked {
 		return 0, 0
 	}
-	for _, q := range w.index.queues {
-		if n := int64(len(q) - 1); n > waiting || n == waiting && q[0] < at {
+	for hash, q := range w.index.queues {
+		if n := int64(len(q)-1) + w.index.backlogs[hash].len(); n > waiting || n == waiting && q[0] < at {
 			at, waiting = q[0], n
 		}
 	}

@@ -13,7 +13,8 @@
 //
 // An Available offset also becomes Done if it has no record to deliver: it is a transaction marker, aborted, compacted
 // away or below the log start offset. With ordering by key (order.go) the window also looks ahead of what it has
-// delivered, and a run is Blocked while an earlier record has its key. The doc.go of package share lists the invariants.
+// delivered (scan.go), and a run is Blocked while an earlier record has its key. Beyond a few hundred, blocked offsets
+// wait in a backlog instead of a run (backlog.go). The doc.go of package share lists the invariants.
 package window
 
 import (
@@ -68,21 +69,23 @@ func (r *Run) finished() bool { return r.State == Done || r.State.Dead() }
 type Policy struct {
 	LockDuration  time.Duration
 	DeliveryLimit int16
-	MaxUnfinished int64 // offsets below the end that are not Done; at this number only redelivery continues
+	MaxUnfinished int64 // offsets below the end that are neither Done nor blocked; at this number only redelivery continues
 	Renewal       bool  // locks may be renewed
 	DeadLetters   bool  // the group has a dead-letter topic
 	Backoff       time.Duration
 	MaxBackoff    time.Duration
 	Delay         time.Duration // minimum age of a batch at its first delivery
+
+	Ordered    bool  // by key; it takes effect with Configure
+	MaxBlocked int64 // at this number of blocked offsets, Scan looks no further
+	DeferFrom  int64 // at this number of Blocked offsets in runs, further ones are deferred; 0 means never
 }
 
 // Counts are the numbers of offsets between start and end, by state.
 type Counts struct{ Available, BackingOff, Blocked, Acquired, Dead, Done int64 }
 
 // Unfinished is the number of offsets that count against Policy.MaxUnfinished.
-func (c Counts) Unfinished() int64 {
-	return c.Available + c.BackingOff + c.Blocked + c.Acquired + c.Dead
-}
+func (c Counts) Unfinished() int64 { return c.Available + c.BackingOff + c.Acquired + c.Dead }
 
 // Events counts offsets by what happened to them.
 type Events struct {
@@ -108,7 +111,9 @@ type Window struct {
 	seen   sighting
 	index  *index // nil unless it is ordered
 
-	version, committed uint64
+	// The stored form does not tell a lock from a back-off. A Due up to this time may end a lock of an earlier leader.
+	inherited time.Time
+	version   uint64
 }
 
 // New returns a window in which everything from start on is available.
@@ -126,12 +131,16 @@ func (w *Window) End() batch.Offset {
 }
 
 // Counts returns the numbers of offsets in each state.
-func (w *Window) Counts() Counts { return w.counts }
+func (w *Window) Counts() Counts {
+	c, deferred := w.counts, w.totals().deferred
+	c.Blocked, c.Done = c.Blocked+deferred, max(c.Done-deferred, 0)
+	return c
+}
 
-// Version increases with every change that must be saved. Acquisition and renewal are not saved.
+// Version increases with every change that must be saved. Only an ordered window saves acquisition and renewal.
 func (w *Window) Version() uint64 { return w.version }
 
-// Runs returns a copy of the runs, in order.
+// Runs returns a copy of the runs, in order. They show deferred offsets as Done.
 func (w *Window) Runs() []Run { return slices.Clone(w.runs) }
 
 // Due returns when Expire must be called next, or the zero time.
@@ -179,6 +188,33 @@ func (w *Window) ReleaseAll(owner Owner, p *Policy) {
 	})
 }
 
+// Holds reports whether an owner still has the locks of its deliveries.
+func (w *Window) Holds(owner Owner, deliveries []Delivery) bool {
+	for _, d := range deliveries {
+		for i, at := w.search(d.First), d.First; at < d.Next; i++ {
+			if i == len(w.runs) || w.runs[i].First > at || w.runs[i].Owner != owner {
+				return false
+			}
+			at = w.runs[i].Next
+		}
+	}
+	return true
+}
+
+// Revoke undoes the ascending deliveries of a fetch that has not sent them. They do not count as attempts.
+func (w *Window) Revoke(owner Owner, unsent []Delivery) {
+	ranges := make([]Range, len(unsent))
+	for i, d := range unsent {
+		ranges[i] = d.Range
+	}
+	w.rewrite(ranges, func(r *Run, i int) {
+		if r.Owner == owner && r.Count == unsent[i].Count {
+			r.State, r.Count, r.Owner, r.Due = Available, r.Count-1, 0, time.Time{}
+			w.version++
+		}
+	})
+}
+
 // release ends a failed attempt. The run is available again from due.
 func (w *Window) release(r *Run, p *Policy, due, now time.Time) {
 	if r.Count >= p.DeliveryLimit {
@@ -214,7 +250,12 @@ func (p *Policy) backoff(r *Run, now time.Time) time.Duration {
 // Trim finishes the Available offsets below the log start offset. A lock stays until it ends, and a Dead offset until
 // its dead letter is committed.
 func (w *Window) Trim(logStart batch.Offset) {
-	w.Events.Trimmed += w.Skip(Range{w.start, logStart})
+	if x := w.index; x != nil {
+		x.deleted = max(x.deleted, logStart)
+		w.trimUnread(logStart)
+	}
+	finished := w.Skip(Range{w.start, logStart}) // it may count others
+	w.Events.Trimmed += finished
 }
 
 // Skip finishes the Available offsets of a range that has nothing to deliver, and returns their number. It ignores a
@@ -224,8 +265,9 @@ func (w *Window) Skip(empty Range) (finished int64) {
 		return 0
 	}
 	w.extend(empty.Next)
+	finished = w.skipDeferred(func(o batch.Offset) bool { return empty.First <= o && o < empty.Next })
 	w.rewrite([]Range{empty}, func(r *Run, _ int) {
-		if r.State == Available {
+		if r.State == Available && !w.locked(r) {
 			finished += r.Len()
 			r.finish()
 			w.version++
@@ -245,7 +287,7 @@ func (w *Window) FirstAvailable() batch.Offset {
 }
 
 // Truncate forgets the offsets from end on, because the log has lost them and will reuse them for other records.
-// The window must not be ordered yet.
+// Nothing must be scanned yet.
 func (w *Window) Truncate(end batch.Offset) {
 	if end >= w.End() {
 		return
@@ -255,6 +297,9 @@ func (w *Window) Truncate(end batch.Offset) {
 		w.runs[n].Next = min(w.runs[n].Next, end)
 	}
 	w.start, w.runs, w.young, w.seen = min(w.start, end), w.runs[:n], time.Time{}, sighting{}
+	if x := w.index; x != nil {
+		x.scanned, x.storedEnd = w.start, end
+	}
 	w.rewrite(nil, nil)
 	w.version++
 }
@@ -293,8 +338,13 @@ func (w *Window) rewriteAll(f func(*Run)) {
 }
 
 // rewrite is the only way in which runs change. It calls f for each piece of a run that lies within ranges[i], then
-// merges equal neighbors, advances start and recounts. ranges are ascending and disjoint. It takes linear time.
+// merges equal neighbors, advances start, recounts, and unblocks the successors of what f has finished. ranges are
+// ascending and disjoint. It takes linear time.
 func (w *Window) rewrite(ranges []Range, f func(r *Run, i int)) {
+	x := w.index
+	if x != nil {
+		w.tally()
+	}
 	old := w.runs
 	w.runs, w.spare, w.counts, w.due = w.spare[:0], old, Counts{}, time.Time{}
 	i := 0
@@ -313,13 +363,16 @@ func (w *Window) rewrite(ranges []Range, f func(r *Run, i int)) {
 				w.runs = append(w.runs, piece) // so that the argument of f does not escape
 				f(&w.runs[len(w.runs)-1], i)
 				piece, w.runs = w.runs[len(w.runs)-1], w.runs[:len(w.runs)-1]
-				if w.index != nil && piece.finished() && !rest.finished() {
-					w.index.noteFinished(piece.Range, w.version)
+				if x != nil && piece.finished() && !rest.finished() {
+					x.finished = append(x.finished, piece.Range)
 				}
 			}
 			w.push(piece)
 			rest.First = piece.Next
 		}
+	}
+	if x != nil && len(x.finished) > 0 {
+		w.unblockSuccessors()
 	}
 }
 
@@ -327,8 +380,10 @@ func (w *Window) rewrite(ranges []Range, f func(r *Run, i int)) {
 func (w *Window) push(r Run) {
 	n := len(w.runs)
 	if n == 0 && r.State == Done {
-		w.start = r.Next
-		return
+		w.start = max(r.First, min(r.Next, w.totals().floor))
+		if r.First = w.start; r.Len() == 0 {
+			return
+		}
 	}
 	switch {
 	case r.State == Done:

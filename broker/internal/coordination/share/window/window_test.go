@@ -316,7 +316,7 @@ func TestStoredFormat(t *testing.T) {
 	if err != nil || !slices.Equal(w.Runs(), want) || !bytes.Equal(w.Encode(), stored) {
 		t.Fatalf("got %v, %v, and %x again", w, err, w.Encode())
 	}
-	for _, bad := range []string{"01", "0001", "000100", "00000000", "00010800", "00010101", "00010401", "0001050000", "00ffffffffffffffff7f0000"} {
+	for _, bad := range []string{"01", "0200", "0101", "0101af63dc4c8601ec8c01", "010100000000000000010101", "0001", "000100", "00000000", "00010800", "00010101", "00010401", "0001050000", "00ffffffffffffffff7f0000"} {
 		stored, _ = hex.DecodeString(bad)
 		if _, err := Decode(0, stored, epoch, &Policy{}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", bad, err)
@@ -324,8 +324,22 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+// storedBacklog has a locked record with the key "a", and then three deferred ones among five finished ones.
+const storedBacklog = "01" + "01" + "af63dc4c8601ec8c0203" + "010400c0deabfef962" + "080100"
+
+func TestStoredBacklog(t *testing.T) {
+	stored, _ := hex.DecodeString(storedBacklog)
+	w, err := Decode(100, stored, epoch, &Policy{LockDuration: time.Minute})
+	if err != nil || w.Counts() != (Counts{Blocked: 4, Done: 5}) || !bytes.Equal(w.Encode(), stored) ||
+		w.index.backlogs[HashKey([]byte("a"))].from != 102 {
+		t.Fatalf("got %+v, %v", w, err)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	stored, _ := hex.DecodeString(storedRuns)
+	f.Add(int64(100), stored)
+	stored, _ = hex.DecodeString(storedBacklog)
 	f.Add(int64(100), stored)
 	f.Fuzz(func(t *testing.T, start int64, stored []byte) {
 		p := &Policy{MaxBackoff: time.Hour}
