@@ -67,7 +67,7 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,replicas/topics/admit security/acl security/aclclient security/certs) \
 	$(addprefix broker/internal/,testsupport/freeport tier/format tier/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
-	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn volume watermark) \
+	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
 CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
 

@@ -69,6 +69,9 @@ func (x maintenanceLock) compact(c *compaction) error {
 	}
 	defer release(r.list)
 	plan, list, segs, now := r.Plan, r.list, r.segs, r.nowMs
+	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in Replica.skip
+		return err
+	}
 	// The checkpoint records that the log may have offset gaps, and makes everything below the active segment durable.
 	l.mu.Lock()
 	l.ckpt.compacted = true
@@ -83,11 +86,13 @@ func (x maintenanceLock) compact(c *compaction) error {
 	}
 	err = c.cleaner.Begin(compact.Round{
 		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
-		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.replica.replicated && !l.replica.fullISR.Load(),
-		KeepDeletesOf: l.notUploaded(),
+		Tracked: x.tracksProducer, Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: x.keepsDeletes(),
 	})
 	if err == nil {
 		err = x.mapKeys(c, list, plan)
+	}
+	if err == nil {
+		err = l.raiseErased(ErasedOffsets{Compacted: c.cleaner.Mapped()})
 	}
 	if err != nil {
 		return err
@@ -173,21 +178,7 @@ func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
 
 // aborted returns a function that reports whether a transactional batch was aborted.
 func (x maintenanceLock) aborted() func(batch.Batch) bool {
-	var all []txn.Aborted
-	for _, some := range x.abortedEntries() {
-		all = append(all, some...)
-	}
-	order := func(a, b txn.Aborted) int {
-		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), cmp.Compare(a.First, b.First))
-	}
-	slices.SortFunc(all, order)
-	return func(b batch.Batch) bool {
-		i, begins := slices.BinarySearchFunc(all, txn.Aborted{ProducerID: b.ProducerID(), First: b.BaseOffset()}, order)
-		if begins {
-			return true
-		}
-		return i > 0 && all[i-1].ProducerID == b.ProducerID() && b.BaseOffset() < all[i-1].Last
-	}
+	return txn.Lookup(slices.Concat(x.abortedEntries()...))
 }
 
 func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
@@ -207,6 +198,20 @@ func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) b
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
+}
+
+func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	_, known := x.l.state.Producers.Epoch(id)
+	return known
+}
+
+// keepsDeletes returns a function that reports whether another copy may still need a batch's tombstones or marker. It
+// looks at the ISR each time: a replica that is added during a long round starts over after each removal.
+func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
+	replica, notUploaded := &x.l.replica, x.l.notUploaded()
+	return func(b batch.Batch) bool { return replica.replicated && !replica.fullISR.Load() || notUploaded(b) }
 }
 
 // mapKeys adds the keys of [plan.Start, plan.End) to the cleaner's offset map.
@@ -309,6 +314,9 @@ func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
 	l.e.count.recordsCleaned.Add(w.stats.Records - w.stats.KeptRecords)
 	if len(group) == 1 && w.size == group[0].seg.Size() && w.stats.Rewritten == 0 {
 		return l.dir.DropCleaned(group[0].seg.Base) // nothing to gain
+	}
+	if err := l.raiseErased(ErasedOffsets{Deletes: w.stats.DeletesEnd, Producers: w.stats.ExpiredEnd}); err != nil {
+		return errors.Join(err, l.dir.DropCleaned(group[0].seg.Base))
 	}
 	return x.swap(group, &w)
 }

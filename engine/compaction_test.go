@@ -94,6 +94,14 @@ func compactNow(t *testing.T, e *Engine, l *Log) {
 	c.seal()
 }
 
+// appendWithoutEpoch appends a batch that begins no leader epoch, so that compaction can empty the first segment.
+func appendWithoutEpoch(t *testing.T, l *Log, w *watcher, b batch.Batch) {
+	t.Helper()
+	b.Stamp(l.EndOffset(), batch.NoEpoch)
+	must(t, ReplicaOf(l).Receive(b, nil))
+	must(t, w.wait(l.EndOffset()))
+}
+
 // compactOnce compacts a log, if it is due, and seals nothing.
 func compactOnce(l *Log) error {
 	c, _ := l.locks.lockMaintenance()
@@ -419,7 +427,7 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 			key = fmt.Sprint("key", i)
 		}
 		want[key] = fmt.Sprint(i, strings.Repeat("x", 100))
-		appendAll(t, l, w, keyed(key, want[key], time.Now().UnixMilli()))
+		appendWithoutEpoch(t, l, w, keyed(key, want[key], time.Now().UnixMilli()))
 	}
 	awaitSealed(t, l)
 	noSeal.Store(true)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
 	"time"
 
@@ -33,19 +34,54 @@ type drop struct {
 }
 
 // Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
-// reported to the Observer. Errors: those of OpenLog, ErrNoLog.
-func (e *Engine) Drop(name string) error { return e.drop(name, "") }
+// reported to the Observer. A stale copy that SetAside has kept is deleted too. Errors: those of OpenLog, ErrNoLog.
+func (e *Engine) Drop(name string) error {
+	e.staleCopies.release(name, math.MaxInt64)
+	return e.drop(name, "")
+}
 
-// SetAside is Drop, but moves the log's files to a directory that the engine ignores, and returns its path. A crash
-// before it returns may delete them. Errors: those of Drop.
+// SetAside is Drop, but moves the log's files to a directory that the engine ignores, and returns its path. After a
+// crash the files are either there or still the log's.
+//
+// Only an operator deletes them, unless the log is open and stale (Replica.MarkStale). They then stay until the next log of
+// that name is complete (Replica.ConfirmComplete) or dropped. If that one becomes stale too, it is dropped, and the first
+// copy stays. Errors: those of Drop.
 func (e *Engine) SetAside(name string) (kept string, err error) {
+	var record Erased
+	e.catalog.mu.Lock()
+	_, exists := e.catalog.find(name)
+	l := e.catalog.logs[name]
+	e.catalog.mu.Unlock()
+	if l != nil {
+		record, _ = ReplicaOf(l).Erased()
+	}
+	if !exists {
+		return "", fmt.Errorf("set %s aside: %w", name, ErrNoLog)
+	}
+	defer e.housekeeper.recountCorruption()
+	if first, ok := e.staleCopies.find(name, false); ok && record.Stale {
+		return first.dir.Path, e.drop(name, "")
+	}
+	if l != nil { // its newest batches may be only in the commit log
+		if err := e.checkpoints.await(); err != nil {
+			return "", err
+		}
+	}
 	dir := path.Join(e.o.Dir, logdir.SetAsideDir)
 	if err := e.o.FS.MkdirAll(dir); err != nil {
 		return "", e.vol.Classify(err)
 	}
+	if err := logdir.In(e.o.FS, e.o.Dir, name).Keep(); err != nil {
+		return "", e.vol.Classify(err)
+	}
+	if err := e.syncDataDir(); err != nil { // or a crash could keep the rename and lose its destination
+		return "", e.vol.Classify(err)
+	}
 	kept = path.Join(dir, logdir.SetAsideName(name, time.Now()))
-	defer e.housekeeper.recountCorruption()
-	return kept, e.drop(name, kept)
+	if err = e.drop(name, kept); err == nil && record.Stale {
+		e.staleCopies.add(name, staleCopy{logdir.Dir{FS: e.o.FS, Path: kept}, record.Required})
+	}
+	return kept, err
 }
 
 func (e *Engine) drop(name, keep string) error {

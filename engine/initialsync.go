@@ -24,6 +24,9 @@ func (r Replica) NeedsInitialSync(epoch batch.Epoch) bool {
 // ErrFailed, ErrClosed.
 func (r Replica) BeginInitialSync(epoch batch.Epoch) error {
 	l := r.l
+	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in skip
+		return err
+	}
 	l.mu.Lock()
 	l.ckpt.initialSync, l.ckpt.compacted = commit.InitialSyncTag(epoch), true
 	l.mu.Unlock()

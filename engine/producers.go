@@ -49,9 +49,10 @@ func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool
 
 // HasSequence reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
 func (r Replica) HasSequence(id batch.ProducerID) bool {
+	record, _ := r.Erased()
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
-	return r.l.state.Producers.HasSequence(id)
+	return r.l.state.Producers.HasSequence(id) && !r.l.state.Producers.IdleSince(id, record.Producers)
 }
 
 // ProducerSnapshot encodes the producer state of the batches below an offset, for a replica that starts there

@@ -148,7 +148,7 @@ func TestTrimBesideACompaction(t *testing.T) {
 func TestRetentionPassesAnEmptySegment(t *testing.T) {
 	c := newCleaning(t, disk.NewMem(), LogOptions{RetentionTime: time.Minute})
 	for range 30 {
-		c.put("again and again", strings.Repeat("x", 100))
+		appendWithoutEpoch(t, c.l, c.w, keyed("again and again", strings.Repeat("x", 100), c.clock.Load()))
 	}
 	c.fill(50)
 	c.put("again and again", "x")

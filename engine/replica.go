@@ -68,7 +68,8 @@ type replicaState struct {
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
 
-	compactAhead atomic.Bool // see SetCompactAhead
+	compactAhead atomic.Bool            // see SetCompactAhead
+	erased       atomic.Pointer[Erased] // nil without a record; stored under core.SnapshotLock
 }
 
 // ceiling returns the offset below which irreversible work is allowed: deletion, compaction and snapshots. The caller
@@ -159,6 +160,9 @@ func (a appendOp) checkReceived(b batch.Batch) error {
 // the next segment may start there.
 func (r Replica) skip(to batch.Offset) error {
 	l := r.l
+	if err := l.raiseErased(ErasedOffsets{}); err != nil { // a log with gaps and no record is taken for an older release's
+		return err
+	}
 	l.mu.Lock()
 	first := !l.ckpt.gaps
 	l.ckpt.compacted = true

@@ -142,6 +142,10 @@ func (r *run) fileOf(name, base string) error {
 		return err
 	case base == watermarkName:
 		return r.watermarks(name)
+	case base == logdir.ErasedFile:
+		return r.erased(name)
+	case base == logdir.KeepFile:
+		return r.note(at(name, 0, 0), "the log was being set aside")
 	case base == metaName:
 		_, _, err := checkpoints{r}.meta(name)
 		return err

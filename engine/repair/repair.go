@@ -11,6 +11,7 @@
 //	.seal .index .timeindex   if the segment's .log is intact; all three together, because they refer to each other
 //	recap                     always: this state snapshot only speeds up the start
 //	recap.first               always: it matters only to producers that retry records that are already deleted
+//	erased                    always: without it the engine assumes that every committed tombstone may be gone
 //
 // # Invariants
 //
@@ -93,7 +94,7 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 	for _, f := range found {
 		seg, side := segmentOf(f.File)
 		switch {
-		case path.Base(f.File) == logstate.SnapshotFile, path.Base(f.File) == logstate.StartSnapshotFile:
+		case path.Base(f.File) == logstate.SnapshotFile, path.Base(f.File) == logstate.StartSnapshotFile, path.Base(f.File) == logdir.ErasedFile:
 			add(f.File, f.What)
 		case side && !corrupt[seg] && f.First == batch.NoOffset:
 			for _, suffix := range sideSuffixes {

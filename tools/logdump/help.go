@@ -14,6 +14,7 @@ PATH is a data directory, a log directory or a single file. The file type is det
   LOG/*.index, *.timeindex   offset and time indexes in Kafka's format
   LOG/*.seal                 checksums of each 64 KiB block of a sealed segment
   LOG/recap                  state snapshot for fast startup: index, producers and leader epochs
+  LOG/erased                 below which offsets compaction has removed records, tombstones and producers
   .lock                      the process that uses the directory
   .scrub                     the scrubber's last complete pass and its current position
 

@@ -21,6 +21,7 @@ func (c *Cleaner) Clean(dst []byte, b batch.Batch) ([]byte, Stats, error) {
 		return dst, Stats{}, err
 	}
 	st := Stats{Batches: 1, Records: int64(b.Count()), Bytes: int64(len(b))}
+	c.epoch, c.beginsEpoch = b.LeaderEpoch(), b.LeaderEpoch() != c.epoch
 	if b.BaseOffset() >= c.mapped {
 		return append(dst, b...), st.passed(), nil
 	}
@@ -58,17 +59,20 @@ func (c *Cleaner) markLive(b batch.Batch, st Stats) {
 func (c *Cleaner) cleanControl(dst []byte, b batch.Batch, st Stats) ([]byte, Stats) {
 	t, _, ok := b.ControlType()
 	_, live := c.live[b.ProducerID()]
-	horizon, hasHorizon := deleteHorizon(b)
+	horizon, hasHorizon := c.ownHorizon(b)
+	whole := verdict{kept: b.Records(), count: b.Count(), newest: b.MaxTimestamp()}
 	switch marker := ok && (t == batch.Abort || t == batch.Commit); {
 	case b.Count() == 0: // an emptied marker
 		return c.writeEmpty(dst, b, st)
 	case marker && live:
 		delete(c.live, b.ProducerID())
-	case !marker || c.round.Aborted == nil:
+		return c.write(dst, b, whole, st)
+	case !marker:
 	case !hasHorizon:
-		return c.write(dst, b, verdict{kept: b.Records(), count: b.Count(), tombstones: true, newest: b.MaxTimestamp()}, st)
-	case c.past(b, horizon):
-		st.Markers = 1
+		whole.tombstones = c.round.Aborted != nil
+		return c.write(dst, b, whole, st)
+	case c.round.Aborted != nil && c.past(b, horizon):
+		st.Markers, st.DeletesEnd = 1, b.NextOffset()
 		return c.writeEmpty(dst, b, st)
 	}
 	return append(dst, b...), st.passed()
@@ -99,7 +103,7 @@ type filterState struct {
 
 // filter selects the records to retain. It copies them in runs, and copies nothing until one is dropped.
 func (c *Cleaner) filter(b batch.Batch, plain []byte, st *Stats) (verdict, error) {
-	horizon, hasHorizon := deleteHorizon(b)
+	horizon, hasHorizon := c.ownHorizon(b)
 	s := filterState{plain: plain, dropAll: c.aborted(b), verdict: verdict{newest: math.MinInt64}}
 	s.expired = hasHorizon && c.past(b, horizon) && !c.undecided(b)
 	n, end := 0, 0
@@ -157,7 +161,7 @@ func (c *Cleaner) retain(e *entry, expired bool, st *Stats) bool {
 		return false
 	}
 	if e.tombstone && expired {
-		st.Tombstones++
+		st.Tombstones, st.DeletesEnd = st.Tombstones+1, e.at+1
 		return false
 	}
 	return true
@@ -168,9 +172,16 @@ func deleteHorizon(b batch.Batch) (ms int64, ok bool) {
 	return b.BaseTimestamp(), b.Attributes()&deleteHorizonBit != 0
 }
 
+// ownHorizon is deleteHorizon, unless no finished round has cleaned the batch. Its horizon then comes from another copy of
+// the log, and says nothing about how long the records that it deletes have been gone from this one (K10).
+func (c *Cleaner) ownHorizon(b batch.Batch) (ms int64, ok bool) {
+	ms, ok = deleteHorizon(b)
+	return ms, ok && b.NextOffset() <= c.round.Start
+}
+
 // past reports whether the tombstones or the marker of a batch with this delete horizon may be removed.
 func (c *Cleaner) past(b batch.Batch, horizon int64) bool {
-	return horizon <= c.round.NowMs && !c.round.KeepDeletes && (c.round.KeepDeletesOf == nil || !c.round.KeepDeletesOf(b))
+	return horizon <= c.round.NowMs && (c.round.KeepDeletes == nil || !c.round.KeepDeletes(b))
 }
 
 // write appends what the verdict leaves of b.
@@ -178,10 +189,15 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 	if v.count == 0 {
 		return c.writeEmpty(dst, b, st)
 	}
-	_, hasHorizon := deleteHorizon(b)
+	horizon, stamped := deleteHorizon(b)
+	_, own := c.ownHorizon(b)
 	// A horizon implies that everything these tombstones delete is gone, so all of them must have been mapped.
-	needsHorizon := v.tombstones && !hasHorizon && b.NextOffset() <= c.mapped && !c.undecided(b)
-	if v.count == b.Count() && !needsHorizon {
+	needsHorizon := v.tombstones && !own && b.NextOffset() <= c.mapped && !c.undecided(b)
+	dropsHorizon := stamped && !own && !needsHorizon
+	if stamped && horizon == c.newHorizon() {
+		needsHorizon = false // K4
+	}
+	if v.count == b.Count() && !needsHorizon && !dropsHorizon {
 		return append(dst, b...), st.passed()
 	}
 	begin := len(dst)
@@ -189,6 +205,8 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 	h := batch.Batch(dst[begin:])
 	if needsHorizon {
 		v.kept = c.setHorizon(h, v.kept)
+	} else if dropsHorizon { // its value remains the base of the timestamp deltas
+		binary.BigEndian.PutUint16(h[atAttributes:], uint16(h.Attributes()&^deleteHorizonBit))
 	}
 	if h.Attributes()&logAppendTimeBit == 0 { // with LogAppendTime, this field is the timestamp of all records
 		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(v.newest))
@@ -203,12 +221,17 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 	return dst, st
 }
 
+// newHorizon returns the delete horizon that this round sets.
+func (c *Cleaner) newHorizon() int64 {
+	if horizon := c.round.NowMs + c.round.DeleteRetentionMs; horizon >= c.round.NowMs {
+		return horizon
+	}
+	return math.MaxInt64 // overflow: keep forever
+}
+
 // setHorizon writes the delete horizon into a header, and returns the records with timestamp deltas relative to it.
 func (c *Cleaner) setHorizon(h batch.Batch, kept []byte) []byte {
-	horizon := c.round.NowMs + c.round.DeleteRetentionMs
-	if horizon < c.round.NowMs {
-		horizon = math.MaxInt64 // overflow: keep forever
-	}
+	horizon := c.newHorizon()
 	c.rebased = appendRebased(c.rebased[:0], kept, horizon-h.BaseTimestamp())
 	binary.BigEndian.PutUint16(h[atAttributes:], uint16(h.Attributes()|deleteHorizonBit))
 	binary.BigEndian.PutUint64(h[atBaseTimestamp:], uint64(horizon))
@@ -216,11 +239,14 @@ func (c *Cleaner) setHorizon(h batch.Batch, kept []byte) []byte {
 }
 
 // writeEmpty appends the header of a batch without records if it is still needed: the last batch of the range preserves
-// the end offset, and a producer's last batch preserves its sequence.
+// the end offset, the first batch of a leader epoch its start (K9), and a producer's last batch its sequence.
 func (c *Cleaner) writeEmpty(dst []byte, b batch.Batch, st Stats) ([]byte, Stats) {
 	last := b.NextOffset() >= c.mapped
 	id := b.ProducerID()
-	if !last && (id == batch.NoProducerID || c.round.KeepEmpty == nil || !c.round.KeepEmpty(id, b.LastOffset())) {
+	if !last && !c.beginsEpoch && (id == batch.NoProducerID || c.round.KeepEmpty == nil || !c.round.KeepEmpty(id, b.LastOffset())) {
+		if id != batch.NoProducerID && (c.round.Tracked == nil || !c.round.Tracked(id)) {
+			st.ExpiredEnd = b.NextOffset()
+		}
 		return dst, st
 	}
 	begin := len(dst)

@@ -58,12 +58,12 @@ type Round struct {
 	// KeepEmpty reports whether the producer's batch that ends at lastOffset must be kept, even without records,
 	// because it holds the producer's last sequence. If it is nil, none is kept.
 	KeepEmpty func(id batch.ProducerID, lastOffset batch.Offset) bool
+	// Tracked reports whether a producer has not expired, so that KeepEmpty keeps its last batch. If it is nil, all have.
+	Tracked func(batch.ProducerID) bool
 
-	// KeepDeletes keeps tombstones and markers past their horizon, for a replica that has the older records but not
-	// these.
-	KeepDeletes bool
-	// KeepDeletesOf, unless nil, does the same for single batches.
-	KeepDeletesOf func(batch.Batch) bool
+	// KeepDeletes, unless nil, reports whether to keep a batch's tombstones or marker past their horizon, for a copy that
+	// has the older records but not these.
+	KeepDeletes func(batch.Batch) bool
 
 	Levels codec.Levels // compression levels for rewritten batches
 }
@@ -78,6 +78,9 @@ type Stats struct {
 	Tombstones                          int64 // tombstones dropped after their horizon
 	Markers                             int64 // transaction markers dropped after their horizon
 	Unreadable                          int64 // batches copied unchanged with ErrUnreadable
+
+	DeletesEnd batch.Offset // the offset after the last of Tombstones and Markers
+	ExpiredEnd batch.Offset // the offset after the last batch that was dropped whole, and whose producer has expired
 }
 
 // Add adds o to s.
@@ -94,6 +97,7 @@ func (s *Stats) Add(o Stats) {
 	s.Tombstones += o.Tombstones
 	s.Markers += o.Markers
 	s.Unreadable += o.Unreadable
+	s.DeletesEnd, s.ExpiredEnd = max(s.DeletesEnd, o.DeletesEnd), max(s.ExpiredEnd, o.ExpiredEnd)
 }
 
 // Cleaner compacts one log at a time, and can be reused for many. It is not safe for concurrent use, and keeps no
@@ -107,6 +111,9 @@ type Cleaner struct {
 	next   batch.Offset // end of the last batch mapped
 	full   bool
 	live   map[batch.ProducerID]struct{} // producers whose current transaction has retained records and no marker yet
+
+	epoch       batch.Epoch // the leader epoch of the batch in Clean
+	beginsEpoch bool        // the batch before it had another
 
 	window  [windowSize]entry
 	plain   []byte // records of the batch, decompressed
@@ -140,6 +147,7 @@ func (c *Cleaner) Begin(r Round) error {
 	c.offsets.Reset()
 	c.offsets.expected = int64(r.End - r.Start)
 	c.round, c.mapped, c.next, c.full = r, r.Start, 0, false
+	c.epoch = batch.NoEpoch
 	clear(c.live)
 	for _, b := range []*[]byte{&c.plain, &c.kept, &c.rebased} {
 		if cap(*b) > keepScratch {

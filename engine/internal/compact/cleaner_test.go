@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -157,7 +158,7 @@ func TestMarkers(t *testing.T) {
 	}
 	log, st := run(t, c, r, log)
 	wantOffsets(t, log, 1, 3, 4, 5, 6, 7, 8)
-	for i, b := range split(t, log)[:2] {
+	for i, b := range split(t, log)[1:3] { // after the header that begins the epoch
 		if h, ok := deleteHorizon(b); !ok || h != 1100 || unpack(t, b)[0].ms != 7 || st.Markers != 0 {
 			t.Errorf("marker %d: horizon %d %t, %v, %+v", i, h, ok, unpack(t, b), st)
 		}
@@ -170,15 +171,15 @@ func TestMarkers(t *testing.T) {
 		t.Errorf("before its horizon: %+v", st)
 	}
 	r.NowMs, keep = 1100, 3
-	if log, st = run(t, c, r, log); st.Markers != 2 || st.Emptied != 1 {
+	if log, st = run(t, c, r, log); st.Markers != 2 || st.Emptied != 2 {
 		t.Errorf("at its horizon: %+v", st)
 	}
 	wantOffsets(t, log, 4, 5, 6, 7, 8)
-	if b := split(t, log)[0]; b.BaseOffset() != 3 || b.Count() != 0 || !b.Control() {
+	if b := split(t, log)[1]; b.BaseOffset() != 3 || b.Count() != 0 || !b.Control() {
 		t.Errorf("the marker that holds its producer's epoch became %x", []byte(b))
 	}
 	keep = -1
-	if log, st = run(t, c, r, log); st.Markers != 0 || split(t, log)[0].BaseOffset() != 4 {
+	if log, st = run(t, c, r, log); st.Markers != 0 || split(t, log)[1].BaseOffset() != 4 {
 		t.Errorf("an unneeded empty marker was kept: %+v", st)
 	}
 }
@@ -226,7 +227,7 @@ func TestRangeEndsInsideBatch(t *testing.T) {
 	}
 	log, _ = run(t, c, Round{Start: 2, End: end}, log)
 	wantOffsets(t, log, 4)
-	if bs := split(t, log); len(bs) != 1 { // the first batch is not the last, so its header need not stay
+	if bs := split(t, log); len(bs) != 2 || bs[0].Count() != 0 { // the first batch keeps only its header (K9)
 		t.Fatalf("%d batches", len(bs))
 	}
 }
@@ -512,4 +513,51 @@ func FuzzClean(f *testing.F) {
 			t.Fatalf("cleaning twice changes more: %v\n%x\n%x", err, out, again)
 		}
 	})
+}
+
+// TestEpochsKeepTheirFirstBatch checks K9.
+func TestEpochsKeepTheirFirstBatch(t *testing.T) {
+	var log []byte
+	for at, epoch := range []batch.Epoch{1, 1, 1, 4, 4, 6, 7, 7, 7} {
+		b := pack(t, spec{records: []rec{kv("a", "1")}})
+		b.Stamp(batch.Offset(at), epoch)
+		log = append(log, b...)
+	}
+	c := newCleaner(t, 1<<16, 1<<16)
+	for _, start := range []batch.Offset{0, 9} {
+		log, _ = run(t, c, Round{Start: start, End: 9}, log)
+		var got []string
+		for _, b := range split(t, log) {
+			got = append(got, fmt.Sprintf("%d:%d:%d", b.BaseOffset(), b.LeaderEpoch(), b.Count()))
+		}
+		if want := "[0:1:0 3:4:0 5:6:0 6:7:0 8:7:1]"; fmt.Sprint(got) != want {
+			t.Errorf("offset:epoch:records are %v, want %s", got, want)
+		}
+	}
+}
+
+// TestForeignHorizonsDoNotCount checks K10 on a follower that has old records, and receives their tombstone and marker with
+// horizons that have passed.
+func TestForeignHorizonsDoNotCount(t *testing.T) {
+	commit := spec{producer: 1, bits: transactionalBit | controlBit, records: []rec{{ms: 1, key: []byte{0, 0, 0, 1}, value: make([]byte, 6)}}}
+	whole, end := logOf(t, spec{records: []rec{kv("a", "1")}}, spec{producer: 1, bits: transactionalBit, records: []rec{kv("b", "1")}},
+		spec{records: []rec{{ms: 7, key: []byte("a")}}}, commit, spec{records: []rec{kv("b", "2")}})
+	c := newCleaner(t, 1<<16, 1<<16)
+	round := func(log []byte, start, end batch.Offset, now int64) ([]byte, Stats) {
+		return run(t, c, Round{Start: start, End: end, NowMs: now, DeleteRetentionMs: 100, Aborted: func(batch.Batch) bool { return false }}, log)
+	}
+	leader, _ := round(whole, 0, end, 1000)
+	log := slices.Concat(append(split(t, whole)[:2], split(t, leader)[1:]...)...)
+	log, _ = round(log, 0, 4, 5000) // the marker's transaction still has a record
+	wantOffsets(t, log, 1, 2, 3, 4)
+	log, _ = round(log, 4, end, 5099)
+	wantOffsets(t, log, 2, 3, 4)
+	log, st := round(log, end, end, 5198)
+	if wantOffsets(t, log, 3, 4); st.DeletesEnd != 3 {
+		t.Errorf("after the tombstone's removal: %+v", st)
+	}
+	log, st = round(log, end, end, 5199)
+	if wantOffsets(t, log, 4); st.DeletesEnd != 4 || st.ExpiredEnd != 4 {
+		t.Errorf("after the marker's removal: %+v", st)
+	}
 }

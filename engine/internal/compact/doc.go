@@ -27,7 +27,8 @@
 //	record without a key               never; Kafka's cleaner also drops those written before compaction was enabled
 //	last record of its key             yes, unless it is a tombstone whose delete horizon has passed
 //	any other record                   no
-//	batch with no records left         only its header, if it is the last mapped batch or KeepEmpty asks for it
+//	batch with no records left         only its header, if it is the last mapped batch, the first of its leader epoch,
+//	                                   or KeepEmpty asks for it
 //	transaction marker                 while its transaction has records, then until its delete horizon; then it is
 //	                                   treated as a batch with no records left
 //	any other control batch            always
@@ -38,7 +39,8 @@
 // Tombstones follow KIP-534. The first round that keeps one with everything below it cleaned writes now +
 // DeleteRetentionMs into the batch as its delete horizon (attribute bit 6, in the base timestamp field), and a round
 // after that time drops it. A consumer that reads the whole log within DeleteRetentionMs sees every tombstone that it
-// needs. So does a replica that is offline for longer, if KeepDeletes is set until it returns.
+// needs. So does a replica that is offline for longer, if KeepDeletes holds until it returns. Stats tells how far a round
+// has removed tombstones, markers and producers, for package erased.
 //
 // A marker whose transaction has no records left gets a delete horizon in the same way. When it is dropped
 // (Stats.Markers), the caller must remove its transaction from the aborted index in the same step. Otherwise consumers
@@ -61,6 +63,9 @@
 //	    and a few bytes per concurrently open transaction.
 //	K7  A round with one free slot in the map makes progress: Mapped may lie inside a batch.
 //	K8  No marker is dropped while a record of its transaction is kept.
+//	K9  The first batch of each leader epoch keeps its header, so every copy derives the same epoch boundaries.
+//	K10 A delete horizon counts only below Start. The first round that cleans a batch replaces or removes the horizon
+//	    that it came with.
 //
 // Sources: KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (delete horizon), KIP-98 (markers, producer state).
 package compact

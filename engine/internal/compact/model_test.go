@@ -156,6 +156,8 @@ func run(t tb, c *Cleaner, r Round, log []byte) ([]byte, Stats) {
 }
 
 func sweep(t tb, c *Cleaner, log []byte) (out []byte, sum Stats) {
+	c.epoch = batch.NoEpoch // it may be the round's second sweep
+	clear(c.live)
 	for _, b := range split(t, log) {
 		var st Stats
 		var err error
@@ -290,7 +292,7 @@ func (m *model) compareHeader(t tb, b batch.Batch, s spec, end batch.Offset) {
 	if b.Count() == 0 {
 		bits &^= codecMask
 		last := b.NextOffset() == end
-		if !last && !(m.preserve[b.LastOffset()] && s.producer != 0) {
+		if !last && s.base > 0 && !(m.preserve[b.LastOffset()] && s.producer != 0) {
 			t.Fatalf("the empty batch at %d was kept for no reason", s.base)
 		}
 	} else if hasHorizon {

@@ -20,7 +20,7 @@ const (
 	RunningFile    = CheckpointFile + ".running"
 	BallastFile    = CheckpointFile + ".ballast"
 	CommitDir      = "commit"
-	SetAsideDir    = "set-aside" // logs that were replaced, which only an operator deletes
+	SetAsideDir    = "set-aside" // logs that were replaced
 	ScrubFile      = ".scrub"
 	newSuffix      = ".new"     // a log that is being created
 	deletedSuffix  = ".deleted" // a log that is being removed

@@ -87,7 +87,7 @@ func (f Dir) installSwap(base batch.Offset, following []batch.Offset) error {
 	return f.Sync()
 }
 
-// FinishSwaps completes interrupted swaps and removes uncommitted cleaned files.
+// FinishSwaps completes interrupted swaps and removes uncommitted cleaned files and KeepFile.
 func (f Dir) FinishSwaps() error {
 	entries, err := f.FS.ReadDir(f.Path)
 	if err != nil {
@@ -96,7 +96,7 @@ func (f Dir) FinishSwaps() error {
 	for _, e := range entries {
 		name := path.Join(f.Path, e.Name)
 		switch {
-		case IsLogFile(e) && strings.HasSuffix(e.Name, segment.Suffix+cleanedSuffix):
+		case IsLogFile(e) && (strings.HasSuffix(e.Name, segment.Suffix+cleanedSuffix) || e.Name == KeepFile):
 			err = f.FS.Remove(name)
 		case IsNumbered(e.Name) && strings.HasSuffix(e.Name, segment.Suffix+swapSuffix):
 			err = f.finishSwap(strings.TrimSuffix(e.Name, swapSuffix))

@@ -31,9 +31,13 @@ type State struct {
 // Check validates an incoming batch, like Kafka's ProducerAppendInfo, and changes nothing. If the batch is a duplicate,
 // at is the offset of the original. Errors: ErrOutOfOrderSequence, ErrFencedProducer, ErrFencedCoordinator,
 // ErrInvalidTxnState, ErrTooManyTransactions.
-func (m *State) Check(b batch.Batch) (at batch.Offset, duplicate bool, err error) {
+//
+// Below the offset expired, compaction has removed the last batches of producers that had expired. An older batch revives
+// such a producer with a stale sequence, so any sequence may follow a batch there, as after the expiry.
+func (m *State) Check(b batch.Batch, expired batch.Offset) (at batch.Offset, duplicate bool, err error) {
 	at, duplicate, err = m.Producers.Check(b)
 	switch {
+	case errors.Is(err, producer.ErrOutOfOrder) && m.Producers.IdleSince(b.ProducerID(), expired):
 	case err != nil:
 		return 0, false, mapProducerError(err)
 	case duplicate:

@@ -39,7 +39,7 @@ func newHistory(t testing.TB) *history {
 
 func (h *history) apply(t testing.TB, b batch.Batch, epoch batch.Epoch) {
 	t.Helper()
-	if _, again, err := h.state.Check(b); again || err != nil {
+	if _, again, err := h.state.Check(b, 0); again || err != nil {
 		t.Fatal(again, err)
 	}
 	b.Stamp(h.seg.Next(), epoch)
@@ -81,10 +81,10 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, again, err := r.Check(newBatch(3, 0, 39, false)); !again || err != nil {
+	if _, again, err := r.Check(newBatch(3, 0, 39, false), 0); !again || err != nil {
 		t.Errorf("the producer's newest batch is not a duplicate: %t, %v", again, err)
 	}
-	if _, _, err := r.Check(newBatch(4, 1, 1, false)); !errors.Is(err, fault.ErrInvalidTxnState) {
+	if _, _, err := r.Check(newBatch(4, 1, 1, false), 0); !errors.Is(err, fault.ErrInvalidTxnState) {
 		t.Errorf("the open transaction was lost: %v", err)
 	}
 	if e, at, _ := r.Epochs.EndOf(2, 100); e != 2 || at != 30 {
@@ -159,7 +159,7 @@ func TestRollbackMatchesRebuild(t *testing.T) {
 					if sequence+5 < next[fmt.Sprint(id, epochs[id])] { // no client has so many in flight
 						continue
 					}
-					at, again, err := m.Check(newBatch(id, epochs[id], sequence, false))
+					at, again, err := m.Check(newBatch(id, epochs[id], sequence, false), 0)
 					fmt.Fprintf(&s, "%d/%d: %d %t %v\n", id, sequence, at, again, err)
 				}
 			}
@@ -219,7 +219,7 @@ func TestLateMarkerDoesNotEndNextTransaction(t *testing.T) {
 		number      int64
 		late        bool
 	}{{3, 11, true}, {3, 12, true}, {3, 13, false}, {3, 0, false}, {2, 13, true}, {4, 1, false}} {
-		if _, _, err := h.state.Check(marker(c.coordinator, c.number)); errors.Is(err,
+		if _, _, err := h.state.Check(marker(c.coordinator, c.number), 0); errors.Is(err,
 			fault.ErrFencedCoordinator) != c.late || err != nil && !c.late {
 			t.Errorf("%+v: %v", c, err)
 		}

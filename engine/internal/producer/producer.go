@@ -109,6 +109,12 @@ func (t *Table) HasSequence(id batch.ProducerID) bool {
 	return s != nil && s.newest.first != anySequence
 }
 
+// IdleSince reports whether a producer is tracked, and its newest batch begins below an offset.
+func (t *Table) IdleSince(id batch.ProducerID, offset batch.Offset) bool {
+	s := t.of[id]
+	return s != nil && s.newest.base < offset
+}
+
 // Check validates an incoming batch. If it is a duplicate, base is the offset of the original. Check changes nothing,
 // and allocates only on error. Errors: ErrOutOfOrder, ErrFenced, ErrReplaced.
 func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err error) {

@@ -334,12 +334,31 @@ func rewriteBatches(f disk.File, r Range) error {
 	return nil
 }
 
-// remove renames the directory of a dropped log for deletion.
+// remove renames the directory of a dropped log for deletion, or moves it to logdir.SetAsideDir if it was to be kept.
 func (a *applier) remove(l *LogPlan) error {
+	if kept, err := a.o.logDir(l.Dir).Kept(); err != nil {
+		return err
+	} else if kept {
+		return a.keep(l)
+	}
 	a.o.Logger.Info("removing a log whose deletion was interrupted", "dir", a.o.file(l.Dir))
 	gone := logdir.Deleted(a.o.FS, a.o.Dir, l.State.ID)
 	a.Remains = append(a.Remains, gone)
 	return a.o.FS.Rename(a.o.file(l.Dir), gone.Path)
+}
+
+// keep completes an interrupted Engine.SetAside.
+func (a *applier) keep(l *LogPlan) error {
+	dir := a.o.file(logdir.SetAsideDir)
+	to := path.Join(dir, logdir.SetAsideName(l.Dir, a.aside.began))
+	a.o.Logger.Info("setting aside a log whose replacement was interrupted", "dir", a.o.file(l.Dir), "to", to)
+	if err := a.o.FS.MkdirAll(dir); err != nil {
+		return err
+	}
+	if err := a.o.FS.Rename(a.o.file(l.Dir), to); err != nil {
+		return err
+	}
+	return a.o.FS.SyncDir(dir)
 }
 
 // writeCheckpoint writes the checkpoint that supersedes the commit log.

@@ -1,0 +1,140 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/erased"
+)
+
+// Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
+// passes its leader's to Erased.Resume, and then calls Replica.Inherit or Replica.MarkStale as that says.
+type Erased = erased.Record
+
+// ErasedOffsets is the part of Erased that a copy inherits.
+type ErasedOffsets = erased.Offsets
+
+// ErasedSource identifies the log that a copy inherits from.
+type ErasedSource = erased.Source
+
+// The results of Erased.Resume.
+const (
+	ResumeContinue  = erased.Continue
+	ResumeInherit   = erased.Inherit
+	ResumeStartOver = erased.StartOver
+)
+
+// Erased returns the log's record. ok is false for a log without one, which has never had an offset gap or been
+// compacted. It takes no lock.
+func (r Replica) Erased() (record Erased, ok bool) {
+	if p := r.l.replica.erased.Load(); p != nil {
+		return *p, true
+	}
+	return record, false
+}
+
+// Inherit durably records what compaction has removed from the log that this one is copied from. Call it before Receive.
+// Errors: ErrFull, ErrResourceExhausted, ErrFailed, ErrClosed.
+func (r Replica) Inherit(o ErasedOffsets, from ErasedSource) error {
+	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
+}
+
+// MarkStale durably records that the log must be replaced by a copy that reaches the offset required. Engine.SetAside
+// then keeps its files only until that copy is complete. Errors: those of Inherit.
+func (r Replica) MarkStale(required batch.Offset) error {
+	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
+}
+
+// ConfirmComplete records that the log has all committed records, as a member of the ISR does, and releases the stale
+// copy that it replaces. It does I/O only in the first call after a replacement or an unclean election.
+func (r Replica) ConfirmComplete() {
+	l := r.l
+	was, ok := r.Erased()
+	if !ok {
+		return
+	}
+	end := l.EndOffset()
+	if was.Complete(end) == was {
+		return
+	}
+	l.e.staleCopies.release(l.name, end)
+	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
+}
+
+// raiseErased durably records a removal, before it happens (erased.X1). It creates the record if there is none.
+func (l *Log) raiseErased(o ErasedOffsets) error {
+	return l.updateErased(func(was Erased) Erased { return was.Raise(o) })
+}
+
+// updateErased changes the record, first on disk and then in memory. Errors: those of Replica.Inherit.
+func (l *Log) updateErased(change func(Erased) Erased) error { return l.storeErased(change, false) }
+
+// assumeErased is updateErased for a change that must take effect even on a full disk. If it is not stored, the next
+// start arrives at it again.
+func (l *Log) assumeErased(change func(Erased) Erased) {
+	_ = l.storeErased(change, true) // the volume reports a failed disk
+}
+
+func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
+	if !l.locks.lock(core.SnapshotLock) {
+		return fmt.Errorf("%w: %s", ErrClosed, l.name)
+	}
+	defer l.locks.unlock(core.SnapshotLock)
+	was, ok := ReplicaOf(l).Erased()
+	now := change(was)
+	if ok && now == was {
+		return nil
+	}
+	err := l.e.Err()
+	if l.locks.closed() {
+		err = fmt.Errorf("%w: %s", ErrClosed, l.name)
+	} else if err == nil {
+		err = l.e.vol.Classify(l.dir.WriteErased(erased.File{Record: now, Log: l.id, Name: l.name}))
+	}
+	if err == nil || always {
+		l.replica.erased.Store(&now)
+	}
+	return err
+}
+
+// loadErased reads the record of a log that is being opened, and has its high watermark. Errors: I/O errors.
+func (l *Log) loadErased(exists bool) error {
+	if exists {
+		if err := l.readErased(); err != nil {
+			return err
+		}
+	}
+	if required, ok := l.e.staleCopies.required(l.name); ok {
+		l.assumeErased(func(was Erased) Erased { was.Required = max(was.Required, required); return was })
+	}
+	return nil
+}
+
+// readErased reads the record. If it is lost, or a release without it has compacted the log, then any committed tombstone
+// or marker may be gone.
+func (l *Log) readErased() error {
+	file, err := l.dir.ReadErased()
+	if err == nil && file.Log != l.id {
+		err = fmt.Errorf("%w: it belongs to log %d", erased.ErrCorrupt, file.Log)
+	}
+	switch {
+	case err == nil:
+		if l.replica.erased.Store(&file.Record); file.Compacted >= l.ckpt.cleaned {
+			return nil
+		}
+	case errors.Is(err, erased.ErrCorrupt):
+		l.e.o.Logger.Warn("cannot read what compaction has removed from a log; a replica that is behind this one will copy it again",
+			"log", l.name, "err", err)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	case l.ckpt.cleaned == 0 && !(l.ckpt.compacted && l.opts().Compact):
+		return nil
+	}
+	worst := ErasedOffsets{Compacted: l.ckpt.cleaned, Producers: l.ckpt.cleaned, Deletes: max(l.ckpt.cleaned, l.replica.ceiling(&l.core))}
+	l.e.o.Logger.Debug("assuming that compaction has removed tombstones", "log", l.name, "below", int64(worst.Deletes))
+	l.assumeErased(func(was Erased) Erased { return was.Raise(worst) })
+	return nil
+}

@@ -1,0 +1,82 @@
+package erased
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"testing"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+func TestResume(t *testing.T) {
+	leader, from := Offsets{Compacted: 90, Deletes: 50, Producers: 70}, Source{Epoch: 3, Removals: 2}
+	copying := Record{}.Inherit(leader, from)
+	for _, c := range []struct {
+		name       string
+		own        Record
+		from       Source
+		start, end batch.Offset
+		want       Step
+	}{
+		{"beyond all offsets", Record{}, from, 0, 90, Continue},
+		{"it has the last removed tombstone", Record{}, from, 0, 50, Inherit},
+		{"it lacks that tombstone", Record{}, from, 0, 49, StartOver},
+		{"empty", Record{}, from, 10, 10, Inherit},
+		{"it began under this leader", copying, from, 0, 10, Continue},
+		{"the leader has removed more since", copying, Source{Epoch: 3, Removals: 3}, 0, 10, StartOver},
+		{"another leader", copying, Source{Epoch: 4, Removals: 2}, 0, 10, StartOver},
+		{"another leader, and it is still empty", copying, Source{Epoch: 4, Removals: 2}, 0, 0, Inherit},
+		{"another leader, and it is beyond the tombstones", copying, Source{Epoch: 4, Removals: 2}, 0, 50, Continue},
+		{"stale", Record{}.MarkStale(50), from, 0, 90, StartOver},
+	} {
+		if got := c.own.Resume(leader, c.from, c.start, c.end); got != c.want {
+			t.Errorf("%s: step %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestShortUntilComplete(t *testing.T) {
+	r := Record{}.Raise(Offsets{Compacted: 90, Deletes: 50, Producers: 70}).MarkStale(100)
+	if !r.Short(99) || r.Short(100) {
+		t.Errorf("%+v: short at 99: %t, at 100: %t", r, r.Short(99), r.Short(100))
+	}
+	if r = r.Complete(60); r.Short(60) || r.Stale || r.Offsets != (Offsets{Compacted: 60, Deletes: 50, Producers: 60}) {
+		t.Errorf("after an unclean election at offset 60: %+v", r)
+	}
+}
+
+var sample = File{Record{Offsets{1, 2, 3}, 4, Source{5, 6}, true, 7}, 8, "t-0"}
+
+func TestFile(t *testing.T) {
+	b := sample.Encode()
+	if got, err := Parse(b); got != sample || err != nil {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if n := testing.AllocsPerRun(10, func() { _, _ = Parse(b) }); n > 1 {
+		t.Errorf("%v allocations, want only the name", n)
+	}
+	for i := range b {
+		flipped := bytes.Clone(b)
+		flipped[i] ^= 1
+		for _, bad := range [][]byte{flipped, b[:i]} {
+			if _, err := Parse(bad); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("%x: %v", bad, err)
+			}
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(sample.Encode())
+	f.Add(File{}.Encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if b = bytes.Clone(b); len(b) >= 12 { // or the checksum would reject nearly everything
+			binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
+		}
+		if file, err := Parse(b); err == nil && (len(b) > MaxBytes || !bytes.Equal(file.Encode(), b)) {
+			t.Errorf("%x decodes to %+v", b, file)
+		}
+	})
+}
