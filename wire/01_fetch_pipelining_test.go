@@ -53,3 +53,23 @@ func TestProducersTag(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestErasedTag pins the encoding of what a leader says about its compaction.
+func TestErasedTag(t *testing.T) {
+	const version = 17
+	want := Erased{Compacted: 4, Deletes: 3, Producers: 2, Removals: 1}
+	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
+		{Tags: &FetchResponseTags{Erased: &want}},
+	}}}}, version)
+	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
+	if tags := "\x01\x92\x4e\x20" + zeros + "\x04" + zeros + "\x03" + zeros + "\x02" + zeros + "\x01"; !bytes.Contains(response, []byte(tags)) {
+		t.Errorf("the response % x lacks % x", response, tags)
+	}
+	var resp FetchResponse
+	if err := resp.Decode(version, response); err != nil || *resp.Topics[0].Partitions[0].Tags.Erased != want {
+		t.Errorf("%+v, %v", resp, err)
+	}
+	if err := (&kmsg.FetchResponse{Version: version}).ReadFrom(response); err != nil {
+		t.Error(err)
+	}
+}

@@ -58,6 +58,9 @@ const tagPipelining = 10000
 // tagProducers is the tag of FetchResponseTags.Producers, another StreamBus extension.
 const tagProducers = 10001
 
+// tagErased is the tag of FetchResponseTags.Erased, another StreamBus extension.
+const tagErased = 10002
+
 // FetchRequestForgottenTopic lists partitions to remove from the fetch session.
 type FetchRequestForgottenTopic struct {
 	Name       []byte // 7 to 12; a view

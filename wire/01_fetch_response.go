@@ -72,6 +72,15 @@ type FetchResponseTags struct {
 	Covers         OffsetRange       // tagPipelining; the part of the leader's log that Records covers; zero is not sent
 	// tagProducers; the leader's producer state below LogStartOffset, opaque; empty is not sent
 	Producers string
+	Erased    *Erased // tagErased; sent with the records of a log that may be compacted
+}
+
+// Erased tells a follower what compaction has removed from its leader's log. The offsets are exclusive.
+type Erased struct {
+	Compacted int64 // records below it may have replaced older ones
+	Deletes   int64 // tombstones and transaction markers below it may be gone
+	Producers int64 // the last batches of expired producers below it may be gone
+	Removals  int64 // changes whenever the leader removes tombstones or markers
 }
 
 // OffsetRange is the half-open range [From, Next).
@@ -302,6 +311,12 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 	if t.Producers != "" {
 		dst[at]++
 		dst = append(prim.AppendUvarint(prim.AppendUvarint(dst, tagProducers), uint32(len(t.Producers))), t.Producers...)
+	}
+	if e := t.Erased; e != nil {
+		dst[at]++
+		dst = append(prim.AppendUvarint(dst, tagErased), 4*8)
+		dst = prim.AppendInt64(prim.AppendInt64(dst, e.Compacted), e.Deletes)
+		dst = prim.AppendInt64(prim.AppendInt64(dst, e.Producers), e.Removals)
 	}
 	return dst
 }

@@ -113,7 +113,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
 		outer := rd.Enter(size)
-		if tag > 2 && tag != tagPipelining && tag != tagProducers || !p.readTag(tag, size, rd) {
+		if tag > 2 && (tag < tagPipelining || tag > tagErased) || !p.readTag(tag, size, rd) {
 			rd.Span(size)
 		}
 		rd.Leave(outer)
@@ -140,6 +140,12 @@ func (p *FetchResponsePartition) readTag(tag uint32, size int, rd *prim.Reader) 
 			return false
 		}
 		p.Tags.Producers = string(rd.Span(size))
+		return true
+	case tagErased:
+		if !rd.Charge(int(unsafe.Sizeof(Erased{}))) {
+			return false
+		}
+		p.Tags.Erased = &Erased{Compacted: rd.Int64(), Deletes: rd.Int64(), Producers: rd.Int64(), Removals: rd.Int64()}
 		return true
 	}
 	if !rd.Charge(int(unsafe.Sizeof(EpochEndOffset{}))) {

@@ -181,6 +181,7 @@ var extensionFields = map[string]bool{
 	"FetchRequestPartition.WindowBytes": true,
 	"FetchResponseTags.Covers":          true,
 	"FetchResponseTags.Producers":       true,
+	"FetchResponseTags.Erased":          true,
 
 	"DescribeShareGroupOffsetsRequestGroup.Details":      true,
 	"DescribeShareGroupOffsetsResponsePartition.Details": true,

@@ -232,8 +232,8 @@ func (p *process) describeLogs(index uint64, all []control.Leadership, deadline 
 	for _, at := range all {
 		switch r := p.replicas[at.Partition]; {
 		case r != nil && r.role.Epoch == at.Epoch:
-			l := reconcile.Describe(&r.role, r.log, r.HighWatermark())
-			l.Suspect, l.Partial = r.log.suspect, r.log.corrupt()
+			l := reconcile.Describe(&r.role, r.log, r.HighWatermark(), r.log.erased)
+			l.Suspect, l.Partial = r.log.suspect || l.Short, r.log.corrupt() || r.log.syncing || l.Short
 			logs[at] = l
 		case errors.Is(p.offline[at.Partition], engine.ErrCorrupt):
 			logs[at] = control.Log{Offline: true}

@@ -12,6 +12,7 @@
 //	session_test.go          the leader's end of it, around replication.Session
 //	repair_test.go           the repair of damaged replicas, around repair.Core
 //	clocks_test.go           wrong clocks, and the time of expiry, around control.Clock
+//	compaction_test.go       the cleaner and the producer state of a compacted topic, around package memlog
 //	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
 //	offsets_test.go          the group coordinator, around group.Offsets, and consumers that commit offsets
 //
@@ -37,6 +38,7 @@
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
 //	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
 //	full_test.go             disks stay full: TestFullDisks
+//	compaction_test.go       keys, tombstones and transactions through absences, moves and rollbacks: TestCompaction
 //
 // Checks:
 //
@@ -87,6 +89,11 @@
 //	V44  A leader that has met a peer expires nothing by a clock that is ahead of the majority's.
 //	V45  No plan or reassignment lowers the replication factor, and only a drain may use fewer racks.
 //	V46  A cordoned broker gets no new replica.
+//	V48  Every copy of a compacted log says the same: its values and open transactions are those of the uncompacted log.
+//	V49  On each replica, a tombstone or marker outlives the records that it ends by delete.retention.ms.
+//	V50  A leader accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
+//
+// In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
 // V1 to V6, V14, V31, V40, V41 and V43 together say that while one intact copy of a record exists, it is neither lost nor
 // served changed.

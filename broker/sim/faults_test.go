@@ -117,7 +117,7 @@ func (w *world) fillDisk() {
 
 // trim applies retention on random leaders.
 func (w *world) trim() {
-	if w.txns != nil {
+	if w.txns != nil || w.mode == compaction {
 		return // the model derives producer state from the records
 	}
 	for _, n := range w.nodes {
@@ -405,7 +405,8 @@ func (w *world) divergence(t *meta.Topic) string {
 					b, index, r.log.flushed, r.log.end, r.core.HighWatermark(), lead.log.end)
 			}
 			from := max(r.log.start, lead.log.start)
-			if !slices.Equal(r.log.read(from, lead.log.end, 1<<30), lead.log.read(from, lead.log.end, 1<<30)) {
+			same := slices.Equal(r.log.read(from, lead.log.end, 1<<30), lead.log.read(from, lead.log.end, 1<<30))
+			if !same && (w.mode != compaction || !w.oracles[key].hasCompacted(r.p.n, r.log)) {
 				return fmt.Sprintf("brokers %d and %d have different records in partition %d", b, at.Leader, index)
 			}
 		}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
@@ -176,13 +177,38 @@ func (s *fetcher) handleResponse(f *fetchSession, response *wire.FetchResponse) 
 	s.changed()
 }
 
-// The following methods implement replication.Replica and partition.Receiver, as partition.Follower does. The model has
-// no compaction, and derives producer state from the records.
+// The following methods implement replication.Replica and partition.Receiver, as partition.Follower does. The model
+// derives producer state from the records.
 
-func (r *replica) Name() string                       { return r.name }
-func (r *replica) Cleaned() batch.Offset              { return 0 }
-func (r *replica) Blank() bool                        { return false }
-func (r *replica) BeginInitialSync(batch.Epoch) error { return nil }
+func (r *replica) Name() string { return r.name }
+
+func (r *replica) Blank() bool {
+	l := r.log
+	return r.p.w.mode == compaction && !slices.Contains(r.role.ISR, r.role.Self) && l.start == l.end &&
+		!(l.syncing && l.syncEpoch == r.role.Epoch)
+}
+
+func (r *replica) BeginInitialSync(epoch batch.Epoch) error {
+	r.log.syncing, r.log.syncEpoch = true, epoch
+	return nil
+}
+
+func (r *replica) Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error {
+	if err := r.Err(); err != nil {
+		return err
+	}
+	r.log.erased = r.log.erased.Inherit(o, from)
+	return nil
+}
+
+func (r *replica) MarkStale(required batch.Offset) error {
+	if err := r.Err(); err != nil {
+		return err
+	}
+	r.log.erased, r.p.applied, r.p.topics[r.at.Topic] = r.log.erased.MarkStale(required), nil, nil
+	r.p.reconcile()
+	return nil
+}
 
 func (r *replica) Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error {
 	defer r.flush()
@@ -196,7 +222,7 @@ func (r *replica) AppendVerified(b batch.Batch, _ partition.Buffer) error {
 	if r.p.n.full {
 		return engine.ErrFull
 	}
-	e := decodeEntry(b)
+	e := r.p.w.decode(b)
 	if err := r.log.receive(e); err != nil {
 		return err
 	}

@@ -14,7 +14,13 @@ type entry struct {
 	base, next batch.Offset
 	epoch      batch.Epoch
 	value      uint64 // stands for its records
+	rewritten  string // the batch, if compaction has changed it
 }
+
+// original returns the entry as it was appended.
+func (e entry) original() entry { e.rewritten = ""; return e }
+
+func (e entry) emptied() bool { return len(e.rewritten) == batch.HeaderSize }
 
 // log models the contract of engine.Log without a disk; TestModel compares the two. Offsets [start, flushed) survive a
 // crash.
@@ -29,6 +35,7 @@ type log struct {
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
 	suspect             bool         // see engine.Replica.Suspect
 	damage
+	cleaning
 	topic meta.UUID // the topic ID, which the log's name does not include
 }
 
@@ -78,7 +85,7 @@ func (l *log) append(epoch batch.Epoch, records int, value uint64) (entry, error
 	if epoch < l.fence {
 		return entry{}, engine.ErrFencedLeader
 	}
-	e := entry{l.end, l.end + batch.Offset(records), epoch, value}
+	e := entry{base: l.end, next: l.end + batch.Offset(records), epoch: epoch, value: value}
 	l.add(e)
 	return e, nil
 }
@@ -113,7 +120,7 @@ func (l *log) truncate(to batch.Offset) {
 	}
 	l.entries = l.entries[:n:n]
 	l.end, l.flushed, l.sending, l.truncations = to, to, 0, l.truncations+1
-	l.high = min(l.high, to)
+	l.high, l.cleaned = min(l.high, to), min(l.cleaned, to)
 	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 	l.dropDamage()
@@ -128,7 +135,8 @@ func (l *log) find(at batch.Offset) int {
 // restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
 	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic,
-		short: l.short, suspect: l.suspect, damage: damage{vouchesFor: l.vouchesFor}}
+		short: l.short, suspect: l.suspect, damage: damage{vouchesFor: l.vouchesFor},
+		cleaning: cleaning{erased: l.erased, cleaned: min(l.cleaned, at), syncing: l.syncing, syncEpoch: l.syncEpoch}}
 }
 
 // trim advances the log start offset.

@@ -91,7 +91,7 @@ func (w *twin) step() error {
 		w.lastOp = fmt.Sprintf("receive %d at %d in epoch %d", n, at, w.epoch)
 		b := w.newBatch(n)
 		b.Stamp(max(at, 0), w.epoch)
-		err, same := replica.Receive(b, nil), w.model.receive(entry{max(at, 0), max(at, 0) + batch.Offset(n), w.epoch, w.values})
+		err, same := replica.Receive(b, nil), w.model.receive(entry{base: b.BaseOffset(), next: b.NextOffset(), epoch: w.epoch, value: w.values})
 		if errors.Is(err, engine.ErrOffsetOutOfRange) && same != nil {
 			return nil
 		}

@@ -174,6 +174,9 @@ func (n *node) start() {
 		p.every(200*time.Millisecond, p.runRepair)
 		p.every(time.Second, p.scrub)
 	}
+	if w.mode == compaction {
+		p.every(150*time.Millisecond, p.compact)
+	}
 	if w.mode == lostTails {
 		p.every(time.Second, p.compareClocks)
 	}

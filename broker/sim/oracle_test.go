@@ -26,6 +26,9 @@ type oracle struct {
 	ackedLocally  []entry        // acknowledged with acks=1 since the last leader change
 	leaderChanges []leaderChange // one per leader change
 
+	table   table // of a compacted topic, below tableAt
+	tableAt batch.Offset
+
 	undrained   []batch.Epoch // in which a corrupt leader gave up without waiting for its followers
 	unwitnessed []int32       // partition epochs in which a survey could ask no intact electable replica
 	excused     bool          // a short replica was elected in one of them
@@ -78,7 +81,7 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 	}
 	grown, next := false, max(from, r.log.start)
 	for _, e := range r.log.read(from, high, 1<<30) {
-		if e.base > next {
+		if e = e.original(); e.base > next && (t.w.mode != compaction || e.base > t.high) {
 			break
 		}
 		next = e.next
@@ -93,7 +96,8 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 		}
 	}
 	// next may be inside a batch, as a log start offset can be
-	if rest := r.log.read(next, r.log.end, 1); next < high && (len(rest) == 0 || rest[0].base > next) {
+	if rest := r.log.read(next, r.log.end, 1); next < high && (t.w.mode != compaction || high > t.high) &&
+		(len(rest) == 0 || rest[0].base > next) {
 		t.w.failf("V4: broker %d, partition %d: the high watermark is %d, but offset %d is missing", r.p.n.id, t.at.Index, high, next)
 	}
 	if grown {
@@ -132,7 +136,7 @@ func (t *oracle) ackLocal(p *process, e entry) {
 
 func (t *oracle) committed(e entry) bool {
 	n := t.find(e.base)
-	return n < len(t.seen) && t.seen[n] == e
+	return n < len(t.seen) && t.seen[n] == e.original()
 }
 
 // leaderChanged checks V35: a planned transfer loses no record that was acknowledged with acks=1.
@@ -200,6 +204,9 @@ func (t *oracle) has(n *node, topic string, from batch.Offset) bool {
 	l := n.logs[logName(topic, t.at.Index)]
 	if l == nil || l.topic != t.at.Topic { // the log belongs to a deleted topic of the same name
 		return t.high == 0
+	}
+	if t.w.mode == compaction {
+		return t.hasCompacted(n, l)
 	}
 	want := t.seen[t.find(max(from, l.start)):]
 	return l.flushed >= t.high && l.start <= t.start && slices.Equal(want, l.read(max(from, l.start), t.high, 1<<30))
@@ -278,7 +285,7 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	}
 	w.oracles[key].checkDurable(i, 0)
 	w.oracles[key].checkReassigned(was, at)
-	if w.mode == lostTails {
+	if w.mode == lostTails || w.mode == compaction {
 		w.oracles[key].checkWhole(i, t.Name, at)
 	}
 }

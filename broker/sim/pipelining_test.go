@@ -38,6 +38,11 @@ const (
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
+
+	deletesRemoved      schedule = "compaction removes a tombstone or a marker"
+	producerForgotten   schedule = "compaction removes the last batch of an expired producer"
+	startedOver         schedule = "a replica resumes below a removed tombstone or marker, and starts over"
+	eligibleStartedOver schedule = "an eligible leader replica starts over"
 )
 
 // schedules lists the required coverage of each mode. Without it, a change of the model could silently stop testing
@@ -49,6 +54,7 @@ var schedules = map[mode][]schedule{
 	layoutChanges: {brokerReplaced},
 	transactions:  {loadBelowMinISR},
 	fullDisks:     {allFull, fullPreferred},
+	compaction:    {deletesRemoved, producerForgotten, startedOver, eligibleStartedOver},
 }
 
 // TestPipelining simulates leaders that fail while followers are ahead of their flush.

@@ -228,6 +228,24 @@ var plantedFull = []bug{
 }
 
 const (
+	erasedRecord = "engine/internal/erased/erased.go"
+	cleaner      = "engine/internal/compact/clean.go"
+)
+
+// plantedCompaction are bugs by which the copies of a compacted log come to differ.
+var plantedCompaction = []bug{
+	{"a replica resumes below a removed tombstone", []edit{{erasedRecord, "case r.Stale, missed && start < end:", "case r.Stale:"}}},
+	{"a removed marker is not recorded", []edit{{cleaner, "st.Markers, st.DeletesEnd = 1, b.NextOffset()", "st.Markers = 1"}}},
+	{"compaction removes the first batch of a leader epoch", []edit{{cleaner, " && !c.beginsEpoch && ", " && "}}},
+	{"a delete horizon of another replica counts", []edit{{cleaner, "return ms, ok && b.NextOffset() <= c.round.Start", "return ms, ok"}}},
+	{"an older batch revives an expired producer with its sequence",
+		[]edit{{"engine/internal/logstate/state.go", "m.Producers.IdleSince(b.ProducerID(), expired):", "false:"}}},
+	{"a new replica does not inherit which producers have expired",
+		[]edit{{erasedRecord, "	r = r.Raise(o)\n", "	r = r.Raise(Offsets{Compacted: o.Compacted, Deletes: o.Deletes})\n"},
+			{erasedRecord, ", leader.Producers > max(end, r.Producers):", ":"}}},
+}
+
+const (
 	sharePersist = "broker/internal/coordination/share/persist.go"
 	shareLease   = "broker/internal/coordination/share/lease.go"
 	shareWindow  = "broker/internal/coordination/share/window/"
@@ -331,7 +349,7 @@ var plans = []struct {
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 	{"^TestLostTails$", plantedLostTails}, {"^TestDamageModel$", plantedReads}, {"^TestLayoutChanges$", plantedLayout},
-	{"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
+	{"^TestCompaction$", plantedCompaction}, {"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
 	{tierTests, plantedTier}, {backupTests, plantedBackup},
 }

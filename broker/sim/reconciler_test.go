@@ -185,7 +185,25 @@ func (x localReplica) Discard(partition.Role, error) error {
 }
 
 func (x localReplica) Log() reconcile.LogState {
-	return reconcile.LogState{Corrupt: x.replica().log.corrupt()}
+	r := x.replica()
+	l := r.log
+	return reconcile.LogState{Corrupt: l.corrupt(), Compacted: x.p.w.mode == compaction && l.start < l.end,
+		Syncing: l.syncing, SameLeader: l.syncing && l.syncEpoch == r.role.Epoch, Erased: l.erased, End: l.end}
+}
+
+// SetAside leaves the empty log that Open would create. The model does not keep the old copy.
+func (x localReplica) SetAside() error {
+	r := x.replica()
+	w, l := x.p.w, r.log
+	w.tracef("broker %d sets partition %d aside: %+v", x.p.n.id, x.at.Index, l.erased)
+	w.cover(startedOver, true)
+	w.cover(eligibleStartedOver, electable(x.to, x.p.n.id))
+	if t := w.oracles[x.at]; !l.short && t.mayLead(x.p.n) {
+		t.failf("V14: broker %d sets partition %d aside, but is electable and has lost nothing", x.p.n.id, x.at.Index)
+	}
+	r.close()
+	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
+	return nil
 }
 
 func (x localReplica) PrepareToLead() error        { return nil }

@@ -101,6 +101,8 @@ func (r *replica) History() partition.History           { return r.log }
 func (r *replica) HighWatermark() batch.Offset          { return r.core.HighWatermark() }
 func (r *replica) ProducerSnapshot(batch.Offset) []byte { return nil }
 
+func (r *replica) Erased() (engine.Erased, bool) { return r.log.erased, r.p.w.mode == compaction }
+
 func (r *replica) Err() error {
 	switch {
 	case r.removed:
@@ -122,9 +124,12 @@ func (r *replica) setRole(role partition.Role) {
 			r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
+	if slices.Contains(role.ISR, role.Self) {
+		r.log.erased = r.log.erased.Complete(r.log.end)
+	}
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
 	if slices.Contains(role.ISR, role.Self) {
-		r.log.suspect = false
+		r.log.suspect, r.log.syncing = false, false
 	}
 	if high := r.core.HighWatermark(); high < r.log.high {
 		r.p.w.failf("V38: broker %d, partition %d: high watermark %d is below the checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
@@ -216,6 +221,10 @@ func insertWaiter(all []waiter, w waiter) []waiter {
 // produce models Partition.Append if all is set, and AppendLocal otherwise. The appending goroutine may be delayed
 // between its steps. done receives the appended entry, which is zero if the append was rejected.
 func (r *replica) produce(records int, all bool, done func(e entry, ok bool)) {
+	if r.p.w.mode == compaction {
+		r.write(1, all, r.nextChange, done)
+		return
+	}
 	r.write(records, all, func() (any, error) { return nil, nil }, done)
 }
 

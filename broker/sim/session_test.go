@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"time"
 
@@ -183,24 +184,37 @@ func (f *fetchSession) Code(err error) wire.ErrorCode {
 	return wire.CodeKafkaStorageError
 }
 
-// valueByte is the position in a batch of the last byte of its first timestamp.
-const valueByte = 34
+// valueByte is the position in a batch of the last byte of its largest timestamp.
+const valueByte = 42
 
 // encode returns an entry as a real batch, with its value as the timestamp. Callers must not modify it.
 func (w *world) encode(e entry) batch.Batch {
+	if e.rewritten != "" {
+		return batch.Batch(e.rewritten)
+	}
 	b := w.encoded[e]
-	if b == nil {
+	if b != nil {
+		return b
+	}
+	if x, ok := w.payloads[e.value].(change); ok {
+		b = x.batch(e.value)
+	} else {
 		var records batch.Builder
 		for range e.next - e.base {
 			records.Add(time.UnixMilli(int64(e.value)), nil, nil)
 		}
 		b = records.Batch()
-		b.Stamp(e.base, e.epoch)
-		w.encoded[e] = b
 	}
+	b.Stamp(e.base, e.epoch)
+	w.encoded[e] = b
 	return b
 }
 
-func decodeEntry(b batch.Batch) entry {
-	return entry{b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), uint64(b.BaseTimestamp())}
+// decode reverses encode.
+func (w *world) decode(b batch.Batch) entry {
+	e := entry{base: b.BaseOffset(), next: b.NextOffset(), epoch: b.LeaderEpoch(), value: uint64(b.MaxTimestamp())}
+	if w.mode == compaction && !bytes.Equal(b, w.encode(e)) {
+		e.rewritten = string(b)
+	}
+	return e
 }

@@ -36,6 +36,7 @@ const (
 	lostTails       mode = "lost-tails"   // disks come back shortened, rolled back or without metadata, and clocks wrong
 	layoutChanges   mode = "layout"       // racks; brokers are cordoned, drained and replaced
 	fullDisks       mode = "full"         // disks are full for a long time; no other faults
+	compaction      mode = "compaction"   // a compacted topic; long absences, moves and rolled-back disks
 )
 
 // simulate runs one seed, and returns the invariant violation or "".
@@ -60,6 +61,8 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		l.brokers++
 	case layoutChanges:
 		l.brokers, l.partitions, l.racks = l.brokers+2, l.partitions+2, 2+rng.IntN(3)
+	case compaction:
+		l.brokers, l.partitions, l.faults = 4, 1+rng.IntN(2), 3+l.faults/3
 	case lostTails:
 		l.brokers += rng.IntN(2)
 	case corruption:
@@ -122,8 +125,11 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		if m == corruption && w.chance(3) {
 			w.fillDisk()
 		}
-		if m == lostTails && w.chance(2) {
+		if (m == lostTails || m == compaction) && w.chance(2) {
 			w.loseTail()
+		}
+		if m == compaction && w.chance(3) {
+			w.absence()
 		}
 		if m == lostTails && w.chance(6) {
 			w.skewClock()
@@ -204,7 +210,7 @@ var defaultSeeds = testenv.Size(250, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -297,7 +303,7 @@ func TestDeterminism(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(3) {
-		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails, layoutChanges} {
+		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails, layoutChanges, compaction} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}

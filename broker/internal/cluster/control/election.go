@@ -21,6 +21,7 @@ type Log struct {
 	Committed  batch.Offset // its high watermark, or 0 if an unclean election has voided that
 	Suspect    bool         // it may have lost its tail since it was last in the ISR
 	Partial    bool         // it is corrupt or in its initial sync, so it may lack records below End
+	Short      bool         // it is known to lack committed records, as while it starts over
 }
 
 // ahead reports whether a log is more up to date than another, as in Raft. Retention may have emptied either.
@@ -136,14 +137,17 @@ type election struct {
 // clean returns a leader that has all committed records. Without one, obstacle says what it takes to get one; it is
 // empty if the election only waits for a broker that is starting.
 func (e election) clean() (leader int32, obstacle string) {
-	witnesses := e.reported(e.complete)
-	absent := slices.DeleteFunc(minus(e.complete, witnesses), func(b int32) bool { return e.logs[b].Offline })
+	witnesses := slices.DeleteFunc(e.reported(e.complete), func(b int32) bool { return e.logs[b].Short })
+	absent := slices.DeleteFunc(minus(e.complete, witnesses), func(b int32) bool { return e.logs[b].Offline || e.logs[b].Short })
 	// Two disks do not lose the same records, so the better of two has all. A single one may be an old snapshot.
 	alone := len(witnesses) < 2
 	if alone && slices.ContainsFunc(e.at.Brokers, func(b int32) bool { _, ok := e.logs[b]; return !ok && e.starting(b) }) {
 		return meta.NoBroker, ""
 	}
 	if leader = e.best(witnesses); leader == meta.NoBroker {
+		if short := e.reported(e.complete); len(short) > 0 {
+			return leader, fmt.Sprintf("the replicas on brokers %v lack committed records, and no other eligible replica is available", short)
+		}
 		return leader, fmt.Sprintf("none of the eligible replicas %v is available", e.complete)
 	}
 	if len(absent) > 0 && (e.refuted(leader) || alone && e.logs[leader].Suspect) {
@@ -183,7 +187,7 @@ func (e election) starting(b int32) bool {
 // refuted reports whether a replica is known to lack committed records.
 func (e election) refuted(b int32) bool {
 	own, ok := e.logs[b]
-	return ok && !own.Offline && slices.ContainsFunc(e.at.Brokers, func(other int32) bool { return e.logs[other].refutes(own) })
+	return ok && !own.Offline && (own.Short || slices.ContainsFunc(e.at.Brokers, func(other int32) bool { return e.logs[other].refutes(own) }))
 }
 
 // best returns the broker with the most up-to-date log, or NoBroker. Among equals it prefers one that is unfenced, then

@@ -30,6 +30,20 @@ func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
 	return engine.ReplicaOf(f.log).BeginInitialSync(epoch)
 }
 
+// Inherit calls engine.Replica.Inherit.
+func (f Follower) Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error {
+	return engine.ReplicaOf(f.log).Inherit(o, from)
+}
+
+// MarkStale calls engine.Replica.MarkStale, and then asks for the replica to be replaced.
+func (f Follower) MarkStale(required batch.Offset) error {
+	err := engine.ReplicaOf(f.log).MarkStale(required)
+	if err == nil && f.peers != nil && f.peers.Stale != nil {
+		f.peers.Stale()
+	}
+	return err
+}
+
 // Receive is the function Receive for this replica. The engine borrows the batches' memory, with one reference to buf
 // for each batch. If buf is nil, the caller must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {

@@ -39,6 +39,8 @@ type Peers struct {
 	// ProposeISR asks the controller to replace the ISR of a role (Kafka: AlterPartition). It must not block or call
 	// the Partition. The result is a new role or a call to Leader.ProposalFailed.
 	ProposeISR func(p *Partition, old Role, isr []int32)
+	// Stale, unless nil, reports that the replica must be replaced (Follower.MarkStale). It must not block.
+	Stale func()
 }
 
 // Open opens or creates the named log as a standalone partition, which this broker leads in the given epoch.
@@ -86,6 +88,9 @@ func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", en
 func (p *Partition) SetRole(r Role) {
 	engine.ReplicaOf(p.log).Fence(r.Epoch)   // first, so that no append of an older epoch can interleave
 	old, pause := p.Role(), p.gate.current() // read now, so that a transfer that starts in the new role stays paused
+	if r.inSync(r.Self) {                    // before it may lead: followers must be able to reach every offset of Erased
+		engine.ReplicaOf(p.log).ConfirmComplete()
+	}
 	high := engine.ReplicaOf(p.log).HighWatermark()
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
@@ -253,6 +258,9 @@ func (p *Partition) History() History { return p.log }
 func (p *Partition) ProducerSnapshot(below batch.Offset) []byte {
 	return engine.ReplicaOf(p.log).ProducerSnapshot(below)
 }
+
+// Erased calls engine.Replica.Erased.
+func (p *Partition) Erased() (engine.Erased, bool) { return engine.ReplicaOf(p.log).Erased() }
 
 // Close fails all waiters with ErrClosed and wakes all readers. Closing or deleting the log is left to the engine.
 func (p *Partition) Close() {

@@ -77,6 +77,11 @@ func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 	if err := r.change(func() error { return p.RestartAt(from.Start) }); err != nil {
 		return err
 	}
+	// The bucket does not record what compaction had removed before the upload.
+	all := engine.ErasedOffsets{Compacted: from.End, Deletes: from.End, Producers: from.End}
+	if err := r.change(func() error { return log.Inherit(all, engine.ErasedSource{}) }); err != nil {
+		return err
+	}
 	receive := func(b batch.Batch) error {
 		return r.change(func() error {
 			switch {

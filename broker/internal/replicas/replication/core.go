@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -41,13 +42,13 @@ type Shared struct {
 }
 
 // Replica is a follower's copy of a partition; partition.Follower documents the methods. It must be comparable. Only
-// Truncate, Restart and BeginInitialSync may block, and a Core calls them only in a Realignment.
+// the last group of methods may block, and a Core calls them only in a Realignment.
 type Replica interface {
 	Name() string
 	Role() *partition.Role
 	History() partition.History
 	HighWatermark() batch.Offset
-	Cleaned() batch.Offset // the log is compacted up to here
+	Erased() (engine.Erased, bool)
 	Err() error
 	Blank() bool
 
@@ -61,6 +62,8 @@ type Replica interface {
 	Truncate(epoch batch.Epoch, d partition.Diverged) error
 	Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error
 	BeginInitialSync(epoch batch.Epoch) error
+	Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error
+	MarkStale(required batch.Offset) error
 }
 
 // Core decides what a follower fetches from one leader, and what it does with the responses. It has no clock, socket or

@@ -17,6 +17,7 @@
 //	core.go          Core: the follower's state of each partition, and what the next fetch names
 //	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log, and the refusal to truncate committed records
+//	erased.go        whether a replica may continue from a compacted log, and what it inherits
 //	throttle.go      replication quotas, and the sizes of responses and windows
 //
 // The shell around Core:
@@ -50,4 +51,6 @@
 //	F5  A probe is sent only when the whole log is flushed, so the leader's divergence check covers all of it.
 //	F6  A replica has at most one realignment, and appends nothing until that has ended. A late one would delete records
 //	    that the replica has acknowledged since.
+//	F7  Records are appended only if engine.Erased.Resume allows it. A stale replica appends nothing more, and package
+//	    reconcile replaces it.
 package replication

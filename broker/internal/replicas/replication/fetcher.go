@@ -8,7 +8,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -38,7 +37,6 @@ type followed struct {
 }
 
 func (f followed) Name() string                     { return f.Log().Name() }
-func (f followed) Cleaned() batch.Offset            { return engine.ReplicaOf(f.Log()).Cleaned() }
 func (f followed) AwaitFlush(end batch.Offset) bool { return f.Follower.AwaitFlush(f.reader, end) }
 
 func newFetcher(m *Manager, leader int32) *fetcher {

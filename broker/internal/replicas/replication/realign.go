@@ -26,6 +26,9 @@ type realignments struct {
 // realignmentFor returns the operation that a response requires to realign the log with the leader's, or nil if it
 // needs none.
 func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
+	if resume := c.resumption(r, epoch, in); resume != nil {
+		return resume // drops the records, which the leader resends
+	}
 	start, reason := batch.Offset(in.LogStartOffset), "the fetch offset is outside the leader's log"
 	switch {
 	case in.Tags.DivergingEpoch != nil:
@@ -33,7 +36,7 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 		if c.refuses(r, epoch, d, start) {
 			return func() error { return errCommitted }
 		}
-		if d.CanTruncate(r.log, start, r.Cleaned()) {
+		if erased, _ := r.Erased(); d.CanTruncate(r.log, start, erased.Compacted) {
 			return func() error { return c.truncate(r, epoch, d) }
 		}
 		reason = "the log diverged from the leader's in a range that was deleted or compacted"

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -16,6 +17,7 @@ type Source interface {
 	History() partition.History
 	HighWatermark() batch.Offset
 	ProducerSnapshot(below batch.Offset) []byte
+	Erased() (engine.Erased, bool)
 }
 
 // Host is the shell around a Session. RecordFetch and Await are those of partition.Leader.
@@ -226,7 +228,8 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 		s.await(c, next) // the log may end with offsets that were compacted away
 		return 0
 	}
-	s.add(out, c, size).Covers = wire.OffsetRange{From: int64(from), Next: int64(next)}
+	tags := s.add(out, c, size)
+	tags.Covers, tags.Erased = wire.OffsetRange{From: int64(from), Next: int64(next)}, erasedTag(c.p)
 	c.filled = s.fills
 	if c.progress.Sent(next, size); c.progress.Paused() {
 		s.pause(c)

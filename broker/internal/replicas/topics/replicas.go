@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/base/statelog"
@@ -24,9 +25,10 @@ type replicaManager struct {
 	store   *meta.Store
 	log     *slog.Logger
 	states  *statelog.Logger
-	free    func() // called when a truncation that blocked StopFetching is done
+	free    func() // wakes the reconciler, as when a truncation that blocked StopFetching is done
 
-	approvals sync.Map // of control.Partition to reconcile.Approval
+	foundStale atomic.Bool // a replica has become stale since the last image was applied
+	approvals  sync.Map    // of control.Partition to reconcile.Approval
 }
 
 // apply opens, updates or deletes the local replica of one partition. changed is reconcile.Result.Changed.
@@ -86,6 +88,9 @@ func (r *localReplica) Open(role partition.Role) error {
 	peers := &partition.Peers{Lag: m.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
 		m.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, PartitionEpoch: was.PartitionEpoch, ISR: isr},
 			partition.Leader{Partition: p}.ProposalFailed)
+	}, Stale: func() {
+		m.foundStale.Store(true)
+		m.free()
 	}}
 	p, err := partition.OpenAs(m.engine, r.name(), role, o, peers)
 	if r.failed = err != nil; r.failed {
@@ -112,6 +117,8 @@ func (r *localReplica) Log() reconcile.LogState {
 	log := r.p.Log()
 	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compacted: r.topic.options.Compact && log.StartOffset() < log.EndOffset()}
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
+	s.Erased, _ = r.p.Erased()
+	s.End = log.EndOffset()
 	return s
 }
 
@@ -137,6 +144,18 @@ func (r *localReplica) StartFetching(leader int32, rebuild bool) {
 }
 
 func (r *localReplica) StopFetching() bool { return r.m.StopFetching(r.p, r.m.free) }
+
+func (r *localReplica) SetAside() error {
+	kept, err := r.m.engine.SetAside(r.name())
+	if r.failed = err != nil; r.failed {
+		return err
+	}
+	r.p.Close()
+	r.m.states.Change("set replica aside", r.name(), "it is replicated again; the old copy is kept until the new one is in sync", "dir", kept)
+	past := r.traffic()
+	r.slot = slot{past: &past}
+	return nil
+}
 
 func (r *localReplica) Delete() error {
 	to := r.topic.Replicas[r.index]

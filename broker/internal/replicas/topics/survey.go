@@ -27,7 +27,9 @@ func (c *Catalog) Logs(all []control.Leadership) map[control.Leadership]control.
 func describeLog(p *partition.Partition) control.Log {
 	replica := engine.ReplicaOf(p.Log())
 	syncing, _ := replica.InitialSync(p.Epoch())
-	l := reconcile.Describe(p.Role(), p.Log(), p.HighWatermark())
-	l.Suspect, l.Partial = replica.Suspect(), syncing || hasCorruptRecords(p)
+	erased, _ := replica.Erased()
+	l := reconcile.Describe(p.Role(), p.Log(), p.HighWatermark(), erased)
+	// A controller of an older release does not know Short.
+	l.Suspect, l.Partial = replica.Suspect() || l.Short, syncing || hasCorruptRecords(p) || l.Short
 	return l
 }

@@ -105,6 +105,17 @@ func (t *Topic) needsRetry() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool { return s.err != nil && !errors.Is(s.err, engine.ErrCorrupt) })
 }
 
+// hasStaleReplica reports whether an open partition must be replaced.
+func (t *Topic) hasStaleReplica() bool {
+	return slices.ContainsFunc(t.slots, func(s slot) bool {
+		if s.p == nil {
+			return false
+		}
+		erased, _ := s.p.Erased()
+		return erased.Stale
+	})
+}
+
 // staleMinISR reports whether an open partition's min ISR differs from the current settings.
 func (t *Topic) staleMinISR(v *config.View) bool {
 	minISR := MinISR(v, t.Topic)

@@ -63,6 +63,10 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 			open[t.ProducerID] = t
 		}
 	} else {
+		end := l.pointer.End // the bucket does not record what compaction had removed before the upload
+		if err := l.replica.Inherit(engine.ErasedOffsets{Compacted: end, Deletes: end, Producers: end}, engine.ErasedSource{}); err != nil {
+			return err
+		}
 		err := download(ctx, o, p, contents, func(b batch.Batch, aborted []format.Aborted) error {
 			if downloaded(len(b)); b.NextOffset() <= l.pointer.Start {
 				return nil

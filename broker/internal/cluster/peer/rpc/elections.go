@@ -35,13 +35,14 @@ type Log struct {
 	Committed  batch.Offset `json:"Committed"`
 	Suspect    bool         `json:"Suspect,omitzero"`
 	Partial    bool         `json:"Partial,omitzero"`
+	Short      bool         `json:"Short,omitzero"`
 }
 
 // FromLogs converts reports to their message, in the order of the terms.
 func FromLogs(all []control.Leadership, logs map[control.Leadership]control.Log) (out Logs) {
 	for _, t := range all {
 		if l, ok := logs[t]; ok {
-			out = append(out, Log{fromLeadership(t), l.Offline, l.LastEpoch, l.Start, l.End, l.Committed, l.Suspect, l.Partial})
+			out = append(out, Log{fromLeadership(t), l.Offline, l.LastEpoch, l.Start, l.End, l.Committed, l.Suspect, l.Partial, l.Short})
 		}
 	}
 	return out
@@ -52,7 +53,7 @@ func (all Logs) Control() map[control.Leadership]control.Log {
 	logs := make(map[control.Leadership]control.Log, len(all))
 	for _, l := range all {
 		logs[l.Leadership.control()] = control.Log{Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
-			Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial}
+			Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial, Short: l.Short}
 	}
 	return logs
 }

@@ -93,7 +93,7 @@ var samples = map[int8][2]any{
 		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},
 
 	CallSurvey: {Survey{42, FromLeaderships(terms)}, FromLogs(terms, map[control.Leadership]control.Log{
-		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true}})},
+		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true, Short: true}})},
 	CallObject: {Objections{2, 17, objections}, Conflicts(objections)},
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
 		SchemaRecords{Batches: []byte("batches"), Next: 8, End: 9, Settled: true}},

@@ -32,6 +32,9 @@ type Replica interface {
 	// StopFetching returns when no more responses will be applied. It returns false while the log is still being
 	// truncated, and the shell applies the partition again when that is done.
 	StopFetching() bool
+	// SetAside closes a replica that does not fetch, and moves its log out of the way (engine.Engine.SetAside). After an
+	// error the replica is still open.
+	SetAside() error
 	// Delete stops fetching, closes the replica and deletes its log.
 	Delete() error
 }
@@ -41,6 +44,8 @@ type LogState struct {
 	Corrupt             bool // it has corrupt records
 	Compacted           bool // it has records, and its topic is compacted
 	Syncing, SameLeader bool // see partition.Follower.InitialSync
+	Erased              engine.Erased
+	End                 batch.Offset
 }
 
 // Approval permits replacing a corrupt log: in an epoch, its leader has verified that it has every committed record
@@ -107,10 +112,32 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 		}
 		r.SetRole(role)
 	}
+	if role.Follows() && !slices.Contains(to.ISR, node) && r.Log().Erased.Stale {
+		return startOver(r, role)
+	}
 	if now.Changed && role.Follows() {
 		r.StartFetching(to.Leader, mustRebuild(r, node, to))
 	}
 	return now, nil
+}
+
+// startOver sets a stale replica aside, and fetches it again. It may be an eligible leader replica: a partition below min
+// ISR could otherwise never recover. Describe keeps it from being elected until it has caught up.
+func startOver(r Replica, role partition.Role) (Result, error) {
+	if !r.StopFetching() {
+		return Result{Offline: ErrTruncating}, nil
+	}
+	err := r.SetAside()
+	if err == nil {
+		err = r.Open(role)
+	}
+	switch {
+	case errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrClosed):
+		return Result{}, err
+	case err == nil:
+		r.StartFetching(role.Leader, false)
+	}
+	return Result{Offline: err, Changed: true}, nil
 }
 
 // open opens a replica. A corrupt log is replaced by an empty one if that is approved.
@@ -138,19 +165,22 @@ func prepareToLead(r Replica, role partition.Role) error {
 // removed tombstones and transaction markers on its own schedule. So this replica may lack a tombstone that the
 // previous leader had yet to send and the next leader has removed. Under the leader that it started with, it continues,
 // even after a restart.
+//
+// It also applies to a log that lacks records in favor of ones above its end, which an unclean election may have voided.
 func mustRebuild(r Replica, node int32, to meta.Replicas) bool {
 	if Electable(to, node) {
 		return false
 	}
 	log := r.Log()
-	return log.Corrupt && replaceable(r, node, to) ||
+	voided := log.Erased.Compacted > log.End && log.Erased.Source.Epoch < control.LastUnclean(to.Epoch)
+	return log.Corrupt && replaceable(r, node, to) || log.Compacted && voided ||
 		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
 }
 
 // Describe returns the offsets of a replica's report for an election. high is its high watermark.
-func Describe(role *partition.Role, log partition.History, high batch.Offset) control.Log {
+func Describe(role *partition.Role, log partition.History, high batch.Offset, erased engine.Erased) control.Log {
 	at := role.Position(log)
-	return control.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
+	return control.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End, Short: erased.Short(at.End),
 		Committed: partition.Committed(log, high, control.LastUnclean(at.Epoch))}
 }
 

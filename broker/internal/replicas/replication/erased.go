@@ -1,0 +1,82 @@
+package replication
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// errStale makes a replica back off until it has been replaced.
+var errStale = errors.New("the leader has removed tombstones or transaction markers that this replica has not received")
+
+// resumption returns what a replica must do before it appends the records of a response (F7), or nil.
+func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
+	if in.ErrorCode != wire.CodeNone || len(in.Records) == 0 {
+		return nil
+	}
+	own, _ := r.Erased()
+	e := in.Tags.Erased
+	if e == nil && !own.Stale {
+		return c.assumeErased(r, own, epoch, in)
+	} else if e == nil {
+		e = new(wire.Erased)
+	}
+	leader := engine.ErasedOffsets{Compacted: batch.Offset(e.Compacted), Deletes: batch.Offset(e.Deletes), Producers: batch.Offset(e.Producers)}
+	from, end := engine.ErasedSource{Epoch: epoch, Removals: e.Removals}, r.log.EndOffset()
+	switch step := own.Resume(leader, from, r.log.StartOffset(), end); {
+	case step == engine.ResumeContinue:
+		return nil
+	case step == engine.ResumeInherit:
+		return func() error { return r.Inherit(leader, from) }
+	case own.Stale || c.inSync(r): // a member of the ISR gives up no record; the leader removes it when it lags
+		return func() error { return errStale }
+	}
+	return func() error {
+		if err := r.MarkStale(leader.Deletes); err != nil {
+			return err
+		}
+		c.LogChange("replica is stale and starts over", r.Name(), errStale.Error(), "epoch", epoch, "leader", c.leader,
+			"end_offset", end, "removed_below", leader.Deletes)
+		return errStale
+	}
+}
+
+// assumeErased is resumption for a leader of an older release, which does not say what it has removed. The replica
+// continues, as that release's do, but passes on that anything committed may be missing.
+func (c *Core) assumeErased(r *replica, own engine.Erased, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
+	high := batch.Offset(in.HighWatermark)
+	if high <= own.Deletes || high <= r.log.EndOffset() || c.inSync(r) || compactedUpTo(in.Records, r.log.EndOffset()) <= own.Deletes {
+		return nil
+	}
+	return func() error {
+		return r.Inherit(engine.ErasedOffsets{Compacted: high, Deletes: high, Producers: high}, engine.ErasedSource{Epoch: epoch})
+	}
+}
+
+// compactedUpTo returns the offset after the last record that batches lack, if they continue a log at end; 0 if none.
+func compactedUpTo(batches []byte, end batch.Offset) (missing batch.Offset) {
+	for len(batches) > 0 {
+		b, err := batch.First(batches)
+		if err != nil {
+			break // Receive reports it
+		}
+		if b.Count() <= b.LastOffsetDelta() {
+			missing = b.NextOffset()
+		} else if b.BaseOffset() > end {
+			missing = b.BaseOffset()
+		}
+		batches, end = batches[len(b):], b.NextOffset()
+	}
+	return missing
+}
+
+// erasedTag returns what a response with records says about the leader's log, or nil. The caller has read the records.
+func erasedTag[P Source](p P) *wire.Erased {
+	e, ok := p.Erased()
+	if !ok {
+		return nil
+	}
+	return &wire.Erased{Compacted: int64(e.Compacted), Deletes: int64(e.Deletes), Producers: int64(e.Producers), Removals: e.Removals}
+}
