@@ -154,7 +154,7 @@ func (m *orderModel) runAt(w *Window, o batch.Offset) Run {
 func (m *orderModel) load(s snapshot) *Window {
 	w, err := Decode(s.start, s.runs, m.now, &m.p)
 	if err != nil {
-		m.t.Fatal(err)
+		m.violation("S4: the saved state does not open: %v", err)
 	}
 	return w
 }
