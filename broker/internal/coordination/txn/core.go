@@ -172,7 +172,10 @@ func (t *Txn) nowMs() int64 { return t.limits.wall(t.now).UnixMilli() }
 
 // write starts a transition. It calls then with nil once the record is durable, or with the error if the write failed.
 func (t *Txn) write(next Meta, then func(err error)) {
-	next.PreviousID = t.meta.ID
+	// A retried InitProducerId is no transition, and the next retry may still carry the previous producer ID.
+	if next.State != Empty || next.Producer != t.meta.Producer {
+		next.PreviousID = t.meta.ID
+	}
 	next.UpdatedMs = t.nowMs()
 	t.pending = &pending{next: next, at: t.now, then: then}
 	t.emit(Write{Meta: next})

@@ -218,3 +218,28 @@ func TestExpiry(t *testing.T) {
 		t.Errorf("parked request: %+v", l.results[l.ticket])
 	}
 }
+
+// TestInitRetriesAfterRotation loses any number of responses, and the coordinator, after the producer ID has rotated.
+func TestInitRetriesAfterRotation(t *testing.T) {
+	old, next := Producer{7, lastEpoch}, Producer{101, 0}
+	for name, rotate := range map[string]func(*harness){
+		"by InitProducerId": func(l *harness) { l.end(old, true, 1) },
+		"by EndTxn":         func(l *harness) { l.end(old, true, 2) },
+		"by an abort":       func(l *harness) { l.init(&old) },
+	} {
+		l := harnessAt(t, meta(Ongoing, old.ID, old.Epoch, 2))
+		rotate(l)
+		for attempt := range 4 {
+			if a := l.init(&old); a.Err != nil || a.Producer != next {
+				t.Fatalf("%s, attempt %d: %+v", name, attempt, a)
+			}
+			m, err := decodeValue(appendValue(nil, &l.writes[len(l.writes)-1].Meta, 2))
+			if err != nil {
+				t.Fatal(err)
+			}
+			l = harnessAt(t, m)
+		}
+		l.init(nil)
+		checkErr(t, name+", after a new producer", l.init(&old).Err, ErrFenced)
+	}
+}
