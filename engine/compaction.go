@@ -118,7 +118,8 @@ func (x maintenanceLock) compact(c *compaction) error {
 }
 
 // cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
-// active, and so does the last nonempty one, which checkpoints refer to.
+// active, and so does the one that checkpoints refer to. That is the last nonempty one, unless MaxCompactionLag demands
+// its compaction although no record may follow. Then the checkpoint that begins a round refers to its successor.
 func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list []*logSegment, segs []compact.Segment) {
 	l := x.l
 	l.mu.Lock()
@@ -127,6 +128,11 @@ func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list [
 	for i, p := range l.segments.list {
 		if p.seg.Size() > 0 {
 			last = i
+		}
+	}
+	if all := l.segments.list; l.opts().MaxCompactionLag > 0 && last+1 < len(all) && all[last].seg.Sealed() {
+		if last++; !all[last].anchor {
+			all[last].anchor, all[last].dirty, l.ckpt.dirDirty = true, true, true // its file must be durable first
 		}
 	}
 	for i, p := range l.segments.list {

@@ -530,3 +530,56 @@ func trimAndClose(t *testing.T, n int64) (more bool) {
 	}
 	return true
 }
+
+// With a maximum lag, a rolled segment is compacted although no record follows it. A power cut at any operation of that
+// compaction, or after the next append, leaves a log that opens whole.
+func TestQuietLogIsCompacted(t *testing.T) {
+	for _, durability := range []Durability{Fsync, PageCache} {
+		for n, done := int64(0), false; !done; n++ {
+			rng := rand.New(rand.NewPCG(1, uint64(n)))
+			mem, cut := disk.NewMem(), &cutter{}
+			cut.left.Store(1 << 40)
+			var late atomic.Int64
+			o := crashOptions(disk.Inject(mem, cut.rule))
+			o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<14, 1<<40, time.Hour
+			o.Now = func() time.Time { return time.UnixMilli(young + late.Load()) }
+			w := newWatcher()
+			lo := LogOptions{Observer: w, Durability: durability, SegmentBytes: 2000, SegmentAge: time.Minute, Compact: true,
+				MinDirtyRatio: 1, MaxCompactionLag: time.Minute}
+			e := mustOpen(t, o)
+			l := mustLog(t, e, "t-0", lo)
+			appendAll(t, l, w, keyed("kept", "1", young), keyed("deleted", "secret", young), keyed("deleted", "", young))
+			for _, elapsed := range []time.Duration{time.Second, time.Hour} { // the first check dates the segment
+				e.housekeeper.check(e.vol.SteadyTime(), elapsed)
+			}
+			awaitSealed(t, l)
+			c, _ := l.locks.lockMaintenance()
+			late.Store(2 * time.Minute.Milliseconds())
+			cut.left.Store(n)
+			err := c.compact(&compaction{mapBytes: o.CleanerBytes})
+			done = err == nil && !cut.off.Load()
+			cut.left.Store(1 << 40)
+			c.unlock()
+
+			reopen := func(want map[string]string, end batch.Offset) {
+				t.Helper()
+				after := mustOpen(t, crashOptions(mem.Crash(rng, []float64{0, 0.5, 1}[rng.IntN(3)])))
+				l := mustLog(t, after, "t-0", LogOptions{Compact: true, MinDirtyRatio: 1})
+				got, records := latest(t, l)
+				if !maps.Equal(got, want) || l.EndOffset() != end || done && records != int(end)-1 {
+					t.Fatalf("cut at operation %d: %v in %d records, up to offset %d", n, got, records, l.EndOffset())
+				}
+				if found, err := after.Verify(nil); err != nil || len(found) > 0 {
+					t.Fatalf("cut at operation %d: %v, %v", n, found, err)
+				}
+				_ = after.Close()
+			}
+			reopen(map[string]string{"kept": "1"}, 3)
+			if done && durability == Fsync {
+				appendAll(t, l, w, keyed("next", "2", young))
+				reopen(map[string]string{"kept": "1", "next": "2"}, 4)
+			}
+			_ = e.Close()
+		}
+	}
+}
