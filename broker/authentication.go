@@ -51,7 +51,7 @@ func (l *authentication) byListener(ctx context.Context) (map[string]*api.SASLCo
 			Delay: millis(c, "connection.failed.authentication.delay.ms"),
 		}
 		for _, mechanism := range x.Mechanisms {
-			x.MaxLife[mechanism] = durationOf(c.ForMechanism(listener.Name, mechanism, "connections.max.reauth.ms").Num)
+			x.MaxLife[mechanism] = config.Millis(c.ForMechanism(listener.Name, mechanism, "connections.max.reauth.ms").Num)
 		}
 		if c.UsesOAuth(listener) {
 			tokens, err := l.tokens(ctx, listener)
@@ -83,7 +83,7 @@ func (l *authentication) tokens(ctx context.Context, listener config.Listener) (
 		AnyIssuer: get("sasl.oauthbearer.allow.unverified.issuer").On, AnyAudience: get("sasl.oauthbearer.allow.unverified.audience").On,
 		Subject: get("sasl.oauthbearer.sub.claim.name").Raw, Prefix: get("sasl.oauthbearer.principal.prefix").Raw,
 		Groups: get(config.GroupsClaim).Raw,
-		Skew:   time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
+		Skew:   config.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num, time.Second), Now: l.now,
 	}, nil
 }
 

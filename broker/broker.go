@@ -203,9 +203,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	b.startRepair()
 	b.openBackups()
 	b.quotas = quota.New(quota.Windows{
-		Num: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second,
+		Num: c.Int("quota.window.num"), Size: config.Duration(c.Long("quota.window.size.seconds"), time.Second),
 		ControllerNum:  c.Int("controller.quota.window.num"),
-		ControllerSize: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
+		ControllerSize: config.Duration(c.Long("controller.quota.window.size.seconds"), time.Second),
 	})
 	store.Watch(func(i *meta.Image) { b.quotas.Set(i.Quotas) })
 	b.authorizer = openAuthorizer(c, store, b.o.Logger)
@@ -257,17 +257,10 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	return store, err
 }
 
-// millis returns a duration setting. Kafka configurations express "never" as a negative or huge value, which becomes a
-// century.
+// millis returns a duration setting.
 func millis(c *config.Config, key string) time.Duration { return durationOf(c.Long(key)) }
 
-func durationOf(ms int64) time.Duration {
-	const century = 100 * 365 * 24 * time.Hour
-	if ms < 0 || ms > century.Milliseconds() {
-		return century
-	}
-	return time.Duration(ms) * time.Millisecond
-}
+func durationOf(ms int64) time.Duration { return config.Millis(ms) }
 
 // serve starts the client listeners and periodic tasks, and waits until the broker is ready.
 func (b *Broker) serve(ctx context.Context) error {
@@ -318,7 +311,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		memoryLimit: b.memory.Connections, segments: b.engine.OpenSegments}
 	b.descriptors.server.Store(b.server)
 	b.topics.Live().Watch(func(v *config.View) {
-		b.engine.SetProducerExpiration(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
+		b.engine.SetProducerExpiration(config.Millis(v.Long("producer.id.expiration.ms")))
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
 		conns.limit()
 	})

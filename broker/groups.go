@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"math"
 	"sync"
 	"time"
 
@@ -84,11 +83,8 @@ var migrations = map[string]group.Migration{
 }
 
 func (c *coordination) offsetsRetention() time.Duration {
-	return time.Duration(min(c.topics.Live().View().Long("offsets.retention.minutes"), maxMinutes)) * time.Minute
+	return config.Duration(c.topics.Live().View().Long("offsets.retention.minutes"), time.Minute)
 }
-
-// maxMinutes is the most that a time.Duration holds.
-const maxMinutes = int64(math.MaxInt64 / time.Minute)
 
 func (c *coordination) groupSettings(id string) group.Settings {
 	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings[id]
@@ -98,5 +94,5 @@ func (c *coordination) groupSettings(id string) group.Settings {
 }
 
 func groupMillis(v *config.View, own map[string]string, key string) time.Duration {
-	return time.Duration(v.Group(own, key).Num) * time.Millisecond
+	return config.Millis(v.Group(own, key).Num)
 }

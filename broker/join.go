@@ -190,7 +190,7 @@ func rebalanceInterval(c *config.Config) time.Duration {
 	if !c.Bool("auto.leader.rebalance.enable") {
 		return 0
 	}
-	return time.Duration(c.Long("leader.imbalance.check.interval.seconds")) * time.Second
+	return config.Duration(c.Long("leader.imbalance.check.interval.seconds"), time.Second)
 }
 
 // outOfSyncReplicas counts a broker's replicas that have a leader and are not in the ISR. One that a reassignment is

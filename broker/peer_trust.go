@@ -81,7 +81,7 @@ func (t *peerTrust) follow(settings *config.Live) {
 // currentGrace returns the grace period. Until follow, the last dynamic value that this broker saw stands in for settings.
 func (t *peerTrust) currentGrace() certs.Grace {
 	if t.settings != nil {
-		period := durationOf(t.settings.View().Long(caGraceKey))
+		period := config.Millis(t.settings.View().Long(caGraceKey))
 		return certs.Grace{Period: period, Dynamic: period != t.static}
 	}
 	if last := t.Grace(); last.Dynamic {

@@ -25,7 +25,7 @@ func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, erro
 	const caKey, tokenKey = "sasl.oauthbearer.jwks.ca.file", "sasl.oauthbearer.jwks.token.file"
 	o := jwks.Options{
 		URL:       c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.url").Raw,
-		Refresh:   durationOf(c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.refresh.ms").Num),
+		Refresh:   config.Millis(c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.refresh.ms").Num),
 		TokenFile: c.OAuth(listener, tokenKey).Raw,
 	}
 	if path := c.OAuth(listener, caKey).Raw; path != "" {

@@ -122,7 +122,7 @@ type Remote struct {
 
 // Remote returns the settings for tiered storage.
 func (v *View) Remote() Remote {
-	ms := func(name string) time.Duration { return time.Duration(min(v.Long(name), maxMillis)) * time.Millisecond }
+	ms := func(name string) time.Duration { return Millis(v.Long(name)) }
 	return Remote{
 		Enabled:                v.static.tiered,
 		UploadInterval:         ms("remote.upload.interval.ms"),

@@ -37,7 +37,7 @@ type OffsetReset struct {
 // Share returns the settings of a share group whose overrides are set (meta.Image.GroupSettings). It parses them on
 // each call.
 func (v *View) Share(set map[string]string) Share {
-	millis := func(name string) time.Duration { return time.Duration(v.bounded(set, name)) * time.Millisecond }
+	millis := func(name string) time.Duration { return Millis(v.bounded(set, name)) }
 	reset, _ := parseOffsetReset(v.Group(set, "share.auto.offset.reset").Raw)
 	backoff := millis("share.redelivery.backoff.ms")
 	return Share{

@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -21,8 +20,8 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	policy := v.Topic(set, "cleanup.policy").Items
 	o := engine.LogOptions{
 		SegmentBytes:       min(max(num("segment.bytes"), minSegmentBytes), segmentBytesForIndex(num("segment.index.bytes"), interval)),
-		SegmentAge:         duration(num("segment.ms")),
-		SegmentJitter:      duration(num("segment.jitter.ms")),
+		SegmentAge:         limit(num("segment.ms")),
+		SegmentJitter:      config.Millis(num("segment.jitter.ms")),
 		IndexIntervalBytes: int(interval),
 		MaxBatchBytes:      int(max(num("max.message.bytes"), 1)), // the engine reads 0 as its default
 		Levels:             levelsOf(v, set),
@@ -31,13 +30,12 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	}
 	if o.Compact = slices.Contains(policy, "compact"); o.Compact {
 		o.MinDirtyRatio = max(v.Topic(set, "min.cleanable.dirty.ratio").Real, 1e-9) // the engine reads 0 as its default
-		o.MinCompactionLag = duration(num("min.compaction.lag.ms"))
-		o.MaxCompactionLag = duration(num("max.compaction.lag.ms"))
+		o.MinCompactionLag = config.Millis(num("min.compaction.lag.ms"))
+		o.MaxCompactionLag = limit(num("max.compaction.lag.ms"))
 		if lag := o.MaxCompactionLag; lag > 0 && (o.SegmentAge == 0 || lag < o.SegmentAge) {
 			o.SegmentAge = lag // only rolled segments are compacted (KIP-354)
 		}
-		const most = int64(math.MaxInt64 / time.Millisecond)
-		o.DeleteRetention = time.Duration(max(min(num("delete.retention.ms"), most), 1)) * time.Millisecond
+		o.DeleteRetention = config.Millis(max(num("delete.retention.ms"), 1))
 	}
 	if internal {
 		o.MaxBatchBytes = max(o.MaxBatchBytes, minInternalBatch)
@@ -51,10 +49,7 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	// delete records that the source still serves.
 	if slices.Contains(policy, "delete") && !v.Topic(set, "mirror.enable").On {
 		o.RetentionBytes = max(num("retention.bytes"), 0)
-		ms := num("retention.ms")
-		if o.RetentionTime = duration(ms); ms == 0 {
-			o.RetentionTime = time.Millisecond // the engine reads 0 as unlimited
-		}
+		o.RetentionTime = limit(num("retention.ms"))
 	}
 	return o
 }
@@ -115,16 +110,16 @@ func durability(messages, ms int64) (engine.Durability, time.Duration) {
 	switch {
 	case messages <= 1 || ms == 0:
 		return engine.Fsync, 0
-	case duration(ms) > 0:
-		return engine.Interval, duration(ms)
+	case limit(ms) > 0:
+		return engine.Interval, limit(ms)
 	}
 	return engine.PageCache, 0
 }
 
-// duration converts milliseconds. Negative and overflowing values become 0, which means unlimited.
-func duration(ms int64) time.Duration {
-	if ms < 0 || ms > int64(math.MaxInt64/time.Millisecond) {
-		return 0
+// limit converts an upper bound in milliseconds for the engine, which reads 0 as unlimited.
+func limit(ms int64) time.Duration {
+	if d := config.Millis(ms); d < config.Forever {
+		return max(d, time.Millisecond)
 	}
-	return time.Duration(ms) * time.Millisecond
+	return 0
 }

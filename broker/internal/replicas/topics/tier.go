@@ -21,6 +21,8 @@ type Tier struct {
 	Enabled      bool
 	CopyDisabled bool // nothing more is uploaded (KIP-950)
 	Compact      bool // the local log is complete, and the bucket is its backup
+	// MaxCompactionLag is as in engine.LogOptions. It also limits how long the bucket keeps what compaction has removed.
+	MaxCompactionLag time.Duration
 	// The total retention, as in engine.LogOptions. The engine applies only the local one.
 	RetentionBytes int64
 	RetentionTime  time.Duration
@@ -36,7 +38,7 @@ func tierOf(v *config.View, i *meta.Image, t *meta.Topic, o *engine.LogOptions) 
 	if !i.Tiered() || !remote.Enabled || t.Name == TransactionsTopic { // a restore ends all transactions
 		return Tier{}
 	}
-	tier := Tier{Enabled: true, CopyDisabled: remote.CopyDisabled, Compact: o.Compact,
+	tier := Tier{Enabled: true, CopyDisabled: remote.CopyDisabled, Compact: o.Compact, MaxCompactionLag: o.MaxCompactionLag,
 		RetentionBytes: o.RetentionBytes, RetentionTime: o.RetentionTime}
 	o.Tiered, o.RetentionBytes, o.RetentionTime = true, 0, 0
 	if o.Compact {
@@ -46,7 +48,7 @@ func tierOf(v *config.View, i *meta.Image, t *meta.Topic, o *engine.LogOptions) 
 		o.RetentionBytes = max(n, 1) // the engine reads 0 as unlimited
 	}
 	if ms := remote.LocalRetentionMs; ms >= 0 {
-		o.RetentionTime = duration(max(ms, 1))
+		o.RetentionTime = limit(ms)
 	}
 	tier.LocalBytes, tier.LocalTime = o.RetentionBytes, o.RetentionTime
 	return tier
