@@ -46,7 +46,7 @@ var TopicDefs = []Def{
 	{Name: "local.retention.ms", Kind: Long, Lo: -2, Hi: maxInt64, Broker: "log.local.retention.ms", Tiered: true,
 		Doc: "With tiered storage, how long a segment stays on the local disk. -2 means retention.ms, which also caps it. Records stay until they are uploaded."},
 	{Name: "max.compaction.lag.ms", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.cleaner.max.compaction.lag.ms",
-		Doc: "A record of this age is compacted regardless of the dirty ratio. If cleanup.policy is compact, the broker also rolls segments of this age."},
+		Doc: "A record of this age is compacted regardless of the dirty ratio. If cleanup.policy is compact, the broker also rolls segments of this age, and uploads the compacted log to tiered storage again, so that a deleted value is erased by a deadline even if no record follows."},
 	{Name: "max.decompressed.message.bytes", Kind: Int, Lo: 1, Hi: MaxRecordBytes, Broker: "max.decompressed.message.bytes",
 		Doc: "The largest record accepted in a compressed batch, measured after decompression. A larger one fails its batch with INVALID_RECORD. Records that are already stored are not affected."},
 	{Name: "max.message.bytes", Kind: Int, Lo: 0, Hi: maxInt32, Broker: "message.max.bytes",

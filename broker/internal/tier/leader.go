@@ -33,6 +33,7 @@ type localLog interface {
 	Deleted() engine.Deleted
 	TrimmedSince(ms int64) bool
 	BytesFrom(batch.Offset) int64
+	Cleaned() batch.Offset
 	Expired(bytes int64, age time.Duration) batch.Offset
 	SetUploaded(end batch.Offset)
 	SetCompactAhead(on bool)
@@ -168,13 +169,21 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 		return plan{op: control.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}
 	case l.tier.CopyDisabled, l.tier.Compact && !l.log.Settled(): // its records may have yielded to ones above the high watermark
 	case l.tier.Compact && start <= at.Start && stable >= at.End && now.Sub(l.rewritten) >= settings.UploadInterval &&
-		at.Bytes > max(2*l.log.BytesFrom(start), minRewriteBytes):
+		(at.Bytes > max(2*l.log.BytesFrom(start), minRewriteBytes) || l.erasureDue(at)):
 		p.rewrite = true
 	case stable > max(at.End, l.drained):
 		p.all = at.End < l.inherited || l.backlog.age(now) >= settings.UploadInterval || l.name.Topic == topics.SchemasTopic
 		p.upload = p.all || l.log.BytesFrom(at.End)-l.log.BytesFrom(stable) >= l.objectBytes
 	}
 	return p
+}
+
+// erasureDue reports whether the bucket may have records that compaction has removed locally, in an object older than
+// max.compaction.lag.ms. The first object is the oldest. The caller holds mu.
+func (l *leader) erasureDue(at meta.Pointer) bool {
+	o, lag := l.oldest, l.tier.MaxCompactionLag
+	return lag > 0 && at.Bytes > 0 && o.of == at.Manifest && l.log.Cleaned() > o.cleaned &&
+		l.wallClock().Sub(time.UnixMilli(o.object.Uploaded)).Abs() >= lag // a clock that was ahead postpones nothing
 }
 
 // lag returns the size and the age of the records that are not uploaded, and what holds them back, if not the interval or the

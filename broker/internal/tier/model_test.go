@@ -77,6 +77,7 @@ func sizeOf(all []*record) (n int64) {
 }
 
 func (l *modelLog) Start() batch.Offset                       { return l.start }
+func (l *modelLog) Cleaned() batch.Offset                     { return l.cleaned }
 func (l *modelLog) End() batch.Offset                         { return l.end }
 func (l *modelLog) SetCompactAhead(on bool)                   { l.ahead = on }
 func (l *modelLog) Producers() []engine.ProducerState         { return nil }

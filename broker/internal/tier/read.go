@@ -40,6 +40,7 @@ func (r replica) Expired(bytes int64, age time.Duration) batch.Offset {
 
 func (r replica) Deleted() engine.Deleted           { return engine.ReplicaOf(r.Log()).Deleted() }
 func (r replica) TrimmedSince(ms int64) bool        { return engine.ReplicaOf(r.Log()).TrimmedSince(ms) }
+func (r replica) Cleaned() batch.Offset             { return engine.ReplicaOf(r.Log()).Cleaned() }
 func (r replica) End() batch.Offset                 { return r.Log().EndOffset() }
 func (r replica) Producers() []engine.ProducerState { return r.Log().Producers() }
 func (r replica) SetCompactAhead(on bool)           { engine.ReplicaOf(r.Log()).SetCompactAhead(on) }

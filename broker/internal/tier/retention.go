@@ -13,8 +13,9 @@ import (
 
 // oldestObject is the first entry of a manifest. With it a leader checks retention without keeping the manifest.
 type oldestObject struct {
-	of     meta.Stamp
-	object format.Object // zero if there is none
+	of      meta.Stamp
+	object  format.Object // zero if there is none
+	cleaned batch.Offset  // format.Manifest.Cleaned
 }
 
 // oldestDue reports whether the manifest's first object is unknown, deleted or expired. The caller holds mu.

@@ -222,7 +222,7 @@ func (r *round) rewrite(ctx context.Context, op control.PointerOp, now time.Time
 	r.mu.Lock()
 	r.rewritten = now
 	r.mu.Unlock()
-	from := max(r.next.Start, r.log.Start())
+	from, cleaned := max(r.next.Start, r.log.Start()), r.log.Cleaned() // a compaction may end during the upload
 	_, stable := r.log.Ends()
 	if op == control.Extend && (stable < r.next.End || !r.log.Settled()) {
 		return errUnsettled
@@ -231,6 +231,7 @@ func (r *round) rewrite(ctx context.Context, op control.PointerOp, now time.Time
 	if err != nil {
 		return err
 	}
+	r.m.Cleaned = cleaned
 	if r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true; op == control.Replace {
 		r.logger.Warn("the compacted log has diverged from the bucket; replacing the remote log", "remote_end_offset", r.next.End)
 		r.m.Epochs, r.next.Start, r.next.End, r.next.LastEpoch = nil, from, from, batch.NoEpoch
@@ -331,7 +332,7 @@ func (r *round) commitManifest(ctx context.Context, op control.PointerOp) error 
 
 // noteOldest remembers the manifest's first object for retention.
 func (r *round) noteOldest(ctx context.Context) error {
-	oldest := oldestObject{of: r.next.Manifest}
+	oldest := oldestObject{of: r.next.Manifest, cleaned: r.m.Cleaned}
 	for o, err := range objectsOf(&r.m, 0, r.pageLoader(ctx)) {
 		if err != nil {
 			return err

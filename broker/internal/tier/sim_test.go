@@ -96,6 +96,8 @@ func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
 	w.tier = topics.Tier{Enabled: true, Compact: seed%3 == 0, RetentionBytes: []int64{0, 0, 6 << 10, 0}[seed%4]}
 	if !w.tier.Compact {
 		w.tier.LocalBytes = 1
+	} else if seed%2 == 0 {
+		w.tier.MaxCompactionLag = 10 * time.Second
 	}
 	w.faults = []float64{0, 0.05, 0.3}[w.rand.IntN(3)]
 	enable, _ := meta.EnableRemoteStorage(w.image)

@@ -538,3 +538,42 @@ func TestAFewFailuresAreNoOutage(t *testing.T) {
 		}
 	}
 }
+
+// What compaction has removed leaves the bucket by max.compaction.lag.ms, however little it is and whoever leads. A log
+// that has not been compacted since is not uploaded again.
+func TestErasure(t *testing.T) {
+	for _, lag := range []time.Duration{0, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, map[string]int{})
+			w.calm, w.faults, w.tier = true, 0, topics.Tier{Enabled: true, Compact: true, MaxCompactionLag: lag}
+			log := w.current().log
+			after := func(d time.Duration) meta.Pointer {
+				time.Sleep(d)
+				w.lead(log)
+				for range 3 {
+					w.round(w.current())
+				}
+				return w.pointer()
+			}
+			for n, key := range []string{"a", "b", "c", "d", "a"} {
+				r := newRecord(batch.Offset(n), 0, time.Now().UnixMilli(), 10)
+				r.key, r.value = key, "v"
+				log.append(r)
+				w.history = append(w.history, r)
+			}
+			log.high = log.end
+			uploaded := after(0)
+			log.compact(log.end)
+			if early := after(time.Minute); early != uploaded || uploaded.End != log.end {
+				t.Fatalf("lag %v: before the deadline, pointer %+v became %+v", lag, uploaded, early)
+			}
+			due := after(time.Hour)
+			if erased := due.Bytes == sizeOf(log.records); erased != (lag > 0) {
+				t.Errorf("lag %v: the bucket has %d bytes, and the log %d", lag, due.Bytes, sizeOf(log.records))
+			}
+			if idle := after(2 * time.Hour); idle != due {
+				t.Errorf("lag %v: an unchanged log was uploaded again", lag)
+			}
+		})
+	}
+}

@@ -79,6 +79,9 @@ type Manifest struct {
 	Objects []Object     `json:"objects,omitempty"`
 	Epochs  []EpochStart `json:"epochs,omitempty"`
 	Open    []OpenTxn    `json:"open,omitempty"`
+	// Cleaned is where compaction had ended when the log was last uploaded as a whole. An older broker drops it, which
+	// costs one more such upload.
+	Cleaned batch.Offset `json:"cleaned,omitempty"`
 }
 
 // Page holds entries that have moved out of the manifests.
