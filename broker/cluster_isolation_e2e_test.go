@@ -5,6 +5,7 @@ package broker_test
 import (
 	"bytes"
 	"errors"
+	"math"
 	"net"
 	"strings"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -52,10 +54,28 @@ func TestIsolatedLeader(t *testing.T) {
 		return len(voters) == 3
 	})
 	leader := int(awaitFullISR(t, kadm.NewClient(cl), "orders")[0].Leader) - 1
+	// Only a leader that is certainly current may tell a consumer that its position does not exist.
+	raw := dial(t, members[leader].Client)
+	beyondTheLog := func() [3]wire.ErrorCode {
+		var epochs wire.OffsetForLeaderEpochResponse
+		raw.call(4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{{Name: "orders",
+			Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: 1000}}}}}, &epochs)
+		var deleted wire.DeleteRecordsResponse
+		raw.call(2, &wire.DeleteRecordsRequest{TimeoutMs: 10_000, Topics: []wire.DeleteRecordsRequestTopic{{Name: "orders",
+			Partitions: []wire.DeleteRecordsRequestPartition{{Offset: 10}}}}}, &deleted)
+		return [...]wire.ErrorCode{raw.fetchCode("orders", 10), deleted.Topics[0].Partitions[0].ErrorCode, epochs.Topics[0].Partitions[0].ErrorCode}
+	}
+	testenv.Eventually(t, "the current leader says that offset 10 is out of range", func() bool {
+		return beyondTheLog() == [...]wire.ErrorCode{wire.CodeOffsetOutOfRange, wire.CodeOffsetOutOfRange, wire.CodeNone}
+	})
 	for i, p := range all {
 		if i != leader {
 			p.freeze()
 		}
+	}
+	const deposed = wire.CodeNotLeaderOrFollower
+	if got := beyondTheLog(); got != [...]wire.ErrorCode{deposed, deposed, deposed} {
+		t.Errorf("before it notices its isolation, the leader answers %v", got)
 	}
 
 	readiness := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: httpPorts[leader]}
@@ -69,6 +89,16 @@ func TestIsolatedLeader(t *testing.T) {
 		_, err := direct.Request(ctx, kmsg.NewPtrMetadataRequest())
 		return errors.Is(err, syscall.ECONNRESET)
 	})
+	raw = dial(t, members[leader].Client) // the broker has closed its connections
+	if got := beyondTheLog(); got != [...]wire.ErrorCode{deposed, deposed, deposed} {
+		t.Errorf("the isolated leader answers %v", got)
+	}
+	for timestamp, want := range map[int64]wire.ErrorCode{-1: deposed, maxTimeOffset: deposed, math.MaxInt64: deposed, earliestOffset: 0, 1: 0} {
+		var resp wire.ListOffsetsResponse
+		if raw.call(11, listRequest("orders", 0, timestamp), &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
+			t.Errorf("ListOffsets(%d): %+v, want %v", timestamp, resp, want)
+		}
+	}
 	produce := kmsg.NewPtrProduceRequest()
 	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}
 	if resp, err := produce.RequestWith(ctx, direct); err != nil ||

@@ -86,16 +86,31 @@ func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isol
 	if err != nil {
 		return err
 	}
-	if ts := in.Timestamp; t.Tier.Enabled && (ts >= 0 || ts == maxTimestamp && r.version >= 7) {
+	// An operator's commands may examine an isolated log. A mirror, which names the leader epoch, must not rely on it.
+	var stale error
+	if r.client != cliClientID || batch.Epoch(in.CurrentLeaderEpoch) != batch.NoEpoch {
+		stale = r.s.checkCurrent(p)
+	}
+	ts := in.Timestamp
+	if stale != nil && (ts == latestTimestamp || ts == maxTimestamp) {
+		return stale
+	}
+	checkFound := func(err error) error {
+		if err == nil && ts >= 0 && out.Offset < 0 { // the record may be on the new leader
+			return stale
+		}
+		return err
+	}
+	if t.Tier.Enabled && (ts >= 0 || ts == maxTimestamp && r.version >= 7) {
 		s, version := r.s, r.version
 		*remote = append(*remote, func(ctx context.Context) {
-			if err := fillTiered(ctx, s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p), p, ts, isolation, out); err != nil {
+			if err := checkFound(fillTiered(ctx, s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p), p, ts, isolation, out)); err != nil {
 				out.ErrorCode = listCode(s, version, err)
 			}
 		})
 		return nil
 	}
-	return fillOffset(r, t, p, in.Timestamp, isolation, out)
+	return checkFound(fillOffset(r, t, p, ts, isolation, out))
 }
 
 // readableEnd returns the limit of what a consumer may read.

@@ -1,12 +1,16 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -69,6 +73,9 @@ func trim(ctx context.Context, s *Server, in []wire.DeleteRecordsRequestTopic, o
 			wg.Go(func() {
 				defer func() { <-slots }()
 				low, err := s.Topics.DeleteRecords(ctx, t.Name, p.PartitionIndex, p.Offset)
+				if errors.Is(err, topics.ErrOffset) {
+					err = cmp.Or(checkTrimRange(ctx, s, t.Name, p.PartitionIndex), err)
+				}
 				out[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex,
 					LowWatermark: low, ErrorCode: s.codeOf(err)}
 				if err != nil {
@@ -77,4 +84,15 @@ func trim(ctx context.Context, s *Server, in []wire.DeleteRecordsRequestTopic, o
 			})
 		}
 	}
+}
+
+// checkTrimRange returns the error that replaces OFFSET_OUT_OF_RANGE while this broker may be stale, or nil.
+func checkTrimRange(ctx context.Context, s *Server, topic string, index int32) error {
+	t, p, err := s.metadata.leaderPartition([]byte(topic), wire.UUID{}, false, index, batch.NoEpoch)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	return s.confirmLeader(ctx, t, index, p)
 }

@@ -47,9 +47,11 @@ func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestParti
 		return err
 	}
 	// the current epoch includes uncommitted records, as in Kafka
-	if requested := batch.Epoch(in.LeaderEpoch); requested == p.Epoch() {
+	if requested, current := batch.Epoch(in.LeaderEpoch), p.Epoch(); requested == current {
 		out.LeaderEpoch, out.EndOffset = int32(requested), int64(p.Log().EndOffset())
-	} else if s := r.s; t.Tier.Enabled && requested < p.Epoch() {
+	} else if requested > current { // the undefined offset resets a consumer, like OFFSET_OUT_OF_RANGE
+		r.wait(func(ctx context.Context) { err = r.s.confirmLeader(ctx, t, in.PartitionIndex, p) })
+	} else if s := r.s; t.Tier.Enabled {
 		*remote = append(*remote, func(ctx context.Context) {
 			if epoch, end, ok, err := s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p).EpochEnd(ctx, requested); err != nil {
 				out.ErrorCode = wire.CodeKafkaStorageError // also for a timeout: clients retry this one
@@ -57,8 +59,8 @@ func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestParti
 				out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 			}
 		})
-	} else if epoch, end, ok := p.Log().EpochEnd(requested); ok && requested < p.Epoch() {
+	} else if epoch, end, ok := p.Log().EpochEnd(requested); ok {
 		out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 	}
-	return nil
+	return err
 }

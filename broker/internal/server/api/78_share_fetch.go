@@ -190,7 +190,7 @@ func (f *pendingShareFetch) resolve(at share.TopicPartition) (share.Source, erro
 		err = cmp.Or(f.authorize(acl.Read, acl.Topic, t.Name), err)
 	}
 	if err == nil {
-		err = cmp.Or(p.Err(), f.s.checkTailable(p))
+		err = cmp.Or(p.Err(), f.s.checkCurrent(p))
 	}
 	if err != nil {
 		return share.Source{}, err
