@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/tools/testenv"
@@ -106,6 +107,16 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	}
 	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.missing")
 	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
+	b.topic("held")
+	txn := b.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	if err := errors.Join(txn.BeginTransaction(), txn.ProduceSync(t.Context(), &kgo.Record{Topic: "held"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the open transaction is reported, and nothing else", func() bool {
+		const stalled = "\nstreambus_partition_stable_offset_stalled_seconds{"
+		_, own = get(t, b.HTTPAddr(), "/metrics")
+		return strings.Contains(own, stalled+`partition="0",topic="held"}`) && strings.Count(own, stalled) == 1
+	})
 	testenv.Eventually(t, "the topic is tiered and backed up, and the queue and its dead-letter topic have been probed", func() bool {
 		_, own = get(t, b.HTTPAddr(), "/metrics")
 		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{") &&

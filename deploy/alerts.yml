@@ -103,6 +103,15 @@ groups:
           summary: "{{ $labels.instance }} is running but not ready"
           do: "curl http://HOST:9644/readyz shows the reason and the recovery progress."
 
+      - alert: StreamBusStableOffsetStalled
+        # The coordinator aborts a transaction after at most transaction.max.timeout.ms, 900 s by default.
+        expr: streambus_partition_stable_offset_stalled_seconds > 960
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "An open transaction has blocked read_committed consumers of {{ $labels.topic }}-{{ $labels.partition }} for {{ $value | humanizeDuration }}"
+          do: "On a mirror topic, start the mirror. Otherwise check that __transaction_state has its leaders and min ISR, then use find-hanging and abort of kafka-transactions.sh."
+
       - alert: StreamBusCompactionBehind
         expr: streambus_compaction_backlog_seconds > 3600
         for: 5m

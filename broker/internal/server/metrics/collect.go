@@ -89,6 +89,7 @@ type Gatherer struct {
 	version, goVersion string
 	state              func() State
 	sources            atomic.Pointer[Sources]
+	stalls             stalls
 }
 
 // New returns a Gatherer that reports the given versions. state must be safe for concurrent use.

@@ -105,6 +105,9 @@ var Native = []*Def{
 	def("streambus_partition_start_offset", Gauge, "Log start offset.", "topic", "partition"),
 	def("streambus_partition_end_offset", Gauge,
 		"High watermark: the offset after the last committed record, as known to this replica.", "topic", "partition"),
+	def("streambus_partition_stable_offset_stalled_seconds", Gauge,
+		"Time for which an open transaction has held the last stable offset, and so read_committed consumers, at the same "+
+			"offset. Only the leader reports it, from the second scrape that finds it there.", "topic", "partition"),
 	def("streambus_partition_size_bytes", Gauge, "Size of the partition's segments.", "topic", "partition"),
 	def("streambus_topics", Gauge, "Topics, including internal topics."),
 	def("streambus_partitions", Gauge, "Replicas on this broker, excluding offline ones."),
