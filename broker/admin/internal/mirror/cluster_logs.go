@@ -91,6 +91,7 @@ type cursor struct {
 // fetched is one partition's part of a fetch response.
 type fetched struct {
 	chunk
+	logStart      int64
 	highWatermark int64
 	err           error
 }
@@ -140,7 +141,7 @@ func (c *Cluster) fetch(ctx context.Context, leader int32, cursors []cursor, par
 			if !asked {
 				continue
 			}
-			f := fetched{highWatermark: p.HighWatermark, err: kerr.ErrorForCode(p.ErrorCode)}
+			f := fetched{logStart: p.LogStartOffset, highWatermark: p.HighWatermark, err: kerr.ErrorForCode(p.ErrorCode)}
 			if f.err == nil {
 				f.chunk, f.err = cutChunk(p.RecordBatches, offset)
 			}

@@ -253,8 +253,16 @@ func TestEmptyFetchIsNoEvidence(t *testing.T) {
 func TestCutChunk(t *testing.T) {
 	whole := slices.Concat(batchAt(8, "ab"), batchAt(20, "c"))
 	c, err := cutChunk(slices.Concat(whole, batchAt(21, "d")[:40]), 9)
-	if err != nil || len(c.batches) != len(whole) || c.base != 8 || c.next != 21 || c.records != 3 {
+	if err != nil || len(c.batches) != len(whole) || c.base != 8 || c.next != 21 || c.records != 3 || !c.gaps {
 		t.Errorf("%+v, %v", c, err)
+	}
+	for offset, gaps := range map[int64]bool{7: true, 8: false, 9: false} {
+		if c, _ := cutChunk(slices.Concat(batchAt(8, "ab"), batchAt(10, "c")), offset); c.gaps != gaps {
+			t.Errorf("from offset %d: %+v", offset, c)
+		}
+	}
+	if c, _ := cutChunk(batch.Placeholder(8), 8); !c.gaps {
+		t.Errorf("an emptied batch: %+v", c)
 	}
 	old := batchAt(0, "a")[:34] // a message of format 1 may be shorter than a batch header
 	old[16] = 1

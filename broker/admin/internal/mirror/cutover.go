@@ -50,6 +50,14 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 		}
 	}
 	errs = append(errs, m.abortOrphans(ctx, slices.Concat(done, namesOf(v.with(statusCutOver)))))
+	var records []entry
+	for _, e := range v.stale() { // Force overrides the refusal, but the cutover has not succeeded
+		e.cutOver = true
+		errs = append(errs, fmt.Errorf("%w: %w", ErrDifferent, e))
+		at := slices.IndexFunc(v.topics, func(t *topic) bool { return t.name == e.id.topic })
+		records = append(records, entry{copyKey(e.id), copyRecord{TargetID: v.topics[at].target.id.String(), Stale: e.why}})
+	}
+	errs = append(errs, m.store.write(ctx, records))
 	if !o.Force {
 		errs = append(errs, m.checkSourceIdle(ctx, v.with(statusMirrored)))
 	}

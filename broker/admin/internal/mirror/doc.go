@@ -4,11 +4,14 @@
 // The mirror trusts no counter of its own. It works in rounds: each takes a fresh snapshot of both clusters, plans what
 // makes the target converge, and carries that out. Records flow beside the rounds, in one stream per partition. A stream
 // stops at its first error, and only a round starts another, after it has compared the last mirrored batch with the
-// source's. Verify compares a fresh snapshot and changes nothing.
+// source's. It passes offsets that compaction has removed only under a lease, and otherwise waits for an audit of the
+// contents. Verify compares a fresh snapshot and changes nothing.
 //
 //	pure core   selection.go  which topics and ACLs are in scope
 //	            topic.go      what state a topic is in
 //	            logs.go       offsets and batch identity of a partition
+//	            lease.go      for how long gaps in the source are harmless
+//	            audit.go      whether a copy lacks a tombstone or marker that the source has removed
 //	            settings.go   topic settings to change
 //	            offsets.go    committed offsets to change
 //	            acls.go       ACLs to create and delete

@@ -156,7 +156,7 @@ func nextFailbackBatch(d *delivery) (batch.Batch, error) {
 		case b.Transactional():
 			return nil, fmt.Errorf("%w: %s has transactions, whose markers a producer cannot write; use MirrorMaker for it",
 				errNoFailback, d.target.partitionID)
-		case int64(b.BaseOffset()) != d.targetEnd || b.Count() != b.LastOffsetDelta()+1:
+		case int64(b.BaseOffset()) != d.targetEnd || !complete(b):
 			return nil, fmt.Errorf("%w: compaction has removed records of %s from offset %d on; use MirrorMaker for it",
 				errNoFailback, d.target.partitionID, d.targetEnd)
 		}

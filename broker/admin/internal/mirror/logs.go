@@ -66,7 +66,10 @@ func (t tail) bothAbort() bool {
 }
 
 // rewritten reports whether compaction has changed the records of a batch.
-func rewritten(b batch.Batch) bool { return b.DeleteHorizon() || b.Count() != b.LastOffsetDelta()+1 }
+func rewritten(b batch.Batch) bool { return b.DeleteHorizon() || !complete(b) }
+
+// complete reports whether a batch has a record for each of its offsets.
+func complete(b batch.Batch) bool { return b.Count() == b.LastOffsetDelta()+1 }
 
 // fingerprint identifies the records of a batch for the verification table.
 func fingerprint(b batch.Batch) string {
@@ -82,6 +85,7 @@ type chunk struct {
 	batches    []byte
 	base, next int64 // base offset of the first batch, and the offset after the last
 	records    int64
+	gaps       bool // some offsets from the fetch offset up to next have no record
 }
 
 // cutChunk takes the whole batches from the response to a fetch at an offset. Brokers may truncate the last batch.
@@ -107,6 +111,7 @@ func cutChunk(fetched []byte, offset int64) (chunk, error) {
 		}
 		size += len(b)
 		if next := int64(b.NextOffset()); next > c.next {
+			c.gaps = c.gaps || int64(b.BaseOffset()) > c.next || !complete(b)
 			c.next, c.records = next, c.records+int64(b.Count())
 		}
 	}

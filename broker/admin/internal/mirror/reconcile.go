@@ -30,6 +30,9 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 		return nil, err
 	}
 	if !m.failback {
+		if err := m.syncAudits(ctx, s); err != nil {
+			return nil, err
+		}
 		m.syncOffsetRanges(ctx, s)
 	}
 	m.startStreams(ctx, s, tails)
@@ -248,7 +251,8 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 	for _, t := range topics {
 		t.pairs(func(source, target *partitionLog) {
 			f, probed := remaining[source.partitionID]
-			if target.end < source.end && (source.start == source.end || probed && f.err == nil && f.first() == nil) {
+			if target.end < source.end && (source.start == source.end ||
+				probed && f.err == nil && f.first() == nil && m.streams.admitGap(source.route, target.end)) {
 				last := chunk{base: source.end - 1}
 				placeholders = append(placeholders, payload{target.route,
 					append(preamble(last, source.start, target.end), batch.Placeholder(batch.Offset(last.base))...)})
@@ -283,7 +287,7 @@ func (m *mirror) startStreams(ctx context.Context, s *snapshot, tails map[partit
 	for _, t := range s.with(statusMirrored) {
 		t.pairs(func(source, target *partitionLog) {
 			switch err := tails[source.partitionID].err; {
-			case m.streams.state(source.partitionID).running || err == errNotCompared:
+			case m.streams.state(source.partitionID).running || err == errNotCompared || m.streams.waiting(source.partitionID):
 			case err != nil:
 				target.err = err
 			default:

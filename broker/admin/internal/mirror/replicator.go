@@ -3,8 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
+	"time"
 )
 
 // stream replicates one partition between two leaders, until its first error.
@@ -24,6 +26,7 @@ type delivery struct {
 	fetched
 	offset    int64 // where it was fetched
 	targetEnd int64
+	requested time.Time
 }
 
 // sink writes deliveries to the target and returns the failures.
@@ -31,22 +34,26 @@ type sink func(context.Context, []delivery) map[partitionID]error
 
 // replicator runs the streams, with one fetcher for each broker of the source.
 type replicator struct {
-	source *Cluster
-	sink   sink
-	failed chan struct{} // signaled when a stream stops with an error
-	wg     sync.WaitGroup
+	source  *Cluster
+	sink    sink
+	gapless bool          // the sink refuses gaps, so they need no lease
+	wake    chan struct{} // signaled when a stream stops with an error, or an audit ends
+	wg      sync.WaitGroup
 
 	mu       sync.Mutex
 	streams  map[partitionID]*stream
 	errs     map[partitionID]error // why the last stream stopped, until another one is confirmed
+	leases   map[partitionID]*lease
+	blocked  map[partitionID]bool // at a gap, until an audit has passed
 	fetchers map[int32]bool
 	records  map[string]int64 // replicated by this process, by topic
 }
 
 func newReplicator(source *Cluster, sink sink) *replicator {
 	return &replicator{
-		source: source, sink: sink, failed: make(chan struct{}, 1), streams: map[partitionID]*stream{},
+		source: source, sink: sink, wake: make(chan struct{}, 1), streams: map[partitionID]*stream{},
 		errs: map[partitionID]error{}, fetchers: map[int32]bool{}, records: map[string]int64{},
+		leases: map[partitionID]*lease{}, blocked: map[partitionID]bool{},
 	}
 }
 
@@ -91,6 +98,53 @@ func (r *replicator) stop(id partitionID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.streams, id)
+}
+
+// leaseOf returns a partition's lease, which is empty if its source has a new leader. The caller holds mu.
+func (r *replicator) leaseOf(source route) *lease {
+	l := r.leases[source.partitionID]
+	if l == nil || l.source != source {
+		l = &lease{source: source}
+		r.leases[source.partitionID] = l
+	}
+	return l
+}
+
+// observe applies a source's delete.retention.ms. It returns the lease, and whether the partition waits for an audit.
+func (r *replicator) observe(source route, retention time.Duration) (lease, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.leaseOf(source)
+	l.observe(retention)
+	return *l, r.blocked[source.partitionID]
+}
+
+// waiting reports whether a partition waits for an audit.
+func (r *replicator) waiting(id partitionID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.blocked[id]
+}
+
+// admitGap reports whether a target log may continue after a gap. If not, the partition waits for an audit.
+func (r *replicator) admitGap(source route, targetEnd int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ok := r.gapless || r.leaseOf(source).covers(targetEnd, time.Now())
+	if !ok {
+		r.blocked[source.partitionID] = true
+	}
+	return ok
+}
+
+// grant installs the leases that audits have earned.
+func (r *replicator) grant(leases []lease) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range leases {
+		r.leases[l.source.partitionID] = &l
+		delete(r.blocked, l.source.partitionID)
+	}
 }
 
 // streamState is a copy of what the replicator knows about a partition.
@@ -152,13 +206,14 @@ func (r *replicator) run(ctx context.Context, leader int32) {
 		for i, s := range streams {
 			cursors[i] = cursor{s.source, s.next}
 		}
+		requested := time.Now()
 		results := r.source.fetch(ctx, leader, cursors, partitionFetchBytes, fetchWait)
 		deliveries := make([]delivery, 0, len(results))
 		for _, s := range streams {
 			if f, ok := results[s.source.partitionID]; f.err != nil {
 				r.fail(ctx, s, f.err)
 			} else if ok {
-				deliveries = append(deliveries, delivery{stream: s, fetched: f, offset: s.next})
+				deliveries = append(deliveries, delivery{stream: s, fetched: f, offset: s.next, requested: requested})
 				s.next = f.next
 			}
 		}
@@ -197,6 +252,15 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 		}
 	}
 	r.mu.Unlock()
+	withheld := map[partitionID]bool{}
+	pending = slices.DeleteFunc(pending, func(d delivery) bool {
+		id := d.source.partitionID
+		if d.gaps && !r.admitGap(d.source, d.targetEnd) {
+			withheld[id] = true
+			r.fail(ctx, d.stream, fmt.Errorf("%s: %w", id, errUnaudited))
+		}
+		return withheld[id]
+	})
 	failures := r.sink(ctx, pending)
 	for _, d := range pending {
 		if err := failures[d.source.partitionID]; err != nil {
@@ -207,7 +271,7 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 	defer r.mu.Unlock()
 	for _, d := range deliveries {
 		id := d.source.partitionID
-		if failures[id] != nil {
+		if failures[id] != nil || withheld[id] {
 			continue
 		}
 		r.records[id.topic] += d.records
@@ -216,6 +280,9 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 		}
 		if r.streams[id] == d.stream {
 			delete(r.errs, id)
+			if d.chunk.next >= d.fetched.highWatermark {
+				r.leaseOf(d.source).renew(d.written, d.requested)
+			}
 		}
 	}
 }
@@ -228,11 +295,15 @@ func (r *replicator) fail(ctx context.Context, s *stream, err error) {
 		delete(r.streams, id)
 		r.errs[id] = err
 		if !permanent(err) {
-			select {
-			case r.failed <- struct{}{}:
-			default:
-			}
+			r.requestRound()
 		}
+	}
+}
+
+func (r *replicator) requestRound() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
 	}
 }
 

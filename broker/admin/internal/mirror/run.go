@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,7 +37,7 @@ const (
 )
 
 // mirror is one process's work on a pair of clusters. Only the goroutine that runs the rounds uses its fields, except
-// streams and progress.
+// streams, progress and what audit reads.
 type mirror struct {
 	Options
 	selection      selection
@@ -49,6 +50,11 @@ type mirror struct {
 	streams        *replicator
 	failbackWriter *failbackWriter
 	progress       progress
+
+	audits       map[partitionID]*auditRun // whose results are outstanding
+	auditSlots   chan struct{}
+	auditKeys    int          // maxAuditKeys
+	auditFetches atomic.Int64 // since the last round
 
 	created       map[string]bool       // topics that this process found missing
 	diverged      map[string]string     // from checkTails to recordOf
@@ -67,6 +73,7 @@ func newMirror(source, target *Cluster, o Options) *mirror {
 		store:   &store{state: newState(), cluster: target, replicas: o.Replicas},
 		streams: newReplicator(source, mirrorSink(target)),
 		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
+		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys,
 	}
 }
 
@@ -84,7 +91,7 @@ func Failback(ctx context.Context, streambus, original *Cluster, o Options) erro
 	m := newMirror(streambus, original, o)
 	m.failback, m.store.cluster = true, streambus
 	m.failbackWriter = &failbackWriter{target: original, producers: map[partitionID]producer{}}
-	m.streams.sink = m.failbackWriter.write
+	m.streams.sink, m.streams.gapless = m.failbackWriter.write, true
 	_, err := m.run(ctx)
 	return err
 }
@@ -143,6 +150,9 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		if first && err == nil {
 			err = nothingToMirror(s, m.Force)
 		}
+		if m.auditFetches.Swap(0) > 0 {
+			activity.progressed = time.Now()
+		}
 		stalled := time.Since(activity.progressed) > stallTimeouts*m.source.Timeout
 		if ctx.Err() != nil || err != nil && (first || m.Once && (permanent(err) || stalled)) {
 			return nil, err
@@ -175,7 +185,7 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		if !m.Once {
 			select {
 			case <-time.After(min(max(4*took, minInterval), maxInterval)):
-			case <-m.streams.failed:
+			case <-m.streams.wake:
 				sleep(ctx, min(took, minInterval))
 			case <-ctx.Done():
 			}
@@ -204,7 +214,7 @@ func nothingToMirror(s *snapshot, force bool) error {
 	return errNoTopics
 }
 
-// settled reports whether every topic has caught up or failed permanently.
+// settled reports whether every topic has caught up or failed permanently, and no audit is running.
 func (m *mirror) settled(s *snapshot) bool {
 	for _, t := range s.topics {
 		switch {
@@ -213,7 +223,7 @@ func (m *mirror) settled(s *snapshot) bool {
 			return false
 		}
 	}
-	return true
+	return len(m.audits) == 0
 }
 
 // activity tracks when the end offsets of the mirrored topics last changed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // mirrorEnable marks a mirror topic. The broker refuses producers until it is false.
@@ -23,6 +24,12 @@ func (s settings) mirrored() bool { return s[mirrorEnable].value == "true" }
 
 // cutOver tells a former mirror topic from one that never was: only the former has the override.
 func (s settings) cutOver() bool { return s[mirrorEnable].override && !s.mirrored() }
+
+// deleteRetention returns for how long a source keeps tombstones and markers, or 0 if it does not tell.
+func (s settings) deleteRetention() time.Duration {
+	ms, _ := strconv.ParseInt(s["delete.retention.ms"].value, 10, 64)
+	return time.Duration(min(max(ms, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
 
 // visibleSettings decide what a topic keeps or accepts. Their effective values must be equal on both clusters.
 var visibleSettings = []string{

@@ -69,6 +69,9 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 			t.classify(s.sourceCluster)
 		}
 	}
+	if !m.failback {
+		m.markStale(s)
+	}
 	return s, ctx.Err()
 }
 

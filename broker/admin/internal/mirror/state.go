@@ -13,6 +13,7 @@ import (
 //
 //	kind     other key fields           value
 //	topic    name, failback             topicRecord
+//	copy     name, partition            copyRecord
 //	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
 //	moved    cluster, name              true: the group has consumed from the target
 //	acl      cluster, acl               aclStatus
@@ -22,18 +23,20 @@ const StateTopic = "__streambus_mirror_state"
 
 const (
 	kindTopic   = "topic"
+	kindCopy    = "copy"
 	kindOffsets = "offsets"
 	kindMoved   = "moved"
 	kindACL     = "acl"
 )
 
 type stateKey struct {
-	Kind     string `json:"kind"`
-	Cluster  string `json:"cluster,omitempty"`
-	Name     string `json:"name,omitempty"`
-	Topic    string `json:"topic,omitempty"`
-	Failback bool   `json:"failback,omitempty"`
-	ACL      acl    `json:"acl,omitzero"`
+	Kind      string `json:"kind"`
+	Cluster   string `json:"cluster,omitempty"`
+	Name      string `json:"name,omitempty"`
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition,omitempty"`
+	Failback  bool   `json:"failback,omitempty"`
+	ACL       acl    `json:"acl,omitzero"`
 }
 
 // entry is a change to the state. A nil value deletes the key.
@@ -52,6 +55,13 @@ type topicRecord struct {
 	Diverged      string   `json:"diverged,omitempty"`  // kept because compaction may remove the evidence
 }
 
+// copyRecord is what audits have found out about one partition of one incarnation of a target topic.
+type copyRecord struct {
+	TargetID string `json:"target_id"`
+	Proven   bool   `json:"proven,omitempty"` // it has passed an audit, and crossed gaps only under a lease since
+	Stale    string `json:"stale,omitempty"`  // why it has failed one; kept because compaction may remove the evidence
+}
+
 // claim lists the offsets, by partition, that one process has committed for a group or is about to commit. It is written
 // before the commit, so any other offset on the target is a consumer's, whenever the process dies.
 type claim struct {
@@ -68,13 +78,16 @@ const claimOverlap = 30 * time.Second
 // state is what the records of StateTopic add up to.
 type state struct {
 	topics map[stateKey]topicRecord
+	copies map[stateKey]copyRecord
 	claims map[stateKey][]claim
 	moved  map[stateKey]bool
 	acls   map[stateKey]aclStatus
 }
 
 func newState() *state {
-	return &state{map[stateKey]topicRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{}}
+	return &state{
+		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
+	}
 }
 
 // apply adds one record, which was appended at a time.
@@ -86,6 +99,8 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	switch key.Kind {
 	case kindTopic:
 		return put(s.topics, key, value)
+	case kindCopy:
+		return put(s.copies, key, value)
 	case kindMoved:
 		return put(s.moved, key, value)
 	case kindACL:
@@ -121,6 +136,25 @@ func put[V any](m map[stateKey]V, key stateKey, value []byte) error {
 
 func topicKey(name string, failback bool) stateKey {
 	return stateKey{Kind: kindTopic, Name: name, Failback: failback}
+}
+
+func copyKey(id partitionID) stateKey {
+	return stateKey{Kind: kindCopy, Name: id.topic, Partition: id.index}
+}
+
+// copyOf returns the record of a partition of t's current target topic.
+func (s *state) copyOf(t *topic, index int32) (copyRecord, bool) {
+	if r, ok := s.copies[copyKey(partitionID{t.name, index})]; ok && r.TargetID == t.target.id.String() {
+		return r, true
+	}
+	return copyRecord{}, false
+}
+
+// unproven reports whether only an audit can tell that a copy lacks no tombstone or marker. One without a record may have
+// been made by a release that had no audits.
+func (s *state) unproven(t *topic, index int32) bool {
+	r, ok := s.copyOf(t, index)
+	return !r.Proven && (ok || t.compacted())
 }
 
 func offsetsKey(cluster, group, topic string) stateKey {

@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -10,6 +12,18 @@ import (
 type verification struct {
 	*snapshot
 	checks []Check
+}
+
+// stale returns the errors of the copies that have failed an audit.
+func (v *verification) stale() (all []staleError) {
+	for _, t := range v.topics {
+		for _, l := range cmp.Or(t.target, &side{}).logs {
+			if e, ok := errors.AsType[staleError](l.err); ok {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
 }
 
 // Verify compares both clusters and changes nothing. Beside the table it returns ErrDifferent if a consumer or producer
@@ -29,6 +43,11 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	}
 	if len(s.topics) == 0 {
 		return nil, errNoTopics
+	}
+	if !m.failback {
+		if err := m.auditUnproven(ctx, s); err != nil {
+			return nil, err
+		}
 	}
 	v := &verification{snapshot: s}
 	e := m.gatherEvidence(ctx, s)

@@ -23,6 +23,7 @@ var scenarios = []struct {
 }{
 	{"emptied", emptiedPartitions, nil},
 	{"compacted", compactedHead, nil},
+	{"tombstones", removedTombstones, nil},
 	{"settings", settingsConverge, []string{"min.insync.replicas=2", "log.retention.check.interval.ms=50"}},
 	{"replaced", replacedSource, nil},
 	{"stateless", resumesWithoutState, []string{"min.insync.replicas=2"}},
@@ -83,6 +84,60 @@ func compactedHead(e *env) {
 	e.target.wantSpan(purged, 10, 10)
 	e.target.wantCommitted("g", table, 3)
 	e.target.read(table, 3, 1)
+}
+
+// removedTombstones: while the mirror is stopped, the source removes what the copies of two topics need. Those stop before
+// the gap. A topic that has lost only overwritten values continues, and so does a quiet one.
+func removedTombstones(e *env) {
+	create := func(name string) string {
+		topic := e.source.create(name, "cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0.01",
+			"delete.retention.ms=1")
+		e.source.produce(topic, "kept", 1)
+		return topic
+	}
+	deleted, aborted, updated, quiet := create("deleted"), create("aborted"), create("updated"), create("quiet")
+	e.source.produce(deleted, "key", 1)
+	e.source.produce(updated, "key", 1)
+	txn := e.source.client(kgo.TransactionalID(e.prefix+"p"), kgo.TransactionTimeout(10*time.Minute))
+	e.must(txn.BeginTransaction())
+	e.must(txn.ProduceSync(e.ctx, records(aborted, "kept", 1)...).FirstErr())
+	e.must(e.once(e.options()))
+
+	producer := e.source.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	e.must(producer.ProduceSync(e.ctx, &kgo.Record{Topic: deleted, Key: []byte("key")}).FirstErr())
+	e.must(txn.EndTransaction(e.ctx, kgo.TryAbort))
+	e.source.produce(updated, "key", 1)
+	e.source.produce(updated, "key", 1)
+	for _, topic := range []string{deleted, aborted, updated} {
+		e.eventually("offset 2 of "+topic+" is removed", func() bool {
+			e.must(producer.ProduceSync(e.ctx, &kgo.Record{Topic: topic, Key: []byte("busy"), Value: make([]byte, 600_000)}).FirstErr())
+			reader := e.source.client(kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond),
+				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(2)}}))
+			defer reader.Close()
+			got := reader.PollRecords(e.ctx, 1).Records()
+			return len(got) > 0 && got[0].Offset > 2
+		})
+	}
+	e.must(txn.BeginTransaction())
+	e.must(txn.ProduceSync(e.ctx, records(aborted, "next", 1)...).FirstErr())
+	e.must(txn.EndTransaction(e.ctx, kgo.TryCommit))
+
+	stale := []string{"key of the record at offset 1", "transaction at offset 1", "streambus topic delete " + deleted}
+	e.wantDifference(e.cutover(e.options()), stale...)
+	e.wantDifference(e.verify(e.options()), stale...)
+	e.target.wantSpan(deleted, 0, 2)
+	e.target.wantSpan(aborted, 0, 2)
+	e.must(e.verify(e.options(updated, quiet)))
+
+	e.target.delete(deleted)
+	forced := e.options()
+	forced.Force = true
+	err := e.cutover(forced)
+	if e.wantDifference(err, "copy of "+aborted); strings.Contains(err.Error(), deleted) {
+		e.Errorf("the topic that was mirrored again still differs: %v", err)
+	}
+	e.target.wantSpan(deleted, 0, e.source.span(deleted).end)
+	e.wantDifference(e.verify(e.options()), "copy of "+aborted)
 }
 
 // settingsConverge: what decides retention follows the source, inherited or not. Inherited durability does not.
