@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -127,6 +128,41 @@ func TestMirrorPrecondition(t *testing.T) {
 		c.call(9, req, &resp)
 		if end, _ := c.latest("t"); resp.Topics[0].Partitions[0].ErrorCode != step.code || end != step.end {
 			t.Fatalf("%+v; the log ends at %d, want %d", resp, end, step.end)
+		}
+	}
+}
+
+// A copy without a record of its audit may have crossed a gap. Verification compares its keys although both logs end in
+// the same batch.
+func TestMirrorAuditsUnprovenCopies(t *testing.T) {
+	t.Parallel()
+	source, target := start(t, memDir(t)), start(t, memDir(t))
+	now := time.Now()
+	fill := func(b *inProcess, topic, firstKey string, settings ...string) {
+		b.topic(topic, append(settings, "cleanup.policy=compact")...)
+		for offset, key := range []string{firstKey, "last"} {
+			var builder batch.Builder
+			builder.Add(now, []byte(key), []byte("value"))
+			records := builder.Batch()
+			req := produceRequest(topic, 0, records)
+			if b == target {
+				records.Stamp(batch.Offset(offset), 0)
+				req.TransactionalID = []byte(api.MirrorID)
+			}
+			var resp wire.ProduceResponse
+			if dial(t, b.addr).call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+				t.Fatalf("%+v", resp)
+			}
+		}
+	}
+	for topic, key := range map[string]string{"intact": "kept", "stale": "deleted"} {
+		fill(source, topic, "kept")
+		fill(target, topic, key, "mirror.enable=true")
+	}
+	for topic, differs := range map[string]bool{"intact": false, "stale": true} {
+		_, err := connect(t, target.addr).VerifyMirror(within(t, testTimeout), connect(t, source.addr), admin.MirrorOptions{Topics: []string{topic}})
+		if (err != nil) != differs || differs && !strings.Contains(err.Error(), "key of the record at offset 0") {
+			t.Errorf("topic %s: %v", topic, err)
 		}
 	}
 }

@@ -244,6 +244,10 @@ func (a *activity) update(s *snapshot, now time.Time) (progressed bool) {
 			sourceEnds[source.partitionID], targetEnds[target.partitionID] = source.end, target.end
 		})
 	}
+	maps.DeleteFunc(a.sourceEnds, func(id partitionID, _ int64) bool { // a partition that has failed has not grown
+		_, ok := sourceEnds[id]
+		return !ok
+	})
 	if a.sourceEnds == nil || !maps.Equal(sourceEnds, a.sourceEnds) {
 		a.sourceChanged = now
 	}
