@@ -64,6 +64,7 @@
 //	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
 //	SetUploaded       bounds retention and compaction of a tiered log (tiered.go)
 //	Repair, Salvage   restore corrupt ranges in place from other copies, and supply those (patch.go)
+//	View              yields a digest of the effective contents, for comparison with other replicas (digest.go)
 //	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if
 //	                  its leader changed (initialsync.go)
 //

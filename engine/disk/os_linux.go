@@ -134,6 +134,20 @@ func (o *osFile) WriteVecUncached(bufs [][]byte, off int64) error {
 	return &fs.PathError{Op: "pwritev2", Path: o.f.Name(), Err: err}
 }
 
+// ReadUncached is ReadFull, but the pages that it loads are evicted afterwards, so that they displace no others. Cached
+// pages stay. Without kernel support it is ReadFull.
+func ReadUncached(f File, p []byte, off int64) error {
+	if fd, ok := f.Descriptor(); ok && off >= 0 {
+		if n, err := unix.Preadv2(int(fd), [][]byte{p}, off, rwfDontCache); err == nil {
+			p, off = p[n:], off+int64(n)
+		}
+	}
+	if len(p) == 0 {
+		return nil
+	}
+	return ReadFull(f, p, off) // which also reports any error
+}
+
 // WriteBack implements WriteBacker.
 func (o *osFile) WriteBack(off, n int64) error {
 	for {

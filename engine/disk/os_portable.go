@@ -25,6 +25,9 @@ func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 // StartWriteBack does nothing: the next sync writes the range.
 func StartWriteBack(File, int64, int64) {}
 
+// ReadUncached is ReadFull.
+func ReadUncached(f File, p []byte, off int64) error { return ReadFull(f, p, off) }
+
 func adviseHugePages([]byte) {}
 
 func populate(b []byte) error { return touch(b) }

@@ -25,12 +25,13 @@ const (
 	Upload                // reading segments for tiered storage
 	ZeroFill              // preparing commit-log files
 	Compaction
-	Scrub
-	Tasks // their number
+	Scrub  // also reading for digests that nobody waits for
+	Digest // reading for the other digests
+	Tasks  // their number
 )
 
 func (t Task) String() string {
-	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub"}[t]
+	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub", "digest"}[t]
 }
 
 // Totals is what a Task has done since New.

@@ -16,6 +16,7 @@ var rates = [Tasks]struct {
 	ZeroFill:   {floor: 16 << 20},               // ends early if the commit log is faster
 	Compaction: {floor: 64 << 20, shared: true}, // the engine sets a limit for these two
 	Scrub:      {floor: 16 << 20},
+	Digest:     {floor: 128 << 20},
 }
 
 const (

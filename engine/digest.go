@@ -1,0 +1,201 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/digest"
+	"github.com/streambus/streambus/engine/internal/pace"
+	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/txn"
+)
+
+type (
+	// DigestRange selects what a Digest covers. Package internal/digest defines that.
+	DigestRange = digest.Range
+	// Digest sums up the effective contents of a range. It is the same on all replicas that agree.
+	Digest = digest.Digest
+)
+
+// ErrCompactedBeyond means that compaction may have replaced records of a DigestRange with later ones. A range that ends
+// at the current last stable offset avoids that.
+var ErrCompactedBeyond = errors.New("compaction has passed the end of the range")
+
+// View is a range of a log as it was at one moment. Compaction and retention continue, but the segments that they remove
+// keep their disk space until Release.
+type View struct {
+	l         *Log
+	r         DigestRange
+	resets    int
+	open      batch.Offset
+	compacted batch.Offset
+	parts     []viewPart
+	aborted   [][]txn.Aborted
+}
+
+// viewPart is the bytes [from, size) of an acquired segment.
+type viewPart struct {
+	p          *logSegment
+	sums       segment.Sums
+	from, size int64
+}
+
+// View returns a View, which the caller must release. high is a high watermark that this replica has reached, and r must
+// end at or below the leader's last stable offset for it. Errors: ErrOffsetOutOfRange, ErrCompactedBeyond, ErrCorrupt if
+// any range of the log is quarantined, ErrClosed, ErrFailed.
+func (r Replica) View(of DigestRange, high batch.Offset) (*View, error) {
+	l := r.l
+	if err := l.writeOut(); err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ends, list := &l.core, l.segments.list
+	stable := l.state.LastStable(min(max(high, l.replica.ceiling(ends)), ends.Written))
+	erased, _ := r.Erased()
+	compacted := min(erased.Compacted, stable) // an unclean election may have outdated the record
+	switch {
+	case ends.Closed():
+		return nil, fmt.Errorf("%w: %s", ErrClosed, l.name)
+	case of.From < ends.Start || of.To > ends.Written:
+		return nil, fmt.Errorf("%w: %s holds [%d, %d), asked for [%d, %d)", ErrOffsetOutOfRange, l.name, ends.Start, ends.Written,
+			of.From, of.To)
+	case of.HasTable() && compacted > of.To:
+		return nil, ErrCompactedBeyond
+	}
+	if i := slices.IndexFunc(list, func(p *logSegment) bool { return len(p.outstanding()) > 0 }); i >= 0 {
+		return nil, list[i].outstanding()[0].Err
+	}
+	v := &View{l: l, r: of, resets: ends.Resets, open: batch.NoOffset, compacted: compacted}
+	if stable > ends.Start { // otherwise it began in deleted records, which another replica may never have had
+		v.open = stable
+	}
+	for i, p := range list {
+		if of.HasTable() {
+			v.aborted = append(v.aborted, p.seg.Aborted().Entries())
+		}
+		if p.seg.Base < of.To && (i+1 == len(list) || list[i+1].seg.Base > of.From) {
+			p.seg.Acquire()
+			v.parts = append(v.parts, viewPart{p, p.seg.Sums(), p.pastCorruption(p.seg.FloorOffset(of.From), of.From), p.seg.Size()})
+		}
+	}
+	return v, nil
+}
+
+// Release releases the segments.
+func (v *View) Release() {
+	for _, part := range v.parts {
+		_ = part.p.seg.Release() // read-only
+	}
+	v.parts = nil
+}
+
+// DigestOptions bound the resources of View.Digest.
+type DigestOptions struct {
+	MaxKeys int         // in memory at once, at up to DigestKeyBytes each; more keys take more passes over the range
+	Awaited bool        // somebody waits for the result; otherwise the reads share the scrubber's rate
+	Read    func(n int) // called with the size of each read; may be nil
+}
+
+// DigestKeyBytes is about the most memory that one key takes in View.Digest.
+const DigestKeyBytes = 40
+
+// digestStep is how many bytes are read at once.
+const digestStep = 256 << 10
+
+// Digest reads and verifies the range under the pacer, and quarantines what is corrupt. Errors: ErrCorrupt, ErrClosed,
+// ErrFull if the disk needs the space of removed segments, the context's, I/O errors.
+func (v *View) Digest(ctx context.Context, o DigestOptions) (Digest, error) {
+	var buf []byte
+	scan := func(f func(batch.Batch) error) (err error) {
+		for i := 0; i < len(v.parts) && err == nil; i++ {
+			buf, err = v.scan(ctx, &o, &v.parts[i], buf[:0], f)
+			err = v.explain(v.parts[i].p, err)
+		}
+		return err
+	}
+	log := digest.Log{Scan: scan, Aborted: txn.Lookup(slices.Concat(v.aborted...)), Open: v.open, Compacted: v.compacted}
+	return digest.Compute(log, v.r, o.MaxKeys)
+}
+
+// scan calls f with the batches of a part that overlap the range, and returns the buffer for reuse.
+func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf []byte, f func(batch.Batch) error) ([]byte, error) {
+	for pos := part.from; pos < part.size; {
+		before := len(buf)
+		var err error
+		if buf, err = v.read(part, buf, pos); err != nil {
+			return buf, err
+		}
+		n := len(buf) - before
+		pos += int64(n)
+		if err := v.pace(ctx, o, n); err != nil {
+			return buf, err
+		}
+		used, more, err := eachBatch(buf, func(b batch.Batch) (bool, error) {
+			switch {
+			case b.NextOffset() <= v.r.From, b.BaseOffset() >= v.r.To:
+				return b.BaseOffset() < v.r.To, nil
+			case b.ComputeCRC() != b.CRC():
+				return false, fmt.Errorf("%w: the batch at offset %d fails its CRC", batch.ErrCorrupt, b.BaseOffset())
+			}
+			return true, f(b)
+		})
+		if err != nil || !more {
+			return buf, err
+		}
+		buf = buf[:copy(buf, buf[used:])]
+	}
+	if len(buf) > 0 {
+		return buf, fmt.Errorf("%w: %s ends in the middle of a batch", segment.ErrCorrupt, part.p.seg.Path)
+	}
+	return buf, nil
+}
+
+// read appends the next bytes of a part. Corrupt records that were deleted may share a unit of the checksums with the
+// first records of the range, which then have only their CRCs.
+func (v *View) read(part *viewPart, buf []byte, pos int64) ([]byte, error) {
+	buf, err := part.sums.AppendUncached(buf, pos, (pos/digestStep+1)*digestStep)
+	if d, ok := errors.AsType[*segment.Corruption](err); ok && d.Next <= v.r.From && d.After() <= pos && pos < d.Resume {
+		rest := make([]byte, d.Resume-pos)
+		err = part.p.seg.ReadAt(rest, pos)
+		buf = append(buf, rest...)
+	}
+	return buf, err
+}
+
+// pace accounts for a read, and returns when the next one may start.
+func (v *View) pace(ctx context.Context, o *DigestOptions, n int) error {
+	l, task := v.l, pace.Scrub
+	if o.Awaited {
+		task = pace.Digest
+	}
+	if o.Read != nil {
+		o.Read(n)
+	}
+	switch {
+	case !l.e.pacer.Wait(task, int64(n), ctx.Done()) && ctx.Err() != nil:
+		return ctx.Err()
+	case l.locks.closed():
+		return fmt.Errorf("%w: %s", ErrClosed, l.name)
+	case l.e.vol.Full() && slices.ContainsFunc(v.parts, func(part viewPart) bool { return !l.segments.has(part.p) }):
+		return ErrFull
+	}
+	return l.e.Err()
+}
+
+// explain quarantines the corruption that an error reports. A finding in a segment that the log no longer has is void.
+func (v *View) explain(p *logSegment, err error) error {
+	if !errors.Is(asCorrupt(err), ErrCorrupt) && !errors.Is(err, batch.ErrCorrupt) {
+		return err
+	}
+	if l := v.l; l.locks.busy() || l.ends().Resets != v.resets || !l.segments.has(p) {
+		return fmt.Errorf("%s was changed during the read", p.seg.Path)
+	}
+	if d, located := errors.AsType[*segment.Corruption](err); located {
+		p.quarantine(p.corruptionOf(d))
+	}
+	return fmt.Errorf("%w: %w", ErrCorrupt, err)
+}
