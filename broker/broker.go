@@ -201,6 +201,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.startRepair()
+	b.startVerifier()
 	b.openBackups()
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: config.Duration(c.Long("quota.window.size.seconds"), time.Second),
@@ -289,7 +290,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
-		Tier: b.tiering.reader(), Bucket: b.backups.api(), Problems: b.health.problems,
+		Tier: b.tiering.reader(), Bucket: b.backups.api(), Problems: b.health.problems, Verifier: b.membership.verifierAPI(),
 		Txns: api.Txns{Local: b.coordinators.txns, Any: b.coordinators.anyTxnCoordinator(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer, Groups: b.o.Config.UsesGroups(),

@@ -180,6 +180,10 @@ func TestDecommissionBroker(t *testing.T) {
 	if r, err := adm.AlterPartitionAssignments(ctx, to); err != nil || r.Error() != nil {
 		t.Fatal(r, err)
 	}
+	testenv.Eventually(t, "the reassignment completes", func() bool {
+		running, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"orders": {0: {}}})
+		return err == nil && len(running.Sorted()) == 0
+	})
 	if text, err := unregister(3); err != nil {
 		t.Errorf("unregister broker 3: %v, %s", err, text)
 	}

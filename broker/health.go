@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
@@ -29,6 +30,7 @@ type health struct {
 	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
 	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
 	backups    atomic.Pointer[backups]         // nil without tiered storage
+	verifier   atomic.Pointer[verify.Verifier] // nil for a standalone broker
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
 
 	certificates []*certificate                // set before the HTTP listener opens
@@ -142,6 +144,7 @@ func (h *health) problems() (all []problem.Problem) {
 			all = append(all, k.problems()...)
 		}
 	}
+	all = append(all, divergence(h.verifier.Load())...)
 	return append(all, h.backups.Load().problems()...)
 }
 

@@ -128,6 +128,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		},
 		Observe:    o.serveObserve,
 		Repair:     o.serveRepair,
+		Verify:     o.serveVerify,
 		Tier:       o.serveTier,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/tier"
@@ -47,6 +48,7 @@ type membership struct {
 	calls     peer.Pool                          // for transactions, share groups and metrics
 	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
 	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
+	verifier  atomic.Pointer[verify.Verifier]    // likewise
 }
 
 // node returns this broker's ID.

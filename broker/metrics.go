@@ -22,6 +22,7 @@ func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 	s := o.topics.Store()
 	return &metrics.Cluster{
 		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
+		Verification:  o.verificationMetrics,
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 		Redundancy:    func(i *meta.Image) control.Redundancy { return redundancy(live.View(), i) },

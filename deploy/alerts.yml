@@ -95,6 +95,21 @@ groups:
           summary: "{{ $labels.instance }} has corrupt records, which it does not serve"
           do: "The broker repairs them from another replica or the bucket. If the alert persists, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
 
+      - alert: StreamBusReplicasDiffer
+        expr: streambus_partitions_divergent > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "In-sync replicas of partitions that {{ $labels.instance }} leads have different contents"
+          do: "No replica is replaced without a majority, or below min ISR. streambus cluster verify shows which differ; see docs/operations/backup-and-recovery.md."
+
+      - alert: StreamBusReplicasDiffered
+        expr: increase(streambus_replica_verifications_total{result="differ"}[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has found in-sync replicas with different contents"
+          do: "Its log names the partition and the brokers. A minority is copied again, but consumers may have read from it; find out what happened to its disk."
+
       - alert: StreamBusNotReady
         expr: streambus_ready == 0
         for: 5m

@@ -65,7 +65,8 @@ func describeStalled(topics []kmsg.MetadataResponseTopic, running map[partitionK
 	}
 	const advice = "The brokers' logs report corrupt records and their repair; `streambus topic trim` gives up those that cannot be repaired."
 	if len(inSync) > 0 {
-		out = append(out, inSync.have("partition")+" all new replicas in sync, but the old ones stay while all new ones are corrupt. "+advice)
+		out = append(out, inSync.have("partition")+" all new replicas in sync, but the old ones stay until the new ones are verified. "+
+			"That takes time if the log is large, and does not end while they are corrupt or differ: `streambus cluster verify` shows that. "+advice)
 	}
 	if len(oneSource) > 0 {
 		out = append(out, oneSource.have("partition")+" only one replica to copy from. That takes time if it is large or throttled, "+

@@ -139,7 +139,7 @@ var plantedCorruption = []bug{
 		"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"},
 		{repairCore, "s.lastChance && !s.patch.running:", "!s.patch.running:"}}},
 	{"a log that does not open is deleted without an approval",
-		[]edit{{reconcileReplica, "return ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch", "return ok || a.Epoch == 0"}}},
+		[]edit{{reconcileReplica, "ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch {", "ok || a.Epoch == 0 {"}}},
 	{"a corrupt leader keeps its leadership", []edit{{repairCore, "if s.failures == 0 && now.Sub(s.found) < patchGrace {", "if true {"}}},
 	{"a corrupt range is never patched", []edit{{repairCore, "if !d.Offline && s.patch.start(now) {", "if false {"}}},
 	{"a follower appends batches without verifying them", []edit{{receive, "err = b.Check()", "_ = b.Check()"}}},
@@ -147,7 +147,7 @@ var plantedCorruption = []bug{
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && replaceable(r, role.Self, to) {", " && false {"}}},
+	{"an offline replica is never rebuilt", []edit{{reconcileReplica, "a != nil && !a.Outvoted {", "a != nil && false {"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/cluster/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 

@@ -47,6 +47,8 @@ type Options struct {
 
 	// Repair handles the calls of other brokers that repair a replica.
 	Repair func(ctx context.Context, call int8, body []byte) ([]byte, error)
+	// Verify handles the calls of other brokers that compare replicas. With it, the broker must verify its reassignments.
+	Verify func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
 	Capacity   meta.Capacity                                          // what this broker registers
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
@@ -104,7 +106,7 @@ func New(o Options) *Cluster {
 	c.Detector = peers.NewDetector(c.Peers, func(id int32) { c.Controller.Exited(id) })
 	c.Lifecycle = lifecycle.New(lifecycle.Options{
 		Peers: c.Peers, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
-		Cordoned: o.Cordoned,
+		Cordoned: o.Cordoned, Verifies: o.Verify != nil,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
 	})

@@ -64,6 +64,10 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		if c.o.Repair != nil {
 			return c.o.Repair(ctx, r.Call, r.Body)
 		}
+	case rpc.CallDigest, rpc.CallDifference:
+		if c.o.Verify != nil {
+			return c.o.Verify(ctx, r.Call, r.Body)
+		}
 	case rpc.CallAwaitIndex:
 		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)

@@ -60,6 +60,8 @@ var clusterDefs = []Def{
 	{Name: "replica.selector.class", Kind: String, Nullable: true, ClusterOnly: true, Check: oneOfSelectors,
 		Doc: "If set to " + rackSelector +
 			", a consumer that sets client.rack fetches from an in-sync replica in that rack (broker.rack). Otherwise all consumers fetch from the leader."},
+	{Name: "replica.verification.interval.ms", Kind: Long, Default: "86400000", Lo: 0, Hi: maxInt64, ClusterOnly: true, Own: true,
+		Doc: "How often a leader compares the contents of a partition's in-sync replicas in the background. It also does so five minutes after the leader or the ISR has changed. 0 turns both off, but not the verification of a reassignment."},
 	{Name: "transaction.state.log.min.isr", Kind: Int, Default: "2", Lo: 1, Hi: maxInt32, Importance: High, ClusterOnly: true,
 		Doc: "min.insync.replicas of __transaction_state, unless that topic sets its own."},
 	{Name: "transaction.state.log.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16,

@@ -40,5 +40,6 @@
 //	    others are known to lack committed records, or there is just one and it may have lost its tail.
 //	C8  An unclean election shows in the leader epoch. Without one, a follower keeps its committed records, and a leader
 //	    that lacks them is deposed.
-//	C9  A reassignment removes no replica while all that it keeps are known to be corrupt.
+//	C9  A reassignment removes no replica while all that it keeps are known to be corrupt, nor before the leader has
+//	    verified them, if its release can.
 package control

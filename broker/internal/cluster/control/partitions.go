@@ -21,6 +21,10 @@ type Policy struct {
 	// Integrity is what a broker has reported about one of its replicas. nil: none is corrupt.
 	Integrity func(broker int32, p Partition) Integrity
 
+	// Verified reports whether the leader of an epoch has verified the replicas that a reassignment keeps. nil: none needs
+	// that.
+	Verified func(p Leadership, brokers []int32) bool
+
 	// Survey has the logs of the partitions without a live ISR. One that it lacks stays without a leader.
 	Survey Survey
 

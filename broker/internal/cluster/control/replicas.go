@@ -74,8 +74,13 @@ const (
 // intact copy of a record (C9). One that was in sync before this decision may be waiting for that reason since an earlier
 // controller, so it also waits for the brokers' reports.
 func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) bool {
-	return len(at.Removing) > 0 &&
-		c.noneIntact(t, partition, minus(at.Brokers, at.Removing), targetInSync(t.Replicas[partition]))
+	if len(at.Removing) == 0 {
+		return false
+	}
+	old, staying := t.Replicas[partition], minus(at.Brokers, at.Removing)
+	verifies := c.policy.Verified != nil && c.image.Registered[at.Leader].Has(meta.ReplicaVerification)
+	return verifies && !c.policy.Verified(Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}, staying) ||
+		c.noneIntact(t, partition, staying, targetInSync(old))
 }
 
 // noneIntact reports whether all these replicas are corrupt. With doubt, an unreported one counts as corrupt.

@@ -45,6 +45,31 @@ func TestReassignmentKeepsTheLastIntactReplica(t *testing.T) {
 	}
 }
 
+func TestReassignmentWaitsForItsVerification(t *testing.T) {
+	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 4)
+			var verified []int32
+			c.policy.Verified = func(p Leadership, brokers []int32) bool {
+				return p.Epoch == c.at().Epoch && slices.Equal(brokers, verified)
+			}
+			older := c.image
+			c.reassign(target...)
+			c.wantReplicas(t, "under a leader of an older release", target...)
+			c.image = older
+			for _, b := range c.image.Registered {
+				b.Features = map[string]meta.Range{meta.ReplicaVerification: {Max: 1}}
+			}
+			c.reassign(target...)
+			c.wantReplicas(t, "unverified", 1, 2, 3)
+			verified = target[:1]
+			c.wantReplicas(t, "other replicas are verified", 1, 2, 3)
+			verified = target
+			c.wantReplicas(t, "verified", target...)
+		})
+	}
+}
+
 func TestReassignmentNoticesCorruptionMeanwhile(t *testing.T) {
 	c, reports := withIntegrity(t)
 	c.reassign(1, 4)

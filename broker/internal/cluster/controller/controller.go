@@ -10,6 +10,7 @@
 //	links.go       routing around a cut link between two brokers
 //	exhaustion.go  brokers that are out of disk space or file descriptors
 //	reports.go     brokers' reports of corrupt replicas and of descriptors in use
+//	verified.go    leaders' reports that the replicas of a reassignment are verified
 //	admin.go       reassignments, elections and unregistering
 //	voters.go      the quorum's voters
 //	transfer.go    planned leadership transfers
@@ -61,6 +62,7 @@ type Controller struct {
 	links       cutLinks
 	exhaustion  exhaustion
 	reports     reports
+	verified    verifications
 	events      *statelog.Logger
 	propagation propagation
 	outage      sync.Mutex // held by fenceOutage
@@ -77,6 +79,7 @@ func New(o Options) *Controller {
 		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
 	}
 	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
+	c.o.Policy.Verified = c.verified.has
 	return c
 }
 

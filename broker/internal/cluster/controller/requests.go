@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -27,7 +28,7 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		})
 	case rpc.CallTransfer:
 		return Decoded(body, func(t rpc.Transfer) (rpc.Message, error) {
-			return c.resign(ctx, t.From, "replica on broker %d is corrupt",
+			return c.resign(ctx, t.From, "replica on broker %d is corrupt or outvoted",
 				func(r control.Policy, i *meta.Image, id int32, epoch int64, all []control.Leadership) ([]meta.Change, error) {
 					return r.ResignTo(i, id, epoch, all, t.To)
 				})
@@ -38,6 +39,11 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 				return c.resign(ctx, r, "replica on broker %d is offline", control.Policy.ReportOffline)
 			}
 			return c.resign(ctx, r, "broker %d left the ISR", control.Policy.LeaveISR)
+		})
+	case rpc.CallVerified:
+		return Decoded(body, func(all rpc.Verifications) (rpc.Message, error) {
+			c.verified.add(all, time.Now())
+			return rpc.Empty{}, nil
 		})
 	case rpc.CallObject:
 		return Decoded(body, func(all rpc.Objections) (rpc.Message, error) { return c.depose(ctx, all) })

@@ -41,6 +41,7 @@ type Options struct {
 	Policy     control.Policy
 	Partitions Partitions
 	Rack       string
+	Verifies   bool          // this broker has the capability meta.ReplicaVerification
 	Cordoned   bool          // by the static configuration
 	Capacity   meta.Capacity // may be zero
 	Endpoints  []meta.Endpoint

@@ -26,9 +26,16 @@ const GroupACLs = "streambus.group.acls"
 // ShareBacklogs is the capability of a broker to read the state of a share partition that has backlogs of keys.
 const ShareBacklogs = "streambus.share.backlogs"
 
+// ReplicaVerification is the capability of a broker to compute digests of its replicas, and to compare those of the
+// partitions that it leads.
+const ReplicaVerification = "streambus.replica.verification"
+
+// Has reports whether a broker's release has a capability. A nil Broker has none.
+func (b *Broker) Has(capability string) bool { return b != nil && b.Features[capability].Max > 0 }
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {
-		return i.Registered[id].Features[capability].Max > 0
+		return i.Registered[id].Has(capability)
 	})
 }

@@ -16,7 +16,7 @@ func (t *Topic) Corrupt(i int) bool {
 	return i < len(t.slots) && t.slots[i].p == nil && errors.Is(t.slots[i].err, engine.ErrCorrupt)
 }
 
-// ApproveReplacement lets the reconciler of a cluster member empty a corrupt replica when the partition's next epoch
+// ApproveReplacement lets the reconciler of a cluster member replace a corrupt or outvoted replica when the partition's next epoch
 // begins.
 func (m *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
 	m.reconciler.replicas.approvals.Store(at, a)

@@ -108,8 +108,11 @@ func (r *localReplica) Discard(role partition.Role, cause error) error {
 }
 
 func (r *localReplica) TakeApproval() (reconcile.Approval, bool) {
-	v, ok := r.m.approvals.LoadAndDelete(r.id())
+	v, ok := r.m.approvals.Load(r.id())
 	a, _ := v.(reconcile.Approval)
+	if ok && !a.Outvoted {
+		r.m.approvals.CompareAndDelete(r.id(), v)
+	}
 	return a, ok
 }
 
@@ -151,7 +154,11 @@ func (r *localReplica) SetAside() error {
 		return err
 	}
 	r.p.Close()
-	r.m.states.Change("set replica aside", r.name(), "it is replicated again; the old copy is kept until the new one is in sync", "dir", kept)
+	reason := "it is replicated again; the old copy is kept until the new one is in sync"
+	if v, ok := r.m.approvals.LoadAndDelete(r.id()); ok && v.(reconcile.Approval).Outvoted {
+		reason = "it differs from the majority, and is replicated again; delete the old copy when you no longer need it"
+	}
+	r.m.states.Change("set replica aside", r.name(), reason, "dir", kept)
 	past := r.traffic()
 	r.slot = slot{past: &past}
 	return nil

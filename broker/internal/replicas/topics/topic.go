@@ -73,6 +73,9 @@ func (t *Topic) Local(i int) (p *partition.Partition, offline bool) {
 	return t.slots[i].p, false
 }
 
+// Compacted reports whether the topic's cleanup.policy includes compact.
+func (t *Topic) Compacted() bool { return t.options.Compact }
+
 // Traffic returns the topic's client traffic on this broker since it started.
 func (t *Topic) Traffic() (sum partition.Totals) {
 	for _, s := range t.slots {

@@ -41,6 +41,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		} else if err == nil && in.ResourceType == status.ResourceType {
 			entries = describeBucket(r.s.Bucket)
 			described = len(entries)
+		} else if err == nil && isVerification(in) {
+			entries, err = describeVerification(r, in)
+			described = len(entries)
 		} else if err == nil {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
 			if err == nil && of.Kind == topics.BrokerResource && of.Name != "" {

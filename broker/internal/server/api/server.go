@@ -38,6 +38,7 @@ type Options struct {
 	Tier              *tier.Reader             // nil without tiered storage
 	Problems          func() []problem.Problem // of this broker; may be nil
 	Bucket            Bucket                   // nil without tiered storage
+	Verifier          Verifier                 // nil on a standalone broker
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
 	Shares            *share.Manager

@@ -18,9 +18,10 @@ type Cluster struct {
 	IsController  func() bool // this broker is the active controller
 	HasController func() bool // this broker knows of an active controller
 	// Unreachable reports whether a broker does not respond while there is no controller to fence it. It may be nil.
-	Unreachable func(broker int32) bool
-	Received    func() uint64                        // bytes of record batches replicated from leaders
-	Redundancy  func(*meta.Image) control.Redundancy // may be nil
+	Unreachable  func(broker int32) bool
+	Received     func() uint64                        // bytes of record batches replicated from leaders
+	Redundancy   func(*meta.Image) control.Redundancy // may be nil
+	Verification func() Verification                  // may be nil
 
 	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
 	// one is batch.NoOffset; the result is nil if the request fails. It returns when ctx ends.

@@ -48,6 +48,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.schemas(r)
 	e.tier(r.Tier)
 	e.backups(r)
+	e.verification(r)
 }
 
 func (e *emitter) requests(r *Requests) {

@@ -7,6 +7,7 @@
 //	tiers.go     the call and messages of tiered storage
 //	elections.go the calls and messages of elections that compare logs
 //	repair.go    the calls and messages of replica repair
+//	verify.go    the calls and messages of replica verification
 //	convert.go   conversions to and from the types of meta and control
 //
 // # Compatibility

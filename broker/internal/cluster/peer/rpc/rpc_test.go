@@ -88,6 +88,11 @@ var samples = map[int8][2]any{
 	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true}, ReplicaReport{Intact: true, Verified: true, End: 20}},
 	CallTransfer:       {Transfer{From: resignation, To: 3}, index},
 
+	CallDigest: {DigestRequest{meta.UUID{7}, 3, 4, 10, 20, 15, 1<<63 + 1, 25, true},
+		Digest{Sum: 1<<63 + 2, Compacted: 12, Start: 5, Corrupt: true, Failure: "behind"}},
+	CallDifference: {Difference{meta.UUID{7}, 3, 4, 1, []int32{2, 3}}, Empty{}},
+	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
+
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
 		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},

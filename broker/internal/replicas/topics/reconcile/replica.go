@@ -19,7 +19,8 @@ type Replica interface {
 	Open(role partition.Role) error
 	// Discard deletes the log, which could not be opened because of cause.
 	Discard(role partition.Role, cause error) error
-	// TakeApproval returns the replica's Approval, if it has one, and forgets it.
+	// TakeApproval returns the replica's Approval, if it has one, and forgets it. An Outvoted one stays until SetAside
+	// succeeds.
 	TakeApproval() (a Approval, ok bool)
 
 	// The other methods need an open replica.
@@ -53,15 +54,19 @@ type LogState struct {
 type Approval struct {
 	Leader int32
 	Epoch  batch.Epoch
+	// Outvoted means that the log need not be corrupt: the leader and a majority have other contents. It is set aside.
+	Outvoted bool
 }
 
-// replaceable reports whether a corrupt log may be emptied (repair.D2 and D3).
-func replaceable(r Replica, node int32, to meta.Replicas) bool {
-	if Electable(to, node) {
-		return false
+// approval returns the Approval by which a follower's log may be replaced now (repair.D2 and D3, verify.V4), or nil.
+func approval(r Replica, role partition.Role, to meta.Replicas) *Approval {
+	if !role.Follows() || Electable(to, role.Self) {
+		return nil
 	}
-	a, ok := r.TakeApproval()
-	return ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch
+	if a, ok := r.TakeApproval(); ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch {
+		return &a
+	}
+	return nil
 }
 
 // Result is the outcome of Partition.
@@ -112,17 +117,21 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 		}
 		r.SetRole(role)
 	}
-	if role.Follows() && !slices.Contains(to.ISR, node) && r.Log().Erased.Stale {
+	var approved *Approval
+	if now.Changed || offline != nil {
+		approved = approval(r, role, to)
+	}
+	if approved != nil && approved.Outvoted || role.Follows() && !slices.Contains(to.ISR, node) && r.Log().Erased.Stale {
 		return startOver(r, role)
 	}
 	if now.Changed && role.Follows() {
-		r.StartFetching(to.Leader, mustRebuild(r, node, to))
+		r.StartFetching(to.Leader, mustRebuild(r, node, to, approved != nil))
 	}
 	return now, nil
 }
 
-// startOver sets a stale replica aside, and fetches it again. It may be an eligible leader replica: a partition below min
-// ISR could otherwise never recover. Describe keeps it from being elected until it has caught up.
+// startOver sets a stale or outvoted replica aside, and fetches it again. A stale one may be an eligible leader replica: a
+// partition below min ISR could otherwise never recover. Describe keeps it from being elected until it has caught up.
 func startOver(r Replica, role partition.Role) (Result, error) {
 	if !r.StopFetching() {
 		return Result{Offline: ErrTruncating}, nil
@@ -143,7 +152,10 @@ func startOver(r Replica, role partition.Role) (Result, error) {
 // open opens a replica. A corrupt log is replaced by an empty one if that is approved.
 func open(r Replica, role partition.Role, to meta.Replicas) error {
 	err := r.Open(role)
-	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && replaceable(r, role.Self, to) {
+	if !errors.Is(err, engine.ErrCorrupt) {
+		return err
+	}
+	if a := approval(r, role, to); a != nil && !a.Outvoted {
 		if err = r.Discard(role, err); err == nil {
 			err = r.Open(role)
 		}
@@ -167,13 +179,13 @@ func prepareToLead(r Replica, role partition.Role) error {
 // even after a restart.
 //
 // It also applies to a log that lacks records in favor of ones above its end, which an unclean election may have voided.
-func mustRebuild(r Replica, node int32, to meta.Replicas) bool {
+func mustRebuild(r Replica, node int32, to meta.Replicas, approved bool) bool {
 	if Electable(to, node) {
 		return false
 	}
 	log := r.Log()
 	voided := log.Erased.Compacted > log.End && log.Erased.Source.Epoch < control.LastUnclean(to.Epoch)
-	return log.Corrupt && replaceable(r, node, to) || log.Compacted && voided ||
+	return log.Corrupt && approved || log.Compacted && voided ||
 		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
 }
 

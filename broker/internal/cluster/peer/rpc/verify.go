@@ -1,0 +1,64 @@
+package rpc
+
+import (
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// The calls of replica verification. A broker without the capability meta.ReplicaVerification rejects them.
+const (
+	CallDigest     int8 = 50 // DigestRequest -> Digest; any broker
+	CallDifference int8 = 51 // Difference -> Empty; any broker
+	CallVerified   int8 = 52 // Verifications -> Empty
+)
+
+func (DigestRequest) message() {}
+func (Digest) message()        {}
+func (Difference) message()    {}
+func (Verifications) message() {}
+
+// DigestRequest asks a replica for a digest: see verify.Request. The way in which the engine computes one is part of the
+// protocol, so another way needs another call.
+type DigestRequest struct {
+	Topic     meta.UUID    `json:"Topic"`
+	Index     int32        `json:"Index"`
+	Epoch     batch.Epoch  `json:"Epoch"`
+	From      batch.Offset `json:"From"`
+	To        batch.Offset `json:"To"`
+	Compacted batch.Offset `json:"Compacted"`
+	Salt      uint64       `json:"Salt"`
+	High      batch.Offset `json:"High"`
+	Awaited   bool         `json:"Awaited"` // see engine.DigestOptions
+}
+
+// Digest is a replica's answer: see verify.Answer.
+type Digest struct {
+	Sum       uint64       `json:"Sum"`
+	Compacted batch.Offset `json:"Compacted"`
+	Start     batch.Offset `json:"Start"`
+	Corrupt   bool         `json:"Corrupt"`
+	Failure   string       `json:"Failure"`
+}
+
+// Difference tells the replicas that a leader has compared that they differ.
+type Difference struct {
+	Topic    meta.UUID   `json:"Topic"`
+	Index    int32       `json:"Index"`
+	Epoch    batch.Epoch `json:"Epoch"`
+	Leader   int32       `json:"Leader"`
+	Majority []int32     `json:"Majority"` // empty: there is none
+}
+
+// Verifications lists the reassignments that may complete.
+type Verifications []Verification
+
+// MaxVerifications bounds Verifications.
+const MaxVerifications = 1000
+
+// Verification says that the leader of an epoch has verified the replicas that a reassignment keeps.
+type Verification struct {
+	Topic   meta.UUID   `json:"Topic"`
+	Index   int32       `json:"Index"`
+	Epoch   batch.Epoch `json:"Epoch"`
+	Brokers []int32     `json:"Brokers"`
+}

@@ -1,0 +1,31 @@
+// Package verify lets the in-sync replicas of a partition prove that they agree. Its leader asks each for a digest of the
+// same range (engine.View), and compares them.
+//
+//	             ┌─ all equal ──▶ a reassignment may delete the replicas that it removes
+//	digests ─────┤
+//	             └─ differ ──▶ again, with another salt ──▶ the same groups: a difference
+//	                                                          │ no majority: it is only reported
+//	                                                          ▼
+//	a leader in the minority transfers leadership ──▶ leave the ISR ──▶ set the log aside, and replicate it again
+//
+// The package does not choose between copies without a majority, does not compare the bucket, and leaves corruption to
+// package repair.
+//
+//	comparison.go  Comparison: the requests of one comparison, and what their answers prove; no I/O, no clock
+//	result.go      Result: which replicas agree, and what follows from that
+//	task.go        when a partition is compared; no I/O, no clock
+//	verifier.go    Verifier: follows the metadata, and runs the comparisons
+//	digests.go     asking replicas for digests, and computing the local ones
+//	remedy.go      what a replica does about a difference
+//	report.go      results for the admin client, the controller and the metrics
+//
+// # Invariants
+//
+//	V1  Only committed, decided records are compared, so no later append or election changes a digest.
+//	V2  A difference counts only if a second reading, with another salt, divides the replicas in the same way.
+//	V3  A replica is replaced only if more than half of the partition's replicas, and at least two, agree against it.
+//	    Those that a reassignment is adding are copies of the leader, and have no vote.
+//	V4  It is replaced only while that majority leads and is in sync, and the ISR stays at min ISR without it.
+//	V5  A reassignment deletes a replica only after those that stay have read all their records and agree, with each other
+//	    and with the rest or its majority.
+package verify

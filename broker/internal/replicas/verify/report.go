@@ -1,0 +1,110 @@
+package verify
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
+)
+
+// Verify serves a request of package status. It starts the comparisons that the ticket still lacks, and does not wait.
+func (v *Verifier) Verify(ticket string, topics []string) (next string, all []status.Partition) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	now := time.Now()
+	next, since := v.redeem(ticket, now)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		topic := v.o.Topics.Store().Image().Topics.Get(name)
+		for n := 0; topic != nil && n < topic.Partitions; n++ {
+			if s, ok := v.report(now, since, topic, int32(n)); ok {
+				all = append(all, s)
+			}
+		}
+	}
+	v.awaited.wake.send()
+	return next, all
+}
+
+// redeem returns when a ticket was issued. It replaces one that is empty or from before a restart. Tickets count from
+// the wall clock at the start, but by the monotonic clock.
+func (v *Verifier) redeem(ticket string, now time.Time) (next string, since time.Time) {
+	n, err := strconv.ParseInt(ticket, 10, 64)
+	if age := time.Duration(n - v.began.UnixNano()); err == nil && age >= 0 && age <= now.Sub(v.began) {
+		return ticket, v.began.Add(age)
+	}
+	return strconv.FormatInt(v.began.UnixNano()+int64(now.Sub(v.began)), 10), now
+}
+
+// report describes a partition, if this broker leads it or has found a difference for the ticket. The caller holds mu.
+func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s status.Partition, ok bool) {
+	at := control.Partition{Topic: topic.ID, Index: n}
+	s = status.Partition{Topic: topic.Name, Partition: n, Result: status.Pending}
+	t, f := v.tasks.get(at), v.findings.get(at)
+	_, p := v.local(at)
+	switch {
+	case f != nil && f.outcome != nil && !f.outcome.began.Before(since):
+		s.Result, s.Detail = f.outcome.Describe(f.outcome.at)
+	case t == nil || p == nil:
+		return s, false
+	case t.answers(since):
+		s.Result, s.Detail = t.last.Describe(t.last.at)
+	default:
+		if t.request(now, since); t.run != nil && t.run.awaited {
+			s.ReadBytes = t.run.read.Load()
+		}
+	}
+	if p != nil {
+		s.Bytes = p.Log().SizeBytes()
+	}
+	return s, true
+}
+
+// runVouching tells the controller which reassignments may complete, and repeats that until they have. A controller of an
+// older release rejects the call, and does not wait for it.
+func (v *Verifier) runVouching(ctx context.Context) {
+	for v.vouchWake.wait(ctx, tickInterval) {
+		var all rpc.Verifications
+		v.mu.Lock()
+		for p, t := range v.tasks.all {
+			if t.vouches() {
+				all = append(all, rpc.Verification{Topic: p.Topic, Index: p.Index, Epoch: t.at.Epoch, Brokers: without(t.at.Brokers, t.at.Removing)})
+			}
+		}
+		v.mu.Unlock()
+		for some := range slices.Chunk(all, rpc.MaxVerifications) {
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			_ = v.o.Peers.CallController(ctx, rpc.CallVerified, some, new(rpc.Empty))
+			cancel()
+		}
+	}
+}
+
+// Stats are the totals of a Verifier.
+type Stats struct {
+	Divergent []string         // the partitions that this broker leads whose replicas differ, sorted
+	Results   map[string]int64 // comparisons that this broker has led, by the results of package status
+	ReadBytes int64            // for its own and other leaders' comparisons
+}
+
+// Stats returns the zero value for a nil Verifier.
+func (v *Verifier) Stats() (s Stats) {
+	if v == nil {
+		return s
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for p := range v.findings.all {
+		if t := v.tasks.get(p); t != nil && t.differs {
+			s.Divergent = append(s.Divergent, nameOf(v.image.ByID.Get(p.Topic), p.Index))
+		}
+	}
+	slices.Sort(s.Divergent)
+	s.Results, s.ReadBytes = maps.Clone(v.results), v.readBytes.Load()
+	return s
+}

@@ -1,0 +1,176 @@
+package verify
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+const (
+	// settleTime is how long the members of a partition must stay the same before the background compares them. A rolling
+	// restart then causes one comparison, and a broker that returns with an old disk is found soon.
+	settleTime = 5 * time.Minute
+	// requestLifetime is how long after the admin client's last request a comparison for it continues.
+	requestLifetime = 15 * time.Second
+	// After a result that is not clean, the next comparison follows after minBackoff, which doubles each time. A
+	// reassignment waits at most maxBackoff.
+	minBackoff = time.Second
+	maxBackoff = 10 * time.Minute
+	// differenceBackoff replaces minBackoff after a difference, which a remedy ends sooner by changing the members.
+	differenceBackoff = time.Minute
+)
+
+// members are the replicas that can take part in a comparison, with their broker epochs. What one has proved holds while
+// they and the leader epoch stay the same.
+type members map[int32]int64
+
+// membersOf returns the in-sync replicas whose release computes digests.
+func membersOf(i *meta.Image, at meta.Replicas) members {
+	m := members{}
+	for _, id := range at.ISR {
+		if b := i.Registered[id]; b.Has(meta.ReplicaVerification) {
+			m[id] = b.Epoch
+		}
+	}
+	return m
+}
+
+func (m members) ids() []int32 { return slices.Sorted(maps.Keys(m)) }
+
+// task schedules the comparisons of a partition that this broker leads, and that has other replicas.
+type task struct {
+	interval time.Duration // between comparisons in the background; 0: none
+
+	at       meta.Replicas
+	members  members
+	run      *run     // in progress, or nil
+	last     *outcome // of the last awaited comparison of these members, or nil
+	differs  bool     // the last comparison that could tell found a difference
+	majority []int32  // of that difference, or nil
+
+	due     time.Time    // of the next comparison in the background; zero: never
+	agreed  batch.Offset // the members agree below it, so the background does not read a plain log there again
+	backoff time.Duration
+	retry   time.Time // of a reassignment's comparison
+
+	requested, polled time.Time // the admin client's newest ticket, and its last request
+	reassigning       time.Time // since when a reassignment waits only for a comparison; zero: none does
+}
+
+// run is a Comparison in progress. Only the goroutine of its kind, awaited or not, uses the Comparison.
+type run struct {
+	*Comparison
+	awaited   bool
+	began     time.Time
+	notBefore time.Time     // of its next step
+	abandoned chan struct{} // closed when its result is no longer wanted
+	read      atomic.Int64  // bytes of the local log
+}
+
+// outcome is a Result with its circumstances.
+type outcome struct {
+	Result
+	at    meta.Replicas
+	began time.Time
+}
+
+// update applies the partition's metadata. suspect says that another leader has found a difference.
+func (t *task) update(now time.Time, at meta.Replicas, m members, suspect bool) {
+	if at.Epoch != t.at.Epoch || !maps.Equal(m, t.members) {
+		t.abandon()
+		t.last, t.agreed, t.backoff, t.retry, t.due = nil, 0, 0, now, time.Time{}
+		if suspect || t.differs {
+			t.due = now
+		} else if t.interval > 0 {
+			t.due = now.Add(min(settleTime, t.interval))
+		}
+		t.differs = t.differs && (t.majority == nil || !contains(t.majority, m.ids()))
+	}
+	t.at, t.members = at, m
+	if len(at.Removing) == 0 || !contains(at.ISR, without(at.Brokers, at.Removing)) {
+		t.reassigning = time.Time{}
+	} else if t.reassigning.IsZero() {
+		t.reassigning, t.retry, t.backoff = now, now, 0
+	}
+}
+
+func (t *task) abandon() {
+	if t.run != nil {
+		close(t.run.abandoned)
+		t.run = nil
+	}
+}
+
+// request notes that the admin client waits for a comparison that begins at or after a time.
+func (t *task) request(now, since time.Time) {
+	if t.polled = now; since.After(t.requested) {
+		t.requested = since
+	}
+}
+
+// answers reports whether the last awaited comparison began at or after a time.
+func (t *task) answers(since time.Time) bool { return t.last != nil && !t.last.began.Before(since) }
+
+// vouches reports whether a reassignment may complete. Replicas of an older release are taken on trust. A difference
+// without a majority still counts when one side has left the ISR.
+func (t *task) vouches() bool {
+	return !t.reassigning.IsZero() && t.answers(t.reassigning) && (!t.differs || t.majority != nil) &&
+		t.last.Vouches(t.at, without(t.members.ids(), t.at.Removing))
+}
+
+// claim returns the run whose next step is due, if it is of the given kind. It starts and abandons runs as needed.
+func (t *task) claim(now time.Time, awaited bool) *run {
+	requested := now.Sub(t.polled) < requestLifetime && !t.answers(t.requested)
+	if awaited != (requested || !t.reassigning.IsZero() && !t.vouches()) {
+		return nil
+	}
+	if t.run != nil && t.run.awaited != awaited {
+		t.abandon()
+	}
+	switch {
+	case t.run != nil:
+	case awaited && (requested || !now.Before(t.retry)):
+		t.start(now, true, 0)
+	case !awaited && len(t.members) > 1 && !t.due.IsZero() && !now.Before(t.due):
+		t.start(now, false, t.agreed)
+	}
+	if t.run == nil || now.Before(t.run.notBefore) {
+		return nil
+	}
+	return t.run
+}
+
+func (t *task) start(now time.Time, awaited bool, from batch.Offset) {
+	t.run = &run{Comparison: NewComparison(t.members.ids(), from), awaited: awaited, began: now, abandoned: make(chan struct{})}
+}
+
+// finish ends the run with its result. compact is the topic's policy. It reports whether a difference is news.
+func (t *task) finish(now time.Time, r Result, compact bool) (o *outcome, news bool) {
+	o, news = &outcome{r, t.at, t.run.began}, r.Differs() && !t.differs
+	if t.run.awaited {
+		t.last = o
+	}
+	t.run, t.agreed, t.due = nil, 0, time.Time{}
+	if r.Differs() || r.Clean() && len(t.members) > 1 {
+		t.differs, t.majority = r.Differs(), r.Majority(t.at)
+	}
+	wait := t.interval
+	if r.Clean() {
+		if t.backoff = 0; !compact {
+			t.agreed = r.End
+		}
+	} else {
+		if t.backoff = min(max(2*t.backoff, minBackoff), max(t.interval, maxBackoff)); r.Differs() {
+			t.backoff = max(t.backoff, differenceBackoff)
+		}
+		wait = min(wait, t.backoff)
+	}
+	if t.retry = now.Add(min(t.backoff, maxBackoff)); t.interval > 0 {
+		t.due = now.Add(wait)
+	}
+	return o, news
+}
