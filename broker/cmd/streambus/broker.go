@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	stdlog "log"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -41,6 +43,8 @@ type brokerOptions struct {
 	port          uint16
 	nodes         int
 	level         slog.Level
+
+	stdout, stderr io.Writer // neither blocks
 }
 
 func brokerCommand() *cobra.Command {
@@ -70,6 +74,7 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
   streambus broker --config server.properties --insecure    # accept plaintext connections from other hosts`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			o.stdout, o.stderr = guardOutput(c.Root())
 			err := o.run(c.Flags().Changed)
 			if err != nil && !errors.Is(err, errNoDataDir) && !errors.Is(err, errUsage) {
 				return failure{err}
@@ -93,12 +98,22 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 	return c
 }
 
+// guardOutput keeps the readers of standard output and standard error from stopping this process, also when it prints
+// its final error.
+func guardOutput(root *cobra.Command) (stdout, stderr io.Writer) {
+	signal.Ignore(syscall.SIGPIPE)
+	stdout, stderr = &logWriter{to: os.Stdout}, &logWriter{to: os.Stderr}
+	root.SetErr(stderr)
+	stdlog.SetOutput(stderr) // the default of libraries, such as net/http
+	return stdout, stderr
+}
+
 // run runs a broker, or a local cluster, until a signal arrives. given reports whether a flag is on the command line.
 func (o *brokerOptions) run(given func(flag string) bool) (err error) {
 	if err := o.applyFlags(given); err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.level}))
+	log := slog.New(slog.NewTextHandler(o.stderr, &slog.HandlerOptions{Level: o.level}))
 	ctx, stop := untilSignal(log)
 	defer stop()
 	if o.waitForConfig {
@@ -165,7 +180,7 @@ func (o *brokerOptions) complete() (temporaryDir bool, err error) {
 // announce prints the bootstrap addresses for a script, with --dev.
 func (o *brokerOptions) announce(addresses string) {
 	if o.dev {
-		fmt.Println(addresses)
+		fmt.Fprintln(o.stdout, addresses)
 	}
 }
 
@@ -267,6 +282,8 @@ func withDataDirHint(err error, dir string) error {
 		return fmt.Errorf("%w; stop that process, or choose another directory with --data-dir: two brokers cannot share one", err)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w; cannot create %s: choose another directory with --data-dir", err, dir)
+	case errors.Is(err, syscall.EROFS) && os.Getenv("INVOCATION_ID") != "": // set by systemd
+		return fmt.Errorf("%w; under systemd, the data directory %s must be in the unit's ReadWritePaths=", err, dir)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w; the data directory %s must be writable for this user: choose another with --data-dir, or change its owner", err, dir)
 	case disk.SyncFailed(err): // ENOSPC too: a thin volume can be full under a file system that has free space

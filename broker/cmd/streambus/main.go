@@ -32,10 +32,13 @@ func run(args []string) int {
 	root := rootCommand()
 	root.SetArgs(args)
 	err := root.Execute()
+	if log, ok := root.ErrOrStderr().(*logWriter); ok {
+		defer log.flush()
+	}
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintln(os.Stderr, "streambus:", err)
+	fmt.Fprintln(root.ErrOrStderr(), "streambus:", err)
 	return exitCode(err)
 }
 

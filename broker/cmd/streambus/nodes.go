@@ -27,6 +27,7 @@ const restartDelay = 5 * time.Second
 // supervisor runs a local cluster. Each broker is a child process that dies with this one. A single goroutine owns it.
 type supervisor struct {
 	log      *slog.Logger
+	stderr   io.Writer // takes the nodes' logs
 	announce func(addresses string)
 	nodes    []*node
 	exited   chan *node // nodes whose process has exited; buffered for all nodes
@@ -70,7 +71,8 @@ func runNodes(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
 			return fmt.Errorf("broker %d cannot listen: %w", n.id, err)
 		}
 	}
-	l := &supervisor{log: log, announce: o.announce, nodes: nodes, exited: make(chan *node, count), ready: make(chan *node, count)}
+	l := &supervisor{log: log, stderr: o.stderr, announce: o.announce, nodes: nodes,
+		exited: make(chan *node, count), ready: make(chan *node, count)}
 	return l.run(ctx)
 }
 
@@ -143,7 +145,7 @@ func (l *supervisor) start(n *node) error {
 		return fmt.Errorf("listen for the readiness of node %d: %w", n.id, err)
 	}
 	cmd := exec.Command(self, n.args...)
-	lines := &prefixWriter{to: os.Stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
+	lines := &prefixWriter{to: l.stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
 	cmd.Env, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+socket), lines
 	cmd.SysProcAttr = child.Attr()
 	if err := cmd.Start(); err != nil {
