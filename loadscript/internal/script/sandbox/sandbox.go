@@ -120,7 +120,7 @@ func (r *child) start(ctx context.Context) error {
 	if err := gob.NewEncoder(&in).Encode(request{Options: sent, Memory: r.opts.MaxMemory, Tests: r.tests}); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp("", "loadscript-trace-")
+	file, err := createTrace()
 	if err != nil {
 		return err
 	}
@@ -154,6 +154,19 @@ func (r *child) start(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// createTrace creates the file of the trace. A container with a read-only root can write only to /dev/shm.
+func createTrace() (*os.File, error) {
+	const pattern = "loadscript-trace-"
+	file, err := os.CreateTemp("", pattern)
+	if err == nil {
+		return file, nil
+	}
+	if file, shmErr := os.CreateTemp("/dev/shm", pattern); shmErr == nil {
+		return file, nil
+	}
+	return nil, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 }
 
 // self returns the path of this executable. On Linux it works even if the file has since been replaced.
