@@ -9,6 +9,8 @@ before:
     - go mod verify
     - mkdir -p bin/extras
     - sh -c "sh deploy/licences.sh >bin/extras/LICENCES"
+    - rm -rf bin/extras/manual
+    - sh deploy/manual.sh bin/extras/manual
     - sh -c "for p in broker/cmd/streambus loadscript/cmd/loadscript; do for s in bash zsh fish; do go run ./$p completion $s >bin/extras/$(basename $p).$s || exit; done; done"
 
 builds:
@@ -57,14 +59,7 @@ archives:
     files:
       - {src: bin/extras/LICENCES, strip_parent: true}
       - {src: LICENSE}
-      - {src: "*.md"}
-      - {src: docs/*.md}
-      - {src: docs/*.png}
-      - {src: engine/FORMAT.md}
-      - {src: docs/operations/*}
-      - {src: docs/loadscript/*}
-      - {src: docs/reference/*}
-      - {src: docs/internals/*}
+      - {src: bin/extras/manual, dst: .}
       - {src: scripts/*.star}
       - {src: scripts/lib/*.star}
       - {src: deploy/Dockerfile}
@@ -73,7 +68,10 @@ archives:
       - {src: deploy/*.yaml}
       - {src: deploy/*.json}
       - {src: deploy/*.service}
+      - {src: deploy/streambus.sysusers}
+      - {src: deploy/prepare-data-dir}
       - {src: deploy/grafana/*.json}
+      - {src: deploy/helm}
 
 nfpms:
   - id: streambus
@@ -94,15 +92,12 @@ nfpms:
       - {src: /usr/lib/streambus/logdump, dst: /usr/bin/streambus-logdump, type: symlink}
       - {src: /usr/lib/streambus/wiredump, dst: /usr/bin/streambus-wiredump, type: symlink}
       - {src: deploy/streambus.service, dst: /usr/lib/systemd/system/streambus.service}
+      - {src: deploy/streambus.sysusers, dst: /usr/lib/sysusers.d/streambus.conf}
+      - {src: deploy/prepare-data-dir, dst: /usr/lib/streambus/prepare-data-dir, file_info: {mode: 0755}}
       - {src: deploy/streambus.yaml, dst: /etc/streambus/streambus.yaml, type: config|noreplace}
       - {src: LICENSE, dst: /usr/share/doc/streambus/copyright}
       - {src: bin/extras/LICENCES, dst: /usr/share/doc/streambus/LICENCES}
-      - {src: "*.md", dst: /usr/share/doc/streambus/}
-      - {src: docs/*.md, dst: /usr/share/doc/streambus/docs/}
-      - {src: docs/operations/*, dst: /usr/share/doc/streambus/docs/operations/}
-      - {src: docs/loadscript/*, dst: /usr/share/doc/streambus/docs/loadscript/}
-      - {src: docs/reference/*, dst: /usr/share/doc/streambus/docs/reference/}
-      - {src: docs/internals/*, dst: /usr/share/doc/streambus/docs/internals/}
+      - {src: bin/extras/manual, dst: /usr/share/doc/streambus, type: tree}
       - {src: deploy/*.yml, dst: /usr/share/streambus/}
       - {src: deploy/grafana/*.json, dst: /usr/share/streambus/grafana/}
       - {src: scripts/*.star, dst: /usr/share/streambus/scripts/}

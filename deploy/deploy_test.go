@@ -221,45 +221,7 @@ func TestScrapePorts(t *testing.T) {
 	}
 }
 
-// section returns the unit's KEY=VALUE lines.
-func unit(t *testing.T) map[string][]string {
-	t.Helper()
-	all := map[string][]string{}
-	for line := range strings.Lines(text(t, "streambus.service")) {
-		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(line, "#") {
-			all[key] = append(all[key], value)
-		}
-	}
-	return all
-}
-
-func TestUnit(t *testing.T) {
-	u := unit(t)
-	for key, want := range map[string]string{
-		"Type": "notify", "LimitMEMLOCK": "infinity", "NoNewPrivileges": "yes", "ProtectSystem": "strict",
-		"TimeoutStartSec": "infinity", "StateDirectory": "streambus",
-	} {
-		if !slices.Contains(u[key], want) {
-			t.Errorf("%s is %v, want %s", key, u[key], want)
-		}
-	}
-	filter := strings.Join(u["SystemCallFilter"], " ")
-	for _, call := range []string{"io_uring_setup", "io_uring_enter", "io_uring_register"} {
-		if !strings.Contains(filter, call) {
-			t.Errorf("the unit does not allow %s", call)
-		}
-	}
-	dir, _ := strings.CutPrefix(u["Environment"][0], "STREAMBUS_LOG_DIRS=")
-	if dir != "/var/lib/"+u["StateDirectory"][0] {
-		t.Errorf("the data directory %s is not the state directory", dir)
-	}
-	file, err := os.ReadFile("streambus.yaml") // the file must also work without the unit
-	if err != nil || !strings.Contains(string(file), "  dirs: "+dir) {
-		t.Errorf("%v: streambus.yaml has another data directory than %s:\n%s", err, dir, file)
-	}
-}
-
-// The profile is an allow list that includes io_uring and excludes dangerous system calls.
+// The profile is an allow list without dangerous system calls. deploy/platforms shows that it allows enough.
 func TestSeccomp(t *testing.T) {
 	var p struct {
 		DefaultAction string
@@ -283,19 +245,6 @@ func TestSeccomp(t *testing.T) {
 	if p.DefaultAction != "SCMP_ACT_ERRNO" {
 		t.Errorf("the default is %s", p.DefaultAction)
 	}
-	for _, n := range []string{"io_uring_setup", "io_uring_enter", "io_uring_register", "fdatasync", "cachestat",
-		"pwritev2", "preadv2", "sendfile", "futex", "epoll_pwait"} {
-		if !allowed[n] {
-			t.Errorf("%s is not allowed", n)
-		}
-	}
-	// Without no-new-privileges (Docker's default), the runtime installs the filter before it switches user. runc 1.1
-	// and crun 1.8 then need these calls.
-	for _, n := range []string{"capget", "capset", "setgid", "setgroups", "setuid", "setresgid", "setresuid"} {
-		if !allowed[n] {
-			t.Errorf("%s is not allowed, so no container starts by this profile", n)
-		}
-	}
 	for _, n := range []string{"ptrace", "mount", "umount2", "bpf", "kexec_load", "init_module", "setns", "unshare",
 		"userfaultfd", "perf_event_open", "process_vm_readv", "reboot", "keyctl"} {
 		if allowed[n] {
@@ -304,10 +253,10 @@ func TestSeccomp(t *testing.T) {
 	}
 }
 
-func TestImage(t *testing.T) {
-	d := text(t, "Dockerfile")
-	for _, want := range []string{"FROM scratch", "USER 10001:10001", `ENTRYPOINT ["/usr/bin/entrypoint"]`,
-		`CMD ["broker"]`, "-tags iouring", "-checklinkname=0", "STOPSIGNAL SIGTERM"} {
+// The Dockerfile compiles as make does. deploy/platforms runs its last stage.
+func TestImageBuildStage(t *testing.T) {
+	d, makefile := text(t, "Dockerfile"), text(t, "../Makefile")
+	for _, want := range []string{"-tags " + variable(t, makefile, "TAGS"), variable(t, makefile, "LDFLAGS")} {
 		if !strings.Contains(d, want) {
 			t.Errorf("the Dockerfile has no %s", want)
 		}

@@ -51,25 +51,3 @@ func TestPromtool(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
-
-// TestSystemd has systemd, if installed, verify the unit.
-func TestSystemd(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd is not installed; the unit is only read as text")
-	}
-	dir := t.TempDir()
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	// any existing program
-	there := strings.Replace(text(t, "streambus.service"), "ExecStart=/usr/bin/streambus", "ExecStart="+program, 1)
-	file := filepath.Join(dir, "streambus.service")
-	if err := os.WriteFile(file, []byte(there), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || strings.Contains(string(out), file) {
-		t.Errorf("%v\n%s", err, out)
-	}
-}

@@ -1,5 +1,13 @@
 #!/bin/sh
-# Reloads the systemd unit after an install or upgrade. Starting or restarting the broker is left to the operator.
+# Creates the broker's user and reloads the unit. Starting or restarting the broker is left to the operator.
+set -e
+# While an earlier version of the unit runs, its dynamic user has this name, and must not count as existing.
+export SYSTEMD_NSS_DYNAMIC_BYPASS=1
+if command -v systemd-sysusers >/dev/null; then
+	systemd-sysusers streambus.conf
+elif command -v useradd >/dev/null && ! getent passwd streambus >/dev/null; then
+	useradd --system --user-group --no-create-home --home-dir /var/lib/streambus --shell /usr/sbin/nologin streambus
+fi
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 fi
