@@ -17,7 +17,7 @@
 #     --set tls.cert.file=/certs/server.pem --set tls.key.file=/certs/server.key --set ssl.client.auth=required --set tls.ca.file=/certs/ca.pem \
 #     --set super.users=User:CN=admin
 #
-# Docker's default seccomp profile blocks io_uring; the broker then falls back to system calls.
+# Any --user works. Docker's default seccomp profile blocks io_uring; the broker then falls back to system calls.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETARCH
 WORKDIR /shell

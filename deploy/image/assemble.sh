@@ -40,7 +40,10 @@ done
 
 echo 'streambus:x:10001:10001::/var/lib/streambus:/bin/sh' >etc/passwd
 echo 'streambus:x:10001:' >etc/group
-# A new volume gets the owner of the directory that it covers. The others are those of Kafka's images.
-mkdir -p var/lib/streambus var/lib/kafka/data bitnami/kafka kafka tmp
-chown -R 10001:10001 var/lib/streambus var/lib/kafka bitnami kafka etc/confluent/docker
+# A new volume gets the owner and mode of the directory that it covers, and the container may run as any user and group.
+# var/lib/kafka, bitnami and kafka are the volumes of Kafka's images.
+writable='var/lib/streambus loadscript-results var/lib/kafka bitnami kafka etc/confluent/docker'
+mkdir -p $writable var/lib/kafka/data bitnami/kafka tmp
+chown -R 10001:10001 $writable
+chmod -R a+w $writable
 chmod 1777 tmp
