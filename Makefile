@@ -20,11 +20,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-peers coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-docs test-clients test-clients-once test-peers crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-docs test-clients test-clients-once test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -51,6 +51,10 @@ test-programs: build
 .PHONY: test-e2e
 test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./... STRICT=1
 	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
+
+.PHONY: test-platforms
+test-platforms: build ## the deb in a guest with systemd, and the image under Podman; needs root and .ci/install platforms; TEST_NIGHTLY=1 for all cases; GUEST=bookworm STRICT=1
+	$(TESTED) -tags $(TAGS),platforms $(TEST) ./deploy/platforms
 
 # bench/peers is a module of its own, so ./... does not match it.
 .PHONY: test-peers
@@ -369,10 +373,10 @@ clean: ## remove build output and demo results
 lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed files over 1 MiB
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
-	$(GO) vet -tags $(TAGS),e2e,clients ./...
+	$(GO) vet -tags $(TAGS),e2e,clients,platforms ./...
 	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
+	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients,platforms ./...
 
 # Each directory is checked by itself, because their files share names.
 .PHONY: lint-python

@@ -120,6 +120,10 @@ func (b *block) applyDirective(text string) error {
 		b.skip = why
 		return nil
 	}
+	if strings.HasPrefix(text, "platform ") {
+		b.skip = "deploy/platforms runs it"
+		return nil
+	}
 	text, b.until, _ = strings.Cut(text, "background until ")
 	words := strings.Fields(text)
 	for i := 0; i < len(words); i++ {

@@ -9,6 +9,7 @@
 // namespace, so that the ports are those in the text. An HTML comment on the line before a block controls it:
 //
 //	<!-- test: skip WHY -->                 do not run it
+//	<!-- test: platform NAME -->            it needs systemd or Docker, so a case in deploy/platforms runs it by this name
 //	<!-- test: background until TEXT -->    run it in the background, and continue when it has printed TEXT
 //	<!-- test: stop -->                     first stop the last background block with SIGTERM; it must exit with 0.
 //	                                        "stop background until TEXT" combines the two
@@ -19,7 +20,7 @@
 //	<!-- test: needs python … -->           run it only if python is installed; likewise node, java and go
 //	<!-- test: prints WORD … -->            its output must contain WORD
 //
-// All but the first two can be combined: <!-- test: slow repo env COUNT=1 -->. A block in another language can be saved
+// All but the first three can be combined: <!-- test: slow repo env COUNT=1 -->. A block in another language can be saved
 // as a file for later shell blocks:
 //
 //	<!-- test: save hello.py -->

@@ -55,6 +55,30 @@ jobs:
       - run: sudo -E env "PATH=$PATH" .ci/install e2e stores kubernetes
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
+  # Every case of the package and the image, with static programs as in a release.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        guest: [bookworm, trixie]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    env:
+      CGO_ENABLED: 0
+      GUEST: ${{ matrix.guest }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade case packages an earlier release
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo -E env "PATH=$PATH" .ci/install platforms containers
+      - run: sudo -E env "PATH=$PATH" make test-platforms TEST_NIGHTLY=1 STRICT=1
+
   # Every in-process test of every package; a change runs a selection.
   race:
     runs-on: ubuntu-24.04

@@ -22,8 +22,8 @@ jobs:
           go-version: 1.26.x
           check-latest: true
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
-      - run: sudo -E env "PATH=$PATH" make lint test test-e2e STRICT=1
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients platforms
+      - run: sudo -E env "PATH=$PATH" make lint test test-e2e test-platforms STRICT=1
 
   release:
     needs: test

@@ -67,6 +67,20 @@ jobs:
       - run: sudo -E env "PATH=$PATH" .ci/install clients mypy tsc
       - run: sudo -E env "PATH=$PATH" make lint-python lint-js test-clients-once
 
+  platforms:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo -E env "PATH=$PATH" .ci/install platforms
+      - run: sudo -E env "PATH=$PATH" make test-platforms STRICT=1
+
+  # The whole Dockerfile, under Docker.
   image:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -1,0 +1,7 @@
+# The unit installs without the package.
+. ./lib.sh
+guide tune-machine
+guide install-unit
+streambus topic create orders
+produce orders one
+holds orders one

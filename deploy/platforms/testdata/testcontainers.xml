@@ -1,0 +1,11 @@
+<!-- Testcontainers for Java, for podman/testcontainers.sh; .ci/install copies the jars. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>streambus</groupId>
+  <artifactId>platforms</artifactId>
+  <version>1</version>
+  <packaging>pom</packaging>
+  <dependencies>
+    <dependency><groupId>org.testcontainers</groupId><artifactId>testcontainers-kafka</artifactId><version>2.0.2</version></dependency>
+  </dependencies>
+</project>
