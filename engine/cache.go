@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -15,7 +14,7 @@ func (e *Engine) openCaches() (err error) {
 		return err
 	}
 	if e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true); err != nil {
-		e.io.noDirect = cmp.Or(e.io.noDirect, err) // the engine works without this one
+		e.io.noDirect.set(err) // the engine works without this one
 	}
 	e.large.SetMinimum(minLargeCache)
 	return nil

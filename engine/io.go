@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
@@ -14,32 +15,50 @@ import (
 // ringEntries is how many reads and syncs may be in the ring at once.
 const ringEntries = 256
 
-// ioPath describes how an engine does its disk I/O.
+// ioPath describes how an engine does its disk I/O. It can fall back at any time.
 type ioPath struct {
-	backEnd    string // for display
-	noDirect   error  // why placed batches go through the page cache; nil if they do not
+	backEnd    string      // as chosen at startup, for display
+	ringFailed firstReason // why system calls have replaced a ring
+	noDirect   firstReason // why placed batches go through the page cache
 	failpoints bool
 }
 
-// IO describes how the engine does its disk I/O and, if that is not the fastest way, why.
+// firstReason keeps the first error that it is given. It is safe for concurrent use.
+type firstReason struct{ err atomic.Pointer[error] }
+
+func (r *firstReason) set(err error) { r.err.CompareAndSwap(nil, &err) }
+
+func (r *firstReason) get() error {
+	if err := r.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// IO describes how the engine does its disk I/O now and, if that is not the fastest way, why.
 func (e *Engine) IO() string {
-	how := e.io.backEnd + "; " + e.io.writes(e.o.WriteOnceBytes >= 0)
+	how := e.io.backEnd
+	if err := e.io.ringFailed.get(); err != nil {
+		how = "system calls (io_uring has failed: " + err.Error() + ")"
+	}
+	how += "; " + e.io.writes(e.o.WriteOnceBytes >= 0)
 	if e.io.failpoints {
 		how += ", with failpoints"
 	}
 	return how
 }
 
-func (p ioPath) writes(once bool) string {
+func (p *ioPath) writes(once bool) string {
+	why := p.noDirect.get()
 	switch {
 	case !once:
 		return "buffered, all batches are written twice, as configured"
-	case p.noDirect == nil:
+	case why == nil:
 		return "direct I/O, large batches are written once"
-	case p.noDirect == errBuffered:
+	case why == errBuffered:
 		return "buffered, large batches are written once"
 	}
-	return "buffered (no direct I/O: " + p.noDirect.Error() + "), large batches are written once"
+	return "buffered (no direct I/O: " + why.Error() + "), large batches are written once"
 }
 
 // IO describes the I/O backend that Options.IO = auto would choose on this machine.
@@ -58,7 +77,7 @@ func syscallDescription(why error) string { return "system calls (no io_uring: "
 var errBuffered = errors.New("as configured")
 
 // openIO chooses the backend and wraps it with the failpoints. ring is never nil.
-func openIO(o *Options) (ring io.Closer, how ioPath, err error) {
+func openIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	ring, how, err = chooseIO(o)
 	if how.failpoints = err == nil && o.Failpoints != nil; how.failpoints {
 		o.FS = o.Failpoints.Over(o.FS)
@@ -66,9 +85,10 @@ func openIO(o *Options) (ring io.Closer, how ioPath, err error) {
 	return ring, how, err
 }
 
-func chooseIO(o *Options) (ring io.Closer, how ioPath, err error) {
+func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
+	how = new(ioPath)
 	if o.IO == "buffered" {
-		how.noDirect = errBuffered
+		how.noDirect.set(errBuffered)
 	}
 	switch {
 	case o.FS != nil:
@@ -81,38 +101,44 @@ func chooseIO(o *Options) (ring io.Closer, how ioPath, err error) {
 	u, err := uring.Open(disk.OS{}, ringEntries)
 	switch {
 	case err == nil:
-		u.OnFailure(func(err error) { o.Logger.Warn("io_uring has failed; falling back to system calls", "err", err) })
-		o.FS = u
-		return ignoreError{u}, ioPath{backEnd: ringDescription}, nil
+		u.OnFailure(func(err error) {
+			how.ringFailed.set(err)
+			o.Logger.Warn("io_uring has failed; falling back to system calls", "err", err)
+		})
+		o.FS, how.backEnd = u, ringDescription
+		return ignoreError{u}, how, nil
 	case o.IO == "uring":
 		return nil, how, fmt.Errorf("io_uring was requested but is unavailable: %w; `auto` falls back to system calls", err)
 	}
-	o.FS = disk.OS{}
-	return nopCloser{}, ioPath{backEnd: syscallDescription(err)}, nil
+	o.FS, how.backEnd = disk.OS{}, syscallDescription(err)
+	return nopCloser{}, how, nil
 }
 
 // probeDirect finds out whether placed batches can bypass the page cache.
 func (e *Engine) probeDirect() {
 	switch {
-	case e.io.noDirect != nil, e.o.WriteOnceBytes < 0:
+	case e.io.noDirect.get() != nil, e.o.WriteOnceBytes < 0:
 		return
 	case e.large.ChunkBytes() == 0:
-		e.io.noDirect = errors.New("the large-batch cache is off")
+		e.io.noDirect.set(errors.New("the large-batch cache is off"))
 		return
 	}
 	f, err := disk.OpenDirect(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile))
 	if err == nil {
 		_ = f.Close() // nothing was written
 	} else if disk.DirectRefused(err) {
-		e.io.noDirect = fmt.Errorf("the file system refuses it: %w", err)
+		e.io.noDirect.set(directRefusal(err))
 		return
 	}
 	e.direct.Store(true)
 }
 
+func directRefusal(err error) error { return fmt.Errorf("the file system refuses it: %w", err) }
+
 // disableDirect switches to buffered writes after the file system has refused a direct one.
 func (e *Engine) disableDirect(err error) {
 	if e.direct.Swap(false) {
+		e.io.noDirect.set(directRefusal(err))
 		e.o.Logger.Warn("the file system refuses direct I/O; falling back to buffered writes", "dir", e.o.Dir, "err", err)
 	}
 }

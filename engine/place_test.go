@@ -431,8 +431,8 @@ func TestRefusedDirectFrame(t *testing.T) {
 	l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{Observer: w})
 	armed.Store(true)
 	all := appendLarge(t, l, w, 2)
-	if !strings.Contains(logged.String(), "refuses direct I/O") {
-		t.Errorf("the log says: %s", &logged)
+	if !strings.Contains(logged.String(), "refuses direct I/O") || !strings.Contains(l.e.IO(), "buffered (no direct I/O") {
+		t.Errorf("IO() = %q, and the log says: %s", l.e.IO(), &logged)
 	}
 	holds(t, smallOptions(crashed(mem, 0), "/d"), all)
 }

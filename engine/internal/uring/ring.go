@@ -46,6 +46,10 @@ func openQueue(entries int) (queue, error) {
 	case err != nil:
 		return nil, fmt.Errorf("io_uring_setup: %w", err)
 	}
+	if _, err := g.Enter(0, 0, 0, nil); err != nil { // a seccomp filter may allow only the setup
+		g.QueueExit()
+		return nil, fmt.Errorf("io_uring_enter: %w", err)
+	}
 	r := &ring{g: g, ready: func(uintptr) bool { return g.CQReady() > 0 }}
 	if err := r.openPoll(); err != nil {
 		g.QueueExit()
