@@ -370,6 +370,9 @@ func (b *Broker) quorum() api.Quorum {
 
 // durability describes what an acknowledgement guarantees under the default topic settings.
 func durability(c *config.Config) string {
+	if disk.InMemory(c.DataDir()) {
+		return "the data directory is in memory (tmpfs or ramfs), so a reboot loses all records"
+	}
 	if c.Long("log.flush.interval.messages") > 1 {
 		return "acknowledged records are in the page cache and may be lost on power failure (log.flush.interval.messages is not 1)"
 	}

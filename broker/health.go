@@ -206,7 +206,7 @@ func (h *health) degradations() (all []httpd.Reason) {
 // rejected for lack of space, usable is 0 regardless of the reserve.
 func (h *health) usage() (total, usable int64) {
 	total, usable, err := disk.Usage(h.dir)
-	if err != nil { // also if the directory is not on the real file system
+	if err != nil || total == 0 { // also if the directory is not on the real file system
 		return -1, -1
 	}
 	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Shortages(),

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
@@ -138,8 +139,8 @@ func (e *Engine) Stats() Stats {
 		l.segments.count(&s)
 	}
 	var err error
-	if s.FreeBytes, err = e.o.FS.Free(e.o.Dir); err != nil {
-		s.FreeBytes = -1 // the write path handles the error
+	if s.FreeBytes, err = e.o.FS.Free(e.o.Dir); err != nil || s.FreeBytes == disk.Unlimited {
+		s.FreeBytes = -1 // the write path handles an error
 	}
 	return s
 }

@@ -27,6 +27,19 @@ type osFile struct {
 // blockBytes returns the unit of a file system's block counts.
 func blockBytes(st *unix.Statfs_t) int64 { return cmp.Or(st.Frsize, st.Bsize) }
 
+// InMemory reports whether a file is known to be on a file system without a disk.
+func InMemory(name string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(name, &st) == nil && (uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC)
+}
+
+// Prefetch starts loading a range into the page cache without waiting. The next read reports any error.
+func Prefetch(f File, off, n int64) {
+	if fd, ok := f.Descriptor(); ok {
+		_ = unix.Fadvise(int(fd), off, n, unix.FADV_WILLNEED)
+	}
+}
+
 // OpenDirect implements DirectOpener.
 func (OS) OpenDirect(name string) (File, error) { return openOS(name, os.O_RDWR|unix.O_DIRECT) }
 
@@ -110,6 +123,12 @@ func (o *osFile) InCache(off, n int64) bool {
 		noCachestat.Store(true)
 	}
 	return false
+}
+
+// CacheIsOpaque reports whether InCache has found that the kernel cannot tell what it has cached of f.
+func CacheIsOpaque(f File) bool {
+	_, ok := f.Descriptor()
+	return ok && noCachestat.Load()
 }
 
 // osPage is the unit in which cachestat counts.

@@ -22,6 +22,18 @@ type osFile struct {
 // blockBytes returns the unit of a file system's block counts.
 func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 
+// InMemory cannot tell whether a file system has a disk.
+func InMemory(string) bool { return false }
+
+// Prefetch does nothing: the next read loads the range.
+func Prefetch(File, int64, int64) {}
+
+// CacheIsOpaque reports whether f is a file of the kernel, which cannot tell what it has cached.
+func CacheIsOpaque(f File) bool {
+	_, ok := f.Descriptor()
+	return ok
+}
+
 // StartWriteBack does nothing: the next sync writes the range.
 func StartWriteBack(File, int64, int64) {}
 
