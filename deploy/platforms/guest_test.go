@@ -35,7 +35,7 @@ func TestPackage(t *testing.T) {
 	forEachCase(t, "guest", "install", func(t *testing.T, name, dir string) {
 		switch name {
 		case "checkout":
-			shell(t, dir, `mkdir bin && cp "$1"/{streambus,governor} bin && cp -r "$2/deploy" .`, testenv.Bin(t), testenv.Root())
+			shell(t, dir, `mkdir bin && cp "$1/streambus" bin && cp -r "$2/deploy" .`, testenv.Bin(t), testenv.Root())
 		case "upgrade":
 			shell(t, dir, `cp "$1"/*.deb "$2"/*.deb .`, dist, previousRelease(t, "1.2.3"))
 		default:

@@ -1,6 +1,5 @@
 # The unit installs without the package.
 . ./lib.sh
-guide tune-machine
 guide install-unit
 streambus topic create orders
 produce orders one
