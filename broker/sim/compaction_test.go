@@ -107,11 +107,24 @@ func (r *replica) nextChange() (any, error) {
 		return x, nil
 	}
 	c.next++
+	r.checkSequence(x)
+	return x, nil
+}
+
+// checkSequence checks V50 for a producer's next batch.
+func (r *replica) checkSequence(x change) {
+	w := r.p.w
 	if duplicate, err := memlog.Check(w.batches(r.log), r.log.erased.Offsets, x.batch(w.values+1)); duplicate || err != nil {
 		w.oracles[r.at].failf("V50: broker %d, partition %d: sequence %d of producer %d is a duplicate (%t) or rejected: %v",
 			r.p.n.id, r.at.Index, x.sequence, x.producer, duplicate, err)
 	}
-	return x, nil
+}
+
+// checkSequences checks V50 for a replica that joins the ISR, and so may lead at any moment.
+func (r *replica) checkSequences() {
+	for id, c := range r.p.w.clientsOf(r.log) {
+		r.checkSequence(change{producer: id, sequence: c.next, txn: c.txn})
+	}
 }
 
 func (w *world) batches(l *log) []batch.Batch {

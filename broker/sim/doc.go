@@ -91,7 +91,7 @@
 //	V46  A cordoned broker gets no new replica.
 //	V48  Every copy of a compacted log says the same: its values and open transactions are those of the uncompacted log.
 //	V49  On each replica, a tombstone or marker outlives the records that it ends by delete.retention.ms.
-//	V50  A leader accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
+//	V50  A member of the ISR accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //

@@ -54,7 +54,7 @@ var schedules = map[mode][]schedule{
 	layoutChanges: {brokerReplaced},
 	transactions:  {loadBelowMinISR},
 	fullDisks:     {allFull, fullPreferred},
-	compaction:    {deletesRemoved, producerForgotten, startedOver, eligibleStartedOver},
+	compaction:    {deletesRemoved, producerForgotten, startedOver},
 }
 
 // TestPipelining simulates leaders that fail while followers are ahead of their flush.

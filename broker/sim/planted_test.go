@@ -91,6 +91,7 @@ var planted = []bug{
 	{"two disks share a Raft member ID",
 		[]edit{{"broker/internal/cluster/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
+	{"a replica that is starting over is elected", []edit{{reconcileReplica, " Short: erased.Short(at.End),", ""}}},
 	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",
 		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},

@@ -126,6 +126,9 @@ func (r *replica) setRole(role partition.Role) {
 	r.log.fence = max(r.log.fence, role.Epoch)
 	if slices.Contains(role.ISR, role.Self) {
 		r.log.erased = r.log.erased.Complete(r.log.end)
+		if r.p.w.mode == compaction && !slices.Contains(r.role.ISR, role.Self) {
+			r.checkSequences()
+		}
 	}
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
 	if slices.Contains(role.ISR, role.Self) {

@@ -54,6 +54,28 @@ var diskLosses = []loss{
 		s.until("an intact replica leads", func() bool { return s.at().Leader == s.b.id || s.at().Leader == s.c.id })
 		s.write(1)
 	}},
+	{"an eligible replica of a compacted topic starts over, and its leader fails", 2, 0, func(s *scenario) {
+		s.mode = compaction
+		s.a.p.every(150*time.Millisecond, s.a.p.compact)
+		s.write(5)
+		old, end := s.b.snapshot(), s.replica(s.b).log.end
+		for s.replica(s.a).log.erased.Deletes <= end {
+			s.write(1)
+			s.wait(50 * time.Millisecond)
+		}
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		s.stop(s.b)
+		s.awaitISR(s.a)
+		s.b.rollBack(old)
+		s.start(s.b)
+		s.until("the eligible replica starts over", func() bool { return s.covered[eligibleStartedOver] > 0 })
+		s.stop(s.a)
+		s.wait(10 * time.Second)
+		if s.at().Leader != meta.NoBroker {
+			s.failf("V40: a replica that is starting over is elected: %+v", s.at())
+		}
+	}},
 	{"the only eligible replica loses its metadata log", 1, 0, func(s *scenario) {
 		s.write(2)
 		s.stop(s.b, s.c)
