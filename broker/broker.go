@@ -259,9 +259,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 }
 
 // millis returns a duration setting.
-func millis(c *config.Config, key string) time.Duration { return durationOf(c.Long(key)) }
-
-func durationOf(ms int64) time.Duration { return config.Millis(ms) }
+func millis(c *config.Config, key string) time.Duration { return config.Millis(c.Long(key)) }
 
 // serve starts the client listeners and periodic tasks, and waits until the broker is ready.
 func (b *Broker) serve(ctx context.Context) error {

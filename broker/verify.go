@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
@@ -24,7 +25,7 @@ func (b *Broker) startVerifier() {
 	}
 	var interval time.Duration
 	if ms := b.o.Config.Long("replica.verification.interval.ms"); ms > 0 {
-		interval = durationOf(ms)
+		interval = config.Millis(ms)
 	}
 	v := verify.New(verify.Options{Node: m.node(), Topics: b.topics, Cluster: m.cluster.Lifecycle, Peers: m.cluster.Peers,
 		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Logger: b.o.Logger})
