@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logstate"
 )
 
-// erasing is a replica that compacts only when the test asks, and removes tombstones in the second round.
+// erasing is a compacted replica that removes a tombstone in the second round that cleans it.
 type erasing struct {
 	t *testing.T
 	e *Engine
@@ -63,10 +63,12 @@ func TestErasedSurvivesAPowerCut(t *testing.T) {
 		cut.left.Store(never64)
 		x := openErasing(t, disk.Inject(mem, cut.rule))
 		appendAll(t, x.l, x.w, keyed("a", "1", 1), keyed("a", "", 1))
+		ReplicaOf(x.l).SetFullISR(false) // or a round in the background may remove it first
 		x.fill()
 		must(t, x.compact())
 		x.fill()
 		cut.left.Store(n)
+		ReplicaOf(x.l).SetFullISR(true)
 		err := x.compact()
 		over = !cut.off.Swap(true)
 		_ = x.e.Close()
@@ -101,7 +103,8 @@ func TestErasedIsAssumedWhenLost(t *testing.T) {
 		must(t, errors.Join(x.e.Close(), lose(mem, older)))
 		for range 2 { // the assumption is stored, so it does not grow with the log
 			x = openErasing(t, mem)
-			if got := x.record(); got.Deletes != high || got.Compacted != ReplicaOf(x.l).Cleaned() {
+			cleaned := ReplicaOf(x.l).Cleaned() // first, because a round in the background raises it last
+			if got := x.record(); got.Deletes != high || got.Compacted < cleaned {
 				t.Errorf("%s: %+v, want deletes below %d", name, got, high)
 			}
 			ReplicaOf(x.l).SetHighWatermark(high + 1)

@@ -303,7 +303,8 @@ func TestDeterminism(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(3) {
-		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails, layoutChanges, compaction} {
+		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks,
+			lostTails, layoutChanges, compaction} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}
