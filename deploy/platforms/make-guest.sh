@@ -20,7 +20,7 @@ dpkg --fsys-tarfile linux-image-*.deb | tar -x --wildcards './boot/vmlinuz-*'
 
 printf '127.0.0.1 localhost guest\n' >root/etc/hosts
 echo guest >root/etc/hostname
-systemd-id128 new >root/etc/machine-id
+tr -d - </proc/sys/kernel/random/uuid >root/etc/machine-id
 cat >root/etc/systemd/system/case.service <<'END'
 [Unit]
 SuccessAction=reboot-immediate
