@@ -24,7 +24,9 @@ import (
 func TestMetricsReflectTraffic(t *testing.T) {
 	t.Parallel()
 	dir, _ := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+	oauth, _ := signer(t)
+	b := start(t, t.TempDir(), append(append(overTLS(dir), oauth...), anyHTTP,
+		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
 		enforceACLs, "allow.everyone.if.no.acl.found=true", "remote.storage.url="+t.TempDir())...)
 	b.createACL(false, kmsg.ACLOperationDescribe, "secrets")
 	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())

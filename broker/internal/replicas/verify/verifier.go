@@ -121,7 +121,7 @@ func New(o Options) *Verifier {
 	return &Verifier{o: o, began: time.Now(), awaited: newLane(), background: newLane(),
 		followWake: make(signal, 1), remedyWake: make(signal, 1), vouchWake: make(signal, 1),
 		tasks: byPartition[*task]{}, findings: byPartition[*finding]{},
-		results: map[string]int64{status.Agree: 0, status.Differ: 0, status.Corrupt: 0, status.Incomplete: 0}}
+		results: map[string]int64{}}
 }
 
 // Run works until ctx ends.

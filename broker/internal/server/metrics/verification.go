@@ -1,5 +1,7 @@
 package metrics
 
+import "github.com/streambus/streambus/broker/internal/replicas/verify/status"
+
 // Verification describes the comparisons of replicas.
 type Verification struct {
 	Divergent int              // partitions that this broker leads
@@ -7,14 +9,15 @@ type Verification struct {
 	ReadBytes int64
 }
 
+// verification reports zeros for a standalone broker.
 func (e *emitter) verification(r *Sources) {
-	if r.Cluster == nil || r.Cluster.Verification == nil {
-		return
+	var v Verification
+	if r.Cluster != nil && r.Cluster.Verification != nil {
+		v = r.Cluster.Verification()
 	}
-	v := r.Cluster.Verification()
 	e.num("streambus_partitions_divergent", float64(v.Divergent))
-	for result, n := range v.Results {
-		e.num("streambus_replica_verifications_total", float64(n), result)
+	for _, result := range []string{status.Agree, status.Differ, status.Corrupt, status.Incomplete} {
+		e.num("streambus_replica_verifications_total", float64(v.Results[result]), result)
 	}
 	e.num("streambus_replica_verification_read_bytes_total", float64(v.ReadBytes))
 }
