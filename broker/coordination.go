@@ -37,6 +37,8 @@ type coordination struct {
 	peers   *peer.Pool // nil on a standalone broker
 	waits   peerWaits
 
+	clockLead func() time.Duration // share.Options.ClockLead
+
 	groups      *coordinators.Directory[*group.Coordinator]
 	txns        *coordinators.Directory[*txn.Coordinator]
 	markers     *markers           // writes to the partitions that this broker leads
@@ -62,7 +64,7 @@ type peerWaits struct {
 func (c *coordination) open(ctx context.Context, m *membership) error {
 	c.leaders = dispatch.Locator{Store: c.topics.Store(), Node: int32(c.config.Int("node.id")), Standalone: m == nil}
 	if m != nil {
-		c.peers = &m.calls
+		c.peers, c.clockLead = &m.calls, m.cluster.Lifecycle.ClockLead
 		c.waits = peerWaits{commit: group.DefaultCommitTimeout, verify: txnremote.RequestTimeout, markers: markerWait,
 			lease: share.Lease}
 		defer m.shares.Store(&c.shareServer)

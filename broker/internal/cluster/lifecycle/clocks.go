@@ -68,14 +68,14 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 // It reports whether a majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
+	l.clockMu.Lock()
+	defer l.clockMu.Unlock()
 	var others []control.PeerClock
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			others = append(others, control.PeerClock{Now: g.Now, Skew: g.ClockSkew})
+			others, l.skews[k.broker] = append(others, control.PeerClock{Now: g.Now, Skew: g.ClockSkew}), g.ClockSkew
 		}
 	}
-	l.clockMu.Lock()
-	defer l.clockMu.Unlock()
 	wasAhead := l.clock.Ahead
 	limit, set, conclusive := l.clock.Compare(own, others, len(l.o.Store.Image().Registered))
 	if !set || l.o.LimitTime == nil {
@@ -89,4 +89,22 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 			"ahead", own.Sub(limit).Round(time.Second))
 	}
 	return conclusive
+}
+
+// clockSkews holds by how much each broker's clock was ahead of this one's when it last responded.
+type clockSkews map[int32]time.Duration
+
+// lead returns by how much this broker's clock is ahead of the slowest registered broker's, running or not.
+func (s clockSkews) lead(registered map[int32]*meta.Broker) (most time.Duration) {
+	for id := range registered {
+		most = max(most, -s[id])
+	}
+	return most
+}
+
+// ClockLead returns by how much a deadline that another broker has set may pass too early by this broker's clock.
+func (l *Lifecycle) ClockLead() time.Duration {
+	l.clockMu.Lock()
+	defer l.clockMu.Unlock()
+	return l.skews.lead(l.o.Store.Image().Registered)
 }

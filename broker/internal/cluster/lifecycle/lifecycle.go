@@ -78,8 +78,9 @@ type Lifecycle struct {
 
 	objections chan control.Objection
 
-	clockMu sync.Mutex // guards clock, and orders the calls of LimitTime
+	clockMu sync.Mutex // guards clock and skews, and orders the calls of LimitTime
 	clock   control.Clock
+	skews   clockSkews
 
 	started time.Time // since when it has been taking calls
 	callers callers
@@ -97,7 +98,7 @@ type Lifecycle struct {
 // New returns a Lifecycle, which does nothing until Run.
 func New(o Options) *Lifecycle {
 	return &Lifecycle{
-		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1),
+		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1), skews: clockSkews{},
 		objections: make(chan control.Objection, maxObjections),
 		isr:        isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
 	}

@@ -44,7 +44,7 @@
 //	K3   An offset within the look-ahead that K1 allows is delivered to a waiting fetch, whatever other keys do.
 //	K4   The index equals the one rebuilt from the log and the saved state.
 //	K5   A lock is committed before its record is delivered or its renewal succeeds. No later leader delivers the record,
-//	     or another with its key, before the lock ends, as far as the brokers' clocks agree.
+//	     or another with its key, before the lock ends, as far as it has measured the skew of the brokers' clocks.
 //
 // # Locks
 //

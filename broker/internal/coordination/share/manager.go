@@ -51,7 +51,9 @@ type Options struct {
 	Succeeded func() <-chan struct{}
 	// Backlogs reports whether every broker can read a state with backlogs. It must be fast.
 	Backlogs func() bool
-	Logger   *slog.Logger
+	// ClockLead returns by how much this broker's clock may be ahead of an earlier leader's. It is nil on a standalone broker.
+	ClockLead func() time.Duration
+	Logger    *slog.Logger
 }
 
 // TopicPartition identifies a partition.

@@ -103,6 +103,21 @@ func TestOrder(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			b.fetch(10, "0-0#1")
 		},
+		"K5 a new leader whose clock is ahead holds a key that much longer, up to a whole lock": func(n *node) {
+			n.ordered("aa")
+			a := n.join("a", 1)
+			a.fetch(1, "0-0#1")
+			for _, c := range []struct{ lead, hold time.Duration }{{15 * time.Second, 5 * time.Second}, {time.Hour, 30 * time.Second}} {
+				n.failOver()
+				time.Sleep(40 * time.Second) // by the new leader's clock, the lock ended 10 s ago
+				n.clockLead.Store(int64(c.lead))
+				a.fetch(1, "")
+				time.Sleep(c.hold - time.Second)
+				a.fetch(1, "")
+				time.Sleep(2 * time.Second)
+				a.fetch(1, "0-0#1")
+			}
+		},
 		"K5 a restart keeps the locks, although it closes the sessions": func(n *node) {
 			n.ordered("aab")
 			a := n.join("a", 1)

@@ -209,6 +209,9 @@ func (p *sharePartition) open() (last state.Save, err error) {
 		return last, context.Cause(p.ctx)
 	}
 	p.lost = got.Lost // nothing else uses it before p.w is set
+	if got.LogEpoch != epoch && s.Ordered && p.m.o.ClockLead != nil {
+		s.policy.ClockLead = p.m.o.ClockLead()
+	}
 	w, err := window.Decode(batch.Offset(got.Start), got.Runs, time.Now(), &s.policy)
 	if err != nil {
 		return last, errors.Join(err, errors.New("reset the group's offsets to replace it"))

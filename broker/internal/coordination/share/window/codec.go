@@ -115,8 +115,9 @@ func (w *Window) decodeBacklogs(b []byte) (rest []byte, ok bool) {
 // clockMargin is by how much a lock may seem longer than Policy.LockDuration, because the brokers' clocks differ.
 const clockMargin = time.Second
 
-// Decode restores a window. It shortens back-offs and locks to the longest that the policy allows, because another
-// broker's clock set them. Its memory is proportional to the input. Errors: ErrCorrupt.
+// Decode restores a window. Another broker's clock set its back-offs and locks, so Decode shortens them to the longest
+// that the policy allows, and adds Policy.ClockLead up to the duration of a lock. Its memory is proportional to the
+// input. Errors: ErrCorrupt.
 func Decode(start batch.Offset, runs []byte, now time.Time, p *Policy) (*Window, error) {
 	w := New(start)
 	w.inherited = now.Add(p.LockDuration + clockMargin)
@@ -147,7 +148,8 @@ func Decode(start batch.Offset, runs []byte, now time.Time, p *Policy) (*Window,
 				return nil, corrupt()
 			}
 			b, due = b[n:], due+delta
-			if left := min(time.UnixMilli(due).Sub(now), max(p.MaxBackoff, p.LockDuration)); left > 0 {
+			left := min(time.UnixMilli(due).Sub(now), max(p.MaxBackoff, p.LockDuration))
+			if left = max(left, min(left+p.ClockLead, p.LockDuration)); left > 0 {
 				r.Due = now.Add(left)
 			}
 		}

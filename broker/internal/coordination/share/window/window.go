@@ -79,6 +79,8 @@ type Policy struct {
 	Ordered    bool  // by key; it takes effect with Configure
 	MaxBlocked int64 // at this number of blocked offsets, Scan looks no further
 	DeferFrom  int64 // at this number of Blocked offsets in runs, further ones are deferred; 0 means never
+
+	ClockLead time.Duration // for Decode: by how much the clock may be ahead of the one that set the stored locks
 }
 
 // Counts are the numbers of offsets between start and end, by state.
