@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"html"
@@ -197,6 +198,29 @@ func TestShareRedriveConcurrently(t *testing.T) {
 	if q.must(err); len(warnings) != 2 || !strings.Contains(warnings[0], "compacted") || !strings.Contains(warnings[1], "partitions were added") {
 		t.Errorf("the warnings are %q", warnings)
 	}
+
+	t.Log("a redrive that times out behind another says so, as the console's does after 20 s")
+	q.must(b.client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Value: []byte(`{"claim": "held", "seconds": 60}`)}).FirstErr())
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err = q.root.Redrive(timedOut{ctx}, admin.RedriveOptions{Group: q.name, Again: true, Warn: func(text string) {
+		if strings.Contains(text, "taking turns") {
+			cancel()
+		}
+	}})
+	if err == nil || !strings.Contains(err.Error(), "another redrive is running") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// timedOut reports the cancellation of a context as a timeout.
+type timedOut struct{ context.Context }
+
+func (c timedOut) Err() error {
+	if c.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
 }
 
 func offsetsOfJobs(at int64) (all kadm.Offsets) {

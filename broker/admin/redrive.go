@@ -53,6 +53,9 @@ const (
 	statusTaken = "taken" // by a concurrent redrive; such a letter has no row
 )
 
+// maxClockSkew is by how much the clock of a producer, or of another redrive, may differ.
+const maxClockSkew = time.Minute
+
 // Limits of the letters that are redriven together. An interruption can repeat that many jobs.
 const (
 	redriveLetters = 1000
@@ -395,9 +398,8 @@ func (r *redriver) readJobs(ctx context.Context, letters []*deadLetter) (complet
 // readFrom reads the first of the ascending jobs of one partition, and those that follow closely while there is room.
 func (r *redriver) readFrom(ctx context.Context, wanted []*deadLetter, room *int) error {
 	const (
-		near      = 10_000      // offsets that are cheaper to read than to skip
-		clockSkew = time.Minute // by which a producer's clock may be ahead
-		gone      = "the letter has no copy of its job, and the original record was deleted"
+		near = 10_000 // offsets that are cheaper to read than to skip
+		gone = "the letter has no copy of its job, and the original record was deleted"
 	)
 	first := wanted[0]
 	_, err := r.c.Consume(ctx, ConsumeOptions{Topic: first.Topic, Partitions: []int32{first.Partition},
@@ -405,7 +407,7 @@ func (r *redriver) readFrom(ctx context.Context, wanted []*deadLetter, room *int
 		for ; len(wanted) > 0 && wanted[0].Offset <= rec.Offset; wanted = wanted[1:] {
 			if l := wanted[0]; l.Offset < rec.Offset {
 				l.fail(gone)
-			} else if rec.Timestamp.After(l.letter.Timestamp.Add(clockSkew)) {
+			} else if rec.Timestamp.After(l.letter.Timestamp.Add(maxClockSkew)) {
 				l.fail("the letter has no copy of its job, and the record at that offset is newer than the letter; was the topic recreated?")
 			} else {
 				l.job = cloneContent(rec) // rec keeps its whole batch in memory

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"time"
 )
 
@@ -13,8 +15,6 @@ const (
 	minClaimWork = 45 * time.Second // for producing a chunk, unless the client's timeout is longer
 	claimGrace   = 15 * time.Second // for the requests in flight after that, and for the receipt
 	claimPoll    = 250 * time.Millisecond
-	// maxClockSkew is by how much the clocks of two redrives may differ. It only lets one skip the wait for an old claim.
-	maxClockSkew = 10 * time.Minute
 )
 
 // claim is the right to produce jobs. The zero value means that no redrive has it.
@@ -26,7 +26,7 @@ type claim struct {
 // observe applies a record of the receipt topic, which was written at one time and is read at another.
 func (c *claim) observe(x receipt, written, now time.Time) {
 	switch {
-	case x.Claim != "" && (c.id == "" || c.id == x.Ends):
+	case x.Claim != "" && (c.id == "" || c.id == x.Ends): // written only lets a redrive skip the wait for an old claim
 		left := time.Duration(x.Seconds) * time.Second
 		*c = claim{x.Claim, now.Add(min(left, written.Add(left+maxClockSkew).Sub(now)))}
 	case x.Claim == "" && c.id == x.Ends:
@@ -53,7 +53,12 @@ func (r *receipts) claim(ctx context.Context, group string, waiting func(atMost 
 			}
 		}
 		if err := r.read(ctx); err != nil {
-			_ = r.write(context.WithoutCancel(ctx), group, nil) // otherwise a claim that it has won expires
+			if !deadline.IsZero() {
+				_ = r.write(context.WithoutCancel(ctx), group, nil) // otherwise a claim that it has won expires
+			}
+			if r.holder.id != "" && r.holder.id != r.own && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				err = fmt.Errorf("another redrive is running, or was killed; try again in %v", work+claimGrace+maxClockSkew)
+			}
 			return deadline, err
 		}
 		if !deadline.IsZero() && r.holder.id == r.own {

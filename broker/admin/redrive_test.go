@@ -48,10 +48,10 @@ func TestRedriveClaims(t *testing.T) {
 		{"the second loses", receipt{Claim: "b", Seconds: 60}, 0, "a", false},
 		{"the loser ends nothing", receipt{Ends: "b"}, 0, "a", false},
 		{"nor does an earlier release", receipt{Letters: "0:1"}, 0, "a", false},
-		{"a claim replaces an expired one", receipt{Claim: "c", Seconds: 60, Ends: "a"}, 5 * time.Minute, "c", false},
+		{"a claim replaces an expired one", receipt{Claim: "c", Seconds: 60, Ends: "a"}, 90 * time.Second, "c", false},
 		{"but only the first", receipt{Claim: "d", Seconds: 60, Ends: "a"}, 0, "c", false},
 		{"a receipt ends it", receipt{Ends: "c"}, 0, "", true},
-		{"an old claim needs no wait", receipt{Claim: "e", Seconds: 60}, time.Hour, "e", true},
+		{"an old claim needs no wait", receipt{Claim: "e", Seconds: 60}, 2*time.Minute + time.Second, "e", true},
 	} {
 		if holder.observe(step.x, now.Add(-step.age), now); holder.id != step.want || holder.expires.After(now) == step.expired {
 			t.Fatalf("%s: the holder is %+v", step.name, holder)
