@@ -135,6 +135,25 @@ func (s *testSink) all() []string {
 	return slices.Clone(s.letters)
 }
 
+// testLog collects a Manager's log.
+type testLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *testLog) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+// count returns how often the log has a text.
+func (l *testLog) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), text)
+}
+
 // node is a broker that leads the three partitions of a topic, in virtual time.
 type node struct {
 	*Manager
@@ -143,6 +162,7 @@ type node struct {
 	logs     []*partition.Partition
 	store    *testStore
 	sink     *testSink
+	log      testLog
 	settings atomic.Pointer[config.Share]
 
 	oldBroker atomic.Bool  // the cluster has one that cannot read backlogs
@@ -177,7 +197,7 @@ func newNode(t *testing.T) *node {
 
 func (n *node) newManager(store state.Store) *Manager {
 	c := &callbacks{node: n, to: store}
-	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.DiscardHandler),
+	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		Succeeded: func() <-chan struct{} { return nil }, Backlogs: func() bool { return !n.oldBroker.Load() },
 		ClockLead: func() time.Duration { return time.Duration(n.clockLead.Load()) }})
 	n.t.Cleanup(c.m.Close)

@@ -145,8 +145,13 @@ func TestOrder(t *testing.T) {
 			a.fetch(10, "0-1#1")
 			got := n.probe(0, Retention{})
 			n.equal("blocker, blocked and next", []int64{got.Blocker, got.Blocked, got.Next}, "[1 3 6]")
+			time.Sleep(3 * tickInterval)
+			n.equal("warnings", n.log.count(`blocking_offset=1 blocked_by_it=3 limit=3 reason="a registered broker is too old"`), 1)
 			a.ack(1, 1, accept)
 			a.fetch(10, "2-2#1 5-5#1")
+			a.ack(2, 2, accept)
+			time.Sleep(3 * tickInterval)
+			n.equal("notes of its end", n.log.count("no longer hold up"), 1)
 		},
 		"a broker's backlogs have a memory limit": func(n *node) {
 			n.backlogBytes.Add(maxBacklogBytes)
@@ -154,6 +159,8 @@ func TestOrder(t *testing.T) {
 			a := n.join("a", 1)
 			a.fetch(10, "0-0#1")
 			n.equal("blocked", n.probe(0, Retention{}).Blocked, 2000)
+			time.Sleep(2 * tickInterval)
+			n.equal("warnings", n.log.count("memory for blocked records is full"), 1)
 			n.backlogBytes.Add(-maxBacklogBytes)
 			a.fetch(10, "2001-2001#1")
 			n.equal("counted", n.Stats().BacklogBytes >= 8*(2000-deferFrom), true)

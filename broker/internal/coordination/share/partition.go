@@ -41,6 +41,7 @@ type sharePartition struct {
 	blocked  []*waiter      // fetches that wait for Open or a Save
 	nextTick time.Time
 	writing  bool         // the writer of dead letters runs
+	full     bool         // it has logged that it is at the limit of blocked records
 	counted  int64        // its part of Manager.backlogBytes
 	lost     int64        // state.State.Lost
 	empty    window.Range // a probe has found nothing to deliver there; the next tick finishes it
@@ -63,6 +64,8 @@ func newPartition(m *Manager, key state.Key, log sourceLog) *sharePartition {
 type settings struct {
 	*config.Share
 	policy window.Policy
+	// lowered is why policy.MaxBlocked is below maxBlocked; empty if it is not.
+	lowered string
 }
 
 func (m *Manager) settings(group string) settings {
@@ -70,12 +73,17 @@ func (m *Manager) settings(group string) settings {
 	p := window.Policy{LockDuration: s.LockDuration, DeliveryLimit: int16(s.DeliveryLimit),
 		MaxUnfinished: int64(s.MaxLocks), Renewal: s.Renew, DeadLetters: s.DeadLetterTopic != "",
 		Backoff: s.Backoff, MaxBackoff: s.MaxBackoff, Delay: s.Delay, Ordered: s.Ordered, MaxBlocked: int64(s.MaxLocks)}
-	if s.Ordered && m.o.Backlogs() {
-		if p.DeferFrom = deferFrom; m.backlogBytes.Load() < maxBacklogBytes {
-			p.MaxBlocked = maxBlocked
-		}
+	var lowered string
+	switch {
+	case !s.Ordered:
+	case !m.o.Backlogs():
+		lowered = "a registered broker is too old"
+	case m.backlogBytes.Load() >= maxBacklogBytes:
+		p.DeferFrom, lowered = deferFrom, "this broker's memory for blocked records is full"
+	default:
+		p.DeferFrom, p.MaxBlocked = deferFrom, maxBlocked
 	}
-	return settings{s, p}
+	return settings{s, p, lowered}
 }
 
 func (p *sharePartition) logArgs(more ...any) []any {
@@ -321,6 +329,7 @@ func (p *sharePartition) tick() time.Duration {
 		p.nextTick = next
 		return nil
 	})
+	p.logBlocked(&s)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.sessions == 0 && (p.w == nil || p.w.Counts().Acquired+p.w.Counts().Dead == 0 && p.commit() == nil) {

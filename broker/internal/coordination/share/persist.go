@@ -214,7 +214,8 @@ func (p *sharePartition) open() (last state.Save, err error) {
 	}
 	w, err := window.Decode(batch.Offset(got.Start), got.Runs, time.Now(), &s.policy)
 	if err != nil {
-		return last, errors.Join(err, errors.New("reset the group's offsets to replace it"))
+		return last, errors.Join(err, errors.New("after a rollback, upgrade this broker again; otherwise reset the group "+
+			"to its start offset, which repeats finished records but skips none"))
 	}
 	if end := p.log.survivingEnd(batch.Epoch(got.LogEpoch)); end < w.End() {
 		p.m.o.Logger.Warn("a share group's position is beyond the log; moving it back",

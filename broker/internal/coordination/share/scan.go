@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -47,6 +48,26 @@ func (p *sharePartition) scan(ctx context.Context, f *fetch, upper batch.Offset)
 		})
 	}
 	return nil
+}
+
+// logBlocked logs when blocked records begin to keep the window from looking further ahead, and when half of them have left.
+func (p *sharePartition) logBlocked(s *settings) {
+	p.mu.Lock()
+	was, blocker, waiting := p.full, batch.Offset(0), int64(0)
+	if p.w != nil {
+		blocker, waiting = p.w.Blocker(&s.policy)
+		p.full = waiting > 0 || was && p.w.Counts().Blocked > s.policy.MaxBlocked/2
+	}
+	full := p.full
+	p.mu.Unlock()
+	switch {
+	case full && !was:
+		p.m.o.Logger.Warn("too many records wait for their keys, so newer records of all keys wait too",
+			p.logArgs("blocking_offset", blocker, "blocked_by_it", waiting, "limit", s.policy.MaxBlocked,
+				"reason", cmp.Or(s.lowered, "the maximum for a partition"))...)
+	case was && !full:
+		p.m.o.Logger.Info("records that wait for their keys no longer hold up the other keys", p.logArgs()...)
+	}
 }
 
 func (p *sharePartition) unscanned(f *fetch, upper batch.Offset) window.Range {
