@@ -38,11 +38,11 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 		return nil
 	}
 	var scanErr error // the records that are already scanned can be delivered nevertheless
-	if ordered {
-		scanErr = p.scan(ctx, f, upper)
-	}
-	from, more := batch.Offset(0), true
+	from, more, scans := batch.Offset(0), true, maxReads
 	for n := 0; more && n < maxReads && len(out.Spans) < maxSpans && err == nil; n++ {
+		if ordered && scanErr == nil {
+			scans, scanErr = p.scan(ctx, f, window.Range{First: from, Next: upper}, scans)
+		}
 		want := p.candidate(f, gate, from, upper)
 		if want.Len() == 0 {
 			break

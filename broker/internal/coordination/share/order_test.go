@@ -260,6 +260,25 @@ func TestBusyKey(t *testing.T) {
 	})
 }
 
+// A fetch takes records from only a few batches. Looking ahead for as many keys as it asks for would inflate every Save.
+func TestBurstsOfKeys(t *testing.T) {
+	inBubble(t, func(n *node) {
+		n.ordered("")
+		for key := range 600 {
+			var b batch.Builder
+			for range 100 {
+				b.Add(time.Now(), fmt.Append(nil, key), nil)
+			}
+			n.write(0, b.Batch())
+		}
+		a := n.join("a", 1)
+		n.equal("deliveries", len(strings.Fields(a.fetchWith(a.options(500, time.Second)))), maxSpans)
+		if blocked, state := n.Stats().Partitions[0].Blocked, len(n.storedRuns()); blocked > 2*maxSpans*100 || state > 500 {
+			n.t.Errorf("%d records are blocked, and the state has %d bytes", blocked, state)
+		}
+	})
+}
+
 // An ordered window must not lock an offset that compaction has removed from within a batch since the scan.
 func TestWithoutGaps(t *testing.T) {
 	whole := &cachedBatch{Batch: window.Batch{Range: window.Range{First: 0, Next: 6}}}

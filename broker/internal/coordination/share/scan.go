@@ -28,26 +28,27 @@ const (
 	maxBacklogBytes = 64 << 20
 )
 
-// scan reads keys from the log until an ordered window has as many ready records as the fetch wants, or may not look
-// further ahead. The caller holds the turn.
-func (p *sharePartition) scan(ctx context.Context, f *fetch, upper batch.Offset) error {
-	for range maxReads {
-		want := p.unscanned(f, upper)
+// scan reads keys from the log until an ordered window has a ready record within a range, or may not look further ahead.
+// It looks no further than that, because each key that waits adds to every Save. It returns how many of its reads are
+// left. The caller holds the turn.
+func (p *sharePartition) scan(ctx context.Context, f *fetch, within window.Range, reads int) (left int, _ error) {
+	for ; reads > 0; reads-- {
+		want := p.unscanned(f, within)
 		if want.Len() == 0 {
 			break
 		}
-		read, batches, err := p.readKeys(ctx, f, want, upper)
+		read, batches, err := p.readKeys(ctx, f, want, within.Next)
 		if errors.Is(err, engine.ErrOffsetOutOfRange) && want.First < p.log.start() { // the next attempt trims the window
 			break
 		} else if err != nil {
-			return err
+			return reads, err
 		}
 		_ = p.change(&f.settings, func(w *window.Window) error { // it may have been dropped
 			w.Scan(read, batches, time.Now(), &f.settings.policy)
 			return nil
 		})
 	}
-	return nil
+	return reads, nil
 }
 
 // logBlocked logs when blocked records begin to keep the window from looking further ahead, and when half of them have left.
@@ -70,13 +71,13 @@ func (p *sharePartition) logBlocked(s *settings) {
 	}
 }
 
-func (p *sharePartition) unscanned(f *fetch, upper batch.Offset) window.Range {
+func (p *sharePartition) unscanned(f *fetch, within window.Range) window.Range {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.err != nil || p.w.Counts().Available >= f.claim.Records && !p.w.Restoring() {
+	if p.err != nil || !p.w.Restoring() && p.w.Candidate(within.First, within.Next, &f.settings.policy).Len() > 0 {
 		return window.Range{}
 	}
-	want := p.w.Unscanned(upper, &f.settings.policy)
+	want := p.w.Unscanned(within.Next, &f.settings.policy)
 	want.Next = min(want.Next, want.First+scanRecords)
 	return want
 }
