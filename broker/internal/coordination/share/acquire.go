@@ -90,6 +90,13 @@ func (p *sharePartition) candidate(f *fetch, gate *Commit, from, upper batch.Off
 	return p.w.Candidate(from, upper, &f.settings.policy)
 }
 
+// end returns the offset from which the window has delivered nothing.
+func (p *sharePartition) end() batch.Offset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.w.End()
+}
+
 // acquireRange reads the beginning of want and acquires from it. It returns where the read ended, and whether the fetch
 // may continue there. The caller holds the turn.
 func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window.Range, upper batch.Offset,
@@ -99,7 +106,7 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 		return 0, false, err
 	}
 	before, earlier, batches := f.claim.Records, len(out.Acquired), c.batches
-	if f.settings.Ordered {
+	if f.claim.Exact || want.First < p.end() { // otherwise the client gets whole batches, and reports their gaps
 		batches = p.withoutGaps(&c, cached)
 	}
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)

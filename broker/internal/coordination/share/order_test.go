@@ -307,6 +307,28 @@ func TestWithoutGaps(t *testing.T) {
 	}
 }
 
+// Nor must any window lock such an offset for a fetch that may get nothing else.
+func TestGapsWithoutOrder(t *testing.T) {
+	sparse := func(n *node) *member {
+		whole := &cachedBatch{Batch: window.Batch{Range: window.Range{First: 0, Next: 6}}}
+		whole.index(keyed("abcdef"))
+		data, _ := whole.excerpt([]window.Delivery{{Range: window.Range{First: 3, Next: 5}}}).AppendTo(nil)
+		n.write(0, data)
+		return n.join("a", 1)
+	}
+	run(t, map[string]func(*node){
+		"with a record limit": func(n *node) { sparse(n).fetch(1, "3-3#1") },
+		"in a redelivery": func(n *node) {
+			a := sparse(n)
+			o := a.options(10, time.Second)
+			o.Exact = false
+			n.equal("first delivery", a.fetchWith(o), "0-5#1")
+			a.ack(0, 5, release, accept, accept, accept, release, accept)
+			n.equal("redelivery", a.fetchWith(o), "4-4#2")
+		},
+	})
+}
+
 func TestExcerptOfCompactedBatch(t *testing.T) {
 	whole := &cachedBatch{Batch: window.Batch{Range: window.Range{First: 0, Next: 6}}}
 	whole.index(keyed("abcdef"))

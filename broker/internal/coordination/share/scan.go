@@ -110,9 +110,9 @@ func (p *sharePartition) readKeys(ctx context.Context, f *fetch, want window.Ran
 	return read, all, nil
 }
 
-// withoutGaps splits the sparse batches of a chunk around the records that compaction has removed, so that an ordered
-// window finishes those offsets instead of locking them. A client need not acknowledge an offset without a record, and
-// its key would wait for every attempt to expire. cached is the chunk's batch, if it has no span.
+// withoutGaps splits the sparse batches of a chunk around the records that compaction has removed, so that the window
+// finishes those offsets instead of locking them. librdkafka does not acknowledge an offset without a record unless it
+// gets others too, so every attempt would expire, and an empty dead letter would follow. cached is the chunk's batch, if it has no span.
 func (p *sharePartition) withoutGaps(c *chunk, cached *cachedBatch) (all []window.Batch) {
 	if !slices.ContainsFunc(c.batches, func(b window.Batch) bool { return b.Sparse }) {
 		return c.batches
