@@ -22,6 +22,7 @@ const (
 	RecordsDeleted  Cause = "records deleted"
 	OpenTransaction Cause = "open transaction"
 	Throttled       Cause = "throttled"
+	BlockedKeys     Cause = "blocked keys"
 	Stuck           Cause = "stuck"
 	NoProgress      Cause = "no progress"
 	LagUnknown      Cause = "unknown"
@@ -52,7 +53,7 @@ const (
 // Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
 func Diagnose(g *Group) Diagnosis {
 	for _, rule := range []func(*Group) *Diagnosis{
-		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck, noProgress,
+		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, blockedKeys, stuck, noProgress,
 	} {
 		if d := rule(g); d != nil {
 			return *d
@@ -213,6 +214,18 @@ func throttled(g *Group) *Diagnosis {
 	return &Diagnosis{Cause: Throttled, Problem: true,
 		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), duration(p.Behind), p.name()),
 		Advice: "Raise consumer_byte_rate for its user or client ID."}
+}
+
+// blockedKeys finds an ordered queue that is at its limit of blocked records. One key may have them all, or many keys.
+func blockedKeys(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool { return p.Blocked > 0 })
+	if p == nil {
+		return nil
+	}
+	return &Diagnosis{Cause: BlockedKeys, Problem: true, Record: &Offset{p.Topic, p.Partition, p.Blocker},
+		Text: fmt.Sprintf("In partition %s%s, so many records wait for their keys that newer records of all keys wait too.", p.name(), others(n)),
+		Advice: fmt.Sprintf("Offset %d blocks the most: %s. Fix or reject that job if it is stuck. Otherwise add workers if all are "+
+			"busy, or spread the jobs over more keys. The partition's leader logs the limit and its reason.", p.Blocker, records(p.Blocked))}
 }
 
 // trend compares the rates of a group that is making progress.

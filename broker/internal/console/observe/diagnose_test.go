@@ -70,6 +70,8 @@ func TestDiagnose(t *testing.T) {
 			RecordsDeleted, true, "Partition orders-4 now starts at offset 600, so 500 records were deleted before the group committed them."},
 		{func(_ *Group, p *PartitionLag) { halted(p); p.Stable = 100 },
 			OpenTransaction, true, "Partition orders-4 is blocked at offset 100 by a transaction that has been open for 3m 10s."},
+		{func(g *Group, p *PartitionLag) { g.Share, p.Blocker, p.Blocked = true, 100, 1391 }, // although its records are young
+			BlockedKeys, true, "In partition orders-4, so many records wait for their keys that newer records of all keys wait too."},
 		{func(_ *Group, p *PartitionLag) { halted(p); p.Throttled = true },
 			Throttled, true, "A fetch quota throttles billing-2 (10.0.0.7), which is 3m 10s behind on partition orders-4."},
 		{func(_ *Group, p *PartitionLag) { silent(p); p.Stable = 200 },

@@ -7,8 +7,8 @@ const expiringAt = 0.5
 
 // queueNotices is the data of templates/_queue.html: the warnings on the page of a share group, beside its diagnosis.
 type queueNotices struct {
-	Lost              int64
-	Expiring, Blocked *observe.PartitionLag // the worst partition, or nil
+	Lost     int64
+	Expiring *observe.PartitionLag // the worst partition, or nil
 }
 
 func queueNoticesOf(all []observe.PartitionLag) *queueNotices {
@@ -18,9 +18,6 @@ func queueNoticesOf(all []observe.PartitionLag) *queueNotices {
 		q.Lost += p.Lost
 		if p.Waiting() && p.Retention > expiringAt && (q.Expiring == nil || p.Retention > q.Expiring.Retention) {
 			q.Expiring = p
-		}
-		if p.Blocked > 0 && (q.Blocked == nil || p.Blocked > q.Blocked.Blocked) {
-			q.Blocked = p
 		}
 	}
 	return q
