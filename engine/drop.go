@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"math"
 	"path"
 	"time"
 
@@ -36,7 +35,7 @@ type drop struct {
 // Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
 // reported to the Observer. A stale copy that SetAside has kept is deleted too. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
-	e.staleCopies.release(name, math.MaxInt64)
+	e.staleCopies.release(name, true)
 	return e.drop(name, "")
 }
 

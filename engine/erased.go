@@ -60,7 +60,7 @@ func (r Replica) ConfirmComplete() {
 	if was.Complete(end) == was {
 		return
 	}
-	l.e.staleCopies.release(l.name, end)
+	l.e.staleCopies.release(l.name, !was.Short(end))
 	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }
 

@@ -187,6 +187,11 @@ func TestStaleCopyLastsUntilItIsReplaced(t *testing.T) {
 		"the new copy catches up":   {func(x *erasing) { x.fill(); ReplicaOf(x.l).ConfirmComplete() }, 0},
 		"the replica is deleted":    {func(x *erasing) { must(t, x.e.Drop("t-0")) }, 0},
 		"it is elected while short": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete() }, 1},
+		"it is elected beyond the tombstones, but below what replaced older values": {func(x *erasing) {
+			must(t, ReplicaOf(x.l).Inherit(ErasedOffsets{Compacted: 9, Deletes: 4}, ErasedSource{Epoch: 1}))
+			x.fill()
+			ReplicaOf(x.l).ConfirmComplete()
+		}, 1},
 	} {
 		mem := disk.NewMem()
 		x := openErasing(t, mem)

@@ -71,14 +71,15 @@ func (x *staleCopies) required(name string) (batch.Offset, bool) {
 	return c.required, ok
 }
 
-// release deletes a log's stale copy, if the log's end proves that it is no longer needed. Otherwise an unclean election
-// has declared the log complete. The copy may then be the best that is left, and becomes the operator's.
-func (x *staleCopies) release(name string, end batch.Offset) {
+// release deletes a log's stale copy, if it is obsolete. Otherwise an unclean election has declared a short log complete.
+// The copy then becomes the operator's: even if it ends below that log, it has values that compaction had removed in favor
+// of the lost records.
+func (x *staleCopies) release(name string, obsolete bool) {
 	c, ok := x.find(name, true)
 	if !ok {
 		return
 	}
-	if end >= c.required {
+	if obsolete {
 		x.e.o.Logger.Info("deleting the old copy of a log, which is no longer needed", "log", name, "dir", c.dir.Path)
 		x.e.drops.sweep(c.dir, nil)
 		return
@@ -88,5 +89,5 @@ func (x *staleCopies) release(name string, end batch.Offset) {
 		err = x.e.vol.Classify(c.dir.Sync())
 	}
 	x.e.o.Logger.Warn("keeping the old copy of a log, because its replacement lacks committed records; delete it when you no longer need it",
-		"log", name, "dir", c.dir.Path, "end_offset", int64(end), "required", int64(c.required), "err", err)
+		"log", name, "dir", c.dir.Path, "err", err)
 }
