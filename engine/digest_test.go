@@ -311,6 +311,30 @@ func TestDigestsShowDifferences(t *testing.T) {
 	}
 }
 
+// A log that was never compacted must not pass a lost batch off as compaction, which would exempt records without a key.
+func TestDigestTellsALostBatchFromCompaction(t *testing.T) {
+	t.Parallel()
+	h := &digestHistory{t: t}
+	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
+	sums := map[uint64]bool{}
+	for i, offsets := range [][]batch.Offset{{0, 1, 2, 3}, {0, 2, 3}, {0, 1, 3}} {
+		l := mustLog(t, e, fmt.Sprint("t-", i), LogOptions{Replicated: true})
+		for _, at := range offsets {
+			var b batch.Builder
+			b.Add(time.UnixMilli(1), nil, []byte("value"))
+			built := b.Batch()
+			built.Stamp(at, 1)
+			must(t, ReplicaOf(l).Receive(built, nil))
+		}
+		h.awaitFlush(l)
+		d, err := digestOf(l, DigestRange{To: 3}, 4, DigestOptions{})
+		if err != nil || d.Compacted != 0 || sums[d.Sum] {
+			t.Errorf("offsets %v: %+v, %v; want a new sum and no compaction", offsets, d, err)
+		}
+		sums[d.Sum] = true
+	}
+}
+
 func TestDigestQuarantinesCorruption(t *testing.T) {
 	t.Parallel()
 	for name, segmentBytes := range map[string]int64{"sealed": 300 << 10, "active": 0} {

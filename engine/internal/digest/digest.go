@@ -13,7 +13,8 @@
 // # Invariants
 //
 //	G1  Compaction of records below To does not change the table of [From, To), whatever From is (compact.K1, K8).
-//	G2  If compaction has changed a batch of the range, or removed one, Digest.Compacted is above it.
+//	G2  If compaction has changed a batch of the range, or removed one, Digest.Compacted is above it. An offset gap is no
+//	    evidence of that: only Log.Compacted tells it from a lost batch.
 //	G3  Without a table, the sums of adjacent ranges add up to the sum of the whole, wherever they are divided.
 //	G4  Memory is maxKeys entries and one batch. A larger table takes more passes, which do not change the sum.
 //
@@ -61,14 +62,14 @@ type Log struct {
 	// Open is the first offset of a transaction that the replica has not seen the end of, or batch.NoOffset. Within the
 	// Range it is a difference, because it stops read_committed consumers.
 	Open batch.Offset
-	// Compacted is how far the log is known to be compacted. An older release may have compacted more.
+	// Compacted is how far the log is known to be compacted, here or where it was copied from.
 	Compacted batch.Offset
 }
 
 // Compute returns the digest of a range. It scans once, and once more for about each further 3/4 × maxKeys keys of a
 // table. Errors: those of Scan, batch.ErrCorrupt.
 func Compute(log Log, r Range, maxKeys int) (Digest, error) {
-	s := summer{log: log, r: r, next: r.From, sha: sha256.New(),
+	s := summer{log: log, r: r, sha: sha256.New(),
 		table: table{last: math.MaxUint64, limit: max(maxKeys, 1), values: map[uint64]uint64{}}}
 	if r.From <= log.Open && log.Open < r.To {
 		s.Sum = s.hash(nil, int64(log.Open))
@@ -88,9 +89,6 @@ func Compute(log Log, r Range, maxKeys int) (Digest, error) {
 		}
 		s.Sum += s.table.sum()
 	}
-	if s.next < r.To {
-		s.Compacted = r.To
-	}
 	s.Compacted = max(s.Compacted, log.Compacted)
 	return s.Digest, nil
 }
@@ -100,7 +98,6 @@ type summer struct {
 	Digest
 	log    Log
 	r      Range
-	next   batch.Offset // the end of the last batch
 	table  table
 	reader compact.Reader
 
@@ -122,13 +119,11 @@ func (s *summer) hash(p []byte, numbers ...int64) uint64 {
 
 // addBatch notes the traces of compaction (G2), and adds a batch that must have none.
 func (s *summer) addBatch(b batch.Batch) {
-	switch {
-	case b.Count()-1 != b.LastOffsetDelta(), b.DeleteHorizon():
-		s.Compacted = b.NextOffset()
-	case b.BaseOffset() > s.next:
-		s.Compacted = b.BaseOffset()
+	next := b.NextOffset()
+	if b.Count()-1 != b.LastOffsetDelta() || b.DeleteHorizon() {
+		s.Compacted = next
 	}
-	if s.next = b.NextOffset(); s.r.Compacted < s.next && s.next <= s.r.To {
+	if s.r.Compacted < next && next <= s.r.To {
 		s.Sum += s.hash(b[:batch.HeaderSize])
 	}
 }
