@@ -28,4 +28,5 @@
 //	V4  It is replaced only while that majority leads and is in sync, and the ISR stays at min ISR without it.
 //	V5  A reassignment deletes a replica only after those that stay have read all their records and agree, with each other
 //	    and with the rest or its majority.
+//	V6  A replica is replaced only if the disk has room for both copies, and at most once a day while its broker runs.
 package verify

@@ -2,7 +2,9 @@ package verify
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -17,7 +19,7 @@ type finding struct {
 	rpc.Difference
 	outcome  *outcome // if this broker found it; the admin client may ask for it after the leadership has moved
 	resolved bool     // all replicas have agreed since
-	held     bool     // it is logged that the ISR cannot spare this replica
+	held     string   // the logged reason for which this replica is not replaced
 }
 
 func differenceOf(term control.Leadership, o *outcome) rpc.Difference {
@@ -56,7 +58,7 @@ type remedy int
 
 const (
 	keep     remedy = iota // it is not outvoted, or the evidence has lapsed
-	hold                   // it is outvoted, but the ISR cannot spare it
+	hold                   // it is outvoted, but must stay for now
 	transfer               // it gives its leadership to the majority
 	replace                // it leaves the ISR, and copies the leader's log
 )
@@ -79,9 +81,26 @@ func remedyFor(node int32, d rpc.Difference, at meta.Replicas, minISR int) remed
 	return replace
 }
 
+// replacementInterval is the least time between two replacements of one replica. Each leaves a copy that only an operator
+// deletes, so a fault that a new copy does not cure would otherwise fill the disk.
+const replacementInterval = 24 * time.Hour
+
+// obstacle returns why a replica of some size must not be replaced now (V6), or "". replaced is when it last was, and
+// room is the disk's usable space.
+func obstacle(now, replaced time.Time, size, room int64) string {
+	switch {
+	case now.Sub(replaced) < replacementInterval:
+		return "it was already replaced within the last day; check this broker's hardware, and restart it to replace the replica again"
+	case size > room:
+		return "the disk has no room for a second copy; free some space, or reassign the partition"
+	}
+	return ""
+}
+
 // runRemedies carries out the remedies until ctx ends. One that fails is repeated while its evidence lasts.
 func (v *Verifier) runRemedies(ctx context.Context) {
 	for v.remedyWake.wait(ctx, tickInterval) {
+		maps.DeleteFunc(v.replaced, func(_ control.Partition, at time.Time) bool { return time.Since(at) >= replacementInterval })
 		open := map[control.Partition]*finding{}
 		v.mu.Lock()
 		for p, f := range v.findings.all {
@@ -106,13 +125,19 @@ func (v *Verifier) remedy(ctx context.Context, p control.Partition, f *finding) 
 	at, log := t.Replicas[p.Index], v.o.Logger.With("partition", nameOf(t, p.Index), "majority", f.Majority)
 	term := []control.Leadership{control.LeadershipOf(p, at)} // the controller refuses if the ISR has changed
 	var err error
-	switch remedyFor(v.o.Node, f.Difference, at, topics.MinISR(v.o.Topics.Live().View(), t)) {
-	case hold:
-		if !f.held {
-			log.Warn("this replica differs from the majority, but is kept because the ISR would fall below min.insync.replicas; " +
-				"add a replica or lower that setting")
+	todo, reason := remedyFor(v.o.Node, f.Difference, at, topics.MinISR(v.o.Topics.Live().View(), t)),
+		"the ISR would fall below min.insync.replicas; add a replica or lower that setting"
+	if _, local := v.local(p); todo == replace && local != nil {
+		if reason = obstacle(time.Now(), v.replaced[p], local.Log().SizeBytes(), v.o.Room()); reason != "" {
+			todo = hold
 		}
-		f.held = true
+	}
+	switch todo {
+	case hold:
+		if f.held != reason {
+			log.Warn("this replica differs from the majority, but is kept because " + reason)
+		}
+		f.held = reason
 	case transfer:
 		log.Warn("this replica differs from the majority; transferring its leadership", "to", f.Majority[0])
 		if err = v.o.Cluster.TransferTo(ctx, f.Majority[0], term, true); v.o.Topics.Store().Image().ByID.Get(p.Topic) != t {
@@ -122,6 +147,10 @@ func (v *Verifier) remedy(ctx context.Context, p control.Partition, f *finding) 
 		log.Warn("this replica differs from the majority; leaving the ISR to copy the leader's log", "leader", at.Leader)
 		v.o.Topics.ApproveReplacement(p, reconcile.Approval{Leader: at.Leader, Epoch: at.Epoch, Outvoted: true})
 		err = v.o.Cluster.LeaveISR(ctx, term)
+		if now := v.o.Topics.Store().Image().ByID.Get(p.Topic); now != nil && now.Replicas[p.Index].Epoch == at.Epoch+1 &&
+			!reconcile.Electable(now.Replicas[p.Index], v.o.Node) {
+			v.replaced[p] = time.Now()
+		}
 	}
 	if err != nil && ctx.Err() != context.Canceled {
 		log.Warn("the controller did not respond to a replica that differs from the majority; retrying", "err", err)

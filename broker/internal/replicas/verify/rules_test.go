@@ -3,6 +3,7 @@ package verify
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,6 +75,26 @@ var (
 	start  = time.Unix(1_900_000_000, 0)
 	agreed = Result{Groups: [][]int32{{1, 2, 3}}, End: 100}
 )
+
+// V6
+func TestObstacle(t *testing.T) {
+	for want, x := range map[string]struct {
+		replaced   time.Time
+		size, room int64
+	}{
+		"no room":          {time.Time{}, 11, 10},
+		"already replaced": {start.Add(-replacementInterval + time.Second), 1, 10},
+	} {
+		if got := obstacle(start, x.replaced, x.size, x.room); !strings.Contains(got, want) {
+			t.Errorf("the obstacle is %q, want %q", got, want)
+		}
+	}
+	for _, replaced := range []time.Time{{}, start.Add(-replacementInterval)} {
+		if got := obstacle(start, replaced, 10, 10); got != "" {
+			t.Errorf("last replaced at %v: %s", replaced, got)
+		}
+	}
+}
 
 func TestBackgroundSchedule(t *testing.T) {
 	x := &task{interval: 24 * time.Hour}

@@ -27,6 +27,7 @@ type Options struct {
 	Peers    Peers
 	Interval time.Duration // between a partition's comparisons in the background; 0: none
 	MaxKeys  int           // see engine.DigestOptions; two digests may run at once
+	Room     func() int64  // bytes that the disk can still take
 	Logger   *slog.Logger
 }
 
@@ -59,6 +60,7 @@ type Verifier struct {
 	remedyWake          signal
 	vouchWake           signal
 	readBytes           atomic.Int64
+	replaced            map[control.Partition]time.Time // when local replicas were outvoted and left the ISR; owned by runRemedies
 
 	mu       sync.Mutex
 	image    *meta.Image // that the tasks reflect
@@ -120,7 +122,7 @@ func New(o Options) *Verifier {
 	newLane := func() lane { return lane{make(signal, 1), make(chan struct{}, 1)} }
 	return &Verifier{o: o, began: time.Now(), awaited: newLane(), background: newLane(),
 		followWake: make(signal, 1), remedyWake: make(signal, 1), vouchWake: make(signal, 1),
-		tasks: byPartition[*task]{}, findings: byPartition[*finding]{},
+		tasks: byPartition[*task]{}, findings: byPartition[*finding]{}, replaced: map[control.Partition]time.Time{},
 		results: map[string]int64{}}
 }
 
