@@ -31,6 +31,9 @@ func groupsOf(claims map[string]any, name string) (groups []string, err error) {
 		}
 	case string:
 		groups = []string{value}
+		if name == "scope" || name == "scp" { // RFC 8693 separates scopes by spaces; other names may contain them
+			groups = strings.Fields(value)
+		}
 	case []any:
 		for _, item := range value {
 			group, ok := item.(string)

@@ -16,6 +16,8 @@ func TestGroupsOf(t *testing.T) {
 		{"groups", `{"Groups": ["a"]}`, "", ""},
 		{"groups", `{"groups": ["b", "a", "b", "A"]}`, "A|a|b", ""},
 		{"groups", `{"groups": "site ops,x"}`, "site ops,x", ""},
+		{"scope", `{"scope": "write read"}`, "read|write", ""},
+		{"scp", `{"scp": "write read"}`, "read|write", ""},
 		{"https://example.com/groups", `{"https://example.com/groups": ["a"]}`, "a", ""},
 		{"realm_access.roles", `{"realm_access": {"roles": ["a"]}}`, "a", ""},
 		{"realm_access.roles", `{"realm_access": {}}`, "", ""},

@@ -30,7 +30,9 @@ type Tokens struct {
 // Keys supplies the provider's public keys.
 type Keys interface {
 	// Key returns the keys with an ID, which may be several or none. An empty ID matches all keys.
-	Key(ctx context.Context, id string) []jose.JSONWebKey
+	Key(id string) []jose.JSONWebKey
+	// Refresh fetches the keys again, unless it has just done so.
+	Refresh(ctx context.Context)
 }
 
 // signatures are the accepted algorithms: no symmetric one, and never "none" (CVE-2026-33557).
@@ -44,23 +46,13 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	if err != nil {
 		return r, fmt.Errorf("the token is not a JWT signed with RSA, ECDSA or EdDSA: %w", withoutToken(err))
 	}
-	head := parsed.Headers[0] // compact serialization has exactly one
-	keys := t.Keys.Key(ctx, head.KeyID)
-	if len(keys) == 0 {
-		return r, fmt.Errorf("the token's signing key is unknown (kid %.100q)", head.KeyID)
-	}
 	var claims jwt.Claims
 	all := map[string]any{}
-	err = errors.New("the token's signature matches none of the provider's keys")
-	for _, k := range keys {
-		if (k.Algorithm == "" || k.Algorithm == head.Algorithm) && k.Use != "enc" && k.IsPublic() && parsed.Claims(k.Key,
-			&claims, &all) == nil {
-			err = nil
-			break
+	if t.verify(parsed, &claims, &all) != nil {
+		t.Keys.Refresh(ctx) // the key may be new, even if it has a known ID or none
+		if err := t.verify(parsed, &claims, &all); err != nil {
+			return r, err
 		}
-	}
-	if err != nil {
-		return r, err
 	}
 	name, _ := all[t.Subject].(string)
 	now := t.Now()
@@ -82,6 +74,21 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	r = Result{User: t.Prefix + name, Expires: claims.Expiry.Time().Add(t.Skew)}
 	r.Groups, err = groupsOf(all, t.Groups)
 	return r, err
+}
+
+// verify checks a token's signature, and decodes its claims into each of out.
+func (t *Tokens) verify(token *jwt.JSONWebToken, out ...any) error {
+	head := token.Headers[0] // compact serialization has exactly one
+	keys := t.Keys.Key(head.KeyID)
+	if len(keys) == 0 {
+		return fmt.Errorf("the token's signing key is unknown (kid %.100q)", head.KeyID)
+	}
+	for _, k := range keys {
+		if (k.Algorithm == "" || k.Algorithm == head.Algorithm) && k.Use != "enc" && k.IsPublic() && token.Claims(k.Key, out...) == nil {
+			return nil
+		}
+	}
+	return errors.New("the token's signature matches none of the provider's keys")
 }
 
 // withoutToken replaces a parser error, which could quote the token, with one that is safe to log.

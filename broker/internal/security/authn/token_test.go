@@ -22,7 +22,9 @@ import (
 // ring is a provider's keys by id.
 type ring map[string]any
 
-func (r ring) Key(_ context.Context, id string) (out []jose.JSONWebKey) {
+func (ring) Refresh(context.Context) {}
+
+func (r ring) Key(id string) (out []jose.JSONWebKey) {
 	for kid, k := range r {
 		if id == "" || id == kid {
 			out = append(out, jose.JSONWebKey{Key: k, KeyID: kid})
@@ -125,6 +127,30 @@ func TestTokens(t *testing.T) {
 	}
 	if _, err := New(Options{}).Begin(OAuthBearer); !errors.Is(err, ErrMechanism) {
 		t.Error(err)
+	}
+}
+
+// rotated is a cache whose provider has other keys by now.
+type rotated struct {
+	ring
+	next ring
+}
+
+func (r *rotated) Refresh(context.Context) { r.ring = r.next }
+
+func TestTokenOfANewKey(t *testing.T) {
+	old, oldErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	next, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil || oldErr != nil {
+		t.Fatal(err, oldErr)
+	}
+	claims := map[string]any{"sub": "alice", "iat": time.Now().Unix(), "exp": time.Now().Unix() + 100}
+	for _, id := range []string{"new", "known", ""} {
+		tokens := &Tokens{Keys: &rotated{ring{"known": &old.PublicKey}, ring{id: &next.PublicKey}},
+			AnyIssuer: true, AnyAudience: true, Subject: "sub", Now: time.Now}
+		if _, err := tokens.check(t.Context(), sign(t, jose.ES256, next, id, claims)); err != nil {
+			t.Errorf("kid %q: %v", id, err)
+		}
 	}
 }
 

@@ -2,7 +2,7 @@
 // come from the configured file or https URL; a client cannot name another source.
 //
 //	J1  Keys are replaced only by valid keys, so a provider outage or a bad response locks no client out.
-//	J2  An unknown key ID triggers a refresh, at most once in ten seconds across all clients.
+//	J2  A token of an unknown key triggers a refresh, at most once in ten seconds across all clients.
 //	J3  A fetch is limited to 1 MiB and five seconds, and follows no redirect, so the bearer token reaches only the URL.
 //	J4  A failed fetch is repeated after ten seconds, and every fetch reads the token and the CAs again.
 package jwks
@@ -123,16 +123,11 @@ func (c *Cache) Close() {
 	c.done.Wait()
 }
 
-// Key returns the keys with an ID, or all keys if it is empty. An unknown ID may be new, so it triggers a refresh.
-func (c *Cache) Key(ctx context.Context, id string) []jose.JSONWebKey {
-	if found := c.find(id); len(found) > 0 {
-		return found
-	}
-	c.refresh(ctx, minRefreshInterval)
-	return c.find(id)
-}
+// Refresh fetches the keys for a token that none of them verifies (J2).
+func (c *Cache) Refresh(ctx context.Context) { c.refresh(ctx, minRefreshInterval) }
 
-func (c *Cache) find(id string) (out []jose.JSONWebKey) {
+// Key returns the keys with an ID, or all keys if it is empty.
+func (c *Cache) Key(id string) (out []jose.JSONWebKey) {
 	for _, key := range *c.keys.Load() {
 		if id == "" || key.KeyID == id {
 			out = append(out, key)

@@ -81,14 +81,14 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	}))
 	defer s.Close()
 	k, log := open(t, Options{URL: s.URL, Transport: through(s.Client().Transport)})
-	if n := len(k.Key(t.Context(), "")); n != 1 || len(k.Key(t.Context(), "a")) != 1 || fetches.Load() != 1 {
+	if n := len(k.Key("")); n != 1 || len(k.Key("a")) != 1 || fetches.Load() != 1 {
 		t.Fatalf("%d keys after %d fetches; a symmetric key must be skipped", n, fetches.Load())
 	}
 	set(setOf(t, "a", "b"))
 	var wg sync.WaitGroup
 	for range 50 {
 		wg.Go(func() {
-			if len(k.Key(t.Context(), "b")) > 0 {
+			if k.Refresh(t.Context()); len(k.Key("b")) > 0 {
 				t.Error("refetched within the minimum interval")
 			}
 		})
@@ -98,7 +98,7 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	later()
 	for range 50 {
 		wg.Go(func() {
-			if len(k.Key(t.Context(), "b")) != 1 {
+			if k.Refresh(t.Context()); len(k.Key("b")) != 1 {
 				t.Error("a new key is not found")
 			}
 		})
@@ -110,7 +110,7 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	for _, bad := range [][]byte{nil, []byte("{"), []byte(`{"keys":[]}`), []byte(strings.Repeat(" ", maxBody+1)), setOf(t, "secret")} {
 		set(bad)
 		later()
-		if len(k.Key(t.Context(), "c")) != 0 || len(k.Key(t.Context(), "b")) != 1 {
+		if k.Refresh(t.Context()); len(k.Key("c")) != 0 || len(k.Key("b")) != 1 {
 			t.Errorf("J1: %.40q removed the old keys", bad)
 		}
 	}
@@ -142,7 +142,7 @@ func TestNoRedirects(t *testing.T) {
 	s := httptest.NewTLSServer(http.RedirectHandler(elsewhere.URL, http.StatusFound))
 	defer s.Close()
 	k, log := open(t, Options{URL: s.URL, Transport: through(s.Client().Transport)})
-	if len(k.Key(t.Context(), "")) != 0 || !strings.Contains(log.String(), "302") {
+	if len(k.Key("")) != 0 || !strings.Contains(log.String(), "302") {
 		t.Errorf("log:\n%s", log)
 	}
 }
@@ -191,7 +191,7 @@ func TestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.lastFetch = k.lastFetch.Add(-2 * minRefreshInterval)
-	if len(k.Key(t.Context(), "a")) != 1 || !strings.Contains(log.String(), "JWKS refresh succeeded again") {
+	if k.Refresh(t.Context()); len(k.Key("a")) != 1 || !strings.Contains(log.String(), "JWKS refresh succeeded again") {
 		t.Errorf("log:\n%s", log)
 	}
 	for _, address := range []string{"", "keys.json", "http://h/keys", "https:///keys", "file:keys.json", "file://host/keys", "ftp://h/k"} {
@@ -215,7 +215,7 @@ func TestMalformedOptionalMembers(t *testing.T) {
 	k, log := open(t, Options{URL: "file://" + name})
 	k.refresh(t.Context(), 0)
 	for kid, usable := range map[string]int{"thumbprint": 1, "padded": 1, "curve": 0, "shared": 0} {
-		if keys, lines := len(k.find(kid)), strings.Count(log.String(), "kid="+kid); keys != usable || lines != 1-usable {
+		if keys, lines := len(k.Key(kid)), strings.Count(log.String(), "kid="+kid); keys != usable || lines != 1-usable {
 			t.Errorf("%s: %d keys, %d log lines:\n%s", kid, keys, lines, log)
 		}
 	}
