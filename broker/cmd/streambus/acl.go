@@ -161,8 +161,8 @@ func warnOfGroups(ctx context.Context, c *cobra.Command, a *admin.Client) {
 	}
 }
 
-// unknownUserWarnings warns of allowed users that have no SCRAM credential. It skips certificate principals, which the
-// cluster cannot list.
+// unknownUserWarnings warns of allowed users that have no SCRAM credential. It skips the names of certificates and
+// workloads, which the cluster cannot list.
 func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (all []string) {
 	known, err := a.Users(ctx)
 	if err != nil || len(known) == 0 {
@@ -170,7 +170,7 @@ func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (al
 	}
 	for _, p := range u.allow {
 		name, isUser := strings.CutPrefix(aclclient.Principal(p), "User:")
-		if isUser && name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known,
+		if isUser && name != "*" && name != "ANONYMOUS" && !strings.ContainsAny(name, "=:") && !slices.ContainsFunc(known,
 			func(k admin.User) bool { return k.User == name }) {
 			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))
 		}

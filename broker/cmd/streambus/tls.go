@@ -192,6 +192,11 @@ client with that certificate. Use --mapping-rules to try a value of ssl.principa
 			if err != nil {
 				return failure{err}
 			}
+			for _, x := range all {
+				if _, _, err := rules.Map(x); err != nil && !x.IsCA {
+					fmt.Fprintln(c.ErrOrStderr(), "note:", err)
+				}
+			}
 			return printRows(c, f, certificateRows(all, rules))
 		},
 	}

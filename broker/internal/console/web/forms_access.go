@@ -88,6 +88,9 @@ var deleteACLForm = &form{
 	command: func(v values) string { return aclCommand("acl delete", v) },
 	apply: func(r *request, v values) (string, error) {
 		a := aclOf(v)
+		if strings.Contains(v["principal"], ":") { // as it is stored, even if its type is a mistake
+			a.Principal = v["principal"]
+		}
 		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 		if err = cmp.Or(err, rule.CheckEnums()); err != nil {
 			return "", err // as a filter, "any" would match more than one ACL

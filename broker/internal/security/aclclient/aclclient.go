@@ -18,9 +18,14 @@ var (
 	Consume = map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}}
 )
 
-// Principal adds the prefix "User:" to a bare name.
+// Principal adds the prefix "User:" to a bare name. A name with a colon has a type already, unless it is a subject, a
+// URI such as a SPIFFE ID, or a Kubernetes service account.
 func Principal(name string) string {
-	if name == "" || strings.Contains(name, ":") {
+	kind, rest, typed := strings.Cut(name, ":")
+	if strings.Contains(kind, "=") || strings.HasPrefix(rest, "//") && kind != "User" && kind != "Group" || kind == "system" {
+		typed = false
+	}
+	if name == "" || typed {
 		return name
 	}
 	return "User:" + name

@@ -163,7 +163,7 @@ func (x rule) apply(value string) (user string, ok bool) {
 	if x.change != nil {
 		user = x.change(user)
 	}
-	return user, true
+	return user, user != "" || value != "" // a pattern such as (.*) leaves a certificate without a subject to the next rule
 }
 
 // User returns the user name for a client's certificate, or "" if it presented none. It fails if no rule matches.

@@ -35,6 +35,8 @@ func TestAlternativeNamesAsPrincipals(t *testing.T) {
 		{"RULE:^$/nobody/", "", "nobody"},
 		{"DEFAULT,URI", "alice", "CN=alice"},
 		{"DEFAULT,URI", "", spiffe},
+		{"RULE:(.*)/$1/L,URI", "", spiffe},
+		{"RULE:.*//,URI", "alice", ""},
 		{"URI,DEFAULT", "alice", spiffe},
 		{`URI:spiffe:\/\/example\.org\/ns\/(.+)\/sa\/(.+)/$1.$2/U`, "", "SHOP.CART"},
 		{`URI:spiffe:\/\/example\.org/x/`, "", ""},
