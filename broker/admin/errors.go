@@ -64,7 +64,7 @@ var selfEvident = []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.TopicAlreadyE
 
 // genericAdvice are the codes whose advice is shown only if the broker sent no message.
 var genericAdvice = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError,
-	kerr.PolicyViolation, kerr.SecurityDisabled}
+	kerr.PolicyViolation, kerr.SecurityDisabled, kerr.TopicDeletionDisabled}
 
 // explain wraps err with the failed operation and with advice.
 func (c *Client) explain(what string, err error) error {

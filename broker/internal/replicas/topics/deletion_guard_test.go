@@ -19,6 +19,7 @@ func TestDeletionGuardWaitsForUpgrade(t *testing.T) {
 		"set during an upgrade": {mixed, nil, guarded, "brokers [2] would ignore delete.topic.enable; upgrade them first"},
 		"set after it":          {current, nil, guarded, ""},
 		"kept":                  {mixed, guarded, guarded, ""},
+		"turned off":            {mixed, guarded, map[string]string{DeleteEnable: "true"}, ""},
 		"removed":               {mixed, guarded, nil, ""},
 	} {
 		if got := checkDeletionGuard(c.image, c.before, c.after); got != c.want {
