@@ -171,6 +171,31 @@ func TestChartWithTrustBundle(t *testing.T) {
 }
 
 // A restore runs without brokers, and fills the volume that the StatefulSet gives the first of them.
+// The guide's values mount the files that they name, and keep the mechanism that the jobs use.
+func TestChartWithServiceAccountTokens(t *testing.T) {
+	t.Parallel()
+	_, values, _ := strings.Cut(text(t, "../docs/operations/kubernetes.md"), "### Service account tokens")
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(file, []byte(strings.TrimPrefix(strings.Split(values, "```")[1], "yaml")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	pod := withAllValues(t, "--values", file)["StatefulSet streambus"].at("spec", "template", "spec").(object)
+	dir := fmt.Sprint(pod.at("containers", 0, "volumeMounts", 4, "mountPath"))
+	wantIn(t, pod.at("containers", 0, "args"), "jwks.token.file="+dir+"/token", "jwks.ca.file="+dir+"/ca.crt", "SCRAM-SHA-256,SCRAM-SHA-512")
+	wantIn(t, pod.at("volumes"), "serviceAccountToken:map[path:token]", "kube-root-ca.crt")
+}
+
+func TestChartWarnsOfAnAdminWhoIsNoSuperUser(t *testing.T) {
+	t.Parallel()
+	for super, want := range map[string]bool{`"Group:ops"`: true, `["Group:ops","User:admin"]`: false, `"Group:ops; User:admin"`: false} {
+		out, err := output(exec.Command(installed(t, "helm", "helm"), "install", "streambus", chart, "--dry-run=client",
+			"--set=users.secretName=users", `--set-json=config={"super.users":`+super+"}"))
+		if err != nil || strings.Contains(out, "lacks User:admin") != want {
+			t.Errorf("%s: %v; want a warning: %t", super, err, want)
+		}
+	}
+}
+
 func TestChartRestores(t *testing.T) {
 	t.Parallel()
 	restoring := withAllValues(t, `--set=restore.enabled=true,restore.args={--at,2h},config.remote\.storage\.url=s3://backups/prod`,

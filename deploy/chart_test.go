@@ -132,6 +132,7 @@ func TestChartWithValuesFiles(t *testing.T) {
 		"{userID: ~, groupID: 2000}":                                          "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
 		"{userID: auto, groupID: 2000}":                                       "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
 		"{mesh: ~, restore: ~, jobs: ~, podLabels: ~, tls: {trustBundle: ~}}": "kind: StatefulSet", // as after --reuse-values
+		"config: {super.users: ['User:admin', 'Group:ops']}":                  "--set=super.users=User:admin;Group:ops",
 		"userID: auto": "runAsNonRoot: true\n        fsGroupChangePolicy",
 		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
 	} {

@@ -59,6 +59,7 @@ spec:
             - broker
             - --insecure # allows listeners without TLS or authentication, such as the one for probes and metrics
             {{- range $key, $value := $v.config }}
+            {{- if and (eq $key "super.users") (kindIs "slice" $value) }}{{ $value = join ";" $value }}{{ end }}
             - {{ printf "--set=%s=%s" $key (include "streambus.setting" $value) | quote }}
             {{- end }}
           env:
