@@ -200,7 +200,7 @@ func (c *certificate) problems(now time.Time) (all []problem.Problem) {
 		all = append(all, p)
 	}
 	if err := c.reloader.Failure(); err != nil {
-		all = append(all, problem.Problem{Code: "certificate_reload_failed", Listener: c.listener,
+		all = append(all, problem.Problem{Code: "certificate_reload_failed", Listener: c.listener, WorseAfterRestart: true,
 			Message: fmt.Sprintf("listener %s keeps its previous certificate, because the new files are refused: %v", c.listener, err)})
 	}
 	return all
@@ -210,6 +210,16 @@ func (c *certificate) problems(now time.Time) (all []problem.Problem) {
 func (d *listeners) reloadCertificates(log *slog.Logger, now func() time.Time, force bool) {
 	for _, c := range d.certificates {
 		c.reload(log, now(), force)
+	}
+}
+
+// saveReplacedCA reloads the inter-broker certificate a last time. If a restart follows new files at once, the next
+// run could not read the old key anywhere else.
+func (d *listeners) saveReplacedCA(log *slog.Logger, now time.Time) {
+	for _, c := range d.certificates {
+		if c.trust.Load() != nil {
+			c.reload(log, now, false)
+		}
 	}
 }
 

@@ -57,7 +57,7 @@ func (k signingKeys) problems() []problem.Problem {
 			Message: fmt.Sprintf("listener %s rejects all OAuth tokens, because it has no signing keys: %v; check the identity "+
 				"provider and sasl.oauthbearer.jwks.endpoint.url", k.listener, err)}}
 	case err != nil:
-		return []problem.Problem{{Code: "signing_keys_stale", Listener: k.listener,
+		return []problem.Problem{{Code: "signing_keys_stale", Listener: k.listener, WorseAfterRestart: true,
 			Message: fmt.Sprintf("listener %s cannot refresh its OAuth signing keys, and would have none after a restart: %v",
 				k.listener, err)}}
 	}

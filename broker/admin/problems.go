@@ -68,6 +68,11 @@ func (b brokerProblems) warnings(match func(id int32, p problem.Problem) bool) (
 	return out
 }
 
+// afterRestart describes a broker's own problems that it can work around only while it runs.
+func (b brokerProblems) afterRestart(stopping int32) []string {
+	return b.warnings(func(id int32, p problem.Problem) bool { return id == stopping && p.WorseAfterRestart })
+}
+
 // risks describes the problems of other brokers that make it unsafe to stop one: it could not rejoin them, or they could
 // not take over its clients. A broker that rejects those clients too has none to lose, and may need the restart.
 func (b brokerProblems) risks(stopping int32) []string {

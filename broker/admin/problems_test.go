@@ -27,3 +27,13 @@ func TestProblemsThatForbidAStop(t *testing.T) {
 		}
 	}
 }
+
+func TestStopWarnsOfProblemsThatARestartWorsens(t *testing.T) {
+	s := stopView{problems: brokerProblems{1: {{Message: "stale keys", WorseAfterRestart: true}, {Message: "bucket"}}}}
+	if risks, notice := s.risks(1, false); len(risks) > 0 || notice != "A restart may leave broker 1 unusable. On broker 1, stale keys." {
+		t.Errorf("%q, %q", risks, notice)
+	}
+	if _, notice := s.risks(2, false); notice != "" {
+		t.Errorf("for another broker: %q", notice)
+	}
+}

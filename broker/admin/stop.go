@@ -164,5 +164,8 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 		unavoidable = fmt.Sprintf("%s no replica to spare, so writes with acks=all fail while broker %d is down.",
 			fragile.distinct().have("topic"), id)
 	}
+	if own := s.problems.afterRestart(id); len(own) > 0 && !leaving {
+		unavoidable = strings.TrimSpace(fmt.Sprintf("%s A restart may leave broker %d unusable. %s", unavoidable, id, strings.Join(own, " ")))
+	}
 	return risks, unavoidable
 }

@@ -13,6 +13,8 @@ type Problem struct {
 	Message  string `json:"message"` // with advice; lower case, without a final period
 	Listener string `json:"listener,omitempty"`
 	Rejects  Peers  `json:"rejects,omitempty"` // whom the listener cannot authenticate; empty if nobody
+	// WorseAfterRestart says that the broker relies on a certificate or keys that it could not load again.
+	WorseAfterRestart bool `json:"worse_after_restart,omitempty"`
 }
 
 // Peers are those who connect to a listener.
