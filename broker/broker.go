@@ -447,6 +447,7 @@ func (b *Broker) close() (err error) {
 		err = errors.Join(err, b.server.Drain())
 	}
 	b.tasks.stop()
+	b.listeners.saveReplacedCA(b.o.Logger, b.now())
 	b.coordinators.close()
 	b.schemas.Close()
 	if b.server != nil {

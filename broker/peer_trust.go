@@ -47,26 +47,37 @@ type tlsEnd interface {
 // openPeerTrust reads the keyring of the inter-broker listener, whose certificate is x.
 func (b *Broker) openPeerTrust(x *certificate) {
 	files, dir := cmp.Or[disk.FS](b.o.FS, privateFiles{}), b.o.Config.DataDir()
-	name := path.Join(dir, keyringFileName)
-	stored, readErr := disk.ReadFile(files, name, maxKeyringFileBytes)
-	keyring, err := certs.NewKeyring(x.reloader.Identity(), stored, func(content []byte) error {
-		if content != nil {
-			return errors.Join(disk.ReplaceFile(files, name, content), files.SyncDir(dir))
-		}
-		if err := files.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(err, files.SyncDir(dir))
-		}
-		return nil
-	})
-	if err = cmp.Or(readErr, err); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	keyring, err := openKeyring(files, dir, x.reloader.Identity())
+	if err != nil {
 		b.o.Logger.Warn("cannot read the inter-broker keyring; this broker trusts only the CAs in its certificate files",
-			"file", name, "err", err)
+			"file", path.Join(dir, keyringFileName), "err", err)
 	}
 	t := &peerTrust{Keyring: keyring, reloader: x.reloader, logger: b.o.Logger.With("listener", x.listener),
 		static: millis(b.o.Config, caGraceKey)}
 	t.update()
 	x.trust.Store(t)
 	b.tasks.every(peerTrustInterval, t.update)
+}
+
+// openKeyring returns a keyring that is stored in dir. After an error it is usable, but empty.
+func openKeyring(files disk.FS, dir string, id *certs.Identity) (*certs.Keyring, error) {
+	name := path.Join(dir, keyringFileName)
+	stored, readErr := disk.ReadFile(files, name, maxKeyringFileBytes)
+	keyring, err := certs.NewKeyring(id, stored, func(content []byte) error {
+		if content != nil {
+			return errors.Join(disk.ReplaceFile(files, name, content), files.SyncDir(dir))
+		}
+		for _, name := range []string{name, name + disk.TmpSuffix} { // a crash may have left a key in the second
+			if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		return files.SyncDir(dir)
+	})
+	if errors.Is(readErr, fs.ErrNotExist) {
+		readErr = nil
+	}
+	return keyring, cmp.Or(readErr, err)
 }
 
 // follow takes the grace period from settings, which must be up to date. The metadata that a broker has at its start may
@@ -115,7 +126,7 @@ func (t *peerTrust) update() {
 		if !slices.Contains(before, ca) {
 			t.logger.Warn("the inter-broker CA was replaced, and the old one is still trusted; give every broker the new files by "+
 				"then, or set "+caGraceKey+"=0 if the old CA is compromised",
-				"ca", ca.Subject, "sha256", ca.Fingerprint, "until", ca.Until.UTC().Format(time.RFC3339))
+				"ca", ca.Subject, "sha256", ca.Fingerprint, "until", ca.Until.UTC().Format(time.RFC3339), "old_key_in", keyringFileName)
 		}
 	}
 	for _, ca := range before {

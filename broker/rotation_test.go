@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -75,13 +76,9 @@ func (b *inProcess) awaitRemark(text string, listed bool) {
 	})
 }
 
-func keyringOf(t *testing.T, b *inProcess) string {
-	t.Helper()
-	stored, err := disk.ReadFile(diskOf(b.dir), filepath.Join(b.dir, "inter-broker.keyring"), 1<<20)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(stored)
+func hasKeyring(b *inProcess) bool {
+	_, err := disk.ReadFile(diskOf(b.dir), filepath.Join(b.dir, "inter-broker.keyring"), 1<<20)
+	return err == nil
 }
 
 // Each broker gets a new certificate, key and CA at another moment, with restarts in between. Then the old CA is revoked.
@@ -100,10 +97,15 @@ func TestClusterReplacesCA(t *testing.T) {
 		})
 	}
 	setGrace("3600000")
-	for _, b := range c.brokers {
-		testenv.Eventually(t, "the broker has stored the period", func() bool {
-			return strings.Contains(keyringOf(t, b), `"dynamic":true`)
+	for i, b := range c.brokers {
+		adm := connect(t, b.addr)
+		testenv.Eventually(t, "the broker has the period", func() bool {
+			all, err := adm.Settings(t.Context(), admin.Resource{Broker: strconv.Itoa(i + 1)}, true, "inter.broker.ca.grace.ms")
+			return err == nil && len(all) == 1 && all[0].Value == "3600000"
 		})
+		if hasKeyring(b) {
+			t.Errorf("broker %d stores the key that it uses", i+1)
+		}
 	}
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	createReplicated(t, kadm.NewClient(cl), 3, "orders")
@@ -162,7 +164,7 @@ func TestClusterReplacesCA(t *testing.T) {
 			conn.Close()
 		}
 		b.wantLog("the grace period of a replaced inter-broker CA has ended")
-		if strings.Contains(keyringOf(t, b), "generations") {
+		if hasKeyring(b) {
 			t.Errorf("broker %d keeps its keys", i+1)
 		}
 	}
@@ -182,7 +184,7 @@ func TestWaitingBrokerReloadsCertificate(t *testing.T) {
 		_, err := tryStart(t.Context(), t, broker.Options{}, c.dirs[2], c.sets[2]...)
 		started <- err
 	}()
-	c.brokers[0].wantLog("TLS handshake", "certificate")
+	c.brokers[0].wantLog("TLS handshake", "give all brokers the new certificate files")
 	mountSecret(t, mounts[2], dir)
 	if err := <-started; err != nil {
 		t.Fatal(err)

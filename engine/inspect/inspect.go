@@ -25,7 +25,8 @@ const (
 	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
 	watermarkName  = "checkpoint.hwm"
-	remoteName     = "checkpoint.remote" // what the broker knows about tiered records
+	remoteName     = "checkpoint.remote"    // what the broker knows about tiered records
+	keyringName    = "inter-broker.keyring" // the broker's key from a replaced CA
 	commitName     = "commit"
 	metaName       = "log.meta"
 	deletedSuffix  = ".deleted"

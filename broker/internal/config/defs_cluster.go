@@ -32,7 +32,7 @@ var clusterDefs = []Def{
 	{Name: "inter.broker.allowed.hosts", Kind: List, Check: checkAllowedHosts, Dynamic: true, ClusterOnly: true, Own: true,
 		Doc: "More hosts whose certificates the inter-broker listener admits: host names, IP addresses, or *.domain for every host directly in a domain. Bootstrap servers, registered brokers, super users and certificates with this broker's subject need no entry. Set it for all brokers before you add a broker that has its own certificate."},
 	{Name: "inter.broker.ca.grace.ms", Kind: Long, Default: "86400000", Lo: 0, Hi: 90 * 86400000, Dynamic: true, ClusterOnly: true, Own: true,
-		Doc: "How long a broker whose certificate and CA were replaced together still trusts the old CA between brokers, and presents its old certificate to brokers that need it. It keeps a copy of its key in the data directory for that. 0 ends the trust at once, closes the connections that rely on it, and deletes the copy."},
+		Doc: "How long a broker whose certificate and CA were replaced together still trusts the old CA between brokers, and presents its old certificate to brokers that need it. It keeps the old key in the data directory for that time. 0 ends the trust at once, closes the connections that rely on it, and deletes that key."},
 	{Name: "inter.broker.listener.name", Kind: String, Nullable: true, ClusterOnly: true,
 		Doc: "The name of the inter-broker listener, one of listeners. Clients cannot use it."},
 	{Name: "inter.broker.tls.optional", Kind: Bool, Default: "false", ClusterOnly: true,

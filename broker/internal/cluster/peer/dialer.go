@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -168,6 +169,9 @@ func (d *Dialer) handshake(ctx context.Context, c net.Conn, address string) (net
 	t := tls.Client(c, config)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = c.Close() // already closed if ctx ended
+		if errors.As(err, new(x509.UnknownAuthorityError)) {
+			err = fmt.Errorf("%w; if the CA is being replaced, give all brokers the new certificate files", err)
+		}
 		return nil, fmt.Errorf("TLS handshake with the broker at %s: %w", address, err)
 	}
 	return t, nil

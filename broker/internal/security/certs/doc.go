@@ -17,4 +17,6 @@
 //	T3  No message contains any part of a private key or password.
 //	T4  A CA that the files no longer list is trusted only between brokers, and only for the grace period. A restart
 //	    does not extend that period, and a longer one does not revive a CA whose period has ended.
+//	T5  The key in use is never stored, so a copy of the data directory holds no lasting credential, and an old copy
+//	    cannot start a grace period for a CA that was replaced since.
 package certs

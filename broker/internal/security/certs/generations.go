@@ -46,8 +46,7 @@ func (g generation) certificate() tls.Certificate {
 	return withSigningLimit(c)
 }
 
-// advance returns the generations to keep while id is in use, newest first (T4). They include that of id, because the
-// files may be replaced while the broker is stopped.
+// advance returns the generations to keep while id is in use, newest first (T4). They include that of id.
 func advance(last []generation, id *Identity, now time.Time, grace time.Duration) (next []generation) {
 	if grace <= 0 {
 		return nil
@@ -70,6 +69,11 @@ func advance(last []generation, id *Identity, now time.Time, grace time.Duration
 		next = append(next, g)
 	}
 	return next[:min(len(next), maxGenerations)]
+}
+
+// replacedOnly returns the generations that are no longer in use.
+func replacedOnly(all []generation) []generation {
+	return slices.DeleteFunc(slices.Clone(all), func(g generation) bool { return g.replaced.IsZero() })
 }
 
 // sameCA reports whether two certificates verify the same chains, as those of a CA that was renewed with its key do.

@@ -24,7 +24,7 @@ import (
 //   - A client presents its certificate from the CA that has signed the server's.
 //   - Clients of older releases list nothing, so the server tries its certificates in turn for each of their hosts.
 //
-// It is safe for concurrent use.
+// It stores only the keys of replaced certificates, and only for the grace period (T5). It is safe for concurrent use.
 type Keyring struct {
 	save func([]byte) error
 	view atomic.Pointer[keyringView]
@@ -57,7 +57,7 @@ type offer struct {
 type Grace struct {
 	Period time.Duration `json:"period_ns"`
 	// Dynamic says that the period is from the cluster's metadata. A broker that starts needs the period to connect to the
-	// brokers that have that metadata, so the Keyring stores it.
+	// brokers that have that metadata, so the Keyring stores it with the replaced certificates.
 	Dynamic bool `json:"dynamic,omitzero"`
 }
 
@@ -95,7 +95,9 @@ func (k *Keyring) Update(id *Identity, now time.Time, grace Grace) (err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	next := advance(k.generations, id, now, grace.Period)
-	if !slices.EqualFunc(next, k.generations, generation.equal) || grace != k.grace || id.password != k.view.Load().identity.password {
+	former := replacedOnly(next)
+	if !slices.EqualFunc(former, replacedOnly(k.generations), generation.equal) || grace != k.grace ||
+		id.password != k.view.Load().identity.password {
 		k.unsaved = true
 	}
 	k.generations, k.grace = next, grace
@@ -104,8 +106,8 @@ func (k *Keyring) Update(id *Identity, now time.Time, grace Grace) (err error) {
 		return nil
 	}
 	var content []byte
-	if len(next) > 0 || grace.Dynamic {
-		if content, err = encodeKeyring(next, grace, id.password); err != nil {
+	if len(former) > 0 {
+		if content, err = encodeKeyring(former, grace, id.password); err != nil {
 			return err
 		}
 	}

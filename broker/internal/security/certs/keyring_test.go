@@ -161,10 +161,9 @@ func TestReplacedCAKeepsBrokersConnected(t *testing.T) {
 		"old files":               newTestBroker(t, before),
 		"reloaded":                newTestBroker(t, before).reload(after),
 		"reloaded, restarted":     newTestBroker(t, before).reload(after).restart(after),
-		"replaced while stopped":  newTestBroker(t, before).restart(after),
-		"certificate first":       newTestBroker(t, before).restart(brokerIdentity(t, next, old)),
-		"certificate, then CA":    newTestBroker(t, before).restart(brokerIdentity(t, next, old)).reload(after),
-		"CA first":                newTestBroker(t, before).restart(brokerIdentity(t, old, next)),
+		"certificate first":       newTestBroker(t, before).reload(brokerIdentity(t, next, old)),
+		"certificate, then CA":    newTestBroker(t, before).reload(brokerIdentity(t, next, old)).restart(after),
+		"CA first":                newTestBroker(t, before).reload(brokerIdentity(t, old, next)),
 		"both CAs in the file":    newTestBroker(t, before).reload(brokerIdentity(t, next, old, next)),
 		"replaced, then reverted": newTestBroker(t, before).reload(after).reload(before),
 		"replaced twice":          newTestBroker(t, before).reload(after).reload(brokerIdentity(t, third, third)),
@@ -178,9 +177,10 @@ func TestReplacedCAKeepsBrokersConnected(t *testing.T) {
 	}
 	switched := stages["reloaded"]
 	wantConnected(t, "old files", switched, stages["old files"], true)
+	wantConnected(t, "replaced while stopped", switched, newTestBroker(t, before).restart(after), true)
 	wantConnected(t, "a new broker", switched, newTestBroker(t, after), true)
 	wantConnected(t, "an unrelated CA", switched, newTestBroker(t, brokerIdentity(t, third, third, old, next)), false)
-	if s, err := handshake(t, switched, stages["replaced while stopped"], 0); err != nil || !verifiedBy(s.VerifiedChains, next.cert) {
+	if s, err := handshake(t, switched, stages["reloaded, restarted"], 0); err != nil || !verifiedBy(s.VerifiedChains, next.cert) {
 		t.Errorf("two brokers with the new files do not use them: %v", err)
 	}
 }
@@ -272,9 +272,27 @@ func TestKeyringStorage(t *testing.T) {
 	}
 }
 
+// T5
+func TestKeyInUseIsNotStored(t *testing.T) {
+	old, next, third := newCA(t, 10*testGrace), newCA(t, 10*testGrace), newCA(t, 10*testGrace)
+	b := newTestBroker(t, brokerIdentity(t, old, old)).reload(brokerIdentity(t, old, old))
+	if b.stored != nil {
+		t.Error("a key is stored although no CA was replaced")
+	}
+	before := b.id
+	b.reload(brokerIdentity(t, next, next))
+	if all, _, err := decodeKeyring(b.stored, ""); err != nil || len(all) != 1 || !all[0].chain[0].Equal(before.Chain[0]) {
+		t.Errorf("%d generations are stored, %v; want only the replaced one", len(all), err)
+	}
+	b.now = b.now.Add(2 * testGrace) // a broker starts on an old copy of its disk
+	if b.restart(brokerIdentity(t, third, third)); len(b.Replaced()) > 0 || b.stored != nil {
+		t.Errorf("an old copy revives %v, or keeps its keys", b.Replaced())
+	}
+}
+
 func FuzzDecodeKeyring(f *testing.F) {
-	ca := newCA(f, testGrace)
-	f.Add(newTestBroker(f, brokerIdentity(f, ca, ca)).stored)
+	old, next := newCA(f, testGrace), newCA(f, testGrace)
+	f.Add(newTestBroker(f, brokerIdentity(f, old, old)).reload(brokerIdentity(f, next, next)).stored)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		all, _, err := decodeKeyring(b, "")
 		if len(all) > maxGenerations || err != nil && len(all) > 0 {
