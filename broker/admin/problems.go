@@ -68,6 +68,14 @@ func (b brokerProblems) warnings(match func(id int32, p problem.Problem) bool) (
 	return out
 }
 
+// explain adds the problems that keep brokers from reaching each other to the error of a request that needs several.
+func (b brokerProblems) explain(err error) error {
+	for _, cause := range b.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == problem.Brokers }) {
+		err = fmt.Errorf("%w\n%s", err, cause)
+	}
+	return err
+}
+
 // afterRestart describes a broker's own problems that it can work around only while it runs.
 func (b brokerProblems) afterRestart(stopping int32) []string {
 	return b.warnings(func(id int32, p problem.Problem) bool { return id == stopping && p.WorseAfterRestart })

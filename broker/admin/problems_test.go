@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -35,5 +37,12 @@ func TestStopWarnsOfProblemsThatARestartWorsens(t *testing.T) {
 	}
 	if _, notice := s.risks(2, false); notice != "" {
 		t.Errorf("for another broker: %q", notice)
+	}
+}
+
+func TestProblemsExplainAFailedCheck(t *testing.T) {
+	all := brokerProblems{1: {{Rejects: problem.Brokers, Message: "expired"}}, 2: {{Message: "stale keys"}}}
+	if err := all.explain(io.EOF); !errors.Is(err, io.EOF) || err.Error() != "EOF\nOn broker 1, expired." {
+		t.Error(err)
 	}
 }

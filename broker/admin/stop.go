@@ -45,7 +45,7 @@ func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 		s, err := c.viewForStop(ctx)
 		if err != nil {
 			if time.Since(began) >= o.Wait || time.Since(checked) >= c.o.Timeout {
-				return err
+				return s.problems.explain(err)
 			}
 			wait(ctx, pollInterval)
 			continue
