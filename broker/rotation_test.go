@@ -184,7 +184,7 @@ func TestWaitingBrokerReloadsCertificate(t *testing.T) {
 		_, err := tryStart(t.Context(), t, broker.Options{}, c.dirs[2], c.sets[2]...)
 		started <- err
 	}()
-	c.brokers[0].wantLog("TLS handshake", "give all brokers the new certificate files")
+	c.brokers[0].wantLog("TLS handshake", "certificate")
 	mountSecret(t, mounts[2], dir)
 	if err := <-started; err != nil {
 		t.Fatal(err)

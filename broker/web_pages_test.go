@@ -174,6 +174,19 @@ func TestConsoleForms(t *testing.T) {
 		}
 	})
 
+	t.Run("an ACL whose principal lacks its type can be deleted", func(t *testing.T) {
+		stored := admin.ACL{Principal: "spiffe://example.org/cart", Permission: "allow", Operation: "read", Resource: "topic",
+			Name: "orders", Pattern: "literal", Host: "*"}
+		if _, err := b.root.CreateACLs(t.Context(), []admin.ACL{stored}); err != nil {
+			t.Fatal(err)
+		}
+		v.post(formURL("delete-acl", "principal", stored.Principal, "permission", "allow", "operation", "read", "resource", "topic",
+			"name", "orders", "pattern", "literal", "host", "*"))
+		if acls, err := b.root.ACLs(t.Context(), stored); err != nil || len(acls) > 0 {
+			t.Errorf("%v, %v", acls, err)
+		}
+	})
+
 	t.Run("deleting an ACL deletes only one", func(t *testing.T) {
 		b.login("reader", "allow read topic orders", "allow write topic orders")
 		v.post(formURL("delete-acl", "principal", "User:reader", "permission", "allow", "operation", "any", "resource", "topic",
