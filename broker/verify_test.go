@@ -1,20 +1,25 @@
 package broker_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ledger is the topic "orders" with one partition, whose last record is balance=right.
@@ -141,6 +146,56 @@ func TestOutvotedReplicaStaysWhileTheISRNeedsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.wantReplaced(follower)
+}
+
+// crampedDisk reports a chosen amount of free space.
+type crampedDisk struct {
+	*disk.Mem
+	free atomic.Int64
+}
+
+func (d *crampedDisk) Free(string) (int64, error) { return d.free.Load(), nil }
+
+func TestOutvotedReplicaStaysWithoutRoomForACopy(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, 3, nil, "replica.verification.interval.ms=0")
+	follower := l.partition().Replicas[2]
+	cramped := &crampedDisk{Mem: diskOf(l.c.dirs[follower-1]).(*disk.Mem)}
+	cramped.free.Store(1 << 40)
+	memDisks.Store(l.c.dirs[follower-1], cramped)
+	l.forge(follower)
+	cramped.free.Store(100)
+	l.await(admin.ReplicasDiffer, "outvote")
+	testenv.Eventually(t, "the replica is held", func() bool { return l.logged(int(follower-1), "no room for a second copy") })
+	if p := l.partition(); len(p.ISR) != 3 || !l.has(follower, "orders-0", "wrong") {
+		t.Fatalf("the replica was given up: %+v", p)
+	}
+	cramped.free.Store(1 << 40)
+	l.wantReplaced(follower)
+}
+
+// Kafka's ReplicaVerificationTool reads every replica, with the replica ID -2.
+func TestFollowersServeKafkasVerificationTool(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, 3, nil)
+	ctx, follower := within(t, testTimeout), l.c.client().Broker(int(l.partition().Replicas[2]))
+	topics, err := l.adm.ListTopics(ctx, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for replicaID, want := range map[int32]error{-1: kerr.NotLeaderForPartition, -2: nil} {
+		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		req.ReplicaID, req.ReplicaState.ID, p.PartitionMaxBytes = replicaID, replicaID, 1<<20
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		resp, err := req.RequestWith(ctx, follower)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := resp.Topics[0].Partitions[0]
+		if err := kerr.ErrorForCode(got.ErrorCode); !errors.Is(err, want) || bytes.Contains(got.RecordBatches, []byte("right")) != (want == nil) {
+			t.Errorf("replica ID %d: %d bytes and %v, want %v", replicaID, len(got.RecordBatches), err, want)
+		}
+	}
 }
 
 // Two replicas differ. Neither the brokers nor a reassignment delete one, until the operator chooses.

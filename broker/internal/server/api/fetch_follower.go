@@ -62,8 +62,11 @@ func (l *metadataView) followerInRack(rack string, p *partition.Partition, from 
 	return meta.NoBroker
 }
 
+// debuggingReplicaID is the replica ID with which kafka-replica-verification.sh reads each replica.
+const debuggingReplicaID = -2
+
 // canServeAsFollower reports whether the consumer may fetch from followers, and this one has a live leader.
 func (f *pendingFetch) canServeAsFollower(p *partition.Partition) bool {
 	leader := p.Role().Leader
-	return f.rack() != "" && leader != meta.NoBroker && !f.s.metadata.Suspected(leader)
+	return (f.rack() != "" || f.req.ReplicaID == debuggingReplicaID) && leader != meta.NoBroker && !f.s.metadata.Suspected(leader)
 }
