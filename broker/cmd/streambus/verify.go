@@ -28,7 +28,8 @@ value of each key, so it does not matter when each replica compacts. The brokers
   incomplete  one could not be compared; the detail says why
   single      the partition has only one replica
 
-A replica that a majority outvotes is set aside and copied again, unless the ISR would fall below min.insync.replicas.
+A replica that a majority outvotes is set aside and copied again, unless the ISR would fall below min.insync.replicas,
+its disk has no room for a second copy, or it was replaced within the last day. Its broker then logs the reason.
 Without a majority nothing is deleted. Compare the copies with streambus log dump. Then stop the broker with the wrong one,
 move the partition's directory out of its data directory, and start it again.
 
