@@ -10,8 +10,8 @@
 //
 //	X1  A record is durable before the removal that it describes, and before a batch that follows such a removal is
 //	    received. It may therefore overstate what is missing, but never understates it.
-//	X2  A copy with records receives nothing from a leader whose Deletes is above its end, unless it has received all
-//	    its records from that leader, and the leader has removed no tombstone or marker since.
+//	X2  A copy with records passes no missing offset of a leader whose Deletes is above its end, unless it has received
+//	    all its records from that leader, and the leader has removed no tombstone or marker since.
 //	X3  All offsets were committed, so a log that ends below one of them lacks committed records.
 //
 // Leader epochs need no record, because the cleaner keeps the header of each epoch's first batch (compact.K9).

@@ -51,6 +51,6 @@
 //	F5  A probe is sent only when the whole log is flushed, so the leader's divergence check covers all of it.
 //	F6  A replica has at most one realignment, and appends nothing until that has ended. A late one would delete records
 //	    that the replica has acknowledged since.
-//	F7  Records are appended only if engine.Erased.Resume allows it. A stale replica appends nothing more, and package
-//	    reconcile replaces it.
+//	F7  Records are appended only if engine.Erased.Resume allows it, or if they continue the log without a missing
+//	    offset. A stale replica appends nothing more, and package reconcile replaces it.
 package replication

@@ -30,6 +30,8 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 		return nil
 	case step == engine.ResumeInherit:
 		return func() error { return r.Inherit(leader, from) }
+	case !own.Stale && compactedUpTo(in.Records, end) == 0: // the leader's record may overstate, as after an upgrade
+		return nil
 	case own.Stale || c.inSync(r): // a member of the ISR gives up no record; the leader removes it when it lags
 		return func() error { return errStale }
 	}

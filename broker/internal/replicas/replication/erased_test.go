@@ -36,6 +36,24 @@ func TestAnISRMemberDoesNotStartOver(t *testing.T) {
 	}
 }
 
+// After an upgrade the leader assumes that any committed tombstone is gone, even in a range that it has never compacted.
+func TestAReplicaStartsOverOnlyAtAMissingOffset(t *testing.T) {
+	f := newFollower(t, disk.NewMem())
+	f.leaveISR()
+	f.apply(response(0, 5, 1, batchAt(0, 5)))
+	assumed := &wire.Erased{Deletes: 9, Removals: 1}
+	next, gap := response(0, 5, 10, batchAt(1, 5)), response(0, 5, 10, batchAt(3, 5))
+	next.Tags.Erased, gap.Tags.Erased = assumed, assumed
+	f.apply(next)
+	if f.wantOffsets(0, 2, 2); f.erased() != (engine.Erased{}) {
+		t.Errorf("without a gap: %+v", f.erased())
+	}
+	f.apply(gap)
+	if f.wantOffsets(0, 2, 2); !f.erased().Stale {
+		t.Errorf("at a gap: %+v", f.erased())
+	}
+}
+
 func TestAGapFromAnOlderLeaderMayHideAnything(t *testing.T) {
 	f := newFollower(t, disk.NewMem())
 	f.leaveISR()
