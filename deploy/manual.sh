@@ -6,7 +6,7 @@ set -eu
 mkdir "$1"
 out=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
-repository=https://github.com/streambus/streambus/blob/$(git rev-parse HEAD)
+repository=https://github.com/streambus/streambus/blob/$(git rev-parse HEAD 2>/dev/null || echo main) # an exported tree has no commit
 
 {
 	ls ./*.md engine/FORMAT.md

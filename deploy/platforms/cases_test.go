@@ -16,8 +16,9 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// hangTimeout only turns a hang into a failure.
-const hangTimeout = 15 * time.Minute
+// hangTimeout only turns a hang into a failure. It expires before the timeout of `make test-platforms`, which would lose
+// the case's output and leave its processes running.
+const hangTimeout = 12 * time.Minute
 
 // forEachCase runs the scripts of a directory in testdata: the short one at every commit, and all of them at night. Each
 // gets a directory with case.sh, lib.sh and the manual's blocks.
@@ -60,6 +61,7 @@ func shell(t *testing.T, dir, commands string, args ...string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-euo", "pipefail", "-c", commands, "bash"}, args...)...)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
+	cmd.Env = append(cmd.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin") // as in .ci/install
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", commands, err, out)

@@ -9,11 +9,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// layOut does the work of the Dockerfile's build stage with prebuilt programs. Unlike those of a release, they may be
-// linked dynamically.
+// layOut does the work of the Dockerfile's build stage with prebuilt programs. Unlike those of a release, they and
+// the machine's BusyBox may be linked dynamically.
 const layOut = `mkdir out && sh "$1/deploy/image/assemble.sh" "$PWD/out" "$(command -v busybox)" "$(command -v bash-static)"
 	cp "$2"/{streambus,loadscript} out/usr/bin
-	{ ldd out/usr/bin/streambus || true; } | { grep -o '/[^ ]*' || true; } | xargs -r cp -L --parents -t out`
+	{ ldd out/usr/bin/{streambus,loadscript} out/bin/busybox || true; } | { grep -o '\s/[^ ]*' || true; } | sort -u | xargs -r cp -L --parents -t out`
 
 // TestImage builds the last stage of the Dockerfile and runs it under Podman. Each case has its own storage, network and
 // processes, which end with it.

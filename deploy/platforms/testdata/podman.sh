@@ -5,12 +5,22 @@ mount --bind storage /var/lib/containers
 mount -t tmpfs run /run
 mount -t tmpfs shm /dev/shm
 export CONTAINERS_CONF=$work/containers.conf DOCKER_HOST=unix:///run/podman.sock DOCKER_CONFIG=$work/docker
+export NETAVARK_FW=iptables # which .ci/install provides; Debian 13 would use nft
+export CONTAINERS_STORAGE_CONF=$work/storage.conf
+cat >storage.conf <<END
+[storage]
+driver = "$([ "$(stat -f -c %T storage)" = overlayfs ] && echo vfs || echo overlay)" # in a container, overlays do not stack
+graphroot = "/var/lib/containers/storage"
+runroot = "/run/containers/storage"
+END
 mkdir docker
 echo {} >docker/config.json
 cat >containers.conf <<END
 [containers]
 default_ulimits = ["nofile=$(ulimit -Hn):$(ulimit -Hn)", "nproc=4096:4096"]
 log_driver = "k8s-file"
+http_proxy = false # the machine's proxy would get the healthchecks' requests
+pids_limit = 0 # a container may have no cgroup controllers to delegate
 [engine]
 cgroup_manager = "cgroupfs"
 events_logger = "file"
@@ -25,7 +35,7 @@ cleanup() {
 }
 
 image=ghcr.io/streambus/streambus
-podman build --quiet --format docker --pull=never --tag $image "$CONTEXT"
+podman build --quiet --format docker --layers=false --pull=never --tag $image "$CONTEXT"
 
 docker() {
   if [ "$1" = compose ]; then "$TOOLS/compose/bin/docker-compose" "${@:2}"; else podman "$@"; fi
