@@ -101,7 +101,7 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 // guardOutput keeps the readers of standard output and standard error from stopping this process, also when it prints
 // its final error.
 func guardOutput(root *cobra.Command) (stdout, stderr io.Writer) {
-	signal.Ignore(syscall.SIGPIPE)
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP) // a terminal sends SIGHUP when it closes; a running broker reloads on it
 	stdout, stderr = &logWriter{to: os.Stdout}, &logWriter{to: os.Stderr}
 	root.SetErr(stderr)
 	stdlog.SetOutput(stderr) // the default of libraries, such as net/http

@@ -73,3 +73,22 @@ func TestLogReaderCannotStopBroker(t *testing.T) {
 		})
 	}
 }
+
+// A terminal that closes sends SIGHUP, also to a broker that has nothing to reload yet.
+func TestHangupBeforeStartup(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), testenv.Program(t, "streambus"), "broker", "--wait-for-config", "--config", t.TempDir()+"/later.yaml")
+	cmd.SysProcAttr = child.Attr()
+	log, err := cmd.StderrPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	line, _ := bufio.NewReader(log).ReadString('\n') // Wait reports an earlier exit
+	_, _ = cmd.Process.Signal(syscall.SIGHUP), cmd.Process.Signal(syscall.SIGTERM)
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("after %q, the broker ended with %v", line, err)
+	}
+}
