@@ -19,7 +19,14 @@ podman exec broker bash -xeo pipefail -c "$(cat commands)"
 
 spike=(loadscript run spike.star --duration 5s --rate 50/s)
 podman run --rm "${confined[@]}" $image "${spike[@]}" || too_slow
+podman run --rm $image "${spike[@]}" || too_slow
 podman run --rm --user 1000 $image "${spike[@]}" || too_slow
+
+: With a read-only root, the brokers do not use the /tmp that Podman keeps in memory.
+podman run --rm --read-only $image "/usr/bin/${spike[@]}" &>read-only || too_slow
+grep 'cannot write to /, so the results go to /var/lib/streambus/' read-only
+fails grep 'file system tmpfs' read-only
+
 guide docker-loadscript || too_slow
 test -s loadscript-results/*/report.html
 
