@@ -6,7 +6,8 @@ export SYSTEMD_NSS_DYNAMIC_BYPASS=1
 if command -v systemd-sysusers >/dev/null; then
 	systemd-sysusers streambus.conf
 elif command -v useradd >/dev/null && ! getent passwd streambus >/dev/null; then
-	useradd --system --user-group --no-create-home --home-dir /var/lib/streambus --shell /usr/sbin/nologin streambus
+	getent group streambus >/dev/null || groupadd --system streambus
+	useradd --system --gid streambus --no-create-home --home-dir /var/lib/streambus --shell /usr/sbin/nologin streambus
 fi
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true

@@ -14,11 +14,25 @@ loadscript run spike.star --duration 10s --rate 20/s --out spike || too_slow
 test -s spike/report.html
 cd "$work"
 
-systemctl start streambus
-streambus topic create orders
-produce orders one
 mkdir /data
 mount /dev/nvme0n3 /data
+: The data directory moves before the first start.
+guide move-data
+systemctl stop streambus
+rm -r /data/streambus /etc/systemd/system/streambus.service.d
+
+: A drop-in names another user.
+useradd --system kafka
+mkdir /etc/systemd/system/streambus.service.d
+printf '[Service]\nUser=kafka\n' >/etc/systemd/system/streambus.service.d/user.conf
+systemctl daemon-reload
+systemctl start streambus
+prints '^kafka$' stat -c %U /var/lib/streambus
+streambus topic create orders
+produce orders one
+rm /etc/systemd/system/streambus.service.d/user.conf
+
+: The data directory moves with records in it.
 guide move-data
 holds orders one
 eventually prints 'broker is ready.*data_dir=/data/streambus' journalctl -u streambus

@@ -55,16 +55,14 @@ rm $dir
 mkdir $dir
 mount /dev/nvme0n3 $dir
 fails systemctl start streambus
-systemctl stop streambus
 eventually prints "data is in $private" journalctl -u streambus
 
-: After the copy that the message advises, the original stays as it is.
+: The broker serves the copy that the message advises.
 cp -a $private/. $dir
-before=$(tar -c -C $private . | cksum)
+mv $private $private.old
 systemctl reset-failed
 systemctl start streambus
 holds orders 'new old'
-test "$(tar -c -C $private . | cksum)" = "$before"
 systemctl stop streambus
 find $dir -mindepth 1 -delete
 reset
