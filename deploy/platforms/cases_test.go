@@ -16,9 +16,15 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// hangTimeout only turns a hang into a failure. It expires before the timeout of `make test-platforms`, which would lose
-// the case's output and leave its processes running.
-const hangTimeout = 12 * time.Minute
+// hangTimeout only turns a hang into a failure. It expires before the timeout of go test, which would lose the case's
+// output and leave its processes running.
+func hangTimeout(t *testing.T) time.Duration {
+	const limit = 30 * time.Minute
+	if deadline, ok := t.Deadline(); ok {
+		return min(limit, time.Until(deadline)-10*time.Second)
+	}
+	return limit
+}
 
 // forEachCase runs the scripts of a directory in testdata: the short one at every commit, and all of them at night. Each
 // gets a directory with case.sh, lib.sh and the manual's blocks.
@@ -57,7 +63,7 @@ func installed(t *testing.T, name string) string {
 // shell runs Bash commands in dir, with args as $1 and so on, and returns their output.
 func shell(t *testing.T, dir, commands string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout(t))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-euo", "pipefail", "-c", commands, "bash"}, args...)...)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
