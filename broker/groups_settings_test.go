@@ -57,7 +57,7 @@ func TestGroupSettings(t *testing.T) {
 	}
 	change = []config.Change{{Name: "offsets.retention.minutes", Value: ptrTo("2147483647")}}
 	err = b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.BrokerResource}, nil, change, false)
-	if d := got.Retention(); err != nil || d < 200*365*24*time.Hour {
+	if d := got.Retention(); err != nil || d != config.Forever {
 		t.Errorf("with the largest dynamic setting, offsets are kept for %v: %v", d, err)
 	}
 	got.ShareSettings, got.Brokers, got.Budget, got.MemberBudget, got.Retention = nil, nil, nil, nil, nil

@@ -108,6 +108,7 @@ func TestDeletionIsPacedUnlessSpaceIsShort(t *testing.T) {
 			}
 			p := newPacedLog(t, mem, LogOptions{})
 			p.fill(3e6, 0)
+			must(t, p.e.checkpoints.await()) // or a drop discards the batches that are not in the segment yet
 			p.take("truncate")
 			if c.drop {
 				must(t, p.e.Drop("t-0"))
