@@ -32,9 +32,7 @@ func (p *process) compareClocks() {
 			}
 		}
 		limit, set, conclusive := p.clock.Compare(w.time().Add(p.n.skew), others, len(i.Registered))
-		if p.comparedClocks = p.comparedClocks || len(others) > 0; set && limit.IsZero() {
-			p.expirySkew = p.n.skew
-		} else if set {
+		if p.comparedClocks = p.comparedClocks || len(others) > 0; set {
 			p.expirySkew = min(p.n.skew, limit.Sub(w.time()))
 		}
 		if conclusive {

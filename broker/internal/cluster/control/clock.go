@@ -14,13 +14,17 @@ type PeerClock struct {
 	Skew time.Duration // by how much it was ahead of this broker's at that moment
 }
 
-// Clock decides by which time a broker expires data: its own, unless that is ahead of the majority's.
+// Clock decides by which time a broker expires data: its own, unless that is ahead of the majority's. A clock that agrees
+// with theirs gets a limit too, so that a jump has no effect before the next comparison.
 type Clock struct {
-	Ahead bool // a limit is in effect
+	Ahead bool // the limit is the majority's time
+
+	trusted time.Time // the last time of its own that set a limit
 }
 
 // Compare takes this broker's time, and the clocks of those other brokers that have responded. If set is true, limit
-// replaces the limit on the time of expiry; the zero time lifts it. conclusive reports that a majority has responded.
+// replaces the limit on the time of expiry, and advances with the monotonic clock. conclusive reports that a majority has
+// responded.
 func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit time.Time, set, conclusive bool) {
 	clocks := []time.Time{own}
 	for _, o := range others {
@@ -29,13 +33,14 @@ func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit t
 	limit, conclusive = majorityTime(clocks, brokers), len(clocks) > brokers/2
 	behind := func(o PeerClock) bool { return o.Skew < -MaxClockSkew } // else this process has paused since
 	switch ahead := own.Sub(limit); {
-	case len(others) == 0:
+	// Without peers, a broker trusts the clock that it starts with. The only broker of a cluster also follows it forward.
+	case len(others) == 0 && (c.Ahead || !c.trusted.IsZero() && (brokers > 1 || own.Before(c.trusted))):
 	case ahead > MaxClockSkew && slices.ContainsFunc(others, behind):
 		c.Ahead = true
 		return limit, true, conclusive
-	case ahead <= MaxClockSkew && c.Ahead && conclusive:
-		c.Ahead = false
-		return time.Time{}, true, conclusive
+	case ahead <= MaxClockSkew && (!c.Ahead || conclusive):
+		c.Ahead, c.trusted = false, own
+		return limit.Add(max(ahead, 0) + MaxClockSkew), true, conclusive
 	}
 	return time.Time{}, false, conclusive
 }

@@ -28,3 +28,49 @@ func TestMajorityTime(t *testing.T) {
 		}
 	}
 }
+
+// The limit that a comparison leaves holds back a jump that comes before the next one.
+func TestClockIsAlwaysLimited(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name        string
+		own, others time.Duration // ahead of now
+		limit       time.Duration
+		ahead       bool
+	}{
+		{"all agree", 0, 0, MaxClockSkew, false},
+		{"a tolerated skew", time.Second, 0, time.Second + MaxClockSkew, false},
+		{"a small jump", 50 * time.Minute, 0, 0, true},
+		{"the clock returns", 0, 0, MaxClockSkew, false},
+		{"a jump back does not lower the limit", -time.Hour, 0, MaxClockSkew, false},
+		{"all clocks are corrected", time.Hour, time.Hour, time.Hour + MaxClockSkew, false},
+	} {
+		other := PeerClock{Now: now.Add(x.others), Skew: x.others - x.own}
+		limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other, other}, 3)
+		if !set || limit.Sub(now) != x.limit || c.Ahead != x.ahead {
+			t.Errorf("%s: limit %v, set %t, ahead %t", x.name, limit.Sub(now), set, c.Ahead)
+		}
+	}
+}
+
+// The first broker of a cluster has a limit before it meets the others.
+func TestClockWithoutPeers(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name    string
+		own     time.Duration
+		brokers int
+		set     bool
+	}{
+		{"the first reading", 0, 3, true},
+		{"a jump that nobody confirms", time.Hour, 3, false},
+		{"the only broker's clock jumps ahead", time.Hour, 1, true},
+		{"and back", 0, 1, false},
+	} {
+		if limit, set, _ := c.Compare(now.Add(x.own), nil, x.brokers); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
+		}
+	}
+}

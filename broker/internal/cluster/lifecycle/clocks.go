@@ -64,8 +64,8 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 	}
 }
 
-// compareClocks limits the time by which this broker expires data, for as long as its clock is ahead of the majority's.
-// It reports whether a majority has responded.
+// compareClocks limits the time by which this broker expires data to about the majority's. It reports whether a
+// majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
@@ -81,13 +81,15 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	if !set || l.o.LimitTime == nil {
 		return conclusive
 	}
-	switch l.o.LimitTime(limit); {
-	case !l.clock.Ahead:
+	switch {
+	case wasAhead && !l.clock.Ahead:
+		l.o.LimitTime(time.Time{}) // a later limit would not undo the earlier one's effect on the age of producers
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
-	case !wasAhead:
+	case !wasAhead && l.clock.Ahead:
 		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",
 			"ahead", own.Sub(limit).Round(time.Second))
 	}
+	l.o.LimitTime(limit)
 	return conclusive
 }
 
