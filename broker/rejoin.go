@@ -20,8 +20,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// A member whose metadata log is corrupt, or older than the quorum knows it, has forgotten its Raft votes. It rejoins
-// as a new Raft member on the same disk, and so keeps its partitions.
+// A member whose metadata log is corrupt, or older than the quorum knows it, has forgotten its Raft votes. One whose log
+// has diverged from the quorum's cannot follow it. Either rejoins as a new Raft member on the same disk, and so keeps its
+// partitions.
 
 // errRejoining means that an earlier start replaced the metadata log, and stopped before it had the quorum's.
 var errRejoining = errors.New("the metadata log is empty, but the data directory belongs to a cluster")
@@ -33,6 +34,7 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 		b.openPeerTrust(x)
 	}
 	var rejoin *memberRecord
+	diverged := false // also assumed after an interrupted replacement, whose cause is unknown
 	store, err := b.openMemberStore(ctx, meta.UUID{})
 	switch record := readMemberFile(fs, dir); {
 	case errors.Is(err, engine.ErrCorrupt) && record == nil:
@@ -42,11 +44,17 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 	case err != nil:
 		return nil, err
 	case record != nil && store.Image().ClusterID == (meta.UUID{}):
-		rejoin, err = record, errRejoining
+		rejoin, err, diverged = record, errRejoining, true
 	default:
-		if err = b.joinCluster(ctx, l, live, store, nil); errors.Is(err, quorum.ErrLostEntries) {
+		diverged = record != nil && record.Directory != store.Member().Directory()
+		if err = b.joinCluster(ctx, l, live, store, nil); quorum.MustRejoin(err) {
+			why := errors.New("it lacks entries that this broker had acknowledged, as in an old copy of the data directory")
+			if errors.Is(err, quorum.ErrDiverged) {
+				diverged = true
+				why = errors.New("it has committed entries that the quorum has lost, as when the other voters run on older copies of their data directories")
+			}
 			if rejoin, err = b.abandonJoin(ctx, store); err == nil {
-				err = errors.New("it lacks entries that this broker had acknowledged, as in an old copy of the data directory")
+				err = why
 			}
 		}
 	}
@@ -54,6 +62,9 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 		if store, err = b.replaceMetadata(ctx, l, rejoin, err); err == nil {
 			err = b.joinCluster(ctx, l, live, store, rejoin.Peers)
 		}
+	}
+	if err == nil && diverged {
+		err = b.setAsideUnassigned(ctx, store)
 	}
 	if err != nil {
 		return nil, err
@@ -106,18 +117,45 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memb
 	if b.metadataLog != nil {
 		b.metadataLog.Close()
 	}
-	for _, name := range append(stale, metadataLogName) {
-		kept, err := b.engine.SetAside(name)
-		if err != nil {
-			return nil, fmt.Errorf("replace the damaged metadata log: %w", err)
-		}
-		b.o.Logger.Warn("set a log aside, to replicate it again; delete its files when you no longer need them", "log", name, "dir", kept)
+	if err := b.setAside(append(stale, metadataLogName), "to replicate it again"); err != nil {
+		return nil, err
 	}
 	store, err := b.openMemberStore(ctx, r.Directory)
 	if err != nil {
 		return nil, err
 	}
 	return store, store.Member().AddHosted(ctx, r.Topics)
+}
+
+// setAsideUnassigned keeps the logs that the quorum's metadata does not assign to this broker. The reconciler would delete
+// them, but the quorum may have lost their topic or assignment instead of removing it.
+func (b *Broker) setAsideUnassigned(ctx context.Context, store *meta.Store) error {
+	hosted, err := store.Member().Hosted(ctx)
+	if err != nil {
+		return err
+	}
+	i, node := store.Image(), int32(b.o.Config.Int("node.id"))
+	assigned := map[string]bool{metadataLogName: true}
+	for id := range hosted.Keys() {
+		if t := i.ByID.Get(id); t != nil {
+			for n, at := range t.Replicas {
+				assigned[fmt.Sprintf("%s-%d", t.Name, n)] = slices.Contains(at.Brokers, node)
+			}
+		}
+	}
+	return b.setAside(slices.DeleteFunc(b.engine.Names(), func(name string) bool { return assigned[name] }),
+		"because the quorum's metadata does not assign it to this broker")
+}
+
+func (b *Broker) setAside(logs []string, why string) error {
+	for _, name := range logs {
+		kept, err := b.engine.SetAside(name)
+		if err != nil {
+			return fmt.Errorf("replace the damaged metadata log: %w", err)
+		}
+		b.o.Logger.Warn("set a log aside, "+why+"; delete its files when you no longer need them", "log", name, "dir", kept)
+	}
+	return nil
 }
 
 // awaitController waits until another broker of a member's cluster is the controller.

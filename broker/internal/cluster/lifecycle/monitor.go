@@ -68,7 +68,8 @@ func (l *Lifecycle) monitorLinks(ctx context.Context) {
 		l.reportCutLinks(ctx, outages.update(links, time.Now(), l.o.Session))
 		if !controlled {
 			waitingSince = cmp.Or(waitingSince, time.Now())
-			reason, unreachable := waitReason(links, l.peers.Address, l.registered.Load())
+			reason, unreachable := waitReason(links, ownState{address: l.peers.Address, registered: l.registered.Load(),
+				cutOff: l.peers.CutOff(), stalled: l.o.Flushing != nil && l.o.Flushing() > l.o.Session})
 			l.setWaiting(waitingSince, reason, unreachable...)
 		} else if !waitingSince.IsZero() {
 			if l.waiting.Load().logged {
@@ -191,14 +192,37 @@ func (l *Lifecycle) setWaiting(since time.Time, reason string, unreachable ...in
 	l.waiting.Store(&w)
 }
 
-// waitReason explains why the broker at self has no controller.
-func waitReason(links []link, self string, registered bool) (reason string, unreachable []int32) {
+// ownState is what a broker without a controller knows about itself.
+type ownState struct {
+	address    string
+	registered bool
+	cutOff     bool // no controller has sent it a Raft message for a session timeout
+	stalled    bool // a disk write has been outstanding for as long
+}
+
+// obstacle says what separates the broker from a controller that responds to its greetings.
+func (s ownState) obstacle(controller string) string {
+	switch {
+	case s.stalled:
+		return fmt.Sprintf("this broker's disk is stalled, so it cannot store the metadata of the controller at %s: "+
+			"check dmesg and iostat -x 1", controller)
+	case s.cutOff:
+		return fmt.Sprintf("the controller at %s responds, but has sent no Raft message for a session timeout; if it "+
+			"cannot reach this broker at %s, check that name, this broker's certificate, and the network between them",
+			controller, s.address)
+	case !s.registered:
+		return fmt.Sprintf("this broker is registering with the controller at %s, and fetching its metadata", controller)
+	}
+	return fmt.Sprintf("this broker does not follow the controller at %s yet", controller)
+}
+
+// waitReason explains why a broker has no controller.
+func waitReason(links []link, self ownState) (reason string, unreachable []int32) {
 	var missing []string
 	for _, k := range links {
 		// Only a leader's own claim counts: a follower may name one that is gone.
-		if g := k.greeting; k.err == nil && g.Leader != "" && g.Leader == g.Address && g.Leader != self {
-			return fmt.Sprintf("the controller at %s cannot reach this broker at %s, although the other direction works: "+
-				"check that name, this broker's certificate, and the network between them", g.Leader, self), nil
+		if g := k.greeting; k.err == nil && g.Leader != "" && g.Leader == g.Address && g.Leader != self.address {
+			return self.obstacle(g.Leader), nil
 		}
 		if k.err == nil {
 			continue
@@ -207,11 +231,14 @@ func waitReason(links []link, self string, registered bool) (reason string, unre
 			unreachable = append(unreachable, k.broker)
 		}
 	}
+	if len(missing) == 0 && self.stalled {
+		return "there is no controller, and this broker cannot vote while its disk is stalled: check dmesg and iostat -x 1", nil
+	}
 	if len(missing) == 0 {
 		return "the voters are electing a controller", nil
 	}
 	reason = "a majority of the quorum's voters must be up before any broker serves, so that none serves stale data"
-	if registered {
+	if self.registered {
 		reason = "there is no controller, which needs a majority of the quorum's voters: metadata cannot change, and there is no failover"
 	}
 	return fmt.Sprintf("%s; no response from %s: start them, or check the network", reason, strings.Join(missing, ", ")), unreachable

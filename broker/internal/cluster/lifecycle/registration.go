@@ -104,8 +104,8 @@ func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) {
 	return status.Fenced, err
 }
 
-// Evicted delivers why this broker is no longer a member and must stop: ErrReplaced, ErrOtherCluster or
-// quorum.ErrLostEntries.
+// Evicted delivers why this broker is no longer a member and must stop: ErrReplaced, ErrOtherCluster,
+// quorum.ErrLostEntries or quorum.ErrDiverged.
 func (l *Lifecycle) Evicted() <-chan error { return l.evicted }
 
 // Evict reports that this broker must stop. Only the first reason is delivered.

@@ -31,7 +31,14 @@ var (
 	// leave the quorum.
 	ErrLostEntries = errors.New("this broker's metadata log lacks entries that it had acknowledged: its data directory was restored from a backup, or its disk lost flushed writes. " +
 		"The quorum relies on those entries; restart the broker, and it rejoins as a new member")
+	// ErrDiverged means that this member has committed entries that the leader lacks, so a majority has lost them (Q1). It
+	// must leave the quorum.
+	ErrDiverged = errors.New("this broker's metadata log has committed entries that the quorum's leader lacks: the other voters were restored from older backups, or their disks lost flushed writes. " +
+		"Restart the broker, and it sets its metadata aside and rejoins as a new member")
 )
+
+// MustRejoin reports whether an error says that a member's log cannot be used in its quorum.
+func MustRejoin(err error) bool { return errors.Is(err, ErrLostEntries) || errors.Is(err, ErrDiverged) }
 
 // Machine is the replicated state machine together with the member's stable storage. One goroutine calls its methods.
 type Machine interface {
@@ -90,7 +97,7 @@ type Core struct {
 	seq           uint64
 	waiting       map[uint64]proposal // by seq
 	onStateChange func()              // called when the State may have changed and Work is about to block on the disk
-	lostEntries   bool                // see ErrLostEntries
+	unusable      error               // ErrLostEntries, ErrDiverged or nil
 	campaignIn    int                 // ticks until it campaigns after losing the leader; 0: not scheduled
 	leaderless    int                 // ticks without a leader
 }
@@ -211,7 +218,9 @@ func (c *Core) Step(message []byte) {
 	case m.GetType() == raftpb.MsgSnap && c.pending != nil:
 	// a heartbeat commits only what this member has acknowledged
 	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last:
-		c.lostEntries = true
+		c.unusable = ErrLostEntries
+	case ok && c.contradicts(m):
+		c.unusable = ErrDiverged
 	case ok:
 		_ = c.node.Step(m) // an unknown peer or a missing leader; raft recovers by itself
 	default:
@@ -348,10 +357,10 @@ func (c *Core) Members() (all []Progress) {
 }
 
 // Work stores, sends and applies what is pending. After a Machine's error it must be called again, and the member is
-// silent until it succeeds. ErrLostEntries is final.
+// silent until it succeeds. An error for which MustRejoin holds is final.
 func (c *Core) Work() error {
-	if c.lostEntries {
-		return ErrLostEntries
+	if c.unusable != nil {
+		return c.unusable
 	}
 	for {
 		if c.pending == nil {

@@ -6,6 +6,7 @@
 //	core.go        Core: a member without a clock, lock or goroutine
 //	quorum.go      Quorum: a Core with a clock and a goroutine
 //	storage.go     the records that a member stores through its Machine
+//	diverged.go    detecting a leader that lacks committed entries
 //	force.go       a forced new quorum, after a majority of voters is lost
 //	generation.go  quorum generations, which keep the old quorum apart from a forced one
 //

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -57,7 +56,7 @@ func (q *Quorum) Close() {
 	q.wg.Wait()
 }
 
-// Wait returns when the member has stopped, with the reason: ErrClosed or ErrLostEntries.
+// Wait returns when the member has stopped, with the reason: ErrClosed, ErrLostEntries or ErrDiverged.
 func (q *Quorum) Wait() error {
 	<-q.ended.Done()
 	return context.Cause(q.ended)
@@ -86,7 +85,7 @@ func (q *Quorum) run(timeout time.Duration) {
 		stalled.Reset(timeout)
 		err := q.core.Work()
 		stalled.Stop()
-		if errors.Is(err, ErrLostEntries) {
+		if MustRejoin(err) {
 			q.end(err)
 			return
 		}
