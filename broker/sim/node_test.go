@@ -545,6 +545,7 @@ func (w *world) policy() control.Policy {
 	return control.Policy{
 		MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
 		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },
+		Stalled:   func(id int32) bool { p := w.nodes[id-1].p; return p != nil && p.stalled },
 	}
 }
 

@@ -107,16 +107,21 @@ func (r Policy) Fence(i *meta.Image, ids ...int32) []meta.Change {
 	return append(c.changes(), fenced...) // last, as in setState
 }
 
-// Stall fences a broker whose disk is stalled, but only if all other brokers are up: several slow disks mean load, not
-// a fault. Errors: ErrNotRegistered.
+// Stall fences a broker whose disk is stalled, unless no other broker could take over, or another is fenced for the same
+// reason: several slow disks mean load, not a fault. Errors: ErrNotRegistered.
 func (r Policy) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
-	if _, err := find(i, id, epoch); err != nil || len(i.Registered) == 1 {
+	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}
+	alive, successor := r.on(i).alive, false
 	for _, other := range i.Registered {
-		if other.ID != id && (other.Fenced || other.ShuttingDown) {
+		if other.ID != id && other.Fenced && r.Stalled != nil && r.Stalled(other.ID) {
 			return nil, nil
 		}
+		successor = successor || other.ID != id && alive(other.ID)
+	}
+	if !successor {
+		return nil, nil
 	}
 	return r.Fence(i, id), nil
 }

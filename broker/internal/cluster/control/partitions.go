@@ -15,6 +15,13 @@ type Policy struct {
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
 
+	// Stalled says that a broker keeps reporting a stalled disk. nil: none does.
+	Stalled func(broker int32) bool
+
+	// Conflicts says that a broker's replica stays out of the ISR, because its leader has committed other records (C8).
+	// nil: none does.
+	Conflicts func(broker int32, p Partition) bool
+
 	// Overflow lowers the number of replicas that a broker can hold. It may be nil.
 	Overflow meta.Overflow
 

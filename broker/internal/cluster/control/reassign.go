@@ -158,17 +158,18 @@ func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean boo
 }
 
 // Imbalanced returns up to most partitions that their preferred replica could lead and does not. A broker regains
-// leadership only when it is in all its ISRs, so that it does not serve clients while it catches up.
+// leadership only when it is in all its ISRs, so that it does not serve clients while it catches up. A replica that
+// conflicts with its leader never catches up, and does not count.
 func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	behind := map[int32]bool{}
 	for t := range i.Topics.Values() {
-		for _, at := range t.Replicas {
+		for p, at := range t.Replicas {
 			if at.Leader == meta.NoBroker { // there is no leader to catch up with
 				continue
 			}
 			for _, b := range minus(minus(at.Brokers, at.Adding), at.ISR) {
-				behind[b] = true
+				behind[b] = behind[b] || r.Conflicts == nil || !r.Conflicts(b, Partition{t.ID, int32(p)})
 			}
 		}
 	}

@@ -10,6 +10,7 @@
 //	links.go       routing around a cut link between two brokers
 //	exhaustion.go  brokers that are out of disk space or file descriptors
 //	reports.go     brokers' reports of corrupt replicas and of descriptors in use
+//	conflicts.go   the replicas that conflict with their leaders
 //	verified.go    leaders' reports that the replicas of a reassignment are verified
 //	admin.go       reassignments, elections and unregistering
 //	voters.go      the quorum's voters
@@ -62,6 +63,7 @@ type Controller struct {
 	links       cutLinks
 	exhaustion  exhaustion
 	reports     reports
+	conflicts   conflicts
 	verified    verifications
 	events      *statelog.Logger
 	propagation propagation
@@ -79,7 +81,7 @@ func New(o Options) *Controller {
 		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
 	}
 	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
-	c.o.Policy.Verified = c.verified.has
+	c.o.Policy.Verified, c.o.Policy.Stalled, c.o.Policy.Conflicts = c.verified.has, c.reports.stalled, c.conflicts.has
 	return c
 }
 

@@ -134,5 +134,6 @@ func (c *Controller) depose(ctx context.Context, request rpc.Objections) (rpc.Me
 			changes, conflicts, err = r.Depose(i, request.Node, request.Epoch, all)
 			return changes, err
 		})
+	c.conflicts.add(request.Node, conflicts)
 	return rpc.Conflicts(rpc.FromObjections(conflicts)), err
 }

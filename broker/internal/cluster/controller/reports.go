@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
-// reports holds each broker's latest word on its corrupt replicas and its descriptors. Like exhaustion it is in memory
-// only, and a broker repeats it for as long as there is anything to report.
+// reports holds each broker's latest word on its disk, its corrupt replicas and its descriptors. Like exhaustion it is in
+// memory only, and a broker repeats it for as long as there is anything to report.
 type reports struct {
 	now func() time.Time
 
@@ -20,6 +20,7 @@ type reports struct {
 
 type report struct {
 	at       time.Time
+	stalled  bool
 	overflow int
 	corrupt  map[control.Partition]bool
 }
@@ -43,7 +44,7 @@ func (r *reports) add(s rpc.BrokerState) (newlyCorrupt bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	newlyCorrupt = len(corrupt) > 0 && len(r.current(s.Node).corrupt) == 0
-	r.latest[s.Node] = report{r.now(), s.Overflow, corrupt}
+	r.latest[s.Node] = report{r.now(), !s.Ready && !s.Leave, s.Overflow, corrupt}
 	return newlyCorrupt
 }
 
@@ -59,6 +60,13 @@ func (r *reports) overflow(broker int32) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.current(broker).overflow
+}
+
+// stalled is control.Policy.Stalled.
+func (r *reports) stalled(broker int32) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current(broker).stalled
 }
 
 // integrity is control.Policy.Integrity.

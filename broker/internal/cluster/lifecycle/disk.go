@@ -102,11 +102,12 @@ func (h Health) addTo(s *rpc.BrokerState) {
 // healthInterval is the time between two reports of bad Health.
 const healthInterval = 500 * time.Millisecond
 
-// reportHealth reports to the controller while this broker's Health is bad, once afterwards, and once to each new
-// controller, which waits for that. A controller of an older release ignores what it does not know.
+// reportHealth reports to the controller while this broker's Health is bad or its disk is stalled, once afterwards, and
+// once to each new controller, which waits for that.
+// A controller of an older release ignores what it does not know.
 func (l *Lifecycle) reportHealth(ctx context.Context) {
 	for wasGood, lastTerm := true, l.peers.Quorum().State().Term; peers.Sleep(ctx, healthInterval); {
-		good, term := l.o.Health().good(), l.peers.Quorum().State().Term
+		good, term := l.o.Health().good() && !l.diskStalled.Load(), l.peers.Quorum().State().Term
 		if (!good || !wasGood || term != lastTerm) && l.ready.Load() && !l.leaving.Load() {
 			ctx, cancel := context.WithTimeout(ctx, 5*healthInterval)
 			_, _ = l.Report(ctx) // the next round retries, or the previous report expires
