@@ -303,6 +303,7 @@ func TestBackupOfACluster(t *testing.T) {
 	if _, err := broker.New(ctx, o.WithBucket(store)); !errors.Is(err, peers.ErrSuperseded) {
 		t.Fatalf("a broker of the old cluster: %v", err)
 	}
+	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 0, 30) // from the one replica
 	c.start(1)
 	c.start(2)
 	testenv.Eventually(t, "the cluster has its shape back", func() bool {

@@ -197,6 +197,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	store.SetSpaceCheck(b.engine.CheckSettingsSpace)
 	b.limitSegments() // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
+	if b.membership != nil {
+		b.health.replicas.Store(b.topics)
+	}
 	if err := b.openTiering(); err != nil {
 		return err
 	}
@@ -340,7 +343,9 @@ func (b *Broker) serve(ctx context.Context) error {
 		if err := b.membership.cluster.Lifecycle.Ready(ctx); err != nil {
 			return err
 		}
-		missing := func() int { return outOfSyncReplicas(b.topics.Store().Image(), int32(c.Int("node.id"))) }
+		missing := func() int { // a conflicting replica never catches up
+			return max(outOfSyncReplicas(b.topics.Store().Image(), int32(c.Int("node.id")))-len(b.topics.Conflicts()), 0)
+		}
 		b.health.outOfSync.Store(&missing)
 	} else {
 		disk := stallMonitor{log: b.o.Logger}

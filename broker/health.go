@@ -26,6 +26,7 @@ type health struct {
 	engine     atomic.Pointer[engine.Engine]
 	topics     atomic.Pointer[topics.Catalog]
 	cluster    atomic.Pointer[cluster.Cluster] // nil for a standalone broker
+	replicas   atomic.Pointer[topics.Manager]  // nil for a standalone broker
 	replayed   atomic.Int64                    // group commits
 	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
 	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
@@ -145,6 +146,7 @@ func (h *health) problems() (all []problem.Problem) {
 		}
 	}
 	all = append(all, divergence(h.verifier.Load())...)
+	all = append(all, replicaProblems(h.replicas.Load())...)
 	return append(all, h.backups.Load().problems()...)
 }
 

@@ -52,6 +52,11 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		return h
 	}
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
+	membership.OnConflict = func(conflict control.Objection) {
+		if m := b.health.replicas.Load(); m != nil { // else the follower objects again
+			m.ResolveConflict(conflict, b.diskRoom())
+		}
+	}
 	membership.LimitTime, membership.Rejoin = b.engine.LimitTime, len(rejoin) > 0
 	if len(membership.Servers) <= 1 { // they may name no other broker
 		membership.Servers = slices.Concat(membership.Servers, rejoin)
@@ -123,9 +128,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Policy: electionPolicy(live), Logs: o.logs,
-		Factor: func(t *meta.Topic) int {
-			return max(topics.InternalReplicationFactor(live.View(), t), control.RestoredFactor(t))
-		},
+		Factor:     func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
 		Observe:    o.serveObserve,
 		Repair:     o.serveRepair,
 		Verify:     o.serveVerify,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -237,4 +238,47 @@ func TestUncleanElectionTruncates(t *testing.T) {
 		t.Errorf("broker %d leads in epoch %d", at.Leader, at.LeaderEpoch)
 	}
 	c.brokers[1].wantLog("truncated log", "old_end_offset=6", " end_offset=3")
+}
+
+// A replica returns with records that its leader has lost and overwritten. If the topic had agreed to lose them, they are
+// set aside. Otherwise they stay, and cost the broker neither its readiness nor its other partitions.
+func TestConflictDoesNotCostTheBroker(t *testing.T) {
+	t.Parallel()
+	for _, relaxed := range []bool{false, true} {
+		t.Run(fmt.Sprint("relaxed=", relaxed), func(t *testing.T) {
+			t.Parallel()
+			c := startOrders(t, []int32{1, 2}, "min.insync.replicas=1", "leader.imbalance.check.interval.seconds=1",
+				"http.listeners=http://127.0.0.1:0", "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+			adm := c.brokers[2].admin()
+			createReplicated(t, adm, 1, "other")
+			reassign(t, adm, "other", 2, 3)
+			c.write()
+			old := c.snapshot(0)
+			c.write()
+			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c, 1) == 6 })
+			if relaxed { // only now, so that the snapshot has the first records
+				must(t, alterWith(t, adm, "orders", "flush.messages=10000"))
+			}
+			c.replaceDisks(old, nil, nil)
+			c.startSome(0, 2)
+			c.await(1)
+			c.acked = c.acked[:3]
+			c.write()
+			c.start(1)
+			if relaxed {
+				c.await(2)
+				kept := logFiles(t, c.dirs[1], "set-aside", "")
+				if len(kept) != 1 || len(logFiles(t, c.dirs[1], path.Join("set-aside", path.Base(kept[0])), ".log")) == 0 {
+					t.Errorf("it has kept %v, want the old log", kept)
+				}
+			}
+			c.brokers[1].awaitReason(200, "replica_conflict", !relaxed)
+			adm = c.brokers[1].admin()
+			testenv.Eventually(t, "broker 2 leads its other partition", func() bool {
+				m, err := adm.Metadata(within(t, testTimeout), "other")
+				return err == nil && m.Topics["other"].Partitions[0].Leader == 2
+			})
+			c.verify()
+		})
+	}
 }

@@ -2,9 +2,7 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
@@ -64,15 +62,10 @@ func (o *membership) verificationMetrics() metrics.Verification {
 
 // divergence reports the partitions that this broker leads whose replicas differ. v may be nil.
 func divergence(v *verify.Verifier) []problem.Problem {
-	const named = 5
 	names := v.Stats().Divergent
 	if len(names) == 0 {
 		return nil
 	}
-	list := strings.Join(names[:min(len(names), named)], ", ")
-	if len(names) > named {
-		list += fmt.Sprintf(" and %d more", len(names)-named)
-	}
 	return []problem.Problem{{Code: "replicas_differ",
-		Message: "the in-sync replicas of " + list + " have different contents; `streambus cluster verify` shows which"}}
+		Message: "the in-sync replicas of " + abbreviate(names) + " have different contents; `streambus cluster verify` shows which"}}
 }

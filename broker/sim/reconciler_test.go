@@ -85,7 +85,8 @@ func (p *process) applyImage(i *meta.Image) error {
 		p.topics[t.ID] = t
 		for n, to := range t.Replicas {
 			at := control.Partition{Topic: t.ID, Index: int32(n)}
-			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to, p.minISR, p.offline[at])
+			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to,
+				control.EffectiveMinISR(to, p.minISR), p.offline[at])
 			if err != nil {
 				return err
 			}

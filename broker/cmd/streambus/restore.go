@@ -115,7 +115,8 @@ func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where buc
 	fmt.Fprintf(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:\n  %s\n", start)
 	if n := r.Brokers(); n > 1 && !o.ReadOnly {
 		fmt.Fprintf(w, "\nThe cluster had %d brokers. Start all of them with their old cluster settings: one on this directory, and the others\n"+
-			"on empty ones. The topics then get their replication factors back, and the replicas are balanced.\n", n)
+			"on empty ones. The topics then get their replication factors back, and the replicas are balanced. Writes with\n"+
+			"acks=all fail until a partition has min.insync.replicas again. A standalone broker accepts them with its one copy.\n", n)
 	}
 }
 

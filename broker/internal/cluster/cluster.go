@@ -60,8 +60,9 @@ type Options struct {
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
 	// Rejoin says that the empty Store replaces a damaged one, so this broker never bootstraps.
-	Rejoin    bool
-	LimitTime func(time.Time) // see lifecycle.Options
+	Rejoin     bool
+	LimitTime  func(time.Time)         // see lifecycle.Options
+	OnConflict func(control.Objection) // likewise
 	// Logs describes the local replicas that can take part in an election.
 	Logs func(all []control.Leadership) map[control.Leadership]control.Log
 }
@@ -109,6 +110,7 @@ func New(o Options) *Cluster {
 		Cordoned: o.Cordoned, Verifies: o.Verify != nil,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
+		OnConflict: o.OnConflict,
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Session: o.Session,
@@ -119,7 +121,7 @@ func New(o Options) *Cluster {
 
 // Open bootstraps, joins or rejoins the cluster, and registers this broker. It waits for the other brokers as long as it
 // must, and returns when the local metadata holds the registration. Errors: the context's, lifecycle.ErrOtherCluster,
-// peers.ErrCopied, quorum.ErrLostEntries, a rejected registration, the disk's.
+// peers.ErrCopied, quorum.ErrLostEntries, quorum.ErrDiverged, a rejected registration, the disk's.
 func (c *Cluster) Open(ctx context.Context) error {
 	q, err := c.openQuorum(ctx)
 	if err != nil {
@@ -136,7 +138,7 @@ func (c *Cluster) Open(ctx context.Context) error {
 	c.wg.Go(func() { c.Controller.Run(c.ctx) })
 	c.wg.Go(func() { c.Lifecycle.Run(c.ctx) })
 	err = c.Lifecycle.Register(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, quorum.ErrLostEntries) {
+	if cause := context.Cause(ctx); err != nil && quorum.MustRejoin(cause) {
 		return cause // its advice needs no context
 	}
 	if err != nil {

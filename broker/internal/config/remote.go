@@ -35,7 +35,7 @@ var remoteDefs = []Def{
 	{Name: "remote.backup.retention.ms", Kind: Long, Default: "86400000", Lo: 1, Hi: maxMillis, Dynamic: true, Own: true, Tiered: true,
 		Doc: "How long backups are kept, and so how far back `streambus restore --at` reaches. Deleted records and topics stay in the bucket for this long. The newest backup is always kept."},
 	{Name: "remote.restore.brokers", Kind: Int, Default: "0", Lo: 0, Hi: maxInt32, Dynamic: true, Own: true, Tiered: true, Importance: Low,
-		Doc: "Set for all brokers by `streambus restore`, to the size of the old cluster. Once that many brokers are up and all topics have their replication factors back, the controller balances the replicas and deletes the setting. Delete it to skip that."},
+		Doc: "Set for all brokers by `streambus restore`, to the size of the old cluster. Once that many brokers are up and all topics have their replication factors back, the controller balances the replicas and deletes the setting. Until then, min.insync.replicas also applies to partitions that have yet to regain that many replicas. Delete it to stay with a smaller cluster."},
 	{Name: "log.local.retention.bytes", Kind: Long, Default: "-2", Lo: -2, Hi: maxInt64, Dynamic: true, Tiered: true,
 		Doc: "The size limit of a tiered partition's local log. -2 means retention.bytes, and -1 no limit. Default for local.retention.bytes of topics."},
 	{Name: "log.local.retention.ms", Kind: Long, Default: "-2", TieredDefault: "86400000", Lo: -2, Hi: maxInt64, Dynamic: true, Tiered: true,

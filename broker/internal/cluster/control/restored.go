@@ -28,6 +28,34 @@ func RestoredBrokers(i *meta.Image) int {
 	return n
 }
 
+// RestoreProgress says how far a restored cluster has grown back.
+type RestoreProgress struct {
+	Brokers, WantBrokers int // unfenced ones, and RestoredBrokers
+	Partitions           int
+	Short                int // the partitions that have yet to regain their replication factor
+}
+
+// ProgressOfRestore returns false if the cluster waits for no restore to finish.
+func ProgressOfRestore(i *meta.Image) (p RestoreProgress, ok bool) {
+	if p.WantBrokers = RestoredBrokers(i); p.WantBrokers == 0 {
+		return p, false
+	}
+	for _, b := range i.Registered {
+		if !b.Fenced {
+			p.Brokers++
+		}
+	}
+	for t := range i.Topics.Values() {
+		factor := RestoredFactor(t)
+		for _, at := range t.Replicas {
+			if p.Partitions++; at.Factor() < factor {
+				p.Short++
+			}
+		}
+	}
+	return p, true
+}
+
 // FinishRestore forgets the replication factors that IncreaseReplicationFactors has reached. Once all brokers are back and no partition is being
 // reassigned, it balances the cluster, because IncreaseReplicationFactors has favoured the brokers that came first.
 func (r Policy) FinishRestore(i *meta.Image) (changes []meta.Change) {

@@ -52,6 +52,9 @@ type Options struct {
 	Flushing   func() time.Duration // age of the oldest outstanding disk write; nil: unknown
 	Health     func() Health
 	OnIsolated func() // called when an Isolation begins; may be nil
+	// OnConflict is called whenever the controller rejects an objection, because the leader has committed other records.
+	// A caller of Object must set it.
+	OnConflict func(control.Objection)
 	// LimitTime keeps expiry from going by a later time than this one, which advances from now on. The zero time lifts the
 	// limit. It may be nil.
 	LimitTime func(time.Time)

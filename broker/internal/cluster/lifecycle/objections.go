@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -22,9 +21,8 @@ func (l *Lifecycle) Object(o control.Objection) {
 	}
 }
 
-// sendObjections sends objections in batches, and logs each conflict once.
+// sendObjections sends objections in batches, and passes on those that the controller rejects.
 func (l *Lifecycle) sendObjections(ctx context.Context) {
-	logged := map[control.Partition]rpc.Objection{}
 	for {
 		all := map[control.Partition]control.Objection{}
 		select {
@@ -38,18 +36,12 @@ func (l *Lifecycle) sendObjections(ctx context.Context) {
 			all[o.Partition] = o
 		}
 		for _, o := range l.object(ctx, all) {
-			at := control.Partition{Topic: o.Leadership.Topic, Index: o.Leadership.Index}
-			if t := l.o.Store.Image().ByID.Get(at.Topic); t != nil && logged[at] != o {
-				logged[at] = o
-				l.o.Logger.Error("this replica and its leader have different committed records, so it keeps its own and stays out "+
-					"of the ISR; copy its directory if you need them, and set unclean.leader.election.enable=true on the topic "+
-					"until it has rejoined", "partition", fmt.Sprintf("%s-%d", t.Name, at.Index), "from_offset", o.Diverges)
-			}
+			l.o.OnConflict(o)
 		}
 	}
 }
 
-func (l *Lifecycle) object(ctx context.Context, all map[control.Partition]control.Objection) (conflicts rpc.Conflicts) {
+func (l *Lifecycle) object(ctx context.Context, all map[control.Partition]control.Objection) []control.Objection {
 	b := l.self(l.o.Store.Image())
 	if b == nil {
 		return nil
@@ -57,6 +49,7 @@ func (l *Lifecycle) object(ctx context.Context, all map[control.Partition]contro
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	request := rpc.Objections{Node: b.ID, Epoch: b.Epoch, All: rpc.FromObjections(slices.Collect(maps.Values(all)))}
+	var conflicts rpc.Conflicts
 	_ = l.peers.CallController(ctx, rpc.CallObject, request, &conflicts) // the followers object again
-	return conflicts
+	return rpc.Objections{All: conflicts}.Control()
 }

@@ -309,10 +309,13 @@ func (c *Core) committable() batch.Offset {
 		return 0
 	case !c.role.Leads():
 		return min(c.leaderHigh, c.flushed)
-	case len(c.role.ISR) < c.role.effectiveMinISR():
+	case !c.role.HasMinISR() && !c.role.fullISR():
 		return 0
 	}
 	end := c.flushed
+	if !c.role.HasMinISR() { // a restored partition that still lacks replicas serves what it has inherited
+		end = min(end, c.start)
+	}
 	for _, b := range c.role.Replicas {
 		if b == c.role.Self {
 			continue

@@ -15,7 +15,7 @@ type Role struct {
 	PartitionEpoch int32       // incremented by every change
 	Replicas       []int32
 	ISR            []int32
-	MinISR         int // min.insync.replicas; capped at len(Replicas)
+	MinISR         int // the ISR size at which appends commit; it exceeds len(Replicas) only during a restore
 
 	Deposed bool // the metadata names this broker as leader, but it has resigned and Leader is -1
 }
@@ -60,8 +60,8 @@ func (r *Role) newer(o *Role) bool {
 		r.PartitionEpoch == o.PartitionEpoch && r.MinISR != o.MinISR)
 }
 
-// effectiveMinISR returns MinISR, limited to between 1 and the replication factor.
-func (r *Role) effectiveMinISR() int { return min(max(r.MinISR, 1), len(r.Replicas)) }
+// effectiveMinISR returns MinISR, but at least 1.
+func (r *Role) effectiveMinISR() int { return max(r.MinISR, 1) }
 
 // HasMinISR reports whether the ISR is large enough to commit records.
 func (r *Role) HasMinISR() bool { return len(r.ISR) >= r.effectiveMinISR() }

@@ -165,7 +165,8 @@ func (r *reconciler) applySettings(ctx context.Context) error {
 // Applied implements reconcile.Broker.
 func (r *reconciler) Applied(t *meta.Topic) bool {
 	old := r.catalog.ByID(t.ID)
-	return old != nil && old.Topic == t && !old.needsRetry() && !old.hasStaleReplica() && !(r.staleRoles && old.staleMinISR(r.live.View()))
+	return old != nil && old.Topic == t && !old.needsRetry() && !old.hasStaleReplica() && !r.replicas.conflicts.anyAbandoned(t) &&
+		!(r.staleRoles && old.staleMinISR(r.live.View()))
 }
 
 // DropTopics implements reconcile.Broker.

@@ -27,8 +27,9 @@ type replicaManager struct {
 	states  *statelog.Logger
 	free    func() // wakes the reconciler, as when a truncation that blocked StopFetching is done
 
-	foundStale atomic.Bool // a replica has become stale since the last image was applied
+	foundStale atomic.Bool // a replica has become stale or was abandoned since the last image was applied
 	approvals  sync.Map    // of control.Partition to reconcile.Approval
+	conflicts  conflicts
 }
 
 // apply opens, updates or deletes the local replica of one partition. changed is reconcile.Result.Changed.
@@ -37,7 +38,7 @@ func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now sl
 		refill.Cancel()
 	}
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
-	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], MinISR(r.live.View(), t.Topic), was.err)
+	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], effectiveMinISR(r.live.View(), t.Topic)(t.Replicas[n]), was.err)
 	repeated := errors.Is(was.err, engine.ErrResourceExhausted) && errors.Is(result.Offline, engine.ErrResourceExhausted)
 	_, refills := result.Offline.(*partition.Refill)
 	if local.failed && err == nil && !repeated && !refills { // it is retried every second
@@ -121,9 +122,11 @@ func (r *localReplica) Log() reconcile.LogState {
 	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compacted: r.topic.options.Compact && log.StartOffset() < log.EndOffset()}
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	s.Erased, _ = r.p.Erased()
-	s.End = log.EndOffset()
+	s.End, s.Abandoned = log.EndOffset(), r.abandoned()
 	return s
 }
+
+func (r *localReplica) abandoned() bool { return r.m.conflicts.abandoned(r.id(), r.p.Role().Epoch) }
 
 func (r *localReplica) PrepareToLead() error {
 	err := alignWithTier(r.p, r.image, r.topic, r.index, r.err, r.m.log)
@@ -157,6 +160,11 @@ func (r *localReplica) SetAside() error {
 	reason := "it is replicated again; the old copy is kept until the new one is in sync"
 	if v, ok := r.m.approvals.LoadAndDelete(r.id()); ok && v.(reconcile.Approval).Outvoted {
 		reason = "it differs from the majority, and is replicated again; delete the old copy when you no longer need it"
+	}
+	if r.abandoned() {
+		r.m.conflicts.markSetAside(r.id())
+		reason = "the other replicas have lost unflushed records, as the topic's flush settings allow, and continued without them; " +
+			"it is replicated again; delete the old copy when you no longer need it"
 	}
 	r.m.states.Change("set replica aside", r.name(), reason, "dir", kept)
 	past := r.traffic()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
@@ -57,6 +58,19 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 // MinISR returns a topic's min.insync.replicas, not yet capped at its replication factor.
 func MinISR(v *config.View, t *meta.Topic) int {
 	return int(v.Topic(withDefaults(v, t), minISRKey).Num)
+}
+
+// TargetFactor returns the replication factor to which the controller raises a topic as brokers join, or 0.
+func TargetFactor(v *config.View, t *meta.Topic) int {
+	return max(InternalReplicationFactor(v, t), control.RestoredFactor(t))
+}
+
+// effectiveMinISR returns a function that gives the ISR size at which a partition of t commits. Until a restored cluster
+// has its brokers back, the replicas that the partition has yet to regain count as out of sync.
+func effectiveMinISR(v *config.View, t *meta.Topic) func(meta.Replicas) int {
+	minISR := MinISR(v, t)
+	restored := min(minISR, TargetFactor(v, t), v.Int(control.RestoredBrokersKey))
+	return func(at meta.Replicas) int { return max(control.EffectiveMinISR(at, minISR), restored) }
 }
 
 // minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -121,9 +120,9 @@ func (t *Topic) hasStaleReplica() bool {
 
 // staleMinISR reports whether an open partition's min ISR differs from the current settings.
 func (t *Topic) staleMinISR(v *config.View) bool {
-	minISR := MinISR(v, t.Topic)
+	minISR := effectiveMinISR(v, t.Topic)
 	for n, s := range t.slots {
-		if s.p != nil && s.p.Role().MinISR != control.EffectiveMinISR(t.Replicas[n], minISR) {
+		if s.p != nil && s.p.Role().MinISR != minISR(t.Replicas[n]) {
 			return true
 		}
 	}

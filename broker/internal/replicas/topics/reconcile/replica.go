@@ -45,6 +45,7 @@ type LogState struct {
 	Corrupt             bool // it has corrupt records
 	Compacted           bool // it has records, and its topic is compacted
 	Syncing, SameLeader bool // see partition.Follower.InitialSync
+	Abandoned           bool // it conflicts with the current leader, and its topic has agreed to lose records
 	Erased              engine.Erased
 	End                 batch.Offset
 }
@@ -78,8 +79,8 @@ type Result struct {
 // ErrTruncating marks a replica that keeps its old role until its truncation is done.
 var ErrTruncating = errors.New("the log is still being truncated, which may be waiting for disk space")
 
-// Partition opens, updates or deletes a broker's replica to match its assignment. minISR is the topic's setting, and
-// offline is from the previous Result. An error concerns the whole broker.
+// Partition opens, updates or deletes a broker's replica to match its assignment. minISR is at least
+// control.EffectiveMinISR, and offline is from the previous Result. An error concerns the whole broker.
 func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline error) (Result, error) {
 	old := r.Role()
 	if !slices.Contains(to.Brokers, node) {
@@ -94,7 +95,7 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	}
 	role := partition.Role{
 		Self: node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.PartitionEpoch, Replicas: to.Brokers, ISR: to.ISR,
-		MinISR: control.EffectiveMinISR(to, minISR),
+		MinISR: minISR,
 	}
 	var now Result
 	if old == nil {
@@ -124,14 +125,18 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	if approved != nil && approved.Outvoted || role.Follows() && !slices.Contains(to.ISR, node) && r.Log().Erased.Stale {
 		return startOver(r, role)
 	}
+	if role.Follows() && !Electable(to, node) && r.Log().Abandoned {
+		return startOver(r, role)
+	}
 	if now.Changed && role.Follows() {
 		r.StartFetching(to.Leader, mustRebuild(r, node, to, approved != nil))
 	}
 	return now, nil
 }
 
-// startOver sets a stale or outvoted replica aside, and fetches it again. A stale one may be an eligible leader replica: a
-// partition below min ISR could otherwise never recover. Describe keeps it from being elected until it has caught up.
+// startOver sets a stale, outvoted or abandoned replica aside, and fetches it again. A stale one may be an eligible
+// leader replica: a partition below min ISR could otherwise never recover. Describe keeps it from being elected until it
+// has caught up.
 func startOver(r Replica, role partition.Role) (Result, error) {
 	if !r.StopFetching() {
 		return Result{Offline: ErrTruncating}, nil
