@@ -107,20 +107,23 @@ func (r Policy) Fence(i *meta.Image, ids ...int32) []meta.Change {
 	return append(c.changes(), fenced...) // last, as in setState
 }
 
-// Stall fences a broker whose disk is stalled, unless no other broker could take over, or another is fenced for the same
-// reason: several slow disks mean load, not a fault. Errors: ErrNotRegistered.
+// Stall fences a broker whose disk is stalled, unless another is fenced for the same reason: several slow disks mean load,
+// not a fault. It also spares the last two live brokers of a larger cluster. The quorum needs both, so the decision would
+// commit only when the disk responds again, and then take the partitions below min ISR. Errors: ErrNotRegistered.
 func (r Policy) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}
-	alive, successor := r.on(i).alive, false
+	alive, successors := r.on(i).alive, 0
 	for _, other := range i.Registered {
 		if other.ID != id && other.Fenced && r.Stalled != nil && r.Stalled(other.ID) {
 			return nil, nil
 		}
-		successor = successor || other.ID != id && alive(other.ID)
+		if other.ID != id && alive(other.ID) {
+			successors++
+		}
 	}
-	if !successor {
+	if successors == 0 || successors == 1 && len(i.Registered) > 2 {
 		return nil, nil
 	}
 	return r.Fence(i, id), nil

@@ -16,6 +16,7 @@ func TestStall(t *testing.T) {
 		{"another replica is down", []int32{2}, nil, true},
 		{"it is the first of two stalled brokers", nil, []int32{4}, true},
 		{"it is the second", []int32{4}, []int32{4}, false},
+		{"it is one of the last two", []int32{2, 4}, nil, false},
 		{"no other broker is up", []int32{2, 3, 4}, nil, false},
 	} {
 		c := newCluster(t, 4)
