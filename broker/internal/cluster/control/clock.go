@@ -19,7 +19,7 @@ type PeerClock struct {
 type Clock struct {
 	Ahead bool // the limit is the majority's time
 
-	trusted time.Time // the last time of its own that set a limit
+	trusted time.Time // the last agreed time that set a limit
 }
 
 // Compare takes this broker's time, and the clocks of those other brokers that have responded. If set is true, limit
@@ -32,15 +32,19 @@ func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit t
 	}
 	limit, conclusive = majorityTime(clocks, brokers), len(clocks) > brokers/2
 	behind := func(o PeerClock) bool { return o.Skew < -MaxClockSkew } // else this process has paused since
+	later := func(o PeerClock) bool { return o.Now.Sub(limit) > MaxClockSkew }
 	switch ahead := own.Sub(limit); {
 	// Without peers, a broker trusts the clock that it starts with. The only broker of a cluster also follows it forward.
 	case len(others) == 0 && (c.Ahead || !c.trusted.IsZero() && (brokers > 1 || own.Before(c.trusted))):
 	case ahead > MaxClockSkew && slices.ContainsFunc(others, behind):
 		c.Ahead = true
 		return limit, true, conclusive
+	// Its own clock has jumped back, and too few have responded to outvote it. A lower limit would backdate the activity
+	// of producers until the next restart.
+	case !c.Ahead && limit.Before(c.trusted) && slices.ContainsFunc(others, later):
 	case ahead <= MaxClockSkew && (!c.Ahead || conclusive):
-		c.Ahead, c.trusted = false, own
-		return limit.Add(max(ahead, 0) + MaxClockSkew), true, conclusive
+		c.Ahead, c.trusted = false, limit.Add(max(ahead, 0))
+		return c.trusted.Add(MaxClockSkew), true, conclusive
 	}
 	return time.Time{}, false, conclusive
 }

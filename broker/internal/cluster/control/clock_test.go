@@ -74,3 +74,24 @@ func TestClockWithoutPeers(t *testing.T) {
 		}
 	}
 }
+
+// With one peer the earlier clock is the majority's, but a broker's own jump back must not lower its limit.
+func TestClockJumpsBackBesideOnePeer(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name       string
+		own, other time.Duration // ahead of now
+		set        bool
+	}{
+		{"both agree", 0, 0, true},
+		{"its own clock jumps back", -48 * time.Hour, 0, false},
+		{"and returns", 0, 0, true},
+		{"both are corrected", -time.Hour, -time.Hour, true},
+	} {
+		other := PeerClock{Now: now.Add(x.other), Skew: x.other - x.own}
+		if limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other}, 2); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
+		}
+	}
+}
