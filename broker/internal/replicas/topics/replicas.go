@@ -163,8 +163,8 @@ func (r *localReplica) SetAside() error {
 	}
 	if r.abandoned() {
 		r.m.conflicts.markSetAside(r.id())
-		reason = "the other replicas have lost unflushed records, as the topic's flush settings allow, and continued without them; " +
-			"it is replicated again; delete the old copy when you no longer need it"
+		reason = "the other replicas have lost committed records and continued without them, and the topic's current flush settings " +
+			"allow a loss; it is replicated again; the old copy may be the only one with those records"
 	}
 	r.m.states.Change("set replica aside", r.name(), reason, "dir", kept)
 	past := r.traffic()
