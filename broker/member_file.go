@@ -67,6 +67,15 @@ func readMemberFile(fs disk.FS, dir string) *memberRecord {
 	return &r
 }
 
+// writeMemberFile replaces the record of a data directory durably.
+func writeMemberFile(fs disk.FS, dir string, r *memberRecord) error {
+	line, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return errors.Join(disk.ReplaceFile(fs, path.Join(dir, memberFileName), line, []byte("\n"), checksumLine(line)), fs.SyncDir(dir))
+}
+
 // memberFile keeps the file up to date. One goroutine at a time may use it.
 type memberFile struct {
 	fs    disk.FS
@@ -92,12 +101,7 @@ func (f *memberFile) update(ctx context.Context) error {
 		return nil
 	}
 	r := newMemberRecord(f.store, hosted)
-	line, err := json.Marshal(r)
-	if err == nil {
-		err = errors.Join(disk.ReplaceFile(f.fs, path.Join(f.dir, memberFileName), line, []byte("\n"), checksumLine(line)),
-			f.fs.SyncDir(f.dir))
-	}
-	if err == nil {
+	if err = writeMemberFile(f.fs, f.dir, r); err == nil {
 		f.written, f.hosted = r, hosted
 	}
 	return err

@@ -53,9 +53,13 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 				diverged = true
 				why = errors.New("it has committed entries that the quorum has lost, as when the other voters run on older copies of their data directories")
 			}
-			if rejoin, err = b.abandonJoin(ctx, store); err == nil {
-				err = why
+			if rejoin, err = b.abandonJoin(ctx, store); err == nil && record == nil {
+				err = writeMemberFile(fs, dir, rejoin) // only the file tells the next start that a replacement was interrupted
 			}
+			if err != nil {
+				return nil, err
+			}
+			err = why
 		}
 	}
 	if rejoin != nil {

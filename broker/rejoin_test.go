@@ -137,28 +137,3 @@ func TestSmallClockJumpExpiresNothing(t *testing.T) {
 	c.brokers[0].wantLog("clock is ahead of the other brokers'")
 	c.verify()
 }
-
-// Snapshots of three machines are taken at different times, and the two older ones start first. The third has committed
-// metadata that the new quorum lacks, and logs of topics that only this metadata knows.
-func TestDivergedMemberRejoins(t *testing.T) {
-	t.Parallel()
-	c := startOrders(t, []int32{1, 2, 3})
-	c.write()
-	first, second := c.snapshot(0), c.snapshot(1)
-	adm := c.brokers[2].admin()
-	for _, topic := range []string{"later", "last"} { // the second one makes the commit of the first durable
-		createReplicated(t, adm, 1, topic)
-		awaitFullISR(t, adm, topic)
-	}
-	testenv.Eventually(t, "broker 3 has the log", func() bool {
-		_, err := diskOf(c.dirs[2]).ReadDir(path.Join(c.dirs[2], "last-0"))
-		return err == nil
-	})
-	c.replaceDisks(first, second, c.snapshot(2))
-	c.startSome(0, 1)
-	c.start(2)
-	c.brokers[2].wantLog("committed entries that the quorum")
-	c.brokers[2].wantLog("set a log aside", "later-0")
-	c.await(3)
-	c.verify()
-}

@@ -169,7 +169,7 @@ func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
 	}
 	q, err := quorum.Open(quorum.Options{
 		Self: c.Peers.Member, Machine: disk.Machine(), Stored: disk.QuorumState(), Send: c.Peers.SendRaft, Generation: generation, HadLeader: hadLeader,
-		Logger: c.o.Logger,
+		Logger: c.o.Logger, WasApplied: disk.Machine().WasApplied,
 	}, c.o.Election)
 	if err != nil {
 		return nil, err

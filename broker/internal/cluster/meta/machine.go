@@ -1,6 +1,9 @@
 package meta
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Machine implements quorum.Machine for the metadata. Only the quorum calls its methods.
 type Machine struct{ member *Member }
@@ -32,6 +35,17 @@ func (m *Machine) Apply(index uint64, data []byte) {
 		}
 	}
 	m.member.fail(fmt.Errorf("metadata: entry %d: %w", index, err))
+}
+
+// WasApplied is quorum.Options.WasApplied. A broker hosts a topic only after it has applied the entry that creates it. If
+// a leader overwrote that entry unnoticed, the broker would take the topic for a deleted one, and delete its logs.
+func (m *Machine) WasApplied(data []byte) bool {
+	<-m.member.token
+	defer m.member.unlock()
+	recs, err := decodeRecords(data)
+	return err == nil && slices.ContainsFunc(recs, func(r record) bool {
+		return r.kind == topicCreated && m.member.local.hosted.Get(r.id) != ""
+	})
 }
 
 // State implements quorum.Machine.

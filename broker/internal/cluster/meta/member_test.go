@@ -239,3 +239,29 @@ func TestChangesLargerThanAnEntry(t *testing.T) {
 		t.Errorf("there are %d topics", n)
 	}
 }
+
+// Only the creation of a hosted topic proves that its entry was applied. Other changes of that topic may be uncommitted.
+func TestWasApplied(t *testing.T) {
+	s, err := OpenMember(t.Context(), &memJournal{}, func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosted := NewUUID()
+	if err := s.Member().AddHosted(t.Context(), map[UUID]string{hosted: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range []struct {
+		name string
+		record
+		want bool
+	}{
+		{"a hosted topic is created", record{kind: topicCreated, id: hosted, name: "a", partitions: 1}, true},
+		{"its name is used again", record{kind: topicCreated, id: NewUUID(), name: "a", partitions: 1}, false},
+		{"it is deleted", record{kind: topicDeleted, id: hosted}, false},
+	} {
+		data, err := appendRecords(nil, []record{x.record})
+		if got := s.Member().Machine().WasApplied(data); err != nil || got != x.want {
+			t.Errorf("%s: %t, %v", x.name, got, err)
+		}
+	}
+}

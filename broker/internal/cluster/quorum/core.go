@@ -93,6 +93,7 @@ type Core struct {
 	state        State
 	generations  generations
 	storedCommit uint64 // the stored commit index
+	provenCommit uint64 // the last entry beyond it for which Options.WasApplied held at the start
 	// of the last proposal; starts at random, so that it cannot match one from before a restart
 	seq           uint64
 	waiting       map[uint64]proposal // by seq
@@ -116,6 +117,9 @@ type Options struct {
 	Generation uint64               // the generation that this member joins
 	HadLeader  bool                 // that generation had a leader recently
 	Logger     *slog.Logger         // default: discard
+	// WasApplied reports whether the Machine has durable proof that it applied an entry before the restart. The stored
+	// commit index lags behind, because it is written only with the next entry. It may be nil.
+	WasApplied func(data []byte) bool
 }
 
 // electionTicks is the election timeout in ticks.
@@ -146,6 +150,7 @@ func NewCore(o Options) (*Core, error) {
 	}
 	vote, members, _ := c.store.InitialState()
 	c.storedCommit = vote.GetCommit()
+	c.provenCommit = c.lastProven(o.WasApplied)
 	c.setMembers(members)
 	var err error
 	c.node, err = raft.NewRawNode(&raft.Config{

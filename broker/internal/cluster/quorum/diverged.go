@@ -3,6 +3,7 @@ package quorum
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -53,5 +54,21 @@ func (c *Core) committedOtherData(e *raftpb.Entry) bool {
 // committed reports whether an index is committed and stored. raft's own commit index may be ahead of the storage.
 func (c *Core) committed(index uint64) bool {
 	last, _ := c.store.LastIndex()
-	return index > 0 && index <= min(max(c.state.Applied, c.storedCommit), last)
+	return index > 0 && index <= min(max(c.state.Applied, c.storedCommit, c.provenCommit), last)
+}
+
+// lastProven returns the last stored entry beyond the stored commit index for which wasApplied holds, or 0.
+func (c *Core) lastProven(wasApplied func(data []byte) bool) uint64 {
+	last, _ := c.store.LastIndex()
+	from := max(c.state.Applied, c.storedCommit) + 1
+	if wasApplied == nil || from > last {
+		return 0
+	}
+	entries, _ := c.store.Entries(from, last+1, math.MaxUint64) // the range is stored
+	for _, e := range slices.Backward(entries) {
+		if data := e.GetData(); e.GetType() == raftpb.EntryNormal && len(data) >= proposalHeader && wasApplied(data[proposalHeader:]) {
+			return e.GetIndex()
+		}
+	}
+	return 0
 }
