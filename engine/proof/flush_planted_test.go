@@ -28,7 +28,7 @@ var removedFlushes = []removedFlush{
 	{"buffered-placing", "uring-buffered", "place.go", "s.bytes)\n\tt.syncLater(&s.write)", "s.bytes)"},
 	{"large-frame", "uring-shared", "internal/commit/writer.go", "frameOnly {\n\t\treturn f.Sync()", "frameOnly {\n\t\treturn nil"},
 	{"fallback-frame", "fallback", "internal/commit/writer.go", "frameOnly {\n\t\treturn f.Sync()", "frameOnly {\n\t\treturn nil"},
-	{"fallback-shared-sync", "fallback", "disk/queue.go", "errs[i] = ops[i].File.Sync()", "errs[i] = nil"},
+	{"fallback-shared-sync", "fallback", "disk/queue.go", "{ return op.File.Sync() }", "{ return nil }"},
 	{"threads-sync", "threads-linked", "disk/queue.go", "op.Err == nil && op.Durable {", "op.Err == nil && op.Durable && !op.Extends {"},
 	{"threads-frame", "threads-shared", "disk/queue.go", "op.Err == nil && op.Durable {", "op.Err == nil && op.Durable && op.Extends {"},
 	{"fdatasync", "fallback", "disk/os_linux.go", "unix.Fdatasync(o.fd)", "error(nil)"},
