@@ -22,7 +22,7 @@ import (
 
 // A member whose metadata log is corrupt, or older than the quorum knows it, has forgotten its Raft votes. One whose log
 // has diverged from the quorum's cannot follow it. Either rejoins as a new Raft member on the same disk, and so keeps its
-// partitions.
+// partitions, except that a diverged one replicates again those that another broker leads.
 
 // errRejoining means that an earlier start replaced the metadata log, and stopped before it had the quorum's.
 var errRejoining = errors.New("the metadata log is empty, but the data directory belongs to a cluster")
@@ -68,6 +68,7 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 		}
 	}
 	if err == nil && diverged {
+		b.membership.diverged = true
 		err = b.setAsideUnassigned(ctx, store)
 	}
 	if err != nil {

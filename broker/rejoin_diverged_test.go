@@ -10,10 +10,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // lostValue is acknowledged in the topic "later", which only the third broker's snapshot has.
@@ -52,9 +54,10 @@ func TestDivergedMemberRejoins(t *testing.T) {
 
 	for _, x := range crashes {
 		fs := x.recovered(t, dir)
-		if !logHolds(fs, path.Join(dir, "orders-0"), c.acked[len(c.acked)-1]) ||
-			!logHolds(fs, path.Join(dir, "later-0"), lostValue) && !setAsideHolds(fs, dir, "later-0", lostValue) {
-			t.Fatalf("a crash before %s loses records", x.before)
+		for log, value := range map[string]string{"orders-0": c.acked[len(c.acked)-1], "later-0": lostValue} {
+			if !logHolds(fs, path.Join(dir, log), value) && !setAsideHolds(fs, dir, log, value) {
+				t.Fatalf("a crash before %s loses records of %s", x.before, log)
+			}
 		}
 		if _, err := disk.ReadFile(fs, path.Join(dir, "member"), 1<<20); err != nil && setAsideHolds(fs, dir, "__cluster_metadata-0", "") {
 			t.Fatalf("a crash before %s leaves no sign of the interrupted rejoin: %v", x.before, err)
@@ -78,6 +81,53 @@ func TestDivergedMemberRejoins(t *testing.T) {
 		}
 	}
 	c.await(3)
+	c.verify()
+}
+
+// Both histories give the same leader epoch and offset to different records. Epochs cannot reveal that, so the diverged
+// replica must not join the ISR as it is.
+func TestDivergedReplicaStartsOver(t *testing.T) {
+	t.Parallel()
+	c := startOrders(t, []int32{1, 2, 3})
+	c.write()
+	const epoch = 6 // above those that a restart of all brokers takes
+	writeInEpoch := func(value string) {
+		cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		defer cl.Close()
+		adm := kadm.NewClient(cl)
+		testenv.Eventually(t, "the leader epoch is reached", func() bool {
+			m, err := adm.Metadata(within(t, testTimeout), "orders")
+			at := m.Topics["orders"].Partitions[0]
+			if err != nil || at.Leader < 0 || at.LeaderEpoch >= epoch {
+				return err == nil && at.Leader > 0
+			}
+			var req kadm.AlterPartitionAssignmentsReq
+			req.Assign("orders", 0, map[bool][]int32{true: {2, 1, 3}, false: {1, 2, 3}}[at.Leader == 1])
+			_, _ = adm.AlterPartitionAssignments(within(t, testTimeout), req) // repeated until it works
+			_, _ = adm.ElectLeaders(within(t, testTimeout), kadm.ElectPreferredReplica, nil)
+			return false
+		})
+		must(t, cl.ProduceSync(within(t, testTimeout), kgo.StringRecord(value)).FirstErr())
+	}
+	first, second := c.snapshot(0), c.snapshot(1)
+	writeInEpoch(lostValue)
+	c.replaceDisks(first, second, c.snapshot(2))
+	c.startSome(0, 1)
+	c.await(2)
+	const value = "a record of the quorum's history"
+	writeInEpoch(value)
+	c.acked = append(c.acked, value)
+
+	c.start(2)
+	c.await(3)
+	c.brokers[2].stop()
+	fs, dir := diskOf(c.dirs[2]), c.dirs[2]
+	if log := path.Join(dir, "orders-0"); logHolds(fs, log, lostValue) || !logHolds(fs, log, value) {
+		t.Error("the replica has joined the ISR with other records than its leader")
+	}
+	if !setAsideHolds(fs, dir, "orders-0", lostValue) {
+		t.Error("the record of the lost history was not kept")
+	}
 	c.verify()
 }
 

@@ -29,6 +29,7 @@ type replicaManager struct {
 
 	foundStale atomic.Bool // a replica has become stale or was abandoned since the last image was applied
 	approvals  sync.Map    // of control.Partition to reconcile.Approval
+	diverged   sync.Map    // of the names of logs whose leader epochs are in doubt (diverged.go)
 	conflicts  conflicts
 }
 
@@ -44,6 +45,7 @@ func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now sl
 	if local.failed && err == nil && !repeated && !refills { // it is retried every second
 		r.log.Error("replica is offline", "partition", local.name(), "err", result.Offline)
 	}
+	local.settleDiverged()
 	local.err = result.Offline
 	return local.slot, result.Changed, err
 }
@@ -122,6 +124,7 @@ func (r *localReplica) Log() reconcile.LogState {
 	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compacted: r.topic.options.Compact && log.StartOffset() < log.EndOffset()}
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	s.Erased, _ = r.p.Erased()
+	s.Erased.Stale = s.Erased.Stale || r.diverged()
 	s.End, s.Abandoned = log.EndOffset(), r.abandoned()
 	return s
 }
@@ -152,6 +155,13 @@ func (r *localReplica) StartFetching(leader int32, rebuild bool) {
 func (r *localReplica) StopFetching() bool { return r.m.StopFetching(r.p, r.m.free) }
 
 func (r *localReplica) SetAside() error {
+	diverged := r.diverged()
+	if diverged {
+		if err := r.markDiverged(); err != nil {
+			r.failed = true
+			return err
+		}
+	}
 	kept, err := r.m.engine.SetAside(r.name())
 	if r.failed = err != nil; r.failed {
 		return err
@@ -160,6 +170,9 @@ func (r *localReplica) SetAside() error {
 	reason := "it is replicated again; the old copy is kept until the new one is in sync"
 	if v, ok := r.m.approvals.LoadAndDelete(r.id()); ok && v.(reconcile.Approval).Outvoted {
 		reason = "it differs from the majority, and is replicated again; delete the old copy when you no longer need it"
+	}
+	if diverged {
+		reason = "it may have records of a history that the quorum has lost, and is replicated again; delete the old copy when you no longer need it"
 	}
 	if r.abandoned() {
 		r.m.conflicts.markSetAside(r.id())
