@@ -58,11 +58,11 @@ func (c *idleConsumer) produce() {
 	other.pipeline(c.t, nil, produceOf(-1, batch.Builder{}))
 }
 
-// meanwhile runs f once the next fetch has begun, which then normally waits.
-func (c *idleConsumer) meanwhile(f func()) {
+// meanwhile runs f once the next fetch has begun, which then normally waits. The test must call wait before it
+// returns, which cancels f's requests.
+func (c *idleConsumer) meanwhile(f func()) (wait func()) {
 	s, epoch := c.sessions.byID[c.id], c.epoch
 	var done sync.WaitGroup
-	c.t.Cleanup(done.Wait)
 	done.Go(func() {
 		for begun := false; !begun; time.Sleep(time.Millisecond) {
 			s.mu.Lock()
@@ -71,6 +71,7 @@ func (c *idleConsumer) meanwhile(f func()) {
 		}
 		f()
 	})
+	return done.Wait
 }
 
 func TestAFetchVisitsOnlyWhatChanged(t *testing.T) {
@@ -79,7 +80,7 @@ func TestAFetchVisitsOnlyWhatChanged(t *testing.T) {
 	if len(s.active) != 0 || len(s.watched) != 10 {
 		t.Fatalf("%d partitions are active, and %d watched", len(s.active), len(s.watched))
 	}
-	c.meanwhile(c.produce)
+	defer c.meanwhile(c.produce)()
 	poll := c.request(time.Hour)
 	frame := listen.NewFrame(frameOf(poll.version, poll.m))
 	defer frame.Release()
@@ -105,11 +106,11 @@ func TestAnIdlePartitionReportsOtherChanges(t *testing.T) {
 	if resp := c.fetch(0); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].LogStartOffset != 1 {
 		t.Errorf("after a new log start offset: %+v", resp)
 	}
-	c.meanwhile(func() {
+	defer c.meanwhile(func() {
 		if err := c.Topics.Delete(context.Background(), c.Topics.TopicBytes([]byte("u1")).ID); err != nil {
 			t.Error(err)
 		}
-	})
+	})()
 	if resp := c.fetch(time.Hour); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode == wire.CodeNone {
 		t.Errorf("after a deletion: %+v", resp)
 	}
