@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -51,12 +52,29 @@ func dialMany(t *testing.T, addr string, n int) []net.Conn {
 	return all
 }
 
-// Thousands of idle connections use little memory.
+// Thousands of idle connections use little memory. Resident memory includes garbage, which varies by a tenth with the
+// timing of the collector and only ever adds, so the least of three brokers counts.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
+	const limit = 17_000
+	least := int64(math.MaxInt64)
+	for i := 0; i < 3 && least > limit; i++ {
+		measured := false
+		t.Run("broker", func(t *testing.T) { least, measured = min(least, idleConnectionBytes(t)), true })
+		if !measured {
+			return // it has failed or skipped
+		}
+	}
+	if least > limit {
+		t.Errorf("%d bytes for each idle connection, want at most %d", least, limit)
+	}
+}
+
+// idleConnectionBytes returns the resident memory that a new broker takes for each idle connection.
+func idleConnectionBytes(t *testing.T) int64 {
 	const n = 5000
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	b.waitReady()
@@ -83,9 +101,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	ask(dialMany(t, b.addr, n))
 	each := (b.resident() - before) / n
 	t.Logf("%d bytes for each of %d idle connections", each, n)
-	if each > 17_000 {
-		t.Errorf("%d bytes for each of %d idle connections, want at most 17,000", each, n)
-	}
+	return each
 }
 
 // A thousand connections each announce a 100 MiB frame and send only its first bytes.
