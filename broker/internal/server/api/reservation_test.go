@@ -59,6 +59,9 @@ func liveHeap() int64 {
 // quote. The heap that an unsent response keeps must be reserved, before and after it is encoded, and nothing may stay
 // reserved once it is sent.
 func TestReservationsCoverResponses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sequential requests and forced collections give the race detector nothing to find")
+	}
 	const elements, noise = 1000, 128 << 10
 	f := newFixture(t)
 	f.limitMemory(4 << 30) // so that no lease is exclusive, which would count as more than it has reserved
