@@ -142,6 +142,13 @@ func electionPolicy(live *config.Live) control.Policy {
 	return control.Policy{
 		MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
+		Autopilot: func() control.AutopilotSettings {
+			v := live.View()
+			return control.AutopilotSettings{
+				Mode:  control.AutopilotMode(v.Value("autopilot.mode").Raw),
+				Delay: config.Millis(v.Long("autopilot.delay.ms")), Rate: v.Long("autopilot.rate"),
+			}
+		},
 	}
 }
 

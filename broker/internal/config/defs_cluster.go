@@ -7,6 +7,12 @@ import "math"
 var clusterDefs = []Def{
 	{Name: "auto.leader.rebalance.enable", Kind: Bool, Default: "true", Importance: High, ClusterOnly: true,
 		Doc: "Move leadership back to a partition's preferred leader, its first replica, automatically once that broker is in sync with all its partitions."},
+	{Name: "autopilot.delay.ms", Kind: Long, Default: "900000", Lo: 1000, Hi: maxInt64, Dynamic: true, ClusterOnly: true, Own: true,
+		Doc: "How long a broker must be down, or the cluster unbalanced, before the autopilot moves replicas. A disk that is over 85 % full waits a tenth of this time. Keep it above the time that a restart takes."},
+	{Name: "autopilot.mode", Kind: String, Default: "all", Check: oneOf("all", "heal", "off"), Dynamic: true, ClusterOnly: true, Own: true, Importance: High,
+		Doc: "What the controller does by itself. heal: it demotes a slow broker, and replaces the replicas of a dead one. all: it also moves replicas off full disks, to new brokers and across racks. off: it only reports what it would do, as it does while the feature autopilot.version is 0. Set it for all brokers, since the controller's value applies."},
+	{Name: "autopilot.rate", Kind: Long, Default: "50000000", Lo: 1024, Hi: maxInt64, Dynamic: true, ClusterOnly: true, Own: true,
+		Doc: "The maximum rate, in bytes per second, at which a broker copies the replicas that reassignments give it, unless follower.replication.throttled.replicas lists them. Records that arrive during the copy are exempt. It applies only while the autopilot is enabled."},
 	{Name: "broker.rack", Kind: String, Nullable: true, ClusterOnly: true,
 		Doc: "The broker's failure domain, such as a rack or an availability zone. A partition's replicas are spread over as many racks as possible, and consumers can fetch from a replica in their own."},
 	{Name: "broker.session.timeout.ms", Kind: Int, Default: "3000", Lo: 100, Hi: maxInt32, ClusterOnly: true,

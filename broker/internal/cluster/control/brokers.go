@@ -43,7 +43,7 @@ func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Chang
 		}
 	}
 	for _, f := range meta.Features {
-		if at, can := i.Level(f.Name), b.Features[f.Name]; at < can.Min || at > can.Max {
+		if at, can := i.Level(f.Name), b.Features[f.Name]; !f.Optional && (at < can.Min || at > can.Max) {
 			return nil, fmt.Errorf("%w: %s is at level %d, and broker %d supports %d to %d", ErrFeatures, f.Name, at,
 				b.ID, can.Min, can.Max)
 		}

@@ -11,6 +11,9 @@ type Policy struct {
 	MinISR  func(*meta.Topic) int  // min.insync.replicas
 	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
 
+	// Autopilot returns the autopilot.* settings. nil: the autopilot is off.
+	Autopilot func() AutopilotSettings
+
 	// Exhausted says that a broker is out of disk space or file descriptors. It then leads only what no healthy in-sync
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool

@@ -16,6 +16,8 @@ type Feature struct {
 	Default int16
 	// if not 0, replaces Default on a standalone broker, and is set when a cluster is bootstrapped
 	Initial int16
+	// a broker whose release lacks the feature may join anyway, and suspends it while it is registered (Image.Lacking)
+	Optional bool
 }
 
 // Features lists the features that this broker supports, sorted by name. Callers must not modify it.
@@ -23,12 +25,17 @@ type Feature struct {
 // metadata.version identifies a Kafka release, from which clients derive what they may request: 25 is 4.0, and 7 is
 // 3.3, the first. This broker's own metadata format does not depend on it.
 var Features = []Feature{
+	{Name: AutopilotVersion, Min: 0, Max: 1, Default: 0, Initial: 1, Optional: true},
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
 	{Name: RemoteStorage, Min: 0, Max: 1, Default: 0},
 	{Name: ShareVersion, Min: 0, Max: 2, Default: 0, Initial: 2},
 	{Name: "transaction.version", Min: 0, Max: 2, Default: 2},
 }
+
+// AutopilotVersion is the feature that lets the controller demote brokers and move replicas by itself. At level 0 it only
+// reports what it would do.
+const AutopilotVersion = "autopilot.version"
 
 // ShareVersion is the feature of share groups: level 1 enables them, and level 2 their dead-letter topics.
 const ShareVersion = "share.version"

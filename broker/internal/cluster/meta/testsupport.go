@@ -13,3 +13,8 @@ func NewTopic(id UUID, name string, settings map[string]string, placed ...Placem
 
 // RemoveTopic deletes a topic, as Topics.Delete does.
 func RemoveTopic(id UUID) Change { return Change{record{kind: topicDeleted, id: id}} }
+
+// SetLevel sets a feature's level, without the checks of UpdateFeatures.
+func SetLevel(feature string, level int16) Change {
+	return Change{record{kind: featureLevel, name: feature, level: uint16(level)}}
+}

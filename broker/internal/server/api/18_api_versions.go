@@ -33,6 +33,9 @@ func apiVersions(r *request) (listen.Pending, error) {
 		if f.Name == meta.RemoteStorage && !image.Tiered() { // tools would try to raise it, which only the controller may
 			continue
 		}
+		if f.Name == meta.AutopilotVersion && r.s.Cluster == nil { // a standalone broker has no controller
+			continue
+		}
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
 			resp.SupportedFeatures = append(resp.SupportedFeatures,
 				wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})
