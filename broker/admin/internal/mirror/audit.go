@@ -16,6 +16,8 @@ import (
 //
 //	A1  For each key that has a committed value in the copy, the source has a committed record at that offset or later.
 //	A2  For each transaction that is open in the copy, the next marker of its producer on the source is its own, or aborts it.
+//	A3  Each key whose last committed record on the source is a value below the copy's end has that value in the copy.
+//	    It has not if the copy missed the marker that aborts a tombstone.
 //
 // To bound its memory, one audit covers only the keys whose hash is shard modulo shards.
 type audit struct {
@@ -25,11 +27,12 @@ type audit struct {
 	keptSinceMs   int64 // the source has certainly kept the markers written since then
 
 	keys       map[uint64]keyState
-	missing    int                              // keys that violate A1 so far
+	missing    int                              // keys that violate A1 or A3 so far
 	open       map[batch.ProducerID]*openTxn    // in the copy
 	pending    map[batch.ProducerID][]keyRecord // of the source's open transactions
 	lastMarker int64                            // timestamp of the copy's last marker, in ms
 	contiguous int64                            // the source has every offset from end up to here
+	read       int64                            // the source has been read up to here
 	finding
 }
 
@@ -46,9 +49,13 @@ type keyState struct {
 	copy, source int64
 	deleted      bool // the copy's record is a tombstone
 	undecided    bool // an open transaction of the copy has the key
+	live         bool // the source's record is a value below the copy's end
 }
 
 func (k keyState) missing() bool { return !k.deleted && k.source < k.copy }
+
+// lost reports whether the key violates A3.
+func (k keyState) lost() bool { return k.live && k.source != k.copy }
 
 type keyRecord struct {
 	key       uint64
@@ -124,10 +131,10 @@ func (a *audit) update(key uint64, change func(*keyState)) {
 	if !ok {
 		k = keyState{copy: -1, source: -1}
 	}
-	if k.missing() {
+	if k.missing() || k.lost() {
 		a.missing--
 	}
-	if change(&k); k.missing() {
+	if change(&k); k.missing() || k.lost() {
 		a.missing++
 	}
 	a.keys[key] = k
@@ -151,7 +158,7 @@ func (a *audit) addSource(b batch.Batch) {
 	default:
 		a.commitSource(records)
 	}
-	if base == a.contiguous && complete(b) {
+	if a.read = int64(b.NextOffset()); base == a.contiguous && complete(b) {
 		a.contiguous = int64(b.NextOffset())
 	}
 }
@@ -186,18 +193,25 @@ func lostMarker(first int64) string {
 func (a *audit) commitSource(records []keyRecord) {
 	for _, r := range records {
 		k, ok := a.keys[r.key]
-		if !ok {
+		live := !r.tombstone && r.offset < a.end
+		if !ok && !live {
 			continue
 		}
 		if r.tombstone && r.offset >= a.end && (k.missing() || k.undecided) {
 			a.horizonMs = min(a.horizonMs, r.horizonMs)
 		}
-		a.update(r.key, func(k *keyState) { k.source = max(k.source, r.offset) })
+		a.update(r.key, func(k *keyState) {
+			if r.offset > k.source {
+				k.source, k.live = r.offset, live
+			}
+		})
 	}
 }
 
 // decided reports whether the rest of the source cannot change the result.
-func (a *audit) decided() bool { return a.stale != "" || a.missing == 0 && len(a.open) == 0 }
+func (a *audit) decided() bool {
+	return a.stale != "" || a.missing == 0 && len(a.open) == 0 && a.read >= a.end
+}
 
 // finish returns the result. start is the source's log start offset after it was read: the target follows that too.
 func (a *audit) finish(start int64) finding {
@@ -218,6 +232,14 @@ func (a *audit) finish(start int64) finding {
 	if a.stale == "" && first < math.MaxInt64 {
 		a.stale = fmt.Sprintf("the source has deleted the key of the record at offset %d, and removed its tombstone before "+
 			"it was mirrored", first)
+	}
+	for _, k := range a.keys {
+		if k.lost() && k.source >= start {
+			first = min(first, k.source)
+		}
+	}
+	if a.stale == "" && first < math.MaxInt64 {
+		a.stale = fmt.Sprintf("the record at offset %d is the value of its key on the source, but not in the copy", first)
 	}
 	return a.finding
 }

@@ -1,10 +1,14 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -145,4 +149,51 @@ func (c *Cluster) alterSettings(ctx context.Context, plans map[string]settingsPl
 			}
 			return nil
 		})
+}
+
+// describe returns a topic with its offsets and settings, or nil if it does not exist.
+func (c *Cluster) describe(ctx context.Context, name string) (t *side, err error) {
+	err = retry(ctx, c.Timeout, func() error {
+		m, err := c.metadata(ctx, name)
+		if t = m.topics[name]; err != nil || t == nil {
+			return err
+		}
+		if t.err == nil {
+			c.listOffsets(ctx, logsOf(m.topics))
+			c.describeSettings(ctx, m.topics)
+		}
+		err = t.err
+		for _, l := range t.logs {
+			err = cmp.Or(err, l.err)
+		}
+		return err
+	})
+	return t, err
+}
+
+// deleteUnchanged deletes a mirror topic unless it has been cut over or has grown since it was described. It names the
+// topic by its ID, and so never deletes a successor.
+func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) error {
+	now, err := c.describe(ctx, name)
+	switch {
+	case err != nil || now == nil || now.id != was.id:
+		return err
+	case !now.settings.mirrored():
+		return permanentf("topic %s has been cut over", name)
+	case !slices.EqualFunc(now.logs, was.logs, func(a, b partitionLog) bool { return a.end == b.end }):
+		return fmt.Errorf("topic %s has received records meanwhile", name)
+	}
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{TopicID: was.id}}
+	resp, err := send[*kmsg.DeleteTopicsResponse](ctx, c, c.Client, req)
+	if err == nil {
+		err = errNoResponse
+		for _, t := range resp.Topics {
+			err = codeError(t.ErrorCode, t.ErrorMessage)
+		}
+	}
+	if errors.Is(err, kerr.UnknownTopicID) { // another process was faster
+		return nil
+	}
+	return c.wrap(err, "delete topic "+name, "DELETE on topic "+name)
 }

@@ -12,6 +12,7 @@
 //	            logs.go       offsets and batch identity of a partition
 //	            lease.go      for how long gaps in the source are harmless
 //	            audit.go      whether a copy lacks a tombstone or marker that the source has removed
+//	            rebuild.go    how such a copy is replaced
 //	            settings.go   topic settings to change
 //	            offsets.go    committed offsets to change
 //	            acls.go       ACLs to create and delete
@@ -19,7 +20,7 @@
 //	            state.go      what must survive a restart
 //	shell       cluster*.go   Kafka requests, batched, each with its own timeout
 //	            store.go      the state, in a compacted topic
-//	            snapshot.go   reading both clusters
+//	            snapshot.go   reading both clusters; zip.go reads two logs side by side
 //	            reconcile*.go one round
 //	            replicator.go the streams; failback.go writes them to a cluster that is not StreamBus
 //	            run.go, verify.go, cutover.go, progress.go

@@ -33,6 +33,7 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 		if err := m.syncAudits(ctx, s); err != nil {
 			return nil, err
 		}
+		m.syncRebuilds(ctx, s)
 		m.syncOffsetRanges(ctx, s)
 	}
 	m.startStreams(ctx, s, tails)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,9 @@ const (
 var errUnaudited = errors.New("compaction has removed records that were not mirrored yet; comparing the contents of both " +
 	"logs before continuing")
 
+// unconfirmed is why a copy counts as stale if it was cut over during a grace period.
+const unconfirmed = "it was cut over before an audit had confirmed what the mirror copied across compacted offsets"
+
 // staleError reports a copy that has failed an audit.
 type staleError struct {
 	id      partitionID
@@ -29,7 +33,7 @@ type staleError struct {
 }
 
 func (e staleError) Error() string {
-	remedy := "the partition is no longer mirrored; " + remirror(e.id.topic)
+	remedy := "`streambus mirror` copies the topic afresh, or says why it cannot"
 	if e.cutOver {
 		remedy = "compare its records with the source's, and write the missing tombstones"
 	}
@@ -146,7 +150,11 @@ func (m *mirror) markStale(s *snapshot) {
 		}
 		for i := range t.target.logs {
 			l := &t.target.logs[i]
-			if r, _ := m.store.copyOf(t, l.index); r.Stale != "" {
+			r, recorded := m.store.copyOf(t, l.index)
+			if recorded && !r.Proven && t.status == statusCutOver {
+				r.Stale = cmp.Or(r.Stale, unconfirmed)
+			}
+			if r.Stale != "" {
 				l.err = permanentError{staleError{l.partitionID, r.Stale, t.status == statusCutOver}}
 				m.streams.stop(l.partitionID)
 			}
@@ -154,13 +162,14 @@ func (m *mirror) markStale(s *snapshot) {
 	}
 }
 
-// auditUnproven audits the complete copies that are not proven, and fails their partitions in s unless they pass. It
-// records nothing.
+// auditUnproven audits the complete copies that are not proven, and fails their partitions in s unless they pass. Only
+// a cutover records that they have.
 func (m *mirror) auditUnproven(ctx context.Context, s *snapshot) error {
 	if err := m.store.refresh(ctx); err != nil { // a grace period may have begun while s was taken
 		return err
 	}
 	m.markStale(s)
+	var proven []entry
 	for _, t := range s.with(statusMirrored) {
 		t.pairs(func(source, target *partitionLog) {
 			if target.end != source.end || !m.store.unproven(t, source.index) {
@@ -171,10 +180,12 @@ func (m *mirror) auditUnproven(ctx context.Context, s *snapshot) error {
 				target.err = fmt.Errorf("compare the contents: %w", err)
 			case f.stale != "":
 				target.err = permanentError{staleError{id: source.partitionID, why: f.stale}}
+			case m.cutover:
+				proven = append(proven, entry{copyKey(source.partitionID), copyRecord{TargetID: t.target.id.String(), Proven: true}})
 			}
 		})
 	}
-	return nil
+	return m.store.write(ctx, proven)
 }
 
 // audit reads both logs of a partition, on any goroutine. A tombstone that was mirrored may expire while it reads, so it
@@ -216,10 +227,14 @@ func (m *mirror) auditOnce(ctx context.Context, seed maphash.Seed, source, targe
 		a.endCopy()
 		sourceStart, err := m.scan(ctx, m.source, cursor{source.route, start}, compacted, func(b batch.Batch) bool {
 			a.addSource(b)
-			return !a.decided()
+			return !a.decided() && len(a.keys) <= m.auditKeys
 		})
 		if err != nil {
 			return result, err
+		}
+		if len(a.keys) > m.auditKeys {
+			shard, shards = 0, 2*shards
+			continue
 		}
 		f := a.finish(sourceStart)
 		result, shard = finding{f.stale, min(result.horizonMs, f.horizonMs)}, shard+1

@@ -53,8 +53,9 @@ type mirror struct {
 
 	audits       map[partitionID]*auditRun // whose results are outstanding
 	auditSlots   chan struct{}
-	auditKeys    int          // maxAuditKeys
-	auditFetches atomic.Int64 // since the last round
+	auditKeys    int                     // maxAuditKeys
+	auditFetches atomic.Int64            // since the last round
+	rebuilds     map[topicID]*rebuildRun // of the target topics that have a stale copy
 
 	created       map[string]bool       // topics that this process found missing
 	diverged      map[string]string     // from checkTails to recordOf
@@ -214,12 +215,17 @@ func nothingToMirror(s *snapshot, force bool) error {
 	return errNoTopics
 }
 
-// settled reports whether every topic has caught up or failed permanently, and no audit is running.
+// settled reports whether every topic has caught up or failed permanently, and no audit or rebuild is running.
 func (m *mirror) settled(s *snapshot) bool {
 	for _, t := range s.topics {
 		switch {
 		case t.status == statusCutOver || t.status == statusSkipped || permanent(m.streams.errorOf(t)):
 		case t.status != statusMirrored || !t.caughtUp():
+			return false
+		}
+	}
+	for _, run := range m.rebuilds {
+		if !run.blocked() {
 			return false
 		}
 	}

@@ -22,9 +22,14 @@ var neverMirrored = []string{
 	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", StateTopic,
 }
 
+// clusterOwn reports whether a topic is never mirrored.
+func clusterOwn(topic string) bool {
+	return slices.Contains(neverMirrored, topic) || strings.HasPrefix(topic, oldCopyPrefix)
+}
+
 func (s selection) includes(topic string) bool {
 	switch {
-	case slices.Contains(neverMirrored, topic):
+	case clusterOwn(topic):
 		return false
 	case len(s) == 0:
 		return !strings.HasPrefix(topic, "_")

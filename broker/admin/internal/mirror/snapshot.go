@@ -136,7 +136,7 @@ func (m *mirror) selectTopics(source, target metadata) *snapshot {
 	for name := range source.topics {
 		if m.includes(name) {
 			names = append(names, name)
-		} else if len(m.selection) == 0 && !slices.Contains(neverMirrored, name) {
+		} else if len(m.selection) == 0 && !clusterOwn(name) {
 			s.unselected = append(s.unselected, name)
 		}
 	}

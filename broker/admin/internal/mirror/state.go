@@ -14,6 +14,7 @@ import (
 //	kind     other key fields           value
 //	topic    name, failback             topicRecord
 //	copy     name, partition            copyRecord
+//	old      name of the sibling topic  oldCopy
 //	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
 //	moved    cluster, name              true: the group has consumed from the target
 //	acl      cluster, acl               aclStatus
@@ -24,6 +25,7 @@ const StateTopic = "__streambus_mirror_state"
 const (
 	kindTopic   = "topic"
 	kindCopy    = "copy"
+	kindOldCopy = "old"
 	kindOffsets = "offsets"
 	kindMoved   = "moved"
 	kindACL     = "acl"
@@ -82,11 +84,14 @@ type state struct {
 	claims map[stateKey][]claim
 	moved  map[stateKey]bool
 	acls   map[stateKey]aclStatus
+
+	oldCopies map[stateKey]oldCopy
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
+		map[stateKey]oldCopy{},
 	}
 }
 
@@ -101,6 +106,8 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 		return put(s.topics, key, value)
 	case kindCopy:
 		return put(s.copies, key, value)
+	case kindOldCopy:
+		return put(s.oldCopies, key, value)
 	case kindMoved:
 		return put(s.moved, key, value)
 	case kindACL:

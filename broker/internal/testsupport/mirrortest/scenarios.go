@@ -3,6 +3,7 @@ package mirrortest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -87,7 +88,7 @@ func compactedHead(e *env) {
 }
 
 // removedTombstones: while the mirror is stopped, the source removes what the copies of two topics need. Those stop before
-// the gap. A topic that has lost only overwritten values continues, and so does a quiet one.
+// the gap, and are rebuilt. A topic that has lost only overwritten values continues, and so does a quiet one.
 func removedTombstones(e *env) {
 	create := func(name string) string {
 		topic := e.source.create(name, "cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0.01",
@@ -97,6 +98,7 @@ func removedTombstones(e *env) {
 	}
 	deleted, aborted, updated, quiet := create("deleted"), create("aborted"), create("updated"), create("quiet")
 	e.source.produce(deleted, "key", 1)
+	e.source.commit("g", deleted, 1)
 	e.source.produce(updated, "key", 1)
 	txn := e.source.client(kgo.TransactionalID(e.prefix+"p"), kgo.TransactionTimeout(10*time.Minute))
 	e.must(txn.BeginTransaction())
@@ -122,22 +124,45 @@ func removedTombstones(e *env) {
 	e.must(txn.ProduceSync(e.ctx, records(aborted, "next", 1)...).FirstErr())
 	e.must(txn.EndTransaction(e.ctx, kgo.TryCommit))
 
-	stale := []string{"key of the record at offset 1", "transaction at offset 1", "streambus topic delete " + deleted}
+	// A group that consumes from the target would lose its offsets, so that topic waits for the operator.
+	e.target.commit("local", aborted, 1)
+	setDeletion := func(on string) {
+		_, err := e.target.AlterSettings(e.ctx, admin.Resource{}, map[string]string{"delete.topic.enable": on}, nil, false)
+		e.must(err)
+	}
+	setDeletion("false") // stops the other rebuild where a kill would do most harm
+	stale := []string{"key of the record at offset 1", "transaction at offset 1"}
 	e.wantDifference(e.cutover(e.options()), stale...)
 	e.wantDifference(e.verify(e.options()), stale...)
+	e.wantNote("group " + e.prefix + "local consumes it on the target")
 	e.target.wantSpan(deleted, 0, 2)
 	e.target.wantSpan(aborted, 0, 2)
 	e.must(e.verify(e.options(updated, quiet)))
+	if old := e.target.oldCopies(); len(old) != 1 || string(e.target.read(old[0], 1, 1)[0].Key) != "key" {
+		e.Fatalf("the old copies are %q", old)
+	}
 
-	e.target.delete(deleted)
+	setDeletion("true")
 	forced := e.options()
 	forced.Force = true
 	err := e.cutover(forced)
 	if e.wantDifference(err, "copy of "+aborted); strings.Contains(err.Error(), deleted) {
-		e.Errorf("the topic that was mirrored again still differs: %v", err)
+		e.Errorf("the topic that was rebuilt still differs: %v", err)
 	}
 	e.target.wantSpan(deleted, 0, e.source.span(deleted).end)
+	if got := e.target.read(deleted, 0, 2); string(got[0].Key) != "kept" || string(got[1].Key) != "busy" {
+		e.Errorf("the new copy begins with the keys %s and %s", got[0].Key, got[1].Key)
+	}
+	e.target.wantCommitted("g", deleted, 1)
+	e.eventually("the old copy is deleted", func() bool { return len(e.target.oldCopies()) == 0 })
 	e.wantDifference(e.verify(e.options()), "copy of "+aborted)
+}
+
+// oldCopies returns the topics in which rebuilds keep old copies.
+func (c *cluster) oldCopies() []string {
+	all, err := c.adm.ListTopics(c.e.ctx)
+	c.e.must(err)
+	return slices.DeleteFunc(all.Names(), func(name string) bool { return !strings.HasPrefix(name, "__streambus_mirror_old.") })
 }
 
 // settingsConverge: what decides retention follows the source, inherited or not. Inherited durability does not.
