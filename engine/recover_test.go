@@ -573,6 +573,12 @@ func TestKilledProcessMakesNoReplicaSuspect(t *testing.T) {
 				t.Errorf("%s: %s is suspect: %t", name, log, got)
 			}
 		}
+		if strings.HasSuffix(name, "during a write") { // corruption of an acknowledged batch leaves the same files
+			copies, err := fs.ReadDir(path.Join("/d", logdir.SetAsideDir))
+			if err != nil || len(copies) != 1 {
+				t.Errorf("%s: set aside %v, %v; want the damaged batch", name, copies, err)
+			}
+		}
 	}
 }
 

@@ -85,12 +85,15 @@ func (l *LogPlan) Overwrites(base batch.Offset) (from int64, ok bool) {
 // Doubt describes what the log's files hold beyond the commit log, if a crash and a loss of acknowledged records can
 // both have left it. Otherwise it returns "".
 func (l *LogPlan) Doubt() string {
-	switch l.Verdict {
-	case Adopt:
+	switch {
+	case l.Verdict == Adopt:
 		return fmt.Sprintf("offsets [%d, %d) are intact and are kept, but the commit log does not list them: "+
 			"either a crash interrupted their write, or the commit log has lost its end, possibly with records of other logs",
 			l.tail.known.End, l.State.End)
-	case SetAside:
+	case l.Verdict == SetAside && l.Facts.Mode == Truncating:
+		return fmt.Sprintf("%d bytes after offset %d move to %s: either a crash interrupted their truncation, "+
+			"or they were appended after it and the commit log has lost its end", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir)
+	case l.Verdict == SetAside:
 		return fmt.Sprintf("%d bytes after offset %d do not continue the log, and move to %s: "+
 			"either a crash interrupted their write, or acknowledged records are corrupt", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir)
 	}
@@ -98,7 +101,9 @@ func (l *LogPlan) Doubt() string {
 }
 
 // Damaged reports whether recovery sets bytes aside that no crash leaves.
-func (l *LogPlan) Damaged() bool { return l.Verdict == SetAside && l.Facts.Mode != Placing }
+func (l *LogPlan) Damaged() bool {
+	return l.Verdict == SetAside && l.Facts.Mode != Placing && l.Facts.Mode != Truncating
+}
 
 // NeedsSalvage reports whether Salvage.CommitLog would lift the refusal, or bring a log back.
 func (p *Plan) NeedsSalvage() bool {
@@ -118,9 +123,9 @@ func (s *survey) decide() {
 	}
 	unlisted := false // a log has placed batches whose frame may have been flushed, with records of other logs
 	for _, l := range s.Logs {
-		l.Facts.EndProven = s.Marked || (s.Torn && s.killExplainsTear())
+		l.Facts.Marked = s.Marked
 		l.Rule = Decide(l.Facts)
-		unlisted = unlisted || (l.Verdict == Adopt && !l.Facts.EndProven)
+		unlisted = unlisted || (l.Verdict == Adopt && !s.Marked)
 		s.settle(l)
 		// A frame below a log's LSN counts as covered, so even after a loss no new frame may get such an LSN.
 		s.End = max(s.End, commit.LSN(disk.PageUp(int64(l.State.LSN))))
@@ -129,13 +134,13 @@ func (s *survey) decide() {
 	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear()) ||
 		(unlisted && !s.Killed)
 	for _, l := range s.Logs {
-		doubt := (l.State.Unlogged && !s.Clean) || l.Verdict == SetAside || len(l.Unverified) > 0
+		doubt := (l.State.Unlogged && !s.Clean) || (l.Verdict == SetAside && !s.Marked) || len(l.Unverified) > 0
 		damaged := l.Damaged() || slices.ContainsFunc(l.Unverified, func(u Unverified) bool { return u.Damaged })
 		l.Suspect = framesLost || l.suspect || damaged || (doubt && !s.Killed)
 	}
 }
 
-// killExplainsTear reports whether the torn frame was certainly never acknowledged. A kill can separate a frame from the
+// killExplainsTear reports whether the torn frame needs no corruption to explain it. A kill can separate a frame from the
 // batches that it places, or one page from the next, but cannot tear a page.
 func (s *survey) killExplainsTear() bool {
 	return s.Killed && (s.placedTorn || s.TornBytes > disk.PageSize)

@@ -234,6 +234,29 @@ func TestDataAfterTheEnd(t *testing.T) {
 	}
 }
 
+// Batches after the end of a truncated log may be later appends whose frames were erased, so they are copied first.
+func TestInterruptedTruncationKeepsACopy(t *testing.T) {
+	x := crash(t, commit.LogState{Truncating: true}, []batch.Batch{one(0)}, nil)
+	err := withFile(x.log, 0, func(f disk.File) error { return f.WriteVec([][]byte{one(1)}, size) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := run(x.mem)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, l := x.describe(found), found.Log(1); got != "[0, 1) [0]" || l.Damaged() {
+		t.Errorf("%s, damaged %t", got, l.Damaged())
+	}
+	copies, err := x.mem.ReadDir(path.Join(dir, logdir.SetAsideDir))
+	if err != nil || len(copies) != 1 {
+		t.Fatalf("set aside %v, %v", copies, err)
+	}
+	if n, err := logdir.In(x.mem, path.Join(dir, logdir.SetAsideDir), copies[0].Name).Size(1); err != nil || n != size {
+		t.Errorf("the copy has %d bytes, %v; want %d", n, err, size)
+	}
+}
+
 // An interrupted Restart leaves an empty segment, which may begin inside the last one. In a compacted log it must not
 // pass for the segment that a truncation has emptied.
 func TestStraySegment(t *testing.T) {

@@ -16,9 +16,9 @@ type Facts struct {
 	OneFrame bool // together they are no more than one frame can place: up to commit.MaxPlaced, in one unsealed segment
 	Sealed   bool // a seal proves that the place where the intact records end was synced, and that the log continued
 
-	EndProven bool // the commit log ends in a mark, or in a frame that a kill has torn, so nothing later was acknowledged
-	Killed    bool // only the process ended, so unsynced writes have survived
-	Accepted  bool // the operator accepts a loss (Salvage)
+	Marked   bool // the commit log ends in a mark, so nothing later was acknowledged
+	Killed   bool // only the process ended, so unsynced writes have survived
+	Accepted bool // the operator accepts a loss (Salvage)
 }
 
 // Defect is what is wrong with the files that the checkpoint and the commit log refer to.
@@ -125,7 +125,7 @@ var Table = []Rule{
 		applies: func(f Facts) bool { return f.Defect == NoDirectory || f.Defect == MissingBytes }},
 	{Case: "E", Verdict: Offline, When: "A frame does not continue the log, or nothing accounts for its directory",
 		applies: func(f Facts) bool { return f.Defect != NoDefect && !f.Accepted }},
-	{Case: "F", Verdict: Discard, When: "A truncation was interrupted",
+	{Case: "F", Verdict: SetAside, When: "A truncation was interrupted",
 		applies: func(f Facts) bool { return f.Mode == Truncating && f.excess() }},
 	{Case: "G", Verdict: Salvaged, When: "`log repair` salvages the log, and it has damaged bytes or has lost frames",
 		adopts: true, suspect: true,
@@ -163,7 +163,7 @@ var Table = []Rule{
 func (f Facts) excess() bool { return f.Batches || f.Rest != NoRest }
 
 // unacknowledged reports whether the excess is certainly a placed write whose group was never flushed.
-func (f Facts) unacknowledged() bool { return f.Mode == Placing && f.EndProven }
+func (f Facts) unacknowledged() bool { return f.Mode == Placing && f.Marked }
 
 // restMatters reports whether the rest may be what is left of acknowledged records.
 func (f Facts) restMatters() bool { return f.Rest != NoRest && f.Nonzero && !f.unacknowledged() }

@@ -17,7 +17,7 @@ func allFacts() iter.Seq[Facts] {
 					for bits := range 1 << 9 {
 						bit := func(n int) bool { return bits>>n&1 != 0 }
 						if !yield(Facts{Defect: defect, Mode: mode, Rest: rest, Frames: bit(0), Batches: bit(1), OneFrame: bit(2),
-							Sealed: bit(3), EndProven: bit(4), Killed: bit(5), Accepted: bit(6), Exact: bit(7), Nonzero: bit(8)}) {
+							Sealed: bit(3), Marked: bit(4), Killed: bit(5), Accepted: bit(6), Exact: bit(7), Nonzero: bit(8)}) {
 							return
 						}
 					}
@@ -57,9 +57,10 @@ func TestTable(t *testing.T) {
 			"a logged log adopts only exact placed batches": unasked && logged && r.adopts && (f.Mode != Placing || !f.Exact),
 			"exact batches are never removed":               own && f.Batches && f.Exact && !r.adopts,
 			"only a proven torn write goes without a copy": own && logged && f.Rest != NoRest && f.Nonzero && !r.copies(f) &&
-				(f.Mode != Placing || !f.EndProven),
+				(f.Mode != Placing || !f.Marked),
+			"what follows a truncation may be a later append": opens && f.Mode == Truncating && f.excess() && !r.copies(f),
 			"only a proven torn frame destroys batches": own && f.Batches && !r.adopts && r.Verdict == Discard &&
-				(f.Mode != Placing || !f.OneFrame || !f.EndProven),
+				(f.Mode != Placing || !f.OneFrame || !f.Marked),
 			"only a power cut costs an unlogged log a whole batch": unasked && !logged && f.Killed && f.Rest >= Invalid,
 			"a logged log never loses a later segment":             unasked && logged && f.Rest == LaterSegments,
 			"corruption is not taken for a torn write":             unasked && f.Mode == Logged && f.Rest == Corrupt,
