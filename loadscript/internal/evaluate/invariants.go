@@ -26,6 +26,7 @@ func sumVerdicts(verdicts []ledger.Verdict) (sum ledger.Verdict, examples map[le
 		sum.Offsets += v.Offsets
 		sum.Expired += v.Expired
 		sum.ExpiredUnread += v.ExpiredUnread
+		sum.ExpiredSkipped += v.ExpiredSkipped
 		sum.Compacted += v.Compacted
 		sum.Gone += v.Gone
 		sum.Undelivered += v.Undelivered
@@ -71,6 +72,10 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 		unverified = fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", sum.Unseen)
 	case sum.ExpiredUnread > 0:
 		unverified = expiredUnread(sum.ExpiredUnread)
+	case sum.ExpiredSkipped > 0:
+		unverified = fmt.Sprintf("a consumer never received %s, which retention has since deleted: either it fell behind, or the "+
+			"broker skipped them; let it keep up, raise the topic's retention, or set verify = []",
+			text.Plural(int(sum.ExpiredSkipped), "acknowledged record"))
 	}
 	add := func(name string, evaluated bool, count int64, detail string, kinds ...ledger.Kind) {
 		v := report.Invariant{Name: name, Judged: evaluated, Pass: count == 0, Count: count, Detail: detail}

@@ -43,6 +43,7 @@ type simRun struct {
 	lost          int64
 	stuck         bool // the drain does not converge
 	unverified    bool
+	otherGroup    bool  // a second consumer received every record
 	skipped       int64 // by the share group
 	expired       bool  // retention has passed the lost and the skipped records, before anything noticed them
 	interruptedAt int   // seconds; 0: never
@@ -151,10 +152,17 @@ func (run simRun) evaluate() report.Scenario {
 func (run simRun) verdict() ledger.Verdict {
 	const records = 100
 	read := ledger.Runs{{run.lost, records, run.lost, records - 1}}
+	reader := func(name string, read ledger.Runs) ledger.ReaderState {
+		return ledger.ReaderState{Name: name, Parts: []ledger.ReaderPartState{{Offsets: read, Streams: map[uint32]ledger.Runs{0: read}}}}
+	}
+	readers := []ledger.ReaderState{reader("audit", read)}
+	if run.otherGroup {
+		readers = append(readers, reader("billing", ledger.Runs{{0, records, 0, records - 1}}))
+	}
 	topic, err := ledger.Join([]ledger.State{{
 		Topic: "orders", Partitions: 1,
 		Streams: []ledger.StreamState{{Sent: records, Acked: ledger.Runs{{0, records, 0, records - 1}}}},
-		Readers: []ledger.ReaderState{{Parts: []ledger.ReaderPartState{{Offsets: read, Streams: map[uint32]ledger.Runs{0: read}}}}},
+		Readers: readers,
 	}}, ledger.Options{})
 	if err != nil {
 		panic(err)
@@ -339,6 +347,7 @@ func TestVerdictNeedsEvidence(t *testing.T) {
 		"a clamped latency":                    {[]plan.Threshold{slowest(2 * hist.Max)}, delay(3 * hist.Max), "own: at least"},
 		"retention of records that were read":  {nil, func(r *simRun) { r.expired = true }, ""},
 		"retention after a loss":               {nil, func(r *simRun) { r.lost, r.expired = 3, true }, "retention deleted 3 acknowledged records"},
+		"retention after one group's loss":     {nil, func(r *simRun) { r.lost, r.expired, r.otherGroup = 3, true, true }, "never received 3 acknowledged"},
 		"retention after a skip":               {nil, func(r *simRun) { r.skipped, r.expired = 3, true }, "all_finished: retention deleted 3 records"},
 		"a gauge that stopped": {[]plan.Threshold{{Expr: "own", Metric: "consume.lag", Stat: "max", Op: "<", Value: 10}},
 			func(r *simRun) { r.each(20, simSeconds, func(s *simSecond) { s.unmeasured = true }) }, "own: not measured"},

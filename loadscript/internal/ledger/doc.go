@@ -37,5 +37,6 @@
 // above it is lost. Where the fingerprints have been evicted, an empty offset above the log start is a loss for a
 // read_uncommitted reader. For a read_committed reader it may belong to an aborted transaction, so the record counts as
 // unseen and the run does not pass. Nor does it pass if retention deleted a record that no reader saw, because the
-// broker may have lost it earlier (Verdict.ExpiredUnread).
+// broker may have lost it earlier (Verdict.ExpiredUnread), or one that a consumer moved past, because the broker may
+// have withheld it from that consumer while it still had it (Verdict.ExpiredSkipped).
 package ledger

@@ -12,6 +12,7 @@ type gap struct {
 
 	lost, unseen, phantom, abortedReads int64
 	expired                             spans // sequences; their offsets are meaningless
+	expiredSkipped                      int64 // the part of expired that the reader moved past
 }
 
 // missing classifies the acknowledged sequences [lo, hi), which the reader did not see. They lie in one acknowledged
@@ -19,16 +20,19 @@ type gap struct {
 func (g *gap) missing(lo, hi int64) {
 	run, _ := g.stream.acked.find(lo)
 	below, above := g.set.around(lo)
-	left, uncertain := g.retained(run, lo, hi, below, above)
-	if end := hi - left - uncertain; lo < end {
-		g.expired.runs = append(g.expired.runs, span{lo: lo, hi: end})
-	}
-	g.unseen += uncertain
-	lo = hi - left
 	passed := above.lo < above.hi
 	if run.offHi >= 0 {
 		passed = hi < run.hi || run.offHi < g.part.end()
 	}
+	left, uncertain := g.retained(run, lo, hi, below, above)
+	if end := hi - left - uncertain; lo < end {
+		g.expired.runs = append(g.expired.runs, span{lo: lo, hi: end})
+		if passed || g.part.end() > g.logStart {
+			g.expiredSkipped += end - lo
+		}
+	}
+	g.unseen += uncertain
+	lo = hi - left
 	if !passed && !g.part.complete {
 		g.unseen += left
 		return

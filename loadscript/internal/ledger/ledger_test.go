@@ -376,6 +376,23 @@ func TestRetentionExpires(t *testing.T) {
 	}
 }
 
+// Another group's read proves that a record was in the log, but not that the broker offered it to this group.
+func TestSkippedRecordThatExpires(t *testing.T) {
+	b := newBroker(1)
+	b.produce(0, 100)
+	b.read(b.t.Reader("group billing"), 0, 0, 100)
+	b.read(b.t.LogReader("reading back", false), 0, 80, 100)
+	audit := b.t.Reader("group audit")
+	b.read(audit, 0, 0, 20)
+	if v := b.t.Verify([]int64{80}); v.ExpiredSkipped != 0 || v.ExpiredUnread != 0 {
+		t.Errorf("a group that is only behind: %+v", v)
+	}
+	b.read(audit, 0, 21, 100)
+	if v := b.t.Verify([]int64{80}); v.ExpiredSkipped != 1 || v.ExpiredUnread != 0 {
+		t.Errorf("a group that skipped a record: %+v", v)
+	}
+}
+
 func TestForeignAndProbes(t *testing.T) {
 	topic := NewTopic("shared", 1, runID, Options{ProbeID: 99})
 	r := topic.Reader("direct reader")

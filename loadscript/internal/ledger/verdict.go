@@ -110,31 +110,32 @@ type View struct {
 
 // Verdict is the result of verifying a topic. For violations that several readers found, it holds the largest count.
 type Verdict struct {
-	Topic         string    `json:"topic"`
-	Sent          int64     `json:"sent"`
-	Acked         int64     `json:"acked"`
-	Failed        int64     `json:"failed"`
-	Aborted       int64     `json:"aborted,omitempty"`
-	Unknown       int64     `json:"unknown"`      // may appear once or not at all
-	UnknownSeen   int64     `json:"unknown_seen"` // the part of Unknown that was read
-	Lost          int64     `json:"lost"`
-	Duplicates    int64     `json:"duplicates"`
-	Reordered     int64     `json:"reordered"`
-	Corrupt       int64     `json:"corrupt"`
-	Phantom       int64     `json:"phantom"`
-	Inconsistent  int64     `json:"inconsistent"`
-	AbortedRead   int64     `json:"aborted_read"`
-	Torn          int64     `json:"torn"` // transactions, not records
-	Offsets       int64     `json:"committed_offsets"`
-	Expired       int64     `json:"expired"`                  // deleted by retention before a reader reached them
-	ExpiredUnread int64     `json:"expired_unread,omitempty"` // the part of Expired that no reader saw: it may have been lost
-	Compacted     int64     `json:"compacted,omitempty"`      // removed by compaction
-	Gone          int64     `json:"gone,omitempty"`           // the part of Lost that is no longer in the log
-	Undelivered   int64     `json:"undelivered,omitempty"`    // the part of Lost that a consumer never received
-	Unseen        int64     `json:"unseen"`                   // acknowledged, but no reader can confirm or refute it
-	Unchecked     int64     `json:"unchecked"`                // too old for the check of L6
-	Views         []View    `json:"views"`
-	Examples      []Example `json:"examples"`
+	Topic          string    `json:"topic"`
+	Sent           int64     `json:"sent"`
+	Acked          int64     `json:"acked"`
+	Failed         int64     `json:"failed"`
+	Aborted        int64     `json:"aborted,omitempty"`
+	Unknown        int64     `json:"unknown"`      // may appear once or not at all
+	UnknownSeen    int64     `json:"unknown_seen"` // the part of Unknown that was read
+	Lost           int64     `json:"lost"`
+	Duplicates     int64     `json:"duplicates"`
+	Reordered      int64     `json:"reordered"`
+	Corrupt        int64     `json:"corrupt"`
+	Phantom        int64     `json:"phantom"`
+	Inconsistent   int64     `json:"inconsistent"`
+	AbortedRead    int64     `json:"aborted_read"`
+	Torn           int64     `json:"torn"` // transactions, not records
+	Offsets        int64     `json:"committed_offsets"`
+	Expired        int64     `json:"expired"`                   // deleted by retention before a reader reached them
+	ExpiredUnread  int64     `json:"expired_unread,omitempty"`  // the part of Expired that no reader saw: it may have been lost
+	ExpiredSkipped int64     `json:"expired_skipped,omitempty"` // the part of Expired that a consumer moved past: it may have been withheld
+	Compacted      int64     `json:"compacted,omitempty"`       // removed by compaction
+	Gone           int64     `json:"gone,omitempty"`            // the part of Lost that is no longer in the log
+	Undelivered    int64     `json:"undelivered,omitempty"`     // the part of Lost that a consumer never received
+	Unseen         int64     `json:"unseen"`                    // acknowledged, but no reader can confirm or refute it
+	Unchecked      int64     `json:"unchecked"`                 // too old for the check of L6
+	Views          []View    `json:"views"`
+	Examples       []Example `json:"examples"`
 }
 
 // Violated reports whether the verdict has any violation.
@@ -181,7 +182,7 @@ func (v *Verdict) KeepLosses(earlier *Verdict) {
 		return
 	}
 	v.Lost, v.Undelivered, v.Expired = earlier.Lost, max(v.Undelivered, earlier.Undelivered), max(v.Expired-forgotten, 0)
-	v.ExpiredUnread = max(v.ExpiredUnread-forgotten, 0)
+	v.ExpiredUnread, v.ExpiredSkipped = max(v.ExpiredUnread-forgotten, 0), max(v.ExpiredSkipped-forgotten, 0)
 	for _, e := range earlier.Examples {
 		if e.Kind == Lost && !slices.Contains(v.Examples, e) {
 			v.Examples = append(v.Examples, e)
@@ -204,7 +205,7 @@ func (t *Topic) Violations(logStart []int64) Verdict {
 		if r.log {
 			v.Gone = max(v.Gone, view.Lost)
 		} else {
-			v.Undelivered = max(v.Undelivered, view.Lost)
+			v.Undelivered, v.ExpiredSkipped = max(v.Undelivered, view.Lost), max(v.ExpiredSkipped, c.expiredSkipped)
 		}
 		v.Compacted = max(v.Compacted, compacted)
 		v.Views = append(v.Views, view)
@@ -314,6 +315,7 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			if len(g.expired.runs) > 0 {
 				expired[stream], view.Expired = g.expired.runs, view.Expired+g.expired.count()
 			}
+			c.expiredSkipped += g.expiredSkipped
 			c.phantom += g.phantom
 			c.abortedRead += g.abortedReads
 		}
