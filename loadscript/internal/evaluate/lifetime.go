@@ -40,7 +40,7 @@ func (l *lifetime) add(at time.Duration, y float64, use bool) {
 // fit is a least-squares line through the steady state of one or more lifetimes. Values are in the trend's unit, and
 // the slope is per its unit of time. The zero value means that there is no line.
 type fit struct {
-	slope float64
+	slope, level float64 // level is the magnitude of the mean
 	// The largest fall and rise of the values relative to a line with the limit's slope. They measure the noise in a way
 	// that growth cannot inflate: a steeper or a sudden leak only makes the fall smaller.
 	fall, rise float64
@@ -81,7 +81,7 @@ func (l *lifetime) fit(p plan.Trend) fit {
 		low, high = min(low, excess), max(high, excess)
 		f.fall, f.rise = max(f.fall, high-excess), max(f.rise, excess-low)
 	}
-	f.slope, f.weight = ty/tt, tt*float64(len(steady)*l.stride)/float64(len(smooth))
+	f.slope, f.level, f.weight = ty/tt, math.Abs(meanY)/scale, tt*float64(len(steady)*l.stride)/float64(len(smooth))
 	return f
 }
 
@@ -119,8 +119,9 @@ func (f fit) plus(g fit) fit {
 	}
 	mean := func(a, b float64) float64 { return (a*f.weight + b*g.weight) / weight }
 	return fit{
-		slope: mean(f.slope, g.slope), fall: mean(f.fall, g.fall), rise: mean(f.rise, g.rise), weight: weight,
-		span: f.span + g.span, longest: max(f.longest, g.longest), points: f.points + g.points, lifetimes: f.lifetimes + g.lifetimes,
+		slope: mean(f.slope, g.slope), level: mean(f.level, g.level), fall: mean(f.fall, g.fall), rise: mean(f.rise, g.rise),
+		weight: weight,
+		span:   f.span + g.span, longest: max(f.longest, g.longest), points: f.points + g.points, lifetimes: f.lifetimes + g.lifetimes,
 	}
 }
 
@@ -134,6 +135,20 @@ const (
 
 func (f fit) longEnough(p plan.Trend) bool {
 	return f.points >= minTrendPoints && float64(f.span) >= minSteadyFraction*float64(p.Per) && f.longest >= p.Per/minLifetimeDivisor
+}
+
+// Filling caches explain modest growth in a short run: a healthy broker gains a fifth between its fifth and tenth minute.
+const (
+	minRunawaySpan = 270 * time.Second // of steady state, in a lifetime of ten minutes
+	startUpGrowth  = 0.4               // of the mean
+)
+
+// runaway reports whether a steady state that is too short for a slope has already grown by more than start-up and a
+// whole unit of the limit allow. That verdict needs no extrapolation.
+func (f fit) runaway(p plan.Trend) bool {
+	growth := min(f.slope*float64(f.longest)/float64(p.Per), f.rise) - f.fall // the line alone overstates a single step
+	return isUpper(p.Op) && !f.longEnough(p) && f.points >= minTrendPoints && f.longest >= minRunawaySpan &&
+		!compare(f.slope, p.Op, p.Value) && growth > max(p.Value, 0)+startUpGrowth*f.level
 }
 
 // noisy reports whether the line departs from the limit by less than the values moved in the opposite direction.

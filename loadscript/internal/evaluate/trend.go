@@ -104,7 +104,7 @@ type fits struct {
 
 func (fs *fits) add(p plan.Trend, id int32, l *lifetime) {
 	f := l.fit(p)
-	if f.longEnough(p) {
+	if f.longEnough(p) || f.runaway(p) {
 		fs.worst = worse(p, fs.worst, f)
 		return
 	}
@@ -121,6 +121,8 @@ func worse(p plan.Trend, a, b fit) fit {
 		switch {
 		case f.weight == 0:
 			return 0
+		case f.runaway(p):
+			return 3
 		case !f.longEnough(p):
 			return 1
 		case compare(f.slope, p.Op, p.Value) || f.noisy(p):
@@ -172,6 +174,8 @@ func (tr *trend) result() report.Trend {
 	out.Detail = fmt.Sprintf("over %s of steady state in %s", plan.FormatDuration(f.span.Round(time.Second)),
 		text.Plural(f.lifetimes, "process lifetime"))
 	switch {
+	case f.runaway(p):
+		out.Detail += ", in which it grew by more than start-up explains"
 	case !f.longEnough(p):
 		out.Weak, out.Detail = true, fmt.Sprintf("run too short for a reliable trend: it needs %s, and %s between restarts",
 			plan.FormatDuration(max(p.Per, 2*minTrendPoints*time.Second)), plan.FormatDuration(2*p.Per/minLifetimeDivisor))

@@ -56,9 +56,13 @@ func TestTrends(t *testing.T) {
 		"a leak that starts late": {perHour, 6 * time.Hour, never, func(age, _ float64) float64 { return 100 + 500*max(age-5.7, 0) }, true, 14},
 		"a leak in short lifetimes": {plan.Trend{Op: "<", Value: 12 << 20, Per: time.Minute}, 80 * time.Second, 20 * time.Second,
 			func(age, _ float64) float64 { return 10 + 3600*age }, true, 5},
-		"a slow oscillation":      {perHour, 2 * time.Hour, never, func(age, _ float64) float64 { return 100 + 50*math.Mod(age*2, 1) }, false, math.NaN()},
-		"2 % of the mean an hour": {relative, time.Hour, never, func(age, _ float64) float64 { return 100 + 2*age }, true, 2},
-		"downwards is fine":       {relative, time.Hour, never, func(age, _ float64) float64 { return 100 - 2*age }, false, 0},
+		"a large leak for 10 minutes":   {perHour, 10 * time.Minute, never, func(age, at float64) float64 { return healthy(age, at) + 1500*age }, true, 1650},
+		"a large leak, relative":        {relative, 10 * time.Minute, never, func(age, _ float64) float64 { return 3600 * age }, true, 800},
+		"a large leak between restarts": {perHour, time.Hour, 10 * time.Minute, func(age, _ float64) float64 { return 60 + 3600*age }, true, 3600},
+		"fast growth for 2 minutes":     {perHour, 2 * time.Minute, never, func(age, _ float64) float64 { return 10 + 3600*age }, false, math.NaN()},
+		"a slow oscillation":            {perHour, 2 * time.Hour, never, func(age, _ float64) float64 { return 100 + 50*math.Mod(age*2, 1) }, false, math.NaN()},
+		"2 % of the mean an hour":       {relative, time.Hour, never, func(age, _ float64) float64 { return 100 + 2*age }, true, 2},
+		"downwards is fine":             {relative, time.Hour, never, func(age, _ float64) float64 { return 100 - 2*age }, false, 0},
 	} {
 		rng = rand.New(rand.NewPCG(1, 1))
 		out := rssTrend(c.trend, c.length, c.restart, c.rss)
