@@ -195,6 +195,10 @@ func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]control.Leaders
 	for _, terms := range partitions {
 		for _, term := range terms {
 			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]
+			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.log(at.Eligible[0]).erased.Short(t.log(at.Eligible[0]).end) {
+				w.tracef("beyond the fault tolerance: the only electable replica of partition %d knows that it is short", term.Index)
+				panic(beyondTolerance{}) // the partition rightly waits for an unclean election
+			}
 			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && !t.short(b) }) {
 				t.unwitnessed = append(t.unwitnessed, at.PartitionEpoch)
 			}
