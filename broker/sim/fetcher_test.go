@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// fetcher is the shell around a replication.Core: its clock and its connection to one leader.
+// fetcher is the shell around a replication.Core: its clock and its connection to one leader, in one lane.
 type fetcher struct {
 	p         *process
 	leader    int32
@@ -48,14 +48,58 @@ func (p *process) fetchSettings() *replication.Shared {
 	return s
 }
 
-// follow starts replicating from a leader. If rebuild is set, it empties the replica first.
-func (p *process) follow(r *replica, leader int32, rebuild bool) {
-	s := p.fetchers[leader]
+// route identifies a fetcher.
+type route struct {
+	leader int32
+	lane   replication.Lane
+}
+
+// fetcherFor returns the fetcher for a replica's current role. A broker of an older release has one lane.
+func (p *process) fetcherFor(r *replica, leader int32) *fetcher {
+	to := route{leader, replication.LaneOf(&r.role)}
+	if p.n.legacy {
+		to.lane = replication.InSync
+	}
+	s := p.fetchers[to]
 	if s == nil {
 		s = &fetcher{p: p, leader: leader, core: replication.NewCore(p.fetching, leader), following: map[*replica]bool{}}
 		s.reader.wake = s.wake
-		p.fetchers[leader] = s
+		p.fetchers[to] = s
 	}
+	return s
+}
+
+// fetchersOf returns the fetchers that this process has for a leader.
+func (p *process) fetchersOf(leader int32) []*fetcher {
+	all := []*fetcher{p.fetchers[route{leader, replication.InSync}], p.fetchers[route{leader, replication.CatchUp}]}
+	return slices.DeleteFunc(all, func(s *fetcher) bool { return s == nil })
+}
+
+// changeLane moves a replica to the lane of its role, as replication.Manager does.
+func (r *replica) changeLane() {
+	from := r.fetcher
+	if from == nil || !from.following[r] || r.p.fetcherFor(r, from.leader) == from {
+		return
+	}
+	to := r.p.fetcherFor(r, from.leader)
+	admitted := to.core.Admits(r.at)
+	if r.p.w.cover(laneBusy, !admitted); admitted {
+		if h, ok := from.core.Release(r); ok {
+			delete(from.following, r)
+			r.cancelAwait(&from.reader)
+			r.fetcher, to.following[r] = to, true
+			to.core.Adopt(r, h)
+			from.wake()
+			to.wake()
+			return
+		}
+	}
+	r.p.w.after(100*time.Millisecond, r.p, r.changeLane)
+}
+
+// follow starts replicating from a leader. If rebuild is set, it empties the replica first.
+func (p *process) follow(r *replica, leader int32, rebuild bool) {
+	s := p.fetcherFor(r, leader)
 	r.fetcher, r.rebuilding, s.following[r] = s, rebuild, true
 	s.core.Add(r, r.at, rebuild)
 	s.changed()
@@ -149,15 +193,15 @@ func (s *fetcher) connect() bool {
 
 // disconnect closes the fetch connections to a process.
 func (p *process) disconnect(with *process) {
-	s := p.fetchers[with.n.id]
-	if s == nil || s.session == nil || s.session.p != with {
-		return
+	for _, s := range p.fetchersOf(with.n.id) {
+		if s.session != nil && s.session.p == with {
+			s.out.close()
+			s.session.out.close()
+			s.session = nil
+			s.core.Disconnected()
+			s.changed()
+		}
 	}
-	s.out.close()
-	s.session.out.close()
-	s.session = nil
-	s.core.Disconnected()
-	s.changed()
 }
 
 // handleResponse handles a fetch response that arrived on the connection of session f.

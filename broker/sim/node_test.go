@@ -115,7 +115,7 @@ type process struct {
 	repair           *repair.Core
 	fetching         *replication.Shared
 	replicas         map[control.Partition]*replica
-	fetchers         map[int32]*fetcher
+	fetchers         map[route]*fetcher
 	proposals        map[control.Partition]proposal
 	proposing        bool // an ISR change request is in flight
 	coordinator      *txnCoordinator
@@ -135,7 +135,7 @@ func (n *node) start() {
 	w := n.w
 	p := &process{
 		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
-		replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
+		replicas: map[control.Partition]*replica{}, fetchers: map[route]*fetcher{},
 		proposals: map[control.Partition]proposal{}, lastContact: w.now,
 		controllerShell: newControllerShell(w, n.id),
 	}

@@ -21,6 +21,7 @@ const (
 	responseGap    schedule = "a follower rejects a response that follows a dropped one"
 	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
 	oldFollower    schedule = "a follower without pipelining receives unflushed records"
+	laneBusy       schedule = "a replica waits to return to a lane that may still have responses for it"
 
 	electionWaits   schedule = "a partition stays offline until another eligible replica runs"
 	shortLoses      schedule = "an election passes over an eligible replica that lacks committed records"
@@ -48,7 +49,7 @@ const (
 // schedules lists the required coverage of each mode. Without it, a change of the model could silently stop testing
 // them.
 var schedules = map[mode][]schedule{
-	pipelining:    {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+	pipelining:    {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower, laneBusy},
 	lostTails:     {electionWaits, shortLoses, deposed, wrongClockLeads, rejoined},
 	corruption:    {patched, corruptLeader, leaderUnfit, rebuilt, discarded, operatorRepairs},
 	layoutChanges: {brokerReplaced},

@@ -81,8 +81,8 @@ func (r *replica) checkFetch(in wire.FetchRequestPartition) {
 // checkFetchers checks V18: a follower fetches from its leader and from no other broker.
 func (r *replica) checkFetchers() {
 	for _, n := range r.p.w.nodes {
-		s := r.p.fetchers[n.id]
-		if from := s != nil && s.following[r]; from != (r.role.Follows() && r.role.Leader == n.id) {
+		from := slices.ContainsFunc(r.p.fetchersOf(n.id), func(s *fetcher) bool { return s.following[r] })
+		if from != (r.role.Follows() && r.role.Leader == n.id) {
 			r.p.w.failf("V18: broker %d, partition %d, role %+v: fetches from broker %d: %t", r.p.n.id, r.at.Index, r.role, n.id, from)
 		}
 	}

@@ -95,6 +95,7 @@ func (p *process) applyImage(i *meta.Image) error {
 				p.applied, p.topics[t.ID] = nil, nil
 			case p.replicas[at] != nil:
 				p.replicas[at].checkFetchers()
+				p.replicas[at].changeLane()
 			}
 		}
 	}

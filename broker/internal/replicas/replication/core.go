@@ -66,9 +66,9 @@ type Replica interface {
 	MarkStale(required batch.Offset) error
 }
 
-// Core decides what a follower fetches from one leader, and what it does with the responses. It has no clock, socket or
-// goroutine, and is not safe for concurrent use. After every call, its shell runs the result of StartRealignments and
-// calls Poll.
+// Core decides what a follower fetches from one leader in one Lane, and what it does with the responses. It has no
+// clock, socket or goroutine, and is not safe for concurrent use. After every call, its shell runs the result of
+// StartRealignments and calls Poll.
 type Core struct {
 	*Shared
 	leader int32
@@ -80,9 +80,11 @@ type Core struct {
 	delayed    []*replica
 	flushing   []*replica // replicas with unflushed responses
 	realigning realignments
+	departures departures
 
 	inSession   bool      // a fetch was sent on the current connection
 	inFlight    int       // fetches without a response
+	answered    int       // fetches with a response, on all connections
 	brokerEpoch int64     // the one that the fetches so far carried
 	rateChecked time.Time // when throttled replicas last checked for a new rate
 }
@@ -114,7 +116,7 @@ type replica struct {
 
 // NewCore returns a Core without replicas.
 func NewCore(s *Shared, leader int32) *Core {
-	return &Core{Shared: s, leader: leader, replicas: map[control.Partition]*replica{},
+	return &Core{Shared: s, leader: leader, replicas: map[control.Partition]*replica{}, departures: departures{},
 		ids: map[Replica]control.Partition{}, realigning: realignments{running: map[Replica]*replica{}}}
 }
 
@@ -144,6 +146,9 @@ func (c *Core) Remove(p Replica, free func()) bool {
 		delete(c.replicas, at)
 		r.removed = true
 		c.removed = append(c.removed, at)
+		if c.inSession {
+			c.departures[at] = c.nextFetch()
+		}
 	}
 	r := c.realigning.running[p]
 	if r != nil {
@@ -155,8 +160,15 @@ func (c *Core) Remove(p Replica, free func()) bool {
 // Disconnected reports that the connection is closed. The next fetch starts a new fetch session.
 func (c *Core) Disconnected() {
 	c.inSession, c.inFlight = false, 0
+	clear(c.departures)
 	c.refetchAll()
 }
+
+// Idle reports that no fetch awaits a response.
+func (c *Core) Idle() bool { return c.inFlight == 0 }
+
+// nextFetch returns the number of the next fetch. Its response raises answered to that.
+func (c *Core) nextFetch() int { return c.answered + c.inFlight + 1 }
 
 // refetchAll includes all replicas in the next fetch, as probes.
 func (c *Core) refetchAll() {
@@ -186,7 +198,7 @@ func (c *Core) Poll(now time.Time, brokerEpoch int64) (due bool, wait time.Durat
 	}
 	c.deferUnflushed()
 	if c.inFlight == 0 {
-		return len(c.replicas) > 0 && len(c.replicas) != len(c.delayed), wait
+		return len(c.replicas) > 0 && len(c.replicas) != len(c.delayed) || len(c.departures) > 0, wait
 	}
 	return c.inFlight < maxInFlight && (len(c.pending) > 0 || len(c.removed) > 0), wait
 }

@@ -44,7 +44,7 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 			t.Fatal(err)
 		}
 		f.partitions[n] = p
-		f.manager.byPartition[p] = f.fetcher
+		f.manager.byPartition[p] = &assignment{at: control.Partition{Topic: topic, Index: int32(n)}, fetcher: f.fetcher}
 		f.fetcher.add(p, control.Partition{Topic: topic, Index: int32(n)}, false)
 	}
 	return f

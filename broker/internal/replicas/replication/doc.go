@@ -5,8 +5,9 @@
 //	           └─▶ flushed                                                   │
 //	 high watermark moves when both have flushed ◀── the next fetch ◀────────┘
 //
-// There is one connection for each leader, with up to three fetches outstanding. A fetch names only the partitions that
-// have flushed a response since the last one, so an idle partition costs nothing. One group commit flushes all of them.
+// There are two connections for each leader, one for the replicas in the ISR and one for those that catch up. Each has
+// up to three fetches outstanding. A fetch names only the partitions that have flushed a response since the last one,
+// so an idle partition costs nothing. One group commit flushes all of them.
 //
 // Package topics decides from the metadata which leader to follow, and packages partition and engine decide what a log
 // may append. Package api has the shell around the leader's Session.
@@ -15,6 +16,7 @@
 //
 //	session.go       Session: the leader's side of one connection
 //	core.go          Core: the follower's state of each partition, and what the next fetch names
+//	lane.go          which connection a replica uses, and how it changes to the other
 //	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log, and the refusal to truncate committed records
 //	erased.go        whether a replica may continue from a compacted log, and what it inherits
@@ -22,8 +24,8 @@
 //
 // The shell around Core:
 //
-//	manager.go       Manager: which partition is fetched from which leader
-//	fetcher.go       one leader: the fetch loop, and the goroutines of realignments
+//	manager.go       Manager: which partition is fetched from which leader, in which lane
+//	fetcher.go       one lane: the fetch loop, and the goroutines of realignments
 //	connection.go    the connection, and its reader
 //	buffer.go        pooled response buffers, from which the engine borrows batches
 //	reachability.go  logging of an unreachable leader
@@ -53,4 +55,6 @@
 //	    that the replica has acknowledged since.
 //	F7  Records are appended only if engine.Erased.Resume allows it, or if they continue the log without a missing
 //	    offset. A stale replica appends nothing more, and package reconcile replaces it.
+//	F8  A replica is in one lane at a time, and takes no response from an earlier time in that lane. The lanes are not
+//	    ordered, so a late divergence would truncate records that the replica has acknowledged in the other.
 package replication

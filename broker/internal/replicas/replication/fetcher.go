@@ -2,7 +2,9 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -68,6 +70,32 @@ func (f *fetcher) remove(p *partition.Partition, free func()) bool {
 	return f.core.Remove(followed{partition.Follower{Partition: p}, f.reader}, free)
 }
 
+// admits calls Core.Admits.
+func (f *fetcher) admits(at control.Partition) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.core.Admits(at)
+}
+
+// release calls Core.Release.
+func (f *fetcher) release(p *partition.Partition) (h Handover, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if h, ok = f.core.Release(followed{partition.Follower{Partition: p}, f.reader}); ok {
+		p.CancelAwait(f.reader)
+		f.wake()
+	}
+	return h, ok
+}
+
+// adopt calls Core.Adopt.
+func (f *fetcher) adopt(p *partition.Partition, h Handover) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.Adopt(followed{partition.Follower{Partition: p}, f.reader}, h)
+	f.wake()
+}
+
 // run is the fetch loop. It ends when the Manager is closed.
 func (f *fetcher) run() {
 	defer f.disconnect()
@@ -110,7 +138,12 @@ const reconnectDelay = 50 * time.Millisecond
 // fail closes a broken connection and pauses before the next attempt.
 func (f *fetcher) fail(err error) {
 	wasUp := f.conn != nil && time.Since(f.conn.opened) > reconnectDelay
-	f.disconnect()
+	f.mu.Lock()
+	unused := f.conn != nil && f.core.Idle() && errors.Is(err, os.ErrDeadlineExceeded)
+	f.mu.Unlock()
+	if f.disconnect(); unused { // the leader owed no response, so its silence is no reason to suspect it
+		return
+	}
 	if f.manager.ctx.Err() == nil {
 		f.manager.o.Disconnected(f.leader, err)
 	}

@@ -2,7 +2,10 @@ package replication
 
 import (
 	"context"
+	"maps"
+	"math"
 	"sync"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/statelog"
@@ -24,7 +27,7 @@ type Options struct {
 	BufferBytes int64
 }
 
-// Manager replicates partitions, with one fetcher for each leader. It is safe for concurrent use.
+// Manager replicates partitions, with one fetcher for each leader and Lane. It is safe for concurrent use.
 type Manager struct {
 	o      Options
 	ctx    context.Context
@@ -34,54 +37,145 @@ type Manager struct {
 	budget *memory.Budget // of buffers
 	states *statelog.Logger
 	shared Shared
+	roles  *partition.Reader // woken by the role changes of the replicated partitions
 
-	mu          sync.Mutex
-	fetchers    map[int32]*fetcher
-	byPartition map[*partition.Partition]*fetcher
+	mu          sync.Mutex // taken after assignment.mu, and never held while a fetcher's lock is awaited
+	fetchers    map[route]*fetcher
+	byPartition map[*partition.Partition]*assignment
 	closed      bool
+}
+
+// route identifies a fetcher.
+type route struct {
+	leader int32
+	lane   Lane
+}
+
+// assignment is the fetcher of one partition.
+type assignment struct {
+	at control.Partition
+
+	mu      sync.Mutex // held across a change of lanes, so that Stop finds the partition
+	fetcher *fetcher
+	stopped bool
 }
 
 // New returns a Manager. The caller must call Close.
 func New(o Options) *Manager {
-	m := &Manager{o: o, budget: memory.NewBudget(o.BufferBytes), fetchers: map[int32]*fetcher{},
-		byPartition: map[*partition.Partition]*fetcher{}}
+	m := &Manager{o: o, budget: memory.NewBudget(o.BufferBytes), roles: partition.NewListingReader(),
+		fetchers: map[route]*fetcher{}, byPartition: map[*partition.Partition]*assignment{}}
 	m.states = statelog.New(o.Logger)
 	m.shared.Settings, m.shared.LogChange = o.Settings, m.states.Change
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
-// Start replicates a partition from a leader. With rebuild it discards the local log first.
-func (m *Manager) Start(p *partition.Partition, at control.Partition, leader int32, rebuild bool) {
+// fetcherFor returns the fetcher for a partition's current role, or nil after Close.
+func (m *Manager) fetcherFor(p *partition.Partition, leader int32) *fetcher {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
+		return nil
+	}
+	if len(m.fetchers) == 0 {
+		m.wg.Go(m.followRoles)
+	}
+	to := route{leader, LaneOf(p.Role())}
+	if m.fetchers[to] == nil {
+		m.fetchers[to] = newFetcher(m, leader)
+		m.wg.Go(m.fetchers[to].run)
+	}
+	return m.fetchers[to]
+}
+
+func (m *Manager) assignmentOf(p *partition.Partition) *assignment {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byPartition[p]
+}
+
+// Start replicates a partition from a leader. With rebuild it discards the local log first. The caller must not change
+// the partition's role, or call Stop for it, concurrently.
+func (m *Manager) Start(p *partition.Partition, at control.Partition, leader int32, rebuild bool) {
+	f := m.fetcherFor(p, leader)
+	if f == nil {
 		return
 	}
-	f := m.fetchers[leader]
-	if f == nil {
-		f = newFetcher(m, leader)
-		m.fetchers[leader] = f
-		m.wg.Go(f.run)
-	}
-	m.byPartition[p] = f
 	f.add(p, at, rebuild)
+	m.mu.Lock()
+	m.byPartition[p] = &assignment{at: at, fetcher: f}
+	m.mu.Unlock()
+	p.Await(m.roles, partition.RoleChangeOnly)
 }
 
 // Stop ends a partition's replication; no response is applied after it returns. It returns false while the log is still
 // being truncated, which may wait for disk space. The partition must then keep its role until free has been called and
 // another Stop has returned true. free must not block, and may be nil if the caller is about to close the partition.
 func (m *Manager) Stop(p *partition.Partition, free func()) (stopped bool) {
-	m.mu.Lock()
-	f := m.byPartition[p]
-	m.mu.Unlock()
-	stopped = f == nil || f.remove(p, free)
-	if stopped || free == nil {
+	a := m.assignmentOf(p)
+	if a == nil {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stopped = true
+	p.CancelAwait(m.roles)
+	if stopped = a.fetcher.remove(p, free); stopped || free == nil {
 		m.mu.Lock()
 		delete(m.byPartition, p)
 		m.mu.Unlock()
 	}
 	return stopped
+}
+
+// laneRetryDelay is the pause before a change of lanes that a Core has refused is tried again.
+const laneRetryDelay = 20 * time.Millisecond
+
+// followRoles moves partitions to the other lane as they join and leave the ISR, until the Manager is closed.
+func (m *Manager) followRoles() {
+	due := map[*partition.Partition]bool{}
+	for {
+		var retry <-chan time.Time
+		if len(due) > 0 {
+			retry = time.After(laneRetryDelay)
+		}
+		select {
+		case <-m.roles.C:
+		case <-retry:
+		case <-m.ctx.Done():
+			return
+		}
+		for _, p := range m.roles.TakeReady(math.MaxInt) {
+			due[p] = true
+		}
+		maps.DeleteFunc(due, func(p *partition.Partition, _ bool) bool { return m.changeLane(p) })
+	}
+}
+
+// changeLane moves a partition to the lane of its role, and awaits its next role. It returns false if it must be retried.
+func (m *Manager) changeLane(p *partition.Partition) (done bool) {
+	a := m.assignmentOf(p)
+	if a == nil {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stopped || !p.Await(m.roles, partition.RoleChangeOnly) { // before the role is read, so that no change is missed
+		return true
+	}
+	to := m.fetcherFor(p, a.fetcher.leader)
+	if to == nil || to == a.fetcher {
+		return true
+	}
+	if !to.admits(a.at) {
+		return false
+	}
+	h, ok := a.fetcher.release(p)
+	if ok {
+		to.adopt(p, h)
+		a.fetcher = to
+	}
+	return ok
 }
 
 // Received returns the bytes of record batches replicated so far.

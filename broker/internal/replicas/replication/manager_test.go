@@ -11,11 +11,12 @@ import (
 // on their number.
 func BenchmarkLeave(b *testing.B) {
 	f := New(Options{})
-	f.fetchers[2] = newFetcher(f, 2)
+	fetcher := newFetcher(f, 2)
 	all := make([]*partition.Partition, b.N)
 	for i := range all {
 		all[i] = new(partition.Partition)
-		f.Start(all[i], control.Partition{Topic: topic, Index: int32(i)}, 2, false)
+		f.byPartition[all[i]] = &assignment{fetcher: fetcher}
+		fetcher.add(all[i], control.Partition{Topic: topic, Index: int32(i)}, false)
 	}
 	b.ResetTimer()
 	for _, p := range all {

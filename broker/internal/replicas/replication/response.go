@@ -21,6 +21,8 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 		return fmt.Errorf("leader returned %v", response.ErrorCode)
 	}
 	c.inFlight--
+	c.answered++
+	c.departures.answered(c.answered, response)
 	for i := range response.Topics {
 		t := &response.Topics[i]
 		for j := range t.Partitions {
