@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -136,7 +137,8 @@ func TestAuditInShards(t *testing.T) {
 		m := newMirror(source, target, Options{})
 		m.auditKeys = keys / 4
 		f, err := m.audit(t.Context(), log, copied, true, time.Hour)
-		if err != nil || (lacking >= 0) != strings.Contains(f.stale, fmt.Sprintf("offset %d,", lacking)) || lacking < 0 && f.stale != "" {
+		named, _ := regexp.MatchString(fmt.Sprintf(`offset %d\b`, lacking), f.stale) // by A1 or A3, whichever shard comes first
+		if err != nil || (lacking >= 0) != named || lacking < 0 && f.stale != "" {
 			t.Errorf("the source lacks key %d: %+v, %v", lacking, f, err)
 		}
 	}
