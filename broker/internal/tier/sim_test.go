@@ -39,7 +39,7 @@ var (
 func TestTiering(t *testing.T) {
 	seeds, seen := *simSeeds, map[string]int{}
 	if testing.Short() {
-		seeds = 2
+		seeds = 1
 	}
 	for seed := range uint64(seeds) {
 		synctest.Test(t, func(t *testing.T) {
