@@ -108,6 +108,8 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 				code, a.code = wire.CodeUnknownTopicOrPartition, wire.CodeOperationNotAttempted
 			case topic.Internal && r.version < 4:
 				code, a.code = wire.CodeTopicAuthorizationFailed, wire.CodeOperationNotAttempted
+			case topic.Mirror && r.version < 4: // the transaction's marker would take an offset of the source
+				code, a.code = r.s.codeOf(errMirrored), wire.CodeOperationNotAttempted
 			}
 			out.Partitions = append(out.Partitions, wire.AddPartitionsToTxnResponsePartition{PartitionIndex: p, ErrorCode: code})
 			a.parts = append(a.parts, txn.TopicPartition{Topic: t.Name, Partition: p})

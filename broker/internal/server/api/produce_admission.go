@@ -60,6 +60,9 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 			if err == nil && !r.allowed(acl.Write, acl.Topic, topic.Name) {
 				err = errTopicDenied // appendAll reports it; the partition must not join the transaction
 			}
+			if err == nil && topic.Mirror { // the transaction's marker would take an offset of the source
+				err = errMirrored
+			}
 			if err == nil && !to.Role().Leads() {
 				err = partition.ErrNotLeader
 				a[n].err = err
