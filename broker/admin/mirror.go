@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/streambus/streambus/broker/admin/internal/mirror"
 )
@@ -15,6 +16,7 @@ type MirrorOptions struct {
 	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _, and _schemas except in Cutover
 	Replicas int      // replication factor of new topics; 0: the cluster's default
 	ACLs     bool     // mirror ACLs too
+	Quotas   bool     // mirror client quotas too
 	Until    bool     // end when the target has caught up with an idle source, and verify
 	Force    bool     // Cutover proceeds despite differences
 
@@ -25,6 +27,15 @@ type MirrorOptions struct {
 	Show func(rows []MirrorRow, notes []string)
 	// Report receives the verification table with which Until and Cutover end. It may be nil.
 	Report func([]MirrorCheck)
+	// Observe receives the status once a second. It may be nil.
+	Observe func(MirrorStatus)
+}
+
+// MirrorStatus says how far the target is from being able to take over.
+type MirrorStatus struct {
+	Topics          []MirrorRow
+	OffsetsCaughtUp time.Time // when the committed offsets of all groups were last mirrored; zero if they have not been
+	MissingUsers    int       // SCRAM users of the source that the target lacks; -1 if unknown
 }
 
 // MirrorRow is the progress of one topic.
@@ -36,11 +47,13 @@ type MirrorRow struct {
 	Groups     int    `json:"groups"`      // with committed offsets in the topic
 	LagUnknown bool   `json:"lag_unknown"` // a partition has not been fetched yet, or its last fetch failed
 	Error      string `json:"error"`       // why the topic, or one of its partitions, is not being mirrored
+
+	CaughtUp time.Time `json:"-"` // when the target last had all of the source's records; zero if it has not had them
 }
 
 // MirrorCheck is one comparison of the source with the target.
 type MirrorCheck struct {
-	Kind   string `json:"kind"` // topic, partition, setting, group or acl
+	Kind   string `json:"kind"` // topic, partition, setting, group, acl or quota
 	Name   string `json:"name"`
 	Source string `json:"source"` // of a partition: START..END/CHECKSUM of the last batch
 	Target string `json:"target"`
@@ -128,6 +141,9 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 	if o.Show != nil {
 		out.Show = func(rows []mirror.Row, notes []string) { o.Show(mirrorRows(rows), notes) }
 	}
+	if out.Quotas = o.Quotas; o.Observe != nil {
+		out.Observe = func(s mirror.Status) { o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers}) }
+	}
 	if o.Report != nil {
 		out.Report = func(checks []mirror.Check) { o.Report(mirrorChecks(checks)) }
 	}
@@ -138,7 +154,7 @@ func mirrorRows(rows []mirror.Row) []MirrorRow {
 	out := make([]MirrorRow, len(rows))
 	for i, r := range rows {
 		out[i] = MirrorRow{Topic: r.Topic, Partitions: r.Partitions, Copied: r.Records, Lag: r.Lag, Groups: r.Groups,
-			LagUnknown: r.LagUnknown}
+			LagUnknown: r.LagUnknown, CaughtUp: r.CaughtUp}
 		if r.Err != nil {
 			out[i].Error = r.Err.Error()
 		}

@@ -19,6 +19,7 @@ type mirrorFlags struct {
 
 func mirrorCommand() *cobra.Command {
 	m := &mirrorFlags{}
+	var address string
 	c := &cobra.Command{
 		Use:   "mirror --from HOST:PORT",
 		Short: "Replicate topics from a running Kafka cluster, at the same offsets",
@@ -34,7 +35,14 @@ __streambus_mirror_state. A topic that cannot be mirrored is reported, and does 
   streambus mirror verify --from kafka-1:9092                      # compare both clusters
   streambus mirror cutover --from kafka-1:9092 --topic orders      # after its producers have stopped`,
 		Args: cobra.NoArgs,
-		RunE: m.run(func(ctx context.Context, _ *cobra.Command, target, source *admin.Client) error {
+		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
+			if address != "" {
+				stop, err := serveMirror(address, &m.o, c.ErrOrStderr())
+				if err != nil {
+					return err
+				}
+				defer stop()
+			}
 			return target.Mirror(ctx, source, m.o)
 		}),
 	}
@@ -43,8 +51,9 @@ __streambus_mirror_state. A topic that cannot be mirrored is reported, and does 
 		x.Flags().BoolVar(&m.o.Until, "once", false,
 			"exit when caught up with an idle source; the exit code is 0 only if verification passes")
 	}
+	c.Flags().StringVar(&address, "http", "", "serve /readyz and /metrics at this `HOST:PORT`, without TLS or authentication")
 	m.register(c)
-	c.AddCommand(m.verifyCommand(), m.cutoverCommand(), back)
+	c.AddCommand(m.verifyCommand(), m.cutoverCommand(), m.reverseCommand(), back)
 	return c
 }
 
@@ -122,6 +131,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _, and for mirror and verify also _schemas")
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the target's)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
+	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
 	f.BoolVar(&m.o.ACLs, "rules", true, "")
 	f.Lookup("rules").Hidden = true
 }

@@ -10,7 +10,7 @@ import (
 
 // Check is one row of the verification table.
 type Check struct {
-	Kind   string // topic, partition, setting, group or acl
+	Kind   string // topic, partition, setting, group, acl or quota
 	Name   string
 	Source string
 	Target string

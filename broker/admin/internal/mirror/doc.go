@@ -16,6 +16,8 @@
 //	            settings.go   topic settings to change
 //	            offsets.go    committed offsets to change
 //	            acls.go       ACLs to create and delete
+//	            quotas.go     client quotas to change
+//	            reversal.go   what a former primary has that the new one lacks
 //	            compare.go    the verification table
 //	            state.go      what must survive a restart
 //	shell       cluster*.go   Kafka requests, batched, each with its own timeout
@@ -23,6 +25,7 @@
 //	            snapshot.go   reading both clusters; zip.go reads two logs side by side
 //	            reconcile*.go one round
 //	            replicator.go the streams; failback.go writes them to a cluster that is not StreamBus
+//	            reverse.go    making a former primary a target; saved.go writes its records to files
 //	            run.go, verify.go, cutover.go, progress.go
 //
 // Several processes may work on the same topics: a cutover usually runs beside a mirror. The broker skips batches that

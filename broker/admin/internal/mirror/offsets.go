@@ -27,6 +27,7 @@ type group struct {
 	share         bool
 	settings      []settingDifference // of a share group that has not moved
 	positions     []position
+	unavailable   []position // in partitions with errors; only their claims are known
 	sourceMembers bool
 	targetMembers bool
 	moved         bool // according to the state

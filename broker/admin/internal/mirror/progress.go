@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Row is the progress of one topic.
@@ -16,6 +17,15 @@ type Row struct {
 	LagUnknown bool
 	Groups     int
 	Err        error // why the topic, or one of its partitions, is not being replicated
+
+	CaughtUp time.Time // when every partition last had all of the source's records; zero if one has not had them
+}
+
+// Status says how far the target is from being able to take over.
+type Status struct {
+	Rows            []Row
+	OffsetsCaughtUp time.Time // when the committed offsets of all groups were last mirrored
+	MissingUsers    int       // -1 if unknown
 }
 
 // progress collects what rounds find for the goroutine that shows it.
@@ -26,6 +36,15 @@ type progress struct {
 	notes   []string
 	byTopic map[string][]string // notes that may concern thousands of topics, and those topics
 	seen    map[string]bool
+	status  Status
+}
+
+// update changes the status, and returns it.
+func (p *progress) update(change func(*Status)) Status {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.status)
+	return p.status
 }
 
 // maxSeen bounds the memory for notes that are not repeated.
@@ -128,6 +147,9 @@ func (p *progress) rows(streams *replicator) []Row {
 		}
 		for j, source := range t.source.logs {
 			s, end := streams.state(source.partitionID), source.start
+			if j == 0 || s.caughtUp.Before(r.CaughtUp) {
+				r.CaughtUp = s.caughtUp
+			}
 			if j < len(t.target.logs) {
 				end = max(end, t.target.logs[j].end)
 			}

@@ -44,6 +44,12 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 		if m.ACLs {
 			m.report(m.syncACLs(ctx, s))
 		}
+		if m.ACLs || m.Observe != nil {
+			m.compareUsers(ctx)
+		}
+		if m.Quotas {
+			m.report(m.syncQuotas(ctx, s))
+		}
 	}
 	return s, ctx.Err()
 }

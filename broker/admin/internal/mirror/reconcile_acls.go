@@ -19,7 +19,6 @@ func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
 	if p.outOfScope > 0 {
 		m.progress.note(fmt.Sprintf("ACLs of the cluster itself or of other topics are not mirrored: %d", p.outOfScope))
 	}
-	m.noteUsers(ctx)
 	created, failures := m.target.createACLs(ctx, p.create)
 	deleted, moreFailures := m.target.deleteACLs(ctx, p.delete)
 	for _, err := range slices.Concat(failures, moreFailures) {
@@ -49,27 +48,5 @@ func (m *mirror) noteACLs(event string, acls []acl) {
 	}
 	if len(acls) > 0 {
 		m.progress.note(fmt.Sprintf("ACLs %s: %d (%s)", event, len(acls), abridge(names, "; ")))
-	}
-}
-
-// noteUsers names the SCRAM users that the target lacks, once. It is a courtesy: a cluster need not list its users.
-func (m *mirror) noteUsers(ctx context.Context) {
-	if m.notedUsers {
-		return
-	}
-	m.notedUsers = true
-	source, err := m.source.scramUsers(ctx)
-	target, targetErr := m.target.scramUsers(ctx)
-	if err != nil || targetErr != nil {
-		return
-	}
-	var missing []string
-	for _, u := range source.Sorted() {
-		if _, ok := target[u.User]; !ok {
-			missing = append(missing, u.User)
-		}
-	}
-	if len(missing) > 0 {
-		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 )
 
 // commitsAtOnce bounds the groups that are committed concurrently.
@@ -27,6 +28,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 		m.report(err)
 		m.seesAllGroups = err == nil || permanent(err) // saying it once is enough: Verify asks again
 	}
+	began, complete := time.Now(), true
 	groups, err := m.observeGroups(ctx, s)
 	if err != nil {
 		return err
@@ -42,6 +44,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	for _, g := range groups {
 		if g.err != nil {
 			m.report(g.err)
+			complete = false
 			continue
 		}
 		if g.hasMoved() && !g.moved {
@@ -92,6 +95,9 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 			entries = append(entries, c.after...)
 		}
 	}
+	if complete && errors.Join(failures...) == nil {
+		m.progress.update(func(s *Status) { s.OffsetsCaughtUp = began })
+	}
 	return m.store.write(ctx, entries)
 }
 
@@ -106,6 +112,11 @@ func planGroup(g *group, targets map[string]*side, sourceCluster, writer string,
 		}
 		target := targets[topic]
 		before, after, changed := map[int32][]int64{}, map[int32][]int64{}, false
+		for _, p := range g.unavailable { // without its claim, the mirror's offset would later look like a consumer's
+			if p.topic == topic && len(p.claimed) > 0 {
+				before[p.index], after[p.index] = p.claimed, p.claimed
+			}
+		}
 		for _, p := range rest[:n] {
 			own := slices.Clone(p.claimed) // a consumer's offset leaves the claim as it is
 			if p.target != noCommit && !p.foreign() && (!moved || p.claims(p.target.offset)) {

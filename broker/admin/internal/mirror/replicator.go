@@ -44,7 +44,8 @@ type replicator struct {
 	streams  map[partitionID]*stream
 	errs     map[partitionID]error // why the last stream stopped, until another one is confirmed
 	leases   map[partitionID]*lease
-	blocked  map[partitionID]bool // at a gap, until an audit has passed
+	blocked  map[partitionID]bool      // at a gap, until an audit has passed
+	caughtUp map[partitionID]time.Time // when the target last had all that the source had
 	fetchers map[int32]bool
 	records  map[string]int64 // replicated by this process, by topic
 }
@@ -53,7 +54,7 @@ func newReplicator(source *Cluster, sink sink) *replicator {
 	return &replicator{
 		source: source, sink: sink, wake: make(chan struct{}, 1), streams: map[partitionID]*stream{},
 		errs: map[partitionID]error{}, fetchers: map[int32]bool{}, records: map[string]int64{},
-		leases: map[partitionID]*lease{}, blocked: map[partitionID]bool{},
+		leases: map[partitionID]*lease{}, blocked: map[partitionID]bool{}, caughtUp: map[partitionID]time.Time{},
 	}
 }
 
@@ -152,15 +153,16 @@ type streamState struct {
 	running, confirmed     bool
 	written, highWatermark int64
 	err                    error
+	caughtUp               time.Time
 }
 
 func (r *replicator) state(id partitionID) streamState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.streams[id]; s != nil {
-		return streamState{true, s.confirmed, s.written, s.highWatermark, r.errs[id]}
+		return streamState{true, s.confirmed, s.written, s.highWatermark, r.errs[id], r.caughtUp[id]}
 	}
-	return streamState{err: r.errs[id]}
+	return streamState{err: r.errs[id], caughtUp: r.caughtUp[id]}
 }
 
 func (r *replicator) written(id partitionID) int64 { return r.state(id).written }
@@ -282,6 +284,7 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 			delete(r.errs, id)
 			if d.chunk.next >= d.fetched.highWatermark {
 				r.leaseOf(d.source).renew(d.written, d.requested)
+				r.caughtUp[id] = d.requested
 			}
 		}
 	}

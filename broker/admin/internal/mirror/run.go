@@ -15,6 +15,7 @@ type Options struct {
 	Topics   []string // names, or valid patterns of path.Match
 	Replicas int      // of the topics that are created; 0 is the cluster's default
 	ACLs     bool
+	Quotas   bool
 	Once     bool // end when the target has caught up with an idle source, and verify
 	Force    bool // cut over despite differences
 
@@ -22,6 +23,8 @@ type Options struct {
 	// the caller's goroutine, and may be nil.
 	Show   func(rows []Row, notes []string)
 	Report func([]Check)
+	// Observe receives the status once a second, like Show.
+	Observe func(Status)
 }
 
 const (
@@ -63,7 +66,7 @@ type mirror struct {
 	ends          map[partitionID]int64 // the target's, in the previous round
 	transient     bool                  // the current round has met an error that may pass
 	seesAllGroups bool
-	notedUsers    bool
+	usersCompared time.Time
 
 	registryDenied bool // the source does not let the principal mirror schemasTopic
 }
@@ -75,6 +78,7 @@ func newMirror(source, target *Cluster, o Options) *mirror {
 		streams: newReplicator(source, mirrorSink(target)),
 		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
 		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys,
+		progress: progress{status: Status{MissingUsers: -1}},
 	}
 }
 
@@ -88,7 +92,7 @@ func Run(ctx context.Context, source, target *Cluster, o Options) error {
 // Failback is Run in the other direction: it writes what producers have appended since the cutover to the original
 // cluster, at the same offsets, with the committed offsets. The state stays in the StreamBus cluster.
 func Failback(ctx context.Context, streambus, original *Cluster, o Options) error {
-	o.ACLs = false
+	o.ACLs, o.Quotas = false, false
 	m := newMirror(streambus, original, o)
 	m.failback, m.store.cluster = true, streambus
 	m.failbackWriter = &failbackWriter{target: original, producers: map[partitionID]producer{}}
@@ -123,8 +127,12 @@ func (m *mirror) run(parent context.Context) (v *verification, err error) {
 		case <-done:
 			running = false
 		}
-		if rows := m.progress.rows(m.streams); rows != nil && m.Show != nil {
+		rows := m.progress.rows(m.streams)
+		if rows != nil && m.Show != nil {
 			m.Show(rows, m.progress.takeNotes())
+		}
+		if m.Observe != nil {
+			m.Observe(m.progress.update(func(s *Status) { s.Rows = rows }))
 		}
 	}
 	switch {

@@ -67,6 +67,7 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 			t.classifyFailback(len(m.selection) > 0)
 		} else {
 			t.classify(s.sourceCluster)
+			m.store.holdReversing(t, s.sourceCluster)
 		}
 	}
 	if !m.failback {
@@ -165,12 +166,14 @@ func logsOf(topics map[string]*side) (logs []*partitionLog) {
 // readTails reads the last batch that both clusters hold, of those partitions that have one and that wanted accepts.
 func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(partitionID) bool) map[partitionID]tail {
 	var sources, targets []cursor
-	compacted := map[string]bool{}
+	compacted, compared := map[string]bool{}, map[partitionID]bool{}
 	for _, t := range topics {
 		compacted[t.name] = t.compacted()
 		t.pairs(func(source, target *partitionLog) {
 			if offset, ok := lastCommonOffset(source, target); ok && wanted(source.partitionID) {
 				sources, targets = append(sources, cursor{source.route, offset}), append(targets, cursor{target.route, offset})
+				r := cmp.Or(t.record, &topicRecord{})
+				compared[source.partitionID] = int(source.index) < len(r.Compared) && offset < r.Compared[source.index]
 			}
 		})
 	}
@@ -181,6 +184,9 @@ func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(par
 		last := tail{at.offset, source.first(), target.first(), cmp.Or(source.err, target.err)}
 		if last.err == nil && !compacted[at.topic] && last.inconclusive() {
 			last.err = fmt.Errorf("a fetch of %s at offset %d returned no batch", at.partitionID, at.offset)
+		}
+		if compared[at.partitionID] && last.bothAbort() { // each cluster wrote its own marker for the same transactions
+			last.target = last.source
 		}
 		tails[at.partitionID] = last
 	}
@@ -233,10 +239,13 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 			if t == nil || id.index < 0 || int(id.index) >= len(t.target.logs) {
 				continue
 			}
-			if from, to := t.source.logs[id.index], t.target.logs[id.index]; from.err == nil && to.err == nil {
+			claimed := m.store.claimed(offsetsKey(s.sourceCluster, name, id.topic), t.target.id, id.index)
+			if from, to := t.source.logs[id.index], t.target.logs[id.index]; from.err != nil || to.err != nil {
+				g.unavailable = append(g.unavailable, position{partitionID: id, claimed: claimed})
+			} else {
 				g.positions = append(g.positions, position{
 					partitionID: id, source: source.of(id), target: target.of(id),
-					claimed:     m.store.claimed(offsetsKey(s.sourceCluster, name, id.topic), t.target.id, id.index),
+					claimed:     claimed,
 					inherited:   t.record == nil || t.record.Inherited,
 					sourceStart: from.start, targetStart: to.start, targetEnd: max(to.end, m.streams.written(id)),
 				})

@@ -17,18 +17,22 @@ import (
 //	old      name of the sibling topic  oldCopy
 //	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
 //	moved    cluster, name              true: the group has consumed from the target
+//	quota    cluster, name, quota       the value that was last mirrored; name is the entity
+//	reversal cluster, name              reversal
 //	acl      cluster, acl               aclStatus
 //
 // cluster is the ID of the source, so that mirrors of several sources do not undo each other's work.
 const StateTopic = "__streambus_mirror_state"
 
 const (
-	kindTopic   = "topic"
-	kindCopy    = "copy"
-	kindOldCopy = "old"
-	kindOffsets = "offsets"
-	kindMoved   = "moved"
-	kindACL     = "acl"
+	kindTopic    = "topic"
+	kindCopy     = "copy"
+	kindOldCopy  = "old"
+	kindOffsets  = "offsets"
+	kindMoved    = "moved"
+	kindQuota    = "quota"
+	kindReversal = "reversal"
+	kindACL      = "acl"
 )
 
 type stateKey struct {
@@ -38,6 +42,7 @@ type stateKey struct {
 	Topic     string `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`
 	Failback  bool   `json:"failback,omitempty"`
+	Quota     string `json:"quota,omitempty"`
 	ACL       acl    `json:"acl,omitzero"`
 }
 
@@ -55,6 +60,9 @@ type topicRecord struct {
 	Inherited     bool     `json:"inherited,omitempty"` // the topic is older than its state
 	Overrides     []string `json:"overrides,omitempty"` // settings that the mirror has set and may remove
 	Diverged      string   `json:"diverged,omitempty"`  // kept because compaction may remove the evidence
+
+	// Compared has the end offsets at which Reverse found the topic to be a prefix of its source.
+	Compared []int64 `json:"compared,omitempty"`
 }
 
 // copyRecord is what audits have found out about one partition of one incarnation of a target topic.
@@ -86,12 +94,14 @@ type state struct {
 	acls   map[stateKey]aclStatus
 
 	oldCopies map[stateKey]oldCopy
+	quotas    map[stateKey]float64
+	reversals map[stateKey]reversal
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
-		map[stateKey]oldCopy{},
+		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{},
 	}
 }
 
@@ -108,6 +118,10 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 		return put(s.copies, key, value)
 	case kindOldCopy:
 		return put(s.oldCopies, key, value)
+	case kindQuota:
+		return put(s.quotas, key, value)
+	case kindReversal:
+		return put(s.reversals, key, value)
 	case kindMoved:
 		return put(s.moved, key, value)
 	case kindACL:

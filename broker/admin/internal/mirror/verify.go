@@ -64,6 +64,9 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	if m.ACLs && len(s.with(statusCutOver)) < len(s.topics) {
 		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
 	}
+	if m.Quotas && len(s.with(statusCutOver)) < len(s.topics) {
+		v.checks = append(v.checks, compareQuotas(m.observeQuotas(ctx, s))...)
+	}
 	return v, ctx.Err()
 }
 

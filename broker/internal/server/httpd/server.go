@@ -137,10 +137,14 @@ func Handler(o Options) http.Handler {
 		ready(w, is)
 	})
 	mux.Handle("GET /metrics", metrics(o, o.Native))
-	mux.Handle("GET /metrics/kafka", metrics(o, o.Kafka))
+	index := "/healthz\n/readyz\n/metrics\n"
+	if o.Kafka != nil { // a mirror has none
+		mux.Handle("GET /metrics/kafka", metrics(o, o.Kafka))
+		index += "/metrics/kafka\n"
+	}
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		_, _ = w.Write([]byte("/healthz\n/readyz\n/metrics\n/metrics/kafka\n")) // as above
+		_, _ = w.Write([]byte(index)) // as above
 	})
 	if o.Pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)

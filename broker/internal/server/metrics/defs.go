@@ -3,6 +3,7 @@ package metrics
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -348,7 +349,7 @@ var Kafka = []*Def{
 
 var table = func() map[string]*Def {
 	m := map[string]*Def{}
-	for _, d := range append(append([]*Def{}, Native...), Kafka...) {
+	for _, d := range slices.Concat(Native, Kafka, Mirror) {
 		if m[d.Name] != nil {
 			panic("metrics: duplicate metric: " + d.Name)
 		}
@@ -387,6 +388,7 @@ func Docs(w io.Writer) error {
 	b.WriteString(strings.NewReplacer("{", "`", "}", "`").Replace(docsHead))
 	section(&b, "/metrics", Native)
 	section(&b, "/metrics/kafka", Kafka)
+	section(&b, "streambus mirror --http", Mirror)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

@@ -12,6 +12,7 @@
 //	cluster.go   replica counts of this broker, and cluster-wide counts from the metadata
 //	shares.go    share groups
 //	tier.go      tiered storage
+//	mirror.go    the metrics of `streambus mirror`, which runs in a process of its own
 //	lag.go       consumer lag, which needs the leaders' high watermarks
 //
 // # Invariants

@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,7 @@ func TestDocs(t *testing.T) {
 // Names use base units, counters end in _total, and every metric has help text.
 func TestNamingConventions(t *testing.T) {
 	good := regexp.MustCompile(`^streambus_[a-z0-9_]+$`)
-	for _, d := range Native {
+	for _, d := range slices.Concat(Native, Mirror) {
 		if !good.MatchString(d.Name) || (d.Kind == Counter) != strings.HasSuffix(d.Name, "_total") {
 			t.Errorf("%s is a %s", d.Name, d.Kind)
 		}

@@ -1,0 +1,82 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// checkFenced returns nil once the leader of every partition treats the topics as mirror topics, and has committed all that
+// it accepted before. A mirror's write without batches succeeds exactly then.
+func (c *Cluster) checkFenced(ctx context.Context, topics []string) error {
+	m, err := c.metadata(ctx)
+	if err != nil {
+		return err
+	}
+	var probes []payload
+	for _, name := range topics {
+		for _, l := range cmp.Or(m.topics[name], &side{}).logs {
+			if l.err != nil {
+				return l.err
+			}
+			probes = append(probes, payload{l.route, []byte{}})
+		}
+	}
+	for id, p := range c.produce(ctx, probes, true) {
+		if errors.Is(p.err, kerr.PolicyViolation) {
+			return fmt.Errorf("%s: the leader of %s still accepts producers", c.Name, id)
+		} else if p.err != nil {
+			return p.err
+		}
+	}
+	return nil
+}
+
+// openTransactions names the cluster's own transactions that will yet write a marker to one of the topics. Coordinators know
+// those without records, and leaders those whose transactional IDs the principal may not describe.
+func (c *Cluster) openTransactions(ctx context.Context, topics []string) (open []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	const what = "look for open transactions"
+	adm, known := kadm.NewClient(c.Client), map[int64]bool{}
+	listed, err := adm.ListTransactions(ctx, nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	var described kadm.DescribedTransactions
+	if err == nil && len(listed) > 0 {
+		described, err = adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	}
+	for _, txn := range described.Sorted() {
+		err = cmp.Or(err, txn.Err)
+		if slices.ContainsFunc(topics, func(name string) bool { return len(txn.Topics[name]) > 0 }) {
+			open, known[txn.ProducerID] = append(open, txn.TxnID), true
+		}
+	}
+	if err != nil {
+		return nil, c.wrap(err, what, "DESCRIBE on the transactional IDs")
+	}
+	m, err := c.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var partitions kadm.TopicsSet
+	for _, name := range topics {
+		for _, l := range cmp.Or(m.topics[name], &side{}).logs {
+			partitions.Add(name, l.index)
+		}
+	}
+	producers, err := adm.DescribeProducers(ctx, partitions)
+	for _, p := range producers.SortedPartitions() {
+		err = cmp.Or(err, p.Err)
+		for id, x := range p.ActiveProducers {
+			if x.CurrentTxnStartOffset >= 0 && !batch.ProducerID(id).Foreign() && !known[id] {
+				open, known[id] = append(open, fmt.Sprintf("that of producer %d", id)), true
+			}
+		}
+	}
+	return open, c.wrap(err, what, "READ on the topics")
+}

@@ -1,0 +1,33 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// usersInterval is how often a running mirror compares the users.
+const usersInterval = time.Minute
+
+// compareUsers names and counts the SCRAM users that the target lacks. It is a courtesy: a cluster need not list its users.
+func (m *mirror) compareUsers(ctx context.Context) {
+	if time.Since(m.usersCompared) < usersInterval {
+		return
+	}
+	m.usersCompared = time.Now()
+	source, err := m.source.scramUsers(ctx)
+	target, targetErr := m.target.scramUsers(ctx)
+	if err != nil || targetErr != nil {
+		m.progress.update(func(s *Status) { s.MissingUsers = -1 })
+		return
+	}
+	var missing []string
+	for _, u := range source.Sorted() {
+		if _, ok := target[u.User]; !ok {
+			missing = append(missing, u.User)
+		}
+	}
+	if m.progress.update(func(s *Status) { s.MissingUsers = len(missing) }); len(missing) > 0 {
+		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
+	}
+}
