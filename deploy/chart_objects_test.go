@@ -214,23 +214,46 @@ func TestChartRestores(t *testing.T) {
 // Prometheus evaluates the chart's rules, with other releases beside it.
 func TestChartAlerts(t *testing.T) {
 	t.Parallel()
+	objects := withAllValues(t, "--namespace=shop", "--set=mirror.from=primary:9092")
+	testRules(t, objects["PrometheusRule streambus"], `pod=~"streambus-[0-9]+"`, "testdata/alerts_test.yml")
+	testRules(t, objects["PrometheusRule streambus-mirror"], `instance="streambus-mirror"`, "testdata/mirror_alerts_test.yml")
+}
+
+// testRules checks that every metric of a PrometheusRule has a selector, and runs a file of promtool's tests on it.
+func testRules(t *testing.T, rules object, scope, tests string) {
+	t.Helper()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed (apt-get install prometheus)")
 	}
-	rules := withAllValues(t, "--namespace=shop")["PrometheusRule streambus"]
 	for _, rule := range rules.at("spec", "groups", 0, "rules").([]any) {
 		for _, m := range selector.FindAllStringSubmatch(rule.(object)["expr"].(string), -1) {
-			wantIn(t, m[0], `{namespace="shop",pod=~"streambus-[0-9]+"`)
+			wantIn(t, m[0], `{namespace="shop",`+scope)
 		}
 	}
 	written, err := yaml.Marshal(rules.at("spec"))
 	dir := t.TempDir()
 	if err = errors.Join(err, os.WriteFile(dir+"/rules.yml", written, 0o644),
-		os.WriteFile(dir+"/test.yml", []byte(text(t, "testdata/alerts_test.yml")), 0o644)); err != nil {
+		os.WriteFile(dir+"/test.yml", []byte(text(t, tests)), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := output(exec.Command(promtool, "test", "rules", dir+"/test.yml")); err != nil {
 		t.Error(err)
 	}
+}
+
+// mirror.from adds one mirror, which connects to the brokers as the jobs do, and which no selector takes for a broker.
+func TestChartAsStandby(t *testing.T) {
+	t.Parallel()
+	if mirror := withAllValues(t)["Deployment streambus-mirror"]; mirror != nil {
+		t.Errorf("without mirror.from there is %v", mirror)
+	}
+	objects := withAllValues(t, "--set=mirror.from=primary:9092,mirror.secretName=primary,mirror.args={--from-tls}")
+	pod := objects["Deployment streambus-mirror"].at("spec", "template").(object)
+	wantIn(t, pod.at("metadata", "labels"), "app.kubernetes.io/name:streambus-mirror")
+	wantIn(t, pod.at("spec", "containers", 0), "[mirror --from=primary:9092 --quotas --http=:9647 --from-tls]", "containerPort:9647",
+		"STREAMBUS_BOOTSTRAP_SERVERS", "STREAMBUS_SASL_PASSWORD_FILE", "mountPath:/etc/streambus/tls", "mountPath:/etc/streambus/source")
+	wantIn(t, pod.at("spec", "volumes"), "secretName:primary", "secretName:users", "name:roots")
+	wantIn(t, objects["PodMonitor streambus-mirror"], "release:prometheus", "replacement:streambus-mirror")
+	wantIn(t, objects["NetworkPolicy streambus-mirror"], "kubernetes.io/metadata.name:monitoring")
 }

@@ -104,6 +104,11 @@ func TestCheck(t *testing.T) {
 }
 
 func TestAlerts(t *testing.T) {
+	checkAlerts(t, "alerts.yml", 12)
+	checkAlerts(t, "mirror-alerts.yml", 5)
+}
+
+func checkAlerts(t *testing.T, name string, atLeast int) {
 	var file struct {
 		Groups []struct {
 			Rules []struct {
@@ -112,7 +117,7 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(text(t, "alerts.yml")), &file); err != nil {
+	if err := yaml.Unmarshal([]byte(text(t, name)), &file); err != nil {
 		t.Fatal(err)
 	}
 	all, names := served(t), 0
@@ -128,7 +133,7 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	if names < 12 {
+	if names < atLeast {
 		t.Errorf("only %d metrics are queried", names)
 	}
 }

@@ -72,6 +72,15 @@ restore:
   enabled: false
   args: [] # more of its flags, as in [--at, 2h]
 
+mirror:
+  # HOST:PORT of a primary's brokers. It makes this cluster a standby, with one Deployment of `streambus mirror`.
+  from: ""
+  secretName: "" # a Secret with the primary's CA and credentials, mounted at /etc/streambus/source
+  args: [] # more of its flags, as in [--from-tls-ca=/etc/streambus/source/ca.crt]
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 2Gi}
+
 scaling:
   balance: true # give new brokers their share of the replicas
   throttle: "" # bytes per second and broker for moving replicas, as in 50MB
@@ -96,7 +105,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For the pods of the jobs that scale and restore.
+# For the pods of the jobs that scale and restore, and of the mirror.
 jobs:
   podAnnotations: {}
   podLabels: {}

@@ -136,9 +136,64 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
+{{/* The environment, mounts and volumes with which a command connects to the brokers as the admin. */}}
+{{- define "streambus.clientEnv" -}}
+- name: POD_NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+- name: STREAMBUS_BOOTSTRAP_SERVERS
+  value: {{ include "streambus.seeds" (list . 9092) }}
+{{- if .Values.tls.secretName }}
+- name: STREAMBUS_TLS_CA
+  value: /etc/streambus/tls/ca.crt
+{{- end }}
+{{- if .Values.users.secretName }}
+- name: STREAMBUS_SASL_USER
+  value: {{ quote .Values.users.admin }}
+- name: STREAMBUS_SASL_PASSWORD_FILE
+  value: /etc/streambus/users/admin-password
+{{- end }}
+{{- end }}
+
+{{- define "streambus.clientMounts" -}}
+{{- if .Values.tls.secretName }}
+- {name: tls, mountPath: /etc/streambus/tls, readOnly: true}
+{{- end }}
+{{- if .Values.users.secretName }}
+- {name: users, mountPath: /etc/streambus/users, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "streambus.clientVolumes" -}}
+{{- with .Values.tls.secretName }}
+- name: tls
+  {{ include "streambus.trustBundle" $ | default (printf "secret: {secretName: %s, items: [{key: ca.crt, path: ca.crt}]}" .) }}
+{{- end }}
+{{- with .Values.users.secretName }}
+- name: users
+  secret: {secretName: {{ . }}, items: [{key: admin-password, path: admin-password}]}
+{{- end }}
+{{- end }}
+
+{{/*
+A file of alerts as the spec of a PrometheusRule. Every metric gets a selector, and every alert the labels that identify the
+release. Argument: (list $ FILE SELECTOR).
+*/}}
+{{- define "streambus.rules" -}}
+{{- $root := first . }}
+{{- $scope := printf "namespace=%q,%s" $root.Release.Namespace (last .) }}
+{{- $alerts := $root.Files.Get (index . 1) | fromYaml }}
+{{- range $alerts.groups }}
+{{- range .rules }}
+{{- $scoped := regexReplaceAll `\b(up|(streambus|kafka)_\w+)\b` .expr (printf "${1}{%s}" $scope) | replace "}{" "," }}
+{{- $_ := set . "expr" $scoped }}
+{{- $_ := set . "labels" (merge .labels (dict "namespace" $root.Release.Namespace "statefulset" (include "streambus.name" $root))) }}
+{{- end }}
+{{- end }}
+{{- toYaml $alerts }}
+{{- end }}
+
 {{/* A hook that runs one `streambus cluster` command. Argument: (dict "root" $ "name" NAME "hook" HOOK "args" LIST). */}}
 {{- define "streambus.job" -}}
-{{- $v := .root.Values -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -158,38 +213,13 @@ spec:
           image: {{ include "streambus.image" .root }}
           args: {{ concat (list "cluster" .name) .args | toStrings | toJson }}
           env:
-            - name: POD_NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - name: STREAMBUS_BOOTSTRAP_SERVERS
-              value: {{ include "streambus.seeds" (list .root 9092) }}
-            {{- if $v.tls.secretName }}
-            - name: STREAMBUS_TLS_CA
-              value: /etc/streambus/tls/ca.crt
-            {{- end }}
-            {{- if $v.users.secretName }}
-            - name: STREAMBUS_SASL_USER
-              value: {{ quote $v.users.admin }}
-            - name: STREAMBUS_SASL_PASSWORD_FILE
-              value: /etc/streambus/users/admin-password
-            {{- end }}
+            {{- include "streambus.clientEnv" .root | nindent 12 }}
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 512Mi}
           {{- include "streambus.containerSecurity" . | nindent 10 }}
           volumeMounts:
-            {{- if $v.tls.secretName }}
-            - {name: tls, mountPath: /etc/streambus/tls, readOnly: true}
-            {{- end }}
-            {{- if $v.users.secretName }}
-            - {name: users, mountPath: /etc/streambus/users, readOnly: true}
-            {{- end }}
+            {{- include "streambus.clientMounts" .root | nindent 12 }}
       volumes:
-        {{- with $v.tls.secretName }}
-        - name: tls
-          {{ include "streambus.trustBundle" $.root | default (printf "secret: {secretName: %s, items: [{key: ca.crt, path: ca.crt}]}" .) }}
-        {{- end }}
-        {{- with $v.users.secretName }}
-        - name: users
-          secret: {secretName: {{ . }}, items: [{key: admin-password, path: admin-password}]}
-        {{- end }}
+        {{- include "streambus.clientVolumes" .root | nindent 8 }}
 {{- end }}

@@ -22,16 +22,5 @@ kind: PrometheusRule
 metadata:
   name: {{ include "streambus.name" . }}
   labels: {{- toYaml $labels | nindent 4 }}
-{{- /* Every metric gets the selector of this release's pods, and every alert the labels that identify the release. */}}
-{{- $name := include "streambus.name" . }}
-{{- $scope := printf "namespace=%q,pod=~\"%s-[0-9]+\"" .Release.Namespace $name }}
-{{- $alerts := .Files.Get "alerts.yml" | fromYaml }}
-{{- range $alerts.groups }}
-{{- range .rules }}
-{{- $scoped := regexReplaceAll `\b(up|(streambus|kafka)_\w+)\b` .expr (printf "${1}{%s}" $scope) | replace "}{" "," }}
-{{- $_ := set . "expr" $scoped }}
-{{- $_ := set . "labels" (merge .labels (dict "namespace" $.Release.Namespace "statefulset" $name)) }}
-{{- end }}
-{{- end }}
-spec: {{- toYaml $alerts | nindent 2 }}
+spec: {{- include "streambus.rules" (list . "alerts.yml" (printf "pod=~\"%s-[0-9]+\"" (include "streambus.name" .))) | nindent 2 }}
 {{- end }}
