@@ -322,6 +322,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.tasks.every(time.Second, b.descriptors.warn)
 	deadLetterTopics := &deadLetterMonitor{coordination: &b.coordinators}
 	b.tasks.everyWithContext(deadLettersInterval, deadLetterTopics.round)
+	b.tasks.run((&foreignTransactions{topics: b.topics, now: b.now, log: b.o.Logger}).run)
 	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}

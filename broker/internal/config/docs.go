@@ -107,7 +107,7 @@ restarts, until ` + "`streambus config unset`" + ` removes it. ` + "`streambus c
 const topicsHead = `# Topic settings
 
 Set them when you create a topic, or change them later; no restart is needed. A setting that is not set follows the broker
-setting named in its entry.
+setting named in its entry, unless the topic has a default of its own.
 
 `
 

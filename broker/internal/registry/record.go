@@ -73,8 +73,8 @@ type (
 		Version int32  `json:"version"`
 	}
 	storedMarks struct {
-		Highest  map[string]int32 `json:"highestIds"`
-		Restores int32            `json:"restores,omitempty"` // whose lost IDs they include
+		Highest map[string]int32 `json:"highestIds"`
+		losses                   // whose IDs they include
 	}
 )
 

@@ -20,7 +20,7 @@ type state struct {
 	highest  map[string]int32 // the highest ID that each context ever had
 	marked   map[string]int32 // what the log has under marksKey
 	unmarked bool             // compaction may remove the last trace of an ID above marked
-	restores int32            // of the cluster, for which IDs were skipped
+	lost     losses           // for which IDs were skipped
 
 	spellings map[key][]string // of a key, whose last record is not a tombstone (R5)
 	orphans   map[key]struct{} // deleted keys that still have such spellings; compaction would bring them back
@@ -85,7 +85,7 @@ func (s *state) apply(e event) {
 	}
 	if e.key.kind == kindNoop {
 		s.mark(e.marks.Highest)
-		s.restores = max(s.restores, e.marks.Restores)
+		s.lost = s.lost.union(e.marks.losses)
 		return
 	}
 	s.spell(e)

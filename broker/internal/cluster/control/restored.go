@@ -12,7 +12,7 @@ import (
 // A restore begins with one broker, and leaves the old cluster's shape in these settings. The controller deletes each once it
 // has reached it, and an operator may do so earlier.
 const (
-	RestoredFactorKey  = "remote.restore.replication.factor" // of a topic
+	RestoredFactorKey  = "remote.restore.replication.factor" // a topic default
 	RestoredBrokersKey = "remote.restore.brokers"            // cluster-wide
 )
 
@@ -70,7 +70,7 @@ func (r Policy) FinishRestore(i *meta.Image) (changes []meta.Change) {
 	for t := range i.Topics.Values() {
 		factor := RestoredFactor(t)
 		if factor > 0 && !slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return at.Factor() < factor }) {
-			changes = append(changes, meta.SetTopicSettings(t.ID, withoutKey(t.Settings, RestoredFactorKey)))
+			changes = append(changes, meta.SetTopicSettings(t.ID, meta.WithoutSetting(t.Settings, RestoredFactorKey)))
 		}
 		balance = balance && factor == 0 && !slices.ContainsFunc(t.Replicas, moving)
 	}

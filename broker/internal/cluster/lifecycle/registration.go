@@ -31,6 +31,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
 	}
 	b.Features[meta.DeletionGuard] = meta.Range{Max: 1}
+	b.Features[meta.TopicDefaults] = meta.Range{Max: 1}
 	b.Features[meta.GroupACLs] = meta.Range{Max: 1}
 	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
 	b.Features[meta.LogElections] = meta.Range{Max: 1}

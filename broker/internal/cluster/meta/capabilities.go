@@ -30,6 +30,10 @@ const ShareBacklogs = "streambus.share.backlogs"
 // partitions that it leads.
 const ReplicaVerification = "streambus.replica.verification"
 
+// TopicDefaults is the capability of a broker to keep topic defaults, to abort the open transactions of a former mirror
+// topic, and to skip schema IDs after a takeover.
+const TopicDefaults = "streambus.topic.defaults"
+
 // Has reports whether a broker's release has a capability. A nil Broker has none.
 func (b *Broker) Has(capability string) bool { return b != nil && b.Features[capability].Max > 0 }
 

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -11,14 +12,50 @@ import (
 // ErrOffsetMismatch reports that a mirrored batch does not continue the log.
 var ErrOffsetMismatch = errors.New("the mirrored batch does not continue the log")
 
+// ErrNoMirror reports mirrored batches for a topic that is not, or no longer, a mirror topic.
+var ErrNoMirror = errors.New("cannot mirror into a topic without mirror.enable=true")
+
+// AbortForeign aborts the open transactions of other clusters' producers, if this broker leads and mirrors reports
+// false. It returns those whose markers it has appended, and does not wait for replication: a leader that lacks a marker
+// appends its own. Errors: those of Leadership.Append and AppendMarker.
+func (l Leader) AbortForeign(mirrors func() bool, now time.Time) (aborted []engine.ProducerState, err error) {
+	lead, ok := l.Leadership() // first, so that the setting is at least as new as the leader epoch
+	if !ok {
+		return nil, nil
+	}
+	l.mirroring.Lock()
+	defer l.mirroring.Unlock()
+	if mirrors() {
+		return nil, nil
+	}
+	for _, p := range l.log.Producers() {
+		if !p.ID.Foreign() || p.TxnStart < 0 {
+			continue
+		}
+		if _, err := l.AppendMarker(p.ID, p.Epoch, false, func() error {
+			_, err := lead.Append(batch.EndTxnMarker(batch.Abort, p.ID, p.Epoch, max(p.Coordinator, 0), now), nil, nil)
+			return err
+		}); err != nil {
+			return aborted, err
+		}
+		aborted = append(aborted, p)
+	}
+	return aborted, nil
+}
+
 // AppendMirrored appends consecutive batches of another cluster at their original offsets, with their timestamps, and
 // with producer IDs that this cluster never assigns. It skips batches that the log already has, so a mirror may retry.
 // It accepts gaps, which compaction and retention leave, except after a batch.Precondition. The caller has checked the
-// CRCs and keeps ownership of batches. w completes when all batches are committed.
-// Errors: ErrOffsetMismatch, ErrNotLeader, ErrNotEnoughReplicas, the engine's; w is not called then.
-func (l Leader) AppendMirrored(batches []byte, w Waiter) error {
+// CRCs and keeps ownership of batches. mirrors says whether the topic is a mirror topic. w completes when all batches are
+// committed. Errors: ErrNoMirror, ErrOffsetMismatch, ErrNotLeader, ErrNotEnoughReplicas, the engine's; w is not called
+// then.
+func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) error {
+	l.mirroring.Lock()
+	defer l.mirroring.Unlock()
 	r := l.role.Load()
 	switch {
+	case !mirrors():
+		return ErrNoMirror
 	case !r.Leads():
 		return ErrNotLeader
 	case len(r.ISR) < r.effectiveMinISR():

@@ -33,7 +33,7 @@ func TestAppendMirroredLosesLeadership(t *testing.T) {
 				b.Stamp(7, 1) // the source has deleted its first records
 				held.Store(true)
 				w, done := newWaiter(), make(chan error, 1)
-				go func() { done <- (Leader{p}).AppendMirrored(b, w) }()
+				go func() { done <- (Leader{p}).AppendMirrored(b, func() bool { return true }, w) }()
 				synctest.Wait()
 				ends(p)
 				if len(done) > 0 {

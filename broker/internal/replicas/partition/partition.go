@@ -23,6 +23,7 @@ type Partition struct {
 	Traffic       Traffic
 	verifications verifications
 	gate          appendGate
+	mirroring     sync.Mutex // keeps mirrored batches from following the markers of AbortForeign
 
 	mu             sync.Mutex
 	core           Core

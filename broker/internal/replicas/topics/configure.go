@@ -57,11 +57,18 @@ type Resource struct {
 type target struct {
 	table     []config.Def
 	overrides map[string]string
-	current   func(name string) config.Value
+	apply     func(base map[string]string, changes []config.Change) (map[string]string, error) // a nil base replaces all
 	check     func(next map[string]string) (fault string)
 	class     error // wraps what check reports, to get Kafka's error code
 	set       func(ctx context.Context, next map[string]string) error
 	describe  func(names []string) []config.Entry
+}
+
+// applier returns target.apply for a resource whose stored settings are just its overrides.
+func applier(table []config.Def, current func(string) config.Value) func(map[string]string, []config.Change) (map[string]string, error) {
+	return func(base map[string]string, changes []config.Change) (map[string]string, error) {
+		return config.Apply(table, base, current, changes)
+	}
 }
 
 // Configs describes, validates and applies dynamic settings. It is safe for concurrent use.
@@ -106,9 +113,11 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	v := c.live.View()
 	return &target{
 		table: config.TopicDefs, overrides: latest.Settings, class: ErrSetting,
-		current: func(name string) config.Value { return v.Topic(withDefaults(v, latest), name) },
+		apply: func(base map[string]string, changes []config.Change) (map[string]string, error) {
+			return alteredSettings(v, c.store.Image(), latest, changes, base == nil)
+		},
 		check: func(next map[string]string) string {
-			fault := v.CheckTopic(next)
+			fault := checkSettings(v, c.store.Image(), latest.Settings, next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
 				fault = "the cleanup.policy of an internal topic must be compact"
 			}
@@ -133,7 +142,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	}
 	i := c.store.Image()
 	t := &target{
-		table: config.Defs, overrides: i.BrokerSettings[node], current: v.Value, class: ErrChange,
+		table: config.Defs, overrides: i.BrokerSettings[node], apply: applier(config.Defs, v.Value), class: ErrChange,
 		check: func(next map[string]string) string {
 			own, cluster := next, i.BrokerSettings[meta.EveryBroker]
 			if node == meta.EveryBroker {
@@ -187,7 +196,7 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	v, own := c.live.View(), c.store.Image().GroupSettings[name]
 	return &target{
 		table: config.GroupDefs, overrides: own, class: ErrSetting,
-		current: func(key string) config.Value { return v.Group(own, key) },
+		apply: applier(config.GroupDefs, func(key string) config.Value { return v.Group(own, key) }),
 		check: func(next map[string]string) string {
 			return cmp.Or(v.CheckGroup(next), checkShareChange(v, c.store.Image(), v.Share(own), v.Share(next)),
 				c.catalog.checkDeadLetterName(own[DeadLetterTopic], next[DeadLetterTopic]))
@@ -207,9 +216,9 @@ func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
 	return t.describe(names), nil
 }
 
-// Effective returns the settings that a topic with these overrides would have.
-func (c *Configs) Effective(own map[string]string) []config.Entry {
-	return c.live.View().DescribeTopic(own, nil)
+// Effective returns the settings that a topic would have.
+func (c *Configs) Effective(s Spec) []config.Entry {
+	return describeSettings(c.live.View(), &meta.Topic{Name: s.Name, Settings: meta.StoredSettings(s.Settings)}, nil)
 }
 
 // Alter replaces all overrides of a resource with next, in which a nil value is an error. The change is in effect when
@@ -221,7 +230,7 @@ func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string
 		for _, name := range slices.Sorted(maps.Keys(next)) {
 			changes = append(changes, config.Change{Name: name, Op: config.OpSet, Value: next[name]})
 		}
-		return config.Apply(t.table, nil, t.current, c.notices.withoutRemoved(changes))
+		return t.apply(nil, c.notices.withoutRemoved(changes))
 	})
 }
 
@@ -234,7 +243,7 @@ func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[st
 		own := map[string]string{}
 		maps.Copy(own, lists)
 		maps.Copy(own, t.overrides) // an override may have been set since lists was read
-		return config.Apply(t.table, own, t.current, c.notices.withoutRemoved(changes))
+		return t.apply(own, c.notices.withoutRemoved(changes))
 	})
 }
 

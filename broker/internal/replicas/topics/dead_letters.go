@@ -87,7 +87,7 @@ func DeadLetterFault(v *config.View, i *meta.Image, s config.Share, consumed boo
 	case t == nil && v.Bool(DeadLetterCreate):
 	case t == nil:
 		return "missing", fmt.Sprintf("the topic does not exist; create it with %s=true", DeadLetterEnable)
-	case v.Topic(t.Settings, "mirror.enable").On:
+	case v.Topic(t.Settings, mirrorKey).On:
 		return "mirrored", "the topic accepts no dead letters while it is a mirror; cut over before the workers start"
 	case consumed:
 		return "consumed", "the group consumes the topic, so a letter that fails again stays unfinished; read it with another group"

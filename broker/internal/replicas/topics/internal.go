@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -52,7 +53,8 @@ func withDefaults(v *config.View, t *meta.Topic) map[string]string {
 // default, so that tools do not take it for an override.
 func describeSettings(v *config.View, t *meta.Topic, names []string) []config.Entry {
 	settings := withDefaults(v, t)
-	entries := v.DescribeTopic(settings, names)
+	entries := showDefaults(v.DescribeTopic(settings, names), t.Settings, names)
+	entries = slices.DeleteFunc(entries, func(e config.Entry) bool { return e.Name == takeoversKey && t.Name != SchemasTopic })
 	for i, e := range entries {
 		if e.Name == minISRKey && len(settings) > len(t.Settings) {
 			entries[i].Origin = config.FromDefault

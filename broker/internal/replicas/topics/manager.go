@@ -93,7 +93,9 @@ func (m *Manager) Check(s *Spec) error {
 	}
 	s.Settings = maps.Clone(s.Settings)
 	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return m.notices.removed(name) })
-	if fault := cmp.Or(m.live.View().CheckTopic(s.Settings), m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
+	s.Settings = meta.StoredSettings(s.Settings)
+	if fault := cmp.Or(checkSettings(m.live.View(), m.store.Image(), nil, s.Settings),
+		m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
 	partitions := cmp.Or(len(s.Assigned), s.Partitions)
@@ -174,6 +176,13 @@ func (m *Manager) Delete(ctx context.Context, id meta.UUID) error {
 	}
 	defer release()
 	return m.backend.delete(ctx, id)
+}
+
+// Mirrors reports whether a topic is a mirror topic in the newest metadata, which Topic.Mirror may lag. That metadata is
+// never older than the roles of the topic's partitions.
+func (m *Manager) Mirrors(id meta.UUID) bool {
+	t := m.store.Image().ByID.Get(id)
+	return t != nil && m.live.View().Topic(t.Settings, mirrorKey).On
 }
 
 // Close stops following the metadata and fails the waiters on all partitions.

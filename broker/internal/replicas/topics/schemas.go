@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -13,7 +14,10 @@ import (
 // schema.registry.managed hands it to the built-in one.
 const SchemasTopic = "_schemas"
 
-const managedKey = "schema.registry.managed"
+const (
+	managedKey   = "schema.registry.managed"
+	takeoversKey = "schema.registry.takeovers"
+)
 
 // ErrManaged reports an operation that could corrupt the built-in schema registry (Kafka: POLICY_VIOLATION).
 var ErrManaged = fmt.Errorf("%w: %s belongs to the built-in schema registry; to release it, set %s=false on the topic",
@@ -21,7 +25,20 @@ var ErrManaged = fmt.Errorf("%w: %s belongs to the built-in schema registry; to 
 
 // Managed reports whether the built-in schema registry is the only writer of a topic.
 func Managed(v *config.View, t *meta.Topic) bool {
-	return t.Name == SchemasTopic && v.Topic(t.Settings, managedKey).On && !v.Topic(t.Settings, "mirror.enable").On
+	return t.Name == SchemasTopic && v.Topic(t.Settings, managedKey).On && !v.Topic(t.Settings, mirrorKey).On
+}
+
+// Takeovers returns how often SchemasTopic has been cut over without verification.
+func Takeovers(v *config.View, t *meta.Topic) int32 {
+	return int32(v.Topic(t.Settings, takeoversKey).Num)
+}
+
+// countTakeover returns a topic's next stored settings, with one more takeover if they end the mirroring of SchemasTopic.
+func countTakeover(v *config.View, t *meta.Topic, next map[string]string) map[string]string {
+	if t.Name != SchemasTopic || !v.Topic(t.Settings, mirrorKey).On || v.Topic(next, mirrorKey).On {
+		return next
+	}
+	return meta.WithDefault(next, takeoversKey, strconv.Itoa(int(Takeovers(v, t))+1))
 }
 
 // AllowsUncleanElection reports whether the controller may elect an out-of-sync replica on its own.
@@ -51,6 +68,9 @@ func schemaRulesOf(v *config.View, set map[string]string) SchemaRules {
 // checkSchemaSettings returns what is wrong with a topic's settings for the schema registry, or "".
 func checkSchemaSettings(v *config.View, i *meta.Image, name string, partitions int, set map[string]string) string {
 	managed, rules := v.Topic(set, managedKey).On, schemaRulesOf(v, set)
+	if _, counts := set[takeoversKey]; counts && name != SchemasTopic {
+		return fmt.Sprintf("%s applies only to the topic %s", takeoversKey, SchemasTopic)
+	}
 	if !managed && !rules.Enabled() {
 		return ""
 	}
@@ -78,8 +98,12 @@ func (m *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
 	if t := m.Topic(SchemasTopic); t != nil {
 		return t, nil
 	}
+	managed := managedKey
+	if hasTopicDefaults(m.store.Image()) {
+		managed = meta.DefaultPrefix + managedKey
+	}
 	t, err := m.Create(ctx, Spec{Name: SchemasTopic, Internal: true, Partitions: 1, Settings: map[string]string{
-		managedKey: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
+		managed: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
 	}})
 	if other := m.Topic(SchemasTopic); other != nil { // also if a concurrent request created it
 		return other, nil

@@ -48,7 +48,7 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
 	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
 	// delete records that the source still serves.
-	if slices.Contains(policy, "delete") && !v.Topic(set, "mirror.enable").On {
+	if slices.Contains(policy, "delete") && !v.Topic(set, mirrorKey).On {
 		o.RetentionBytes = max(num("retention.bytes"), 0)
 		o.RetentionTime = limit(num("retention.ms"))
 	}

@@ -98,7 +98,7 @@ func newTopic(v *config.View, i *meta.Image, t *meta.Topic, slots []slot) *Topic
 		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), slots: slots,
 		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, DeadLetters: v.Topic(t.Settings, DeadLetterEnable).On,
 		options: options, Tier: tier,
-		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, "mirror.enable").On,
+		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, mirrorKey).On,
 	}
 }
 

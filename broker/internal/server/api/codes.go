@@ -154,7 +154,7 @@ var codes = []struct {
 	{errNameOrID, wire.CodeInvalidRequest},
 	{errIsolation, wire.CodeInvalidRequest},
 	{errMirrored, wire.CodePolicyViolation},
-	{errNoMirror, wire.CodePolicyViolation},
+	{partition.ErrNoMirror, wire.CodePolicyViolation},
 	{partition.ErrOffsetMismatch, wire.CodeOffsetOutOfRange},
 	{errPartitionTwice, wire.CodeInvalidRequest},
 	{errCursor, wire.CodeInvalidRequest},

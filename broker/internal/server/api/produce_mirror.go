@@ -14,10 +14,7 @@ import (
 // WRITE on it is the permission to fill mirror topics.
 const MirrorID = "__streambus_mirror"
 
-var (
-	errMirrored = errors.New("cannot produce to a mirror topic before `streambus mirror cutover`")
-	errNoMirror = errors.New("cannot mirror into a topic without mirror.enable=true")
-)
+var errMirrored = errors.New("cannot produce to a mirror topic before `streambus mirror cutover`")
 
 // appendAllMirrored appends a mirror's batches. Unlike a producer, a mirror may send many per partition, including
 // control batches.
@@ -54,7 +51,7 @@ func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceR
 		return err
 	}
 	if !topic.Mirror {
-		return errNoMirror
+		return partition.ErrNoMirror
 	}
 	for rest := part.Records; len(rest) > 0; {
 		b, err := batch.First(rest)
@@ -68,7 +65,8 @@ func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceR
 	}
 	a.p.remaining.Add(1)
 	a.to = to
-	if err := (partition.Leader{Partition: to}).AppendMirrored(part.Records, a); err != nil {
+	mirrors := func() bool { return r.s.Topics.Mirrors(topic.ID) }
+	if err := (partition.Leader{Partition: to}).AppendMirrored(part.Records, mirrors, a); err != nil {
 		a.to = nil
 		a.p.remaining.Add(-1)
 		return err

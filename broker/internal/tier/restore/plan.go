@@ -143,9 +143,7 @@ func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 	}
 	for t := range p.Backup.Image.Topics.Values() {
 		if factor := formerFactor(t); factor > 1 && t.Name != topics.TransactionsTopic {
-			settings := map[string]string{}
-			maps.Copy(settings, t.Settings)
-			settings[control.RestoredFactorKey] = strconv.Itoa(factor)
+			settings := meta.WithDefault(t.Settings, control.RestoredFactorKey, strconv.Itoa(factor))
 			changes = append(changes, meta.SetTopicSettings(t.ID, settings))
 		}
 	}

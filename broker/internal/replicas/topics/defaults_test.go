@@ -1,0 +1,75 @@
+package topics
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/config"
+)
+
+func pairs(text string) map[string]string {
+	all := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		all[key] = value
+	}
+	return all
+}
+
+func TestAlteredSettings(t *testing.T) {
+	static, err := config.Load(config.Sources{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := config.NewLive(static).View()
+	for name, c := range map[string]struct {
+		topic, before, changes string // a change without a value deletes
+		replace, oldBroker     bool
+		want                   string // declared settings, or else "refused"
+	}{
+		"a default survives the deletion of its setting": {before: "default.retention.ms=-1", changes: "retention.ms", want: "default.retention.ms=-1"},
+		"and a replacement of all overrides": {before: "default.retention.ms=-1 segment.ms=5", changes: "flush.ms=1", replace: true,
+			want: "default.retention.ms=-1 flush.ms=1"},
+		"an override keeps the default": {before: "default.retention.ms=-1", changes: "retention.ms=5", want: "default.retention.ms=-1 retention.ms=5"},
+		"a default is deleted by name":  {before: "default.retention.ms=-1", changes: "default.retention.ms"},
+		"a hidden default is checked":   {before: "retention.ms=5", changes: "default.retention.ms=soon", want: "refused"},
+		"an old mirror goes on":         {before: "mirror.enable=true", changes: "mirror.enable", want: "default.mirror.enable=true"},
+		"also after a replacement":      {before: "mirror.enable=true", replace: true, want: "default.mirror.enable=true"},
+		"a manual cutover stands":       {before: "default.mirror.enable=true mirror.enable=false", changes: "mirror.enable", want: "default.mirror.enable=false"},
+		"a cutover of an old mirror":    {before: "mirror.enable=true", changes: "mirror.enable default.mirror.enable=false", want: "default.mirror.enable=false"},
+		"a restore goes on": {before: "remote.restore.replication.factor=3", changes: "remote.restore.replication.factor",
+			want: "default.remote.restore.replication.factor=3"},
+		"a takeover is counted": {topic: SchemasTopic, before: "mirror.enable=true", changes: "mirror.enable=false",
+			want: "mirror.enable=false default.schema.registry.takeovers=1"},
+		"unless it is verified": {topic: SchemasTopic, before: "mirror.enable=true", changes: "mirror.enable=false default.schema.registry.takeovers=0",
+			want: "mirror.enable=false default.schema.registry.takeovers=0"},
+		"an old broker prevents defaults": {changes: "default.retention.ms=-1", oldBroker: true, want: "refused"},
+		"but no other change":             {before: "default.retention.ms=-1", changes: "segment.ms=5", oldBroker: true, want: "default.retention.ms=-1 segment.ms=5"},
+		"nor a cutover": {topic: SchemasTopic, before: "mirror.enable=true", changes: "mirror.enable=false", oldBroker: true,
+			want: "mirror.enable=false"},
+	} {
+		image := &meta.Image{}
+		if c.oldBroker {
+			image.Registered = map[int32]*meta.Broker{1: {}}
+		}
+		var changes []config.Change
+		for key, value := range pairs(c.changes) {
+			change := config.Change{Name: key, Value: &value}
+			if value == "" {
+				change.Op = config.OpDelete
+			}
+			changes = append(changes, change)
+		}
+		before := meta.StoredSettings(pairs(c.before))
+		next, err := alteredSettings(v, image, &meta.Topic{Name: c.topic, Settings: before}, changes, c.replace)
+		got, fault := meta.DeclaredSettings(next), checkSettings(v, image, before, next)
+		if fault != "" {
+			got = pairs("refused")
+		}
+		if err != nil || !maps.Equal(got, pairs(c.want)) {
+			t.Errorf("%s: got %v (%v, %s), want %s", name, got, err, fault, c.want)
+		}
+	}
+}
