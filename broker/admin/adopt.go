@@ -54,8 +54,14 @@ func (c *Client) checkAdoptable(ctx context.Context) error {
 	return nil
 }
 
+// setSchemasManaged sets a topic default, which topic managers and MirrorMaker leave alone, or else an override.
 func (c *Client) setSchemasManaged(ctx context.Context, dryRun bool) error {
-	if _, err := c.AlterSettings(ctx, schemasTopic, map[string]string{"schema.registry.managed": "true"}, nil, dryRun); err != nil {
+	const managed = "schema.registry.managed"
+	_, err := c.AlterSettings(ctx, schemasTopic, map[string]string{"default." + managed: "true"}, []string{managed}, dryRun)
+	if errors.Is(err, kerr.InvalidConfig) { // perhaps the release has no topic defaults
+		_, err = c.AlterSettings(ctx, schemasTopic, map[string]string{managed: "true"}, nil, dryRun)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot adopt _schemas: %w", err)
 	}
 	return nil

@@ -76,6 +76,7 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 		one.ConfigNames = keys
 	}
 	req.Resources = append(req.Resources, one)
+	req.IncludeSynonyms = of.Topic != "" && len(keys) == 0 && !all // a topic's own defaults are among them
 	what := "settings of " + of.String()
 	var resp *kmsg.DescribeConfigsResponse
 	var err error
@@ -95,6 +96,11 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 		for _, s := range r.Configs {
 			byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig ||
 				s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic+of.Group != ""
+			for _, own := range s.ConfigSynonyms {
+				if own.Name == "default."+s.Name && req.IncludeSynonyms {
+					rows = append(rows, Setting{of.String(), own.Name, deref(own.Value, ""), own.Source.String(), false, false})
+				}
+			}
 			if len(keys) == 0 && !all && byDefault {
 				continue
 			}

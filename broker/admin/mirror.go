@@ -18,7 +18,7 @@ type MirrorOptions struct {
 	ACLs     bool     // mirror ACLs too
 	Quotas   bool     // mirror client quotas too
 	Until    bool     // end when the target has caught up with an idle source, and verify
-	Force    bool     // Cutover proceeds despite differences
+	Force    bool     // Cutover proceeds despite differences, or without a source that does not answer
 
 	// Deprecated: Use ACLs.
 	Rules bool

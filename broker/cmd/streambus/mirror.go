@@ -81,8 +81,12 @@ func (m *mirrorFlags) cutoverCommand() *cobra.Command {
 verifies as ` + "`streambus mirror verify`" + ` does, and prints that table to stderr. If nothing differs, the topics accept producers
 from then on, and transactions that the source's producers have left open are aborted. Otherwise no topic is cut over.
 
-The schema registry's topic _schemas is cut over only if --topic selects it. Do that last, once the old registry is read-only.`,
-		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'",
+The schema registry's topic _schemas is cut over only if --topic selects it. Do that last, once the old registry is read-only.
+
+If the source does not answer within --timeout, --force cuts over without it: the topics that were mirrored from it, with _schemas if
+its registry was the built-in one. The table then says what is uncertain. Keep clients away from the source if it returns.`,
+		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'\n" +
+			"  streambus mirror cutover --from primary-1:9092 --force   # the source is lost",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			m.o.Report = func(checks []admin.MirrorCheck) {
 				stderr := &cobra.Command{}
@@ -95,7 +99,7 @@ The schema registry's topic _schemas is cut over only if --topic selects it. Do 
 			return printResult(c, &m.remote, done, err)
 		}),
 	}
-	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite the differences that verification finds")
+	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite all differences, or without a source that does not answer")
 	return c
 }
 

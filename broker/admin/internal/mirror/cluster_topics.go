@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,6 +43,7 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 	failures := c.perTopic(slices.Sorted(maps.Keys(topics)), readBatch, "describe the settings of", "DESCRIBE_CONFIGS",
 		func(names []string, done func(string, int16, *string)) error {
 			req := kmsg.NewPtrDescribeConfigsRequest()
+			req.IncludeSynonyms = true // topic defaults are among them
 			for _, name := range names {
 				req.Resources = append(req.Resources,
 					kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
@@ -53,7 +55,7 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 			for _, r := range resp.Resources {
 				done(r.ResourceName, r.ErrorCode, r.ErrorMessage)
 				if t := topics[r.ResourceName]; t != nil {
-					t.settings = settingsOf(r.Configs, resp.Version)
+					t.settings = settingsOf(r.Configs, resp.Version).translated()
 				}
 			}
 			return nil
@@ -68,6 +70,11 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig, version in
 	for _, c := range configs {
 		if c.Value != nil {
 			s[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig || version == 0 && !c.IsDefault}
+		}
+		for _, synonym := range c.ConfigSynonyms {
+			if name, ok := strings.CutPrefix(synonym.Name, defaultPrefix); ok && name == c.Name && synonym.Value != nil {
+				s[synonym.Name] = setting{value: *synonym.Value}
+			}
 		}
 	}
 	return s
@@ -100,6 +107,43 @@ func (c *Cluster) createTopics(ctx context.Context, partitions map[string]int, r
 			}
 			return nil
 		})
+}
+
+// createMirrorTopics is createTopics for mirror topics.
+func (c *Cluster) createMirrorTopics(ctx context.Context, partitions map[string]int, replicas int, set map[string]string) map[string]error {
+	with := func(key string) map[string]string {
+		all := map[string]string{key: "true"}
+		maps.Copy(all, set)
+		return all
+	}
+	failures := c.createTopics(ctx, partitions, replicas, with(defaultPrefix+mirrorEnable))
+	again := map[string]int{}
+	for name, err := range failures {
+		if errors.Is(err, kerr.InvalidConfig) { // the release has no topic defaults
+			again[name] = partitions[name]
+			delete(failures, name)
+		}
+	}
+	maps.Copy(failures, c.createTopics(ctx, again, replicas, with(mirrorEnable)))
+	return failures
+}
+
+// keepsDefaults returns false if the cluster refuses topic defaults, because a broker's release has none. It asks about
+// an existing topic, and changes nothing.
+func (c *Cluster) keepsDefaults(ctx context.Context, topic string) bool {
+	probe := settingsPlan{set: map[string]string{defaultPrefix + "preallocate": "false"}}
+	return !errors.Is(c.alterSettings(ctx, map[string]settingsPlan{topic: probe}, true)[topic], kerr.InvalidConfig)
+}
+
+// alterState is alterSettings for plans from withState. On a cluster without topic defaults it sets overrides.
+func (c *Cluster) alterState(ctx context.Context, plans map[string]settingsPlan) map[string]error {
+	if names := slices.Sorted(maps.Keys(plans)); len(names) > 0 && !c.keepsDefaults(ctx, names[0]) {
+		plans = maps.Clone(plans)
+		for name, p := range plans {
+			plans[name] = p.asOverrides(nil)
+		}
+	}
+	return c.alterSettings(ctx, plans, false)
 }
 
 // growTopics raises the partition counts of topics.

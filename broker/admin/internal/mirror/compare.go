@@ -136,7 +136,7 @@ func compareCutOver(t *topic, e evidence) Check {
 
 // compareSettings returns a row for each visible setting that differs, or one row for all.
 func compareSettings(t *topic) (checks []Check) {
-	source, compared := t.source.settings.modernized(), 0
+	source, compared := t.source.settings, 0
 	for _, key := range visibleSettings {
 		want, ok := source[key]
 		have, known := t.target.settings[key]

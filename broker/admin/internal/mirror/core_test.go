@@ -30,7 +30,8 @@ func TestPlanOffset(t *testing.T) {
 		"deleted on the source":           {source: none, target: 20, claimed: []int64{20}, want: offsetDelete},
 		"equal":                           {source: 20, target: 20, claimed: []int64{20}, want: offsetEqual},
 		"equal without a claim":           {source: 20, target: 20, want: offsetClaim},
-		"beyond the mirrored records":     {source: 101, target: none, want: offsetWait},
+		"beyond the mirrored records":     {source: 101, target: none, want: offsetCommit},
+		"at the mirrored records' end":    {source: 101, target: 100, claimed: []int64{100}, want: offsetWait},
 		"beyond the source's records":     {source: 101, target: none, final: true, want: offsetCommit},
 		"before the target's start":       {source: 7, target: 10, claimed: []int64{10}, want: offsetEqual},
 		"consumed on the target":          {source: 20, target: 90, claimed: []int64{20}, want: offsetKeep},
@@ -51,6 +52,9 @@ func TestPlanOffset(t *testing.T) {
 		g := group{positions: []position{p}, moved: c.moved, targetMembers: c.members}
 		if got := planOffset(p, g.hasMoved(), c.members, c.final); got != c.want {
 			t.Errorf("%s: action %d, want %d", name, got, c.want)
+		}
+		if next := p.next(c.final); !c.final && next.offset > p.targetEnd {
+			t.Errorf("%s: offset %d is out of range", name, next.offset)
 		}
 	}
 }
@@ -124,7 +128,7 @@ func TestStateFormat(t *testing.T) {
 	}
 	got := fmt.Sprint(s.topics[topicKey("t", false)], s.claimed(offsetsKey("c", "g", "t"), topicID{1}, 0), s.moved[movedKey("c", "g")],
 		s.aclsOf("c"), s.aclsOf("other"))
-	if want := "{a c b true [segment.ms] why []} [5 7] true map[ALLOW User:alice READ on TOPIC orders:revoked] map[]"; got != want {
+	if want := "{a c b true [segment.ms] why false [] []} [5 7] true map[ALLOW User:alice READ on TOPIC orders:revoked] map[]"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }
@@ -207,8 +211,8 @@ func TestPlanSettingsOfOldKafka(t *testing.T) {
 		"remote.storage.enable": {"false", false}, "cleanup.policy": {"compact,delete", false}, "flush.messages": {"1", false},
 		"leader.replication.throttled.replicas": {"", false},
 	}
-	got := fmt.Sprint(planSettings(source, target, nil))
-	if want := "{map[message.timestamp.after.max.ms:" + unlimited +
+	got := fmt.Sprint(planSettings(source.translated(), target, nil))
+	if want := "{map[default.message.timestamp.after.max.ms:" + unlimited +
 		"] [] [] [message.format.version=2.8 remote.storage.enable=true]}"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}

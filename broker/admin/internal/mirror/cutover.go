@@ -6,15 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-
-	"github.com/streambus/streambus/engine/batch"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Cutover mirrors until the source is idle, verifies, and then lets producers write to the mirror topics. If
-// verification finds a difference it cuts no topic over, unless Force is set. It returns the topics that it cut over.
+// verification finds a difference it cuts no topic over, unless Force is set; Force also does without a source that does
+// not answer. It returns the topics that it cut over.
 func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string, error) {
 	o.Once = true
 	m := newMirror(source, target, o)
@@ -26,30 +22,25 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 		if observeErr != nil {
 			return nil, observeErr
 		}
-		return nil, errors.Join(err, m.abortOrphans(ctx, namesOf(s.with(statusCutOver))))
+		return nil, errors.Join(err, target.endOrphans(ctx, namesOf(s.with(statusCutOver))))
+	case sourceLost(err) && o.Force:
+		return m.failOver(ctx, err)
+	case sourceLost(err):
+		return nil, fmt.Errorf("no topic was cut over: %w; if the source is lost, --force cuts over without it", err)
 	case err != nil && (v == nil || !o.Force):
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
 
 	// From here on an interrupt would only leave the work half done.
 	ctx = context.WithoutCancel(ctx)
-	plans := map[string]settingsPlan{}
-	for _, t := range v.topics {
-		if t.target != nil && t.target.settings.mirrored() {
-			plans[t.name] = settingsPlan{set: map[string]string{mirrorEnable: "false"}}
-		}
+	opened := m.open(ctx, v.snapshot, v.matches(schemasTopic), false)
+	for _, x := range opened.aborted {
+		m.progress.noteTopic(x.topic, "aborted a transaction that a producer of the source had left open")
 	}
-	failures := target.alterSettings(ctx, plans, false)
-	var done []string
-	var errs []error
-	for _, t := range v.topics {
-		if err := failures[t.name]; err != nil {
-			errs = append(errs, err)
-		} else if _, ok := plans[t.name]; ok {
-			done = append(done, t.name)
-		}
+	if len(opened.topics) == 0 && opened.err != nil {
+		return nil, opened.err
 	}
-	errs = append(errs, m.abortOrphans(ctx, slices.Concat(done, namesOf(v.with(statusCutOver)))))
+	errs := []error{opened.err}
 	var records []entry
 	for _, e := range v.stale() { // Force overrides the refusal, but the cutover has not succeeded
 		e.cutOver = true
@@ -64,7 +55,64 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 	if m.Show != nil {
 		m.Show(m.progress.rows(m.streams), m.progress.takeNotes())
 	}
-	return done, errors.Join(errs...)
+	return opened.topics, errors.Join(errs...)
+}
+
+// opening is the result of mirror.open.
+type opening struct {
+	topics  []string // that accept producers now
+	aborted []orphan
+	adopted bool // the built-in schema registry has taken schemasTopic over
+	err     error
+}
+
+// open records where the mirror topics of a snapshot end, lets producers write to them, and ends the transactions that
+// the source has left open. Unless schemasVerified, the schema registry then skips the IDs that the source may have
+// assigned. With adopt, a built-in registry continues the source's.
+func (m *mirror) open(ctx context.Context, s *snapshot, schemasVerified, adopt bool) (o opening) {
+	var names []string
+	var records []entry
+	plans := map[string]settingsPlan{}
+	for _, t := range s.topics {
+		if t.target == nil || !t.target.settings.mirrored() {
+			continue
+		}
+		r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), SourceCluster: s.sourceCluster, Inherited: true})
+		r.CutoverEnds = endsOf(t.target)
+		names, records, plans[t.name] = append(names, t.name), append(records, entry{topicKey(t.name, false), r}), mirrorPlan(false)
+		switch {
+		case t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name): // an older release skips no IDs
+		case schemasVerified: // the broker counts a takeover unless the request has the count
+			plans[t.name] = plans[t.name].withState(registryTakeovers, t.target.settings[registryTakeovers].value)
+		case adopt && r.Registry:
+			plans[t.name], o.adopted = plans[t.name].withState(registryManaged, "true"), true
+		}
+	}
+	if err := m.store.write(ctx, records); err != nil {
+		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
+	}
+	open, _ := m.target.orphans(ctx, names) // only for the report: endOrphans looks again, and returns the error
+	failures := m.target.alterState(ctx, plans)
+	var errs []error
+	for _, name := range names {
+		if errs = append(errs, failures[name]); failures[name] == nil {
+			o.topics = append(o.topics, name)
+		}
+	}
+	o.aborted = slices.DeleteFunc(open, func(x orphan) bool { return failures[x.topic] != nil })
+	o.err = errors.Join(append(errs, m.target.endOrphans(ctx, slices.Concat(o.topics, namesOf(s.with(statusCutOver)))))...)
+	return o
+}
+
+// endsOf returns the end offset of each partition, or -1 where it is unknown.
+func endsOf(t *side) []int64 {
+	ends := make([]int64, len(t.logs))
+	for i, l := range t.logs {
+		if ends[i] = l.end; l.err != nil {
+			ends[i] = -1
+		}
+	}
+	return ends
 }
 
 func namesOf(topics []*topic) (names []string) {
@@ -105,88 +153,6 @@ func (m *mirror) checkSourceIdle(ctx context.Context, verified []*topic) error {
 	}
 	if err != nil {
 		return fmt.Errorf("the topics are cut over, but the last check failed; run `streambus mirror verify`: %w", err)
-	}
-	return nil
-}
-
-// abortOrphans aborts the transactions that producers of the source have left open in topics that are cut over. No
-// coordinator of the target knows them, so read_committed consumers would wait forever. It cannot precede the cutover:
-// its markers would take offsets that the source may yet use.
-func (m *mirror) abortOrphans(ctx context.Context, topics []string) error {
-	err := retry(ctx, m.target.Timeout, func() error {
-		now, err := m.target.metadata(ctx)
-		if err != nil {
-			return err
-		}
-		var routes []route
-		for _, name := range topics {
-			for _, l := range cmp.Or(now.topics[name], &side{}).logs {
-				if err = cmp.Or(err, l.err); l.err == nil {
-					routes = append(routes, l.route)
-				}
-			}
-		}
-		var mu sync.Mutex
-		perLeader(routes, readBatch, func(leader int32, routes []route) {
-			failure := m.abortOrphansOn(ctx, leader, routes)
-			mu.Lock()
-			defer mu.Unlock()
-			err = cmp.Or(err, failure)
-		})
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("%w; run the cutover again to finish it", err)
-	}
-	return nil
-}
-
-func (m *mirror) abortOrphansOn(ctx context.Context, leader int32, routes []route) error {
-	c := m.target
-	describe := kmsg.NewPtrDescribeProducersRequest()
-	for name, routes := range byTopic(routes) {
-		t := kmsg.DescribeProducersRequestTopic{Topic: name}
-		for _, r := range routes {
-			t.Partitions = append(t.Partitions, r.index)
-		}
-		describe.Topics = append(describe.Topics, t)
-	}
-	producers, err := send[*kmsg.DescribeProducersResponse](ctx, c, c.broker(leader), describe)
-	if err != nil {
-		return c.wrap(err, "look for open transactions", "")
-	}
-	abort := kmsg.NewPtrWriteTxnMarkersRequest()
-	for _, t := range producers.Topics {
-		for _, p := range t.Partitions {
-			if err := codeError(p.ErrorCode, p.ErrorMessage); err != nil {
-				return c.wrap(err, "look for open transactions in "+t.Topic, "READ on topic "+t.Topic)
-			}
-			for _, x := range p.ActiveProducers {
-				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Foreign() {
-					abort.Markers = append(abort.Markers, kmsg.WriteTxnMarkersRequestMarker{
-						ProducerID: x.ProducerID, ProducerEpoch: int16(x.ProducerEpoch), CoordinatorEpoch: max(x.CoordinatorEpoch, 0),
-						Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{p.Partition}}},
-					})
-				}
-			}
-		}
-	}
-	if len(abort.Markers) == 0 {
-		return nil
-	}
-	aborted, err := send[*kmsg.WriteTxnMarkersResponse](ctx, c, c.broker(leader), abort)
-	if err != nil {
-		return c.wrap(err, "abort open transactions", "")
-	}
-	for _, marker := range aborted.Markers {
-		for _, t := range marker.Topics {
-			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					return c.wrap(err, "abort an open transaction in "+t.Topic, "ALTER on the cluster")
-				}
-				m.progress.noteTopic(t.Topic, "aborted a transaction that a producer of the source had left open")
-			}
-		}
 	}
 	return nil
 }

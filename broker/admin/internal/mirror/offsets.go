@@ -43,6 +43,15 @@ func (p position) want() commit {
 	return c
 }
 
+// next is the commit that the target can take now. Unless final says that the source has no further records, it is at
+// most the target's end, because a consumer would find a later offset out of range.
+func (p position) next(final bool) commit {
+	if want := p.want(); final || want.offset <= p.targetEnd {
+		return want
+	}
+	return commit{offset: p.targetEnd}
+}
+
 // foreign reports whether a consumer or an operator, not a mirror, has committed the target's offset.
 func (p position) foreign() bool {
 	switch {
@@ -70,16 +79,15 @@ type offsetAction int
 const (
 	offsetEqual   offsetAction = iota
 	offsetClaim                // equal, but the state does not say that the offset is the mirror's
-	offsetCommit               // commit want on the target
+	offsetCommit               // commit next on the target
 	offsetDelete               // the source has no offset any more
-	offsetWait                 // the records up to the offset are not on the target yet
+	offsetWait                 // the group is at the end of the records that the target has so far
 	offsetKeep                 // the group has moved, and the target's offset stands
 	offsetBlocked              // the source is ahead, but the target refuses commits while the group has members
 	offsetBehind               // the group has consumed on both clusters, and got further on the source
 )
 
-// planOffset decides about one position of a group. An offset beyond the target's end is committed only when final says
-// that the source has no further records, because a consumer would find it out of range.
+// planOffset decides about one position of a group.
 func planOffset(p position, moved, targetMembers, final bool) offsetAction {
 	want := p.want()
 	switch {
@@ -98,7 +106,7 @@ func planOffset(p position, moved, targetMembers, final bool) offsetAction {
 		return offsetBlocked
 	case want == noCommit:
 		return offsetDelete
-	case want.offset > p.targetEnd && !final:
+	case p.next(final) != want && p.target.offset >= p.targetEnd:
 		return offsetWait
 	}
 	return offsetCommit

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,7 +41,9 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	m.reportTopics(s)
 	m.progress.publish(s)
 	if len(s.with(statusMirrored)) > 0 {
-		m.report(m.syncGroups(ctx, s, final))
+		if m.report(m.syncGroups(ctx, s, final)); !m.failback {
+			m.report(m.recordCurrency(ctx, s))
+		}
 		if m.ACLs {
 			m.report(m.syncACLs(ctx, s))
 		}
@@ -70,7 +73,7 @@ func (m *mirror) createTopics(ctx context.Context, s *snapshot) (*snapshot, erro
 	if len(missing)+len(short) == 0 {
 		return s, nil
 	}
-	failures := m.target.createTopics(ctx, missing, m.Replicas, map[string]string{mirrorEnable: "true"})
+	failures := m.target.createMirrorTopics(ctx, missing, m.Replicas, nil)
 	for _, err := range m.target.growTopics(ctx, short) {
 		if !errors.Is(err, kerr.InvalidPartitions) { // another process was faster
 			m.report(err)
@@ -137,10 +140,18 @@ func (m *mirror) retainStreams(s *snapshot) {
 func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 	var entries []entry
 	plans := map[string]settingsPlan{}
+	var keepsDefaults *bool // asked when it first matters
 	for _, t := range s.with(statusMirrored) {
 		r := m.recordOf(t, s.sourceCluster)
 		if r.Diverged == "" && !m.failback {
 			p := planSettings(t.source.settings, t.target.settings, r.Overrides)
+			if p.setsDefaults() && keepsDefaults == nil {
+				keepsDefaults = new(m.target.keepsDefaults(ctx, t.name))
+			}
+			if p.setsDefaults() && !*keepsDefaults {
+				p = p.asOverrides(t.target.settings)
+			}
+			r.Registry = t.name == schemasTopic && t.source.settings[registryManaged].value == "true"
 			maps.DeleteFunc(p.set, func(key, value string) bool { return m.refused[key+"="+value] })
 			if len(p.set)+len(p.unset) > 0 {
 				plans[t.name] = p
@@ -219,9 +230,11 @@ func (m *mirror) dropRefused(ctx context.Context, topic string, p settingsPlan) 
 }
 
 func (m *mirror) noteSettings(t *topic, p settingsPlan) {
-	source := t.source.settings.modernized()
+	source := t.source.settings
 	for key, value := range p.set {
+		key = strings.TrimPrefix(key, defaultPrefix)
 		switch was := t.target.settings[key].value; {
+		case was == value || key == registryTakeovers:
 		case !source[key].override:
 			m.progress.noteTopic(t.name,
 				fmt.Sprintf("set %s=%s, which the source inherits from its brokers; the target had %s", key, value, was))

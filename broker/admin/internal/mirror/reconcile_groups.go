@@ -128,7 +128,7 @@ func planGroup(g *group, targets map[string]*side, sourceCluster, writer string,
 			switch planOffset(p, moved, g.targetMembers, final) {
 			case offsetClaim:
 			case offsetCommit:
-				want := p.want()
+				want := p.next(final)
 				c.commits = append(c.commits, routedCommit{target.logs[p.index].route, want})
 				before[p.index], after[p.index] = append(slices.Clip(own), want.offset), []int64{want.offset}
 			case offsetDelete:

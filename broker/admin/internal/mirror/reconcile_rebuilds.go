@@ -18,7 +18,7 @@ const rebuildPause = time.Minute
 
 // siblingSettings keep every batch of an old copy.
 var siblingSettings = map[string]string{
-	mirrorEnable: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
+	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
 }
 
 // rebuildRun is steps R1 and R2 in the background. Its results may be read once done is closed.
@@ -137,7 +137,7 @@ func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling 
 		return err // without an error, another process was faster
 	}
 	partitions := map[string]int{sibling: len(old.logs)}
-	err = c.createTopics(ctx, partitions, m.Replicas, siblingSettings)[sibling]
+	err = c.createMirrorTopics(ctx, partitions, m.Replicas, siblingSettings)[sibling]
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		if err = c.growTopics(ctx, partitions)[sibling]; errors.Is(err, kerr.InvalidPartitions) {
 			err = nil

@@ -213,7 +213,7 @@ func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) error {
 			pending := t.reversal
 			pending.Pending = t.target.id.String()
 			entries = append(entries, entry{reversalKey(r.primary, t.name), pending})
-			plans[t.name] = settingsPlan{set: map[string]string{mirrorEnable: "true"}}
+			plans[t.name] = mirrorPlan(true)
 		}
 	}
 	if err := r.store.write(ctx, entries); err != nil { // first: no mirror may continue a log that is not compared
@@ -221,7 +221,7 @@ func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) error {
 	}
 	names := slices.Sorted(maps.Keys(plans))
 	err := retry(ctx, r.target.Timeout, func() error {
-		return errors.Join(slices.Collect(maps.Values(r.target.alterSettings(ctx, plans, false)))...)
+		return errors.Join(slices.Collect(maps.Values(r.target.alterState(ctx, plans)))...)
 	})
 	if err == nil {
 		err = retry(ctx, r.target.Timeout, func() error { return r.target.checkFenced(ctx, names) })

@@ -17,7 +17,7 @@ type Options struct {
 	ACLs     bool
 	Quotas   bool
 	Once     bool // end when the target has caught up with an idle source, and verify
-	Force    bool // cut over despite differences
+	Force    bool // cut over despite differences, or without the source
 
 	// Show receives the progress once a second, and each note once. Report receives the verification table. Both run on
 	// the caller's goroutine, and may be nil.

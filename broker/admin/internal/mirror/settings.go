@@ -9,8 +9,16 @@ import (
 	"time"
 )
 
-// mirrorEnable marks a mirror topic. The broker refuses producers until it is false.
-const mirrorEnable = "mirror.enable"
+const (
+	mirrorEnable      = "mirror.enable" // marks a mirror topic; the broker refuses producers until it is false
+	registryManaged   = "schema.registry.managed"
+	registryTakeovers = "schema.registry.takeovers"
+)
+
+// defaultPrefix turns the name of a setting into that of its topic default: a value that the topic inherits in place of
+// the broker's. The mirror keeps in topic defaults whatever is no override on the source, because topic managers delete
+// the overrides that they have not declared, and MirrorMaker copies them.
+const defaultPrefix = "default."
 
 // setting is the effective value of a topic setting.
 type setting struct {
@@ -18,16 +26,22 @@ type setting struct {
 	override bool // set on the topic, not inherited from the broker
 }
 
+// settings are those of a topic by name, and its topic defaults by theirs.
 type settings map[string]setting
 
 func (s settings) mirrored() bool { return s[mirrorEnable].value == "true" }
 
-// cutOver tells a former mirror topic from one that never was: only the former has the override.
-func (s settings) cutOver() bool { return s[mirrorEnable].override && !s.mirrored() }
+// everMirrored reports whether a topic is or was a mirror topic: no other has its own value for mirrorEnable.
+func (s settings) everMirrored() bool {
+	_, own := s[defaultPrefix+mirrorEnable]
+	return own || s[mirrorEnable].override
+}
+
+func (s settings) cutOver() bool { return s.everMirrored() && !s.mirrored() }
 
 // deleteRetention returns for how long a source keeps tombstones and markers, or 0 if it does not tell.
 func (s settings) deleteRetention() time.Duration {
-	ms, _ := strconv.ParseInt(s["delete.retention.ms"].value, 10, 64)
+	ms := number(s["delete.retention.ms"].value)
 	return time.Duration(min(max(ms, 0), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
@@ -43,24 +57,46 @@ const timestampDifference = "message.timestamp.difference.max.ms"
 
 // clusterSpecific reports whether a setting refers to the brokers or the storage of its own cluster.
 func clusterSpecific(key string) bool {
-	return key == mirrorEnable || key == "schema.registry.managed" || strings.HasSuffix(key, ".throttled.replicas") ||
+	return key == mirrorEnable || strings.HasPrefix(key, "schema.registry.") || strings.HasSuffix(key, ".throttled.replicas") ||
 		strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 
-// modernized returns the settings of a source in the terms of Kafka 4.
-func (s settings) modernized() settings {
-	old, ok := s[timestampDifference]
-	if !ok {
-		return s
-	}
+// unlimitedMillis is Kafka's value for a duration without a limit, and redpandaUnlimited is Redpanda's.
+const unlimitedMillis, redpandaUnlimited = "9223372036854775807", "9223372036854"
+
+// otherSpellings are values of other brokers that Kafka refuses, with Kafka's value of the same meaning.
+var otherSpellings = map[[2]string]string{
+	{"delete.retention.ms", "-1"}: unlimitedMillis,
+	{"cleanup.policy", "none"}:    "",
+	{"compression.type", "none"}:  "producer", // Redpanda never recompresses
+}
+
+// translated returns settings in the terms of Kafka 4. A translated value is no override, because no declaration of the
+// topic has it, and a topic manager would delete it.
+func (s settings) translated() settings {
 	s = maps.Clone(s)
-	delete(s, timestampDifference)
-	for _, key := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
-		if v, ok := s[key]; !ok || !v.override && v.value == strconv.Itoa(math.MaxInt64) {
-			s[key] = old
+	if old, ok := s[timestampDifference]; ok {
+		delete(s, timestampDifference)
+		for _, key := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
+			if v, ok := s[key]; !ok || !v.override && v.value == unlimitedMillis {
+				s[key] = setting{value: old.value}
+			}
+		}
+	}
+	for key, v := range s {
+		if value, ok := otherSpellings[[2]string{key, v.value}]; ok {
+			s[key] = setting{value: value}
+		} else if !v.override && v.value == redpandaUnlimited && strings.HasSuffix(key, ".ms") {
+			s[key] = setting{value: unlimitedMillis}
 		}
 	}
 	return s
+}
+
+// number returns 0 for a value that is none.
+func number(value string) int64 {
+	n, _ := strconv.ParseInt(value, 10, 64)
+	return n
 }
 
 // sameValue compares two values of a setting. The order of a list does not matter.
@@ -82,16 +118,50 @@ type settingsPlan struct {
 	unsupported []string // overrides of the source that the target does not have
 }
 
-// planSettings copies the source's overrides, and pins an inherited value only if clients would otherwise see a
-// difference. Inherited durability and tuning settings thus stay the target's. Of the target's other overrides it removes
-// only those that an earlier plan owned.
+// withState returns a plan that also sets a state of the topic, such as mirrorEnable.
+func (p settingsPlan) withState(key, value string) settingsPlan {
+	next := settingsPlan{set: map[string]string{defaultPrefix + key: value}, unset: append(slices.Clip(p.unset), key)}
+	maps.Copy(next.set, p.set)
+	return next
+}
+
+// mirrorPlan makes a topic a mirror topic, or cuts it over. It is for Cluster.alterState.
+func mirrorPlan(mirrored bool) settingsPlan {
+	return settingsPlan{}.withState(mirrorEnable, strconv.FormatBool(mirrored))
+}
+
+func (p settingsPlan) setsDefaults() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(p.set)), func(key string) bool { return strings.HasPrefix(key, defaultPrefix) })
+}
+
+// asOverrides rewrites a plan for a target whose release has no topic defaults.
+func (p settingsPlan) asOverrides(target settings) settingsPlan {
+	set := map[string]string{}
+	p.unset = slices.DeleteFunc(slices.Clone(p.unset), func(key string) bool { _, ok := p.set[defaultPrefix+key]; return ok })
+	for key, value := range p.set {
+		name, isDefault := strings.CutPrefix(key, defaultPrefix)
+		if have, known := target[name]; !isDefault || !known || !sameValue(have.value, value) {
+			set[name] = value
+		}
+	}
+	p.set = set
+	return p
+}
+
+// planSettings copies the source's overrides. An inherited value becomes a topic default only if clients would otherwise
+// see a difference, so inherited durability and tuning settings stay the target's. Of the target's other overrides it
+// removes only those that an earlier plan owned.
 func planSettings(source, target settings, owned []string) settingsPlan {
 	p := settingsPlan{set: map[string]string{}}
-	source = source.modernized()
 	for _, key := range slices.Sorted(maps.Keys(source)) {
 		want := source[key]
 		have, known := target[key]
 		switch {
+		case strings.HasPrefix(key, defaultPrefix):
+		case key == registryTakeovers: // the source may have skipped IDs that its topic does not show yet
+			if known && number(want.value) > number(have.value) {
+				p.set[defaultPrefix+key], p.unset = want.value, append(p.unset, key)
+			}
 		case !known || clusterSpecific(key):
 			if want.override && (!known || key == "remote.storage.enable" && want.value == "true") {
 				p.unsupported = append(p.unsupported, key+"="+want.value)
@@ -102,8 +172,11 @@ func planSettings(source, target settings, owned []string) settingsPlan {
 				p.set[key] = want.value
 			}
 		case slices.Contains(visibleSettings, key):
-			if !sameValue(want.value, have.value) {
-				p.set[key] = want.value
+			if have.override || !sameValue(want.value, have.value) {
+				p.set[defaultPrefix+key] = want.value
+			}
+			if have.override {
+				p.unset = append(p.unset, key)
 			}
 		case have.override && slices.Contains(owned, key):
 			p.unset = append(p.unset, key)
@@ -124,8 +197,7 @@ func presumedOwned(source, target settings) (owned []string) {
 
 // weakens reports whether changing a setting from one value to another makes acknowledged records less durable.
 func weakens(key, from, to string) bool {
-	a, _ := strconv.ParseInt(from, 10, 64)
-	b, _ := strconv.ParseInt(to, 10, 64)
+	a, b := number(from), number(to)
 	switch key {
 	case "min.insync.replicas":
 		return b < a

@@ -34,7 +34,7 @@ func (s *snapshot) with(status topicStatus) (topics []*topic) {
 func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 	source, err := m.source.metadata(ctx)
 	if err != nil {
-		return nil, err
+		return nil, unreachableError{err}
 	}
 	target, err := m.target.metadata(ctx)
 	if err != nil {
@@ -110,7 +110,7 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 		}
 		m.registryDenied = denied(t.source.err)
 	}
-	if m.registryDenied || t.target != nil && t.target.err == nil && !t.target.settings[mirrorEnable].override {
+	if m.registryDenied || t.target != nil && t.target.err == nil && !t.target.settings.everMirrored() {
 		s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
 	}
 }
@@ -126,13 +126,7 @@ func (c *Cluster) probeRead(ctx context.Context, log partitionLog) error {
 // selectTopics pairs the selected topics of the source, and those that were mirrored from it earlier, with the target's.
 func (m *mirror) selectTopics(source, target metadata) *snapshot {
 	s := &snapshot{sourceCluster: source.clusterID}
-	record := func(name string) *topicRecord {
-		r, ok := m.store.topics[topicKey(name, m.failback)]
-		if t := target.topics[name]; !ok || t == nil || t.id.String() != r.TargetID {
-			return nil
-		}
-		return &r
-	}
+	record := func(name string) *topicRecord { return m.store.recordOf(name, target.topics[name], m.failback) }
 	names := m.selection.literals()
 	for name := range source.topics {
 		if m.includes(name) {

@@ -14,6 +14,7 @@ import (
 //	kind     other key fields           value
 //	topic    name, failback             topicRecord
 //	copy     name, partition            copyRecord
+//	current  name                       currency
 //	old      name of the sibling topic  oldCopy
 //	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
 //	moved    cluster, name              true: the group has consumed from the target
@@ -28,6 +29,7 @@ const (
 	kindTopic    = "topic"
 	kindCopy     = "copy"
 	kindOldCopy  = "old"
+	kindCurrency = "current"
 	kindOffsets  = "offsets"
 	kindMoved    = "moved"
 	kindQuota    = "quota"
@@ -60,6 +62,11 @@ type topicRecord struct {
 	Inherited     bool     `json:"inherited,omitempty"` // the topic is older than its state
 	Overrides     []string `json:"overrides,omitempty"` // settings that the mirror has set and may remove
 	Diverged      string   `json:"diverged,omitempty"`  // kept because compaction may remove the evidence
+	Registry      bool     `json:"registry,omitempty"`  // the source's built-in schema registry writes it
+
+	// CutoverEnds are the target's end offsets, by partition, just before the last cutover; -1 if unknown. All records
+	// below them came from the source. A mirror that ran beside a forced cutover may have added more.
+	CutoverEnds []int64 `json:"cutover_ends,omitempty"`
 
 	// Compared has the end offsets at which Reverse found the topic to be a prefix of its source.
 	Compared []int64 `json:"compared,omitempty"`
@@ -93,15 +100,16 @@ type state struct {
 	moved  map[stateKey]bool
 	acls   map[stateKey]aclStatus
 
-	oldCopies map[stateKey]oldCopy
-	quotas    map[stateKey]float64
-	reversals map[stateKey]reversal
+	oldCopies  map[stateKey]oldCopy
+	quotas     map[stateKey]float64
+	reversals  map[stateKey]reversal
+	currencies map[stateKey]currency
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
-		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{},
+		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{}, map[stateKey]currency{},
 	}
 }
 
@@ -122,6 +130,8 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 		return put(s.quotas, key, value)
 	case kindReversal:
 		return put(s.reversals, key, value)
+	case kindCurrency:
+		return put(s.currencies, key, value)
 	case kindMoved:
 		return put(s.moved, key, value)
 	case kindACL:
@@ -157,6 +167,15 @@ func put[V any](m map[stateKey]V, key stateKey, value []byte) error {
 
 func topicKey(name string, failback bool) stateKey {
 	return stateKey{Kind: kindTopic, Name: name, Failback: failback}
+}
+
+// recordOf returns the record of a target topic's current incarnation, or nil.
+func (s *state) recordOf(name string, target *side, failback bool) *topicRecord {
+	r, ok := s.topics[topicKey(name, failback)]
+	if !ok || target == nil || target.id.String() != r.TargetID {
+		return nil
+	}
+	return &r
 }
 
 func copyKey(id partitionID) stateKey {

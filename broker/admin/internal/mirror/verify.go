@@ -26,6 +26,13 @@ func (v *verification) stale() (all []staleError) {
 	return all
 }
 
+// matches reports whether a topic of one partition was found to have the same log on both clusters.
+func (v *verification) matches(topic string) bool {
+	return slices.ContainsFunc(v.checks, func(c Check) bool {
+		return c.Kind == "partition" && c.Name == partitionID{topic, 0}.String() && c.Result == OK
+	})
+}
+
 // Verify compares both clusters and changes nothing. Beside the table it returns ErrDifferent if a consumer or producer
 // would see a difference, or if a check could not be made.
 func Verify(ctx context.Context, source, target *Cluster, o Options) ([]Check, error) {

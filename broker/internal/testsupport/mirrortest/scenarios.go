@@ -26,6 +26,7 @@ var scenarios = []struct {
 	{"compacted", compactedHead, nil},
 	{"tombstones", removedTombstones, nil},
 	{"settings", settingsConverge, []string{"min.insync.replicas=2", "log.retention.check.interval.ms=50"}},
+	{"declared", topicManager, nil},
 	{"replaced", replacedSource, nil},
 	{"stateless", resumesWithoutState, []string{"min.insync.replicas=2"}},
 	{"groups", movedGroups, nil},
@@ -175,8 +176,8 @@ func settingsConverge(e *env) {
 	}
 	e.must(e.source.client().ProduceSync(e.ctx, old...).FirstErr())
 	e.must(e.once(e.options()))
-	e.target.wantSetting(ledger, "retention.ms", "-1", true)
-	e.target.wantSetting(ledger, "max.message.bytes", "3000000", true)
+	e.target.wantSetting(ledger, "retention.ms", "-1", false)
+	e.target.wantSetting(ledger, "max.message.bytes", "3000000", false)
 	e.target.wantSetting(ledger, "min.insync.replicas", "2", false)
 	e.target.wantSetting(own, "min.insync.replicas", "1", true)
 	e.wantNote("set retention.ms=-1, which the source inherits")
@@ -195,10 +196,47 @@ func settingsConverge(e *env) {
 	e.wantDifference(e.verify(e.options()), own+"/retention.ms", own+"/cleanup.policy", ledger+"/retention.ms")
 	e.must(e.cutover(e.options()))
 	e.target.wantSetting(own, "min.insync.replicas", "2", false)
-	e.target.wantSetting(own, "retention.ms", "-1", true)
+	e.target.wantSetting(own, "retention.ms", "-1", false)
 	e.target.wantSetting(own, "segment.ms", "5000000", true)
 	e.target.wantSetting(ledger, "min.insync.replicas", "3", true)
 	e.target.wantSpan(ledger, 0, 100)
+}
+
+// topicManager: a tool that deletes the overrides that the source lacks changes nothing, before or after the cutover.
+// One topic is as earlier releases began it, with the mirror's state in overrides.
+func topicManager(e *env) {
+	fresh, begun := e.source.create("fresh", "segment.ms=5000000"), e.source.create("begun", "segment.ms=5000000")
+	e.target.create(begun, "mirror.enable=true", "retention.ms=-1")
+	reconcile := func(mirrored string) {
+		for _, topic := range []string{fresh, begun} {
+			replaced, err := e.target.adm.AlterTopicConfigsState(e.ctx, []kadm.AlterConfig{{Name: "segment.ms", Value: new("5000000")}}, topic)
+			e.must(errors.Join(err, replaced[0].Err))
+			e.target.set(topic, "mirror.enable", "")
+			e.target.set(topic, "retention.ms", "")
+			e.target.wantSetting(topic, "mirror.enable", mirrored, false)
+			e.target.wantSetting(topic, "retention.ms", "-1", false)
+		}
+	}
+	stop := e.background(e.options())
+	e.eventually("the settings are mirrored", func() bool {
+		_, first := e.target.setting(fresh, "segment.ms")
+		_, second := e.target.setting(begun, "segment.ms")
+		return first && second
+	})
+	stop()
+	reconcile("true")
+	e.must(e.cutover(e.options()))
+	described, err := e.target.adm.DescribeTopicConfigs(e.ctx, fresh, begun)
+	e.must(err)
+	for _, topic := range described {
+		for _, c := range topic.Configs {
+			if c.Source.String() == "DYNAMIC_TOPIC_CONFIG" && c.Key != "segment.ms" {
+				e.Errorf("MirrorMaker would copy %s of %s", c.Key, topic.Name)
+			}
+		}
+	}
+	reconcile("false")
+	e.must(e.verify(e.options()))
 }
 
 // replacedSource: a re-created topic stops, and blocks the cutover of its selection only. So does a wrong --from.
@@ -213,7 +251,7 @@ func replacedSource(e *env) {
 	e.wantDifference(e.cutover(e.options()), "re-created on the source", "streambus topic delete "+orders)
 	e.target.wantSpan(orders, 0, 100)
 	e.target.wantSpan(good, 0, 5)
-	e.target.wantSetting(good, "mirror.enable", "true", true)
+	e.target.wantSetting(good, "mirror.enable", "true", false)
 
 	other := e.newTarget()
 	other.create(good)

@@ -1,0 +1,112 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// orphan is an open transaction of another cluster's producer, in one partition.
+type orphan struct {
+	route
+	producer kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+}
+
+// orphans returns the open transactions of other clusters' producers in topics, in the order of their partitions.
+func (c *Cluster) orphans(ctx context.Context, topics []string) (all []orphan, err error) {
+	now, err := c.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var routes []route
+	for _, name := range topics {
+		for _, l := range cmp.Or(now.topics[name], &side{}).logs {
+			if err = cmp.Or(err, l.err); l.err == nil {
+				routes = append(routes, l.route)
+			}
+		}
+	}
+	var mu sync.Mutex
+	perLeader(routes, readBatch, func(leader int32, routes []route) {
+		found, failure := c.orphansOn(ctx, leader, routes)
+		mu.Lock()
+		defer mu.Unlock()
+		all, err = append(all, found...), cmp.Or(err, failure)
+	})
+	slices.SortFunc(all, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index)) })
+	return all, err
+}
+
+func (c *Cluster) orphansOn(ctx context.Context, leader int32, routes []route) (all []orphan, err error) {
+	req := kmsg.NewPtrDescribeProducersRequest()
+	for name, routes := range byTopic(routes) {
+		t := kmsg.DescribeProducersRequestTopic{Topic: name}
+		for _, r := range routes {
+			t.Partitions = append(t.Partitions, r.index)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := send[*kmsg.DescribeProducersResponse](ctx, c, c.broker(leader), req)
+	if err != nil {
+		return nil, c.wrap(err, "look for open transactions", "")
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, c.wrap(codeError(p.ErrorCode, p.ErrorMessage), "look for open transactions in "+t.Topic, "READ on topic "+t.Topic))
+			for _, x := range p.ActiveProducers {
+				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Foreign() {
+					all = append(all, orphan{route{partitionID: partitionID{t.Topic, p.Partition}, leader: leader}, x})
+				}
+			}
+		}
+	}
+	return all, err
+}
+
+// endOrphans returns once topics that are cut over have no orphans, for which read_committed consumers would wait
+// forever. Their leaders abort them, except in releases without topic defaults.
+func (c *Cluster) endOrphans(ctx context.Context, topics []string) error {
+	err := retry(ctx, c.Timeout, func() error {
+		open, err := c.orphans(ctx, topics)
+		if len(open) == 0 {
+			return err
+		}
+		if c.keepsDefaults(ctx, open[0].topic) {
+			return fmt.Errorf("%s: the leader of %s has not aborted an open transaction yet", c.Name, open[0].partitionID)
+		}
+		for _, o := range open {
+			err = cmp.Or(c.abort(ctx, o), err)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w; run the cutover again to finish it", err)
+	}
+	return nil
+}
+
+// abort must not precede the cutover: its marker would take an offset that the source may yet use.
+func (c *Cluster) abort(ctx context.Context, o orphan) error {
+	req := kmsg.NewPtrWriteTxnMarkersRequest()
+	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
+		ProducerID: o.producer.ProducerID, ProducerEpoch: int16(o.producer.ProducerEpoch), CoordinatorEpoch: max(o.producer.CoordinatorEpoch, 0),
+		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: o.topic, Partitions: []int32{o.index}}},
+	}}
+	resp, err := send[*kmsg.WriteTxnMarkersResponse](ctx, c, c.broker(o.leader), req)
+	if err == nil {
+		for _, marker := range resp.Markers {
+			for _, t := range marker.Topics {
+				for _, p := range t.Partitions {
+					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		}
+	}
+	return c.wrap(err, "abort an open transaction in "+o.topic, "ALTER on the cluster")
+}
