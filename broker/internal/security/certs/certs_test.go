@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/internal/keystore"
 )
 
 // from returns sources in testdata, which OpenSSL and keytool wrote (make.sh).
@@ -160,7 +162,7 @@ func TestIterationsAreBounded(t *testing.T) {
 		t.Fatalf("the file ends with %x", b[len(b)-4:])
 	}
 	copy(b[len(b)-4:], []byte{2, 2, 8, 1})
-	if tooManyIterations(b) {
+	if keystore.TooManyIterations(b) {
 		t.Error("2,049 rounds are too many")
 	}
 	var p struct {
@@ -260,7 +262,7 @@ func FuzzFiles(f *testing.F) {
 	}
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		for _, trust := range []bool{false, true} {
-			_ = new(bundle).bytes(b, Source{}, Secrets{}, trust)
+			_ = (&keystore.Bundle{Legacy: true}).Decode(b, Source{}, Secrets{}, trust)
 		}
 	})
 }

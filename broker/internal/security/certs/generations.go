@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/keystore"
 	"software.sslmate.com/src/go-pkcs12"
 )
 
@@ -125,7 +126,7 @@ func decodeKeyring(b []byte, password string) (all []generation, grace Grace, er
 		return nil, grace, errCorruptKeyring
 	}
 	for _, s := range stored.Generations {
-		if tooManyIterations(s.Store) {
+		if keystore.TooManyIterations(s.Store) {
 			return nil, grace, errCorruptKeyring
 		}
 		key, leaf, rest, err := pkcs12.DecodeChain(s.Store, hex.EncodeToString([]byte(password)))

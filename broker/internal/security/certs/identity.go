@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/keystore"
 )
 
 // Files locates a server's key and certificates.
@@ -43,21 +45,21 @@ type Identity struct {
 
 // Load reads and validates all files. Errors name the file, what it holds, and the fix.
 func Load(f Files, now time.Time) (*Identity, error) {
-	secret, err := f.Secrets.with(f.KeyFile)
+	secret, err := withPasswordFile(f.Secrets, f.KeyFile)
 	if err != nil {
 		return nil, err
 	}
-	var p bundle
+	var p keystore.Bundle
 	out := &Identity{password: cmp.Or(secret.Key, secret.Store)}
 	for _, s := range f.Identity {
-		before := len(p.keys)
-		if err := p.read(s, secret, false); err != nil {
+		before := len(p.Keys)
+		if err := p.Read(s, secret, false); err != nil {
 			return nil, withPasswordHint(err, "set ssl.key.password.file")
 		}
-		if err := sameFormat(f.Format, p.format, s); err != nil {
+		if err := sameFormat(f.Format, p.Format, s); err != nil {
 			return nil, err
 		}
-		if len(p.keys) > before {
+		if len(p.Keys) > before {
 			out.Warnings = append(out.Warnings, warnIfReadable(s)...)
 		}
 	}
@@ -83,19 +85,19 @@ func Load(f Files, now time.Time) (*Identity, error) {
 }
 
 func (id *Identity) trust(f Files) error {
-	var p bundle
+	var p keystore.Bundle
 	for _, s := range f.Trust {
-		if err := p.read(s, Secrets{Store: f.TrustSecret}, true); err != nil {
+		if err := p.Read(s, Secrets{Store: f.TrustSecret}, true); err != nil {
 			return withPasswordHint(err, "ssl.truststore.password")
 		}
-		if err := sameFormat(f.TrustFormat, p.format, s); err != nil {
+		if err := sameFormat(f.TrustFormat, p.Format, s); err != nil {
 			return err
 		}
-		if len(p.certs) == 0 {
-			return fmt.Errorf("%s holds %s, but no certificate to trust", s, p.holds())
+		if len(p.Certs) == 0 {
+			return fmt.Errorf("%s holds %s, but no certificate to trust", s, p.Holds())
 		}
 	}
-	id.Trusted = p.certs
+	id.Trusted = p.Certs
 	return nil
 }
 
@@ -118,39 +120,39 @@ func warnIfReadable(s Source) []string {
 	if err != nil || info.Mode().Perm()&0o077 == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the private key in %s is readable by other users: chmod 600 %s", s.Path, shellQuote(s.Path))}
+	return []string{fmt.Sprintf("the private key in %s is readable by other users: chmod 600 %s", s.Path, keystore.ShellQuote(s.Path))}
 }
 
 // assemble finds the certificate that matches the key and builds its chain.
-func (id *Identity) assemble(p *bundle, files string) error {
+func (id *Identity) assemble(p *keystore.Bundle, files string) error {
 	switch {
-	case len(p.keys) == 0:
-		return fmt.Errorf("%s: it holds %s, but no private key", files, p.holds())
-	case len(p.certs) == 0:
-		return fmt.Errorf("%s: it holds %s, but no certificate", files, p.holds())
+	case len(p.Keys) == 0:
+		return fmt.Errorf("%s: it holds %s, but no private key", files, p.Holds())
+	case len(p.Certs) == 0:
+		return fmt.Errorf("%s: it holds %s, but no certificate", files, p.Holds())
 	}
 	var key crypto.Signer
 	var leaf *x509.Certificate
-	for _, k := range p.keys {
-		for _, c := range p.certs {
+	for _, k := range p.Keys {
+		for _, c := range p.Certs {
 			switch {
-			case !samePublic(c.PublicKey, k.Public()):
+			case !keystore.SamePublic(c.PublicKey, k.Public()):
 			case key != nil && key != k:
-				return fmt.Errorf("%s: it holds %s; keep only one key and its certificates", files, p.holds())
+				return fmt.Errorf("%s: it holds %s; keep only one key and its certificates", files, p.Holds())
 			case leaf == nil || c.NotAfter.After(leaf.NotAfter): // a renewed certificate may reuse the key
 				key, leaf = k, c
 			}
 		}
 	}
 	if leaf == nil {
-		return fmt.Errorf("%s: the private key does not match the certificate of %s: %w", files, nameOf(p.certs[0]), errMismatch)
+		return fmt.Errorf("%s: the private key does not match the certificate of %s: %w", files, nameOf(p.Certs[0]), errMismatch)
 	}
-	id.Chain = chainOf(leaf, p.certs)
+	id.Chain = keystore.Chain(leaf, p.Certs)
 	id.Certificate = tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for _, c := range id.Chain {
 		id.Certificate.Certificate = append(id.Certificate.Certificate, c.Raw)
 	}
-	for _, c := range p.certs {
+	for _, c := range p.Certs {
 		if !slices.ContainsFunc(id.Chain, c.Equal) {
 			id.Warnings = append(id.Warnings,
 				fmt.Sprintf("%s: the certificate of %s is not part of the chain and is not sent", files, nameOf(c)))
@@ -175,22 +177,6 @@ func nameOf(c *x509.Certificate) string {
 }
 
 func selfSigned(c *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, c.RawSubject) }
-
-// chainOf returns the chain from the leaf up; each certificate is signed by the next.
-func chainOf(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Certificate {
-	chain := []*x509.Certificate{leaf}
-	for at := leaf; !selfSigned(at); {
-		i := slices.IndexFunc(all, func(c *x509.Certificate) bool {
-			return bytes.Equal(at.RawIssuer, c.RawSubject) && !slices.ContainsFunc(chain, c.Equal) && at.CheckSignatureFrom(c) == nil
-		})
-		if i < 0 {
-			break
-		}
-		at = all[i]
-		chain = append(chain, at)
-	}
-	return chain
-}
 
 // check rejects a certificate that no client would accept, and warns of one that most would reject.
 func (id *Identity) check(hosts []string, now time.Time) error {

@@ -1,10 +1,10 @@
-package certs
+package keystore
 
 import "encoding/asn1"
 
-// tooManyIterations reports whether a PKCS#12 file's MAC demands an unreasonable amount of work. The MAC is checked
+// TooManyIterations reports whether a PKCS#12 file's MAC demands an unreasonable amount of work. The MAC is checked
 // first, and all other key derivations come after that check.
-func tooManyIterations(der []byte) bool {
+func TooManyIterations(der []byte) bool {
 	var pfx struct {
 		Version int
 		Safe    asn1.RawValue
