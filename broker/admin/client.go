@@ -39,6 +39,27 @@ type Options struct {
 	Password     string
 	PasswordFile string // its first line is used if Password is empty
 	TokenFile    string // for OAUTHBEARER; reread at each authentication
+
+	file *client.Security // from ReadProperties; it includes and replaces the TLS and SASL options
+}
+
+// ReadProperties completes the options from a client.properties file, with the names of Kafka's Java client or of
+// librdkafka. The options that are set override the file, and later changes to those for TLS and SASL have no effect.
+// unused names the properties without effect in one line, or is empty. Errors wrap ErrOptions, and quote no secret.
+func (o *Options) ReadProperties(path string) (unused string, err error) {
+	p, err := client.ReadProperties(path)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	s, err := o.security(p)
+	if err != nil {
+		return "", err
+	}
+	o.Brokers, o.file = p.Brokers(o.Brokers), &s
+	if o.ClientID == "" {
+		o.ClientID = p.Take("client.id")
+	}
+	return p.Unused(), nil
 }
 
 // DefaultBroker is the default bootstrap address.
@@ -80,11 +101,11 @@ func Connect(o Options) (*Client, error) {
 	if o.Dial != nil {
 		opts = append(opts, kgo.SeedBrokers(localBroker), kgo.Dialer(o.dialProxied))
 	}
-	secure, err := o.security()
+	secure, err := o.security(&client.Properties{})
 	if err != nil {
 		return nil, err
 	}
-	opts = append(opts, secure...)
+	opts = append(opts, secure.Opts()...)
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
@@ -114,11 +135,17 @@ func (c *Client) Close() { c.kgo.Close() }
 
 // usesTLS reports whether an option asks for TLS.
 func (o *Options) usesTLS() bool {
+	if o.file != nil {
+		return o.file.TLS != nil
+	}
 	return o.TLS || o.CAFile != "" || o.CertFile != "" || o.KeyFile != "" || o.ServerName != "" || o.AllowCommonName
 }
 
 // tlsConfig returns nil if no option asks for TLS.
 func (o *Options) tlsConfig() (*tls.Config, error) {
+	if o.file != nil {
+		return o.file.TLS, nil
+	}
 	if !o.usesTLS() {
 		return nil, nil
 	}
@@ -129,18 +156,25 @@ func (o *Options) tlsConfig() (*tls.Config, error) {
 	return conf, nil
 }
 
-func (o *Options) security() ([]kgo.Opt, error) {
+// security combines the options with a properties file.
+func (o *Options) security(p *client.Properties) (s client.Security, err error) {
+	if o.file != nil {
+		return *o.file, nil
+	}
 	conf, err := o.tlsConfig()
 	if err != nil {
-		return nil, err
+		return s, err
 	}
-	s, err := client.Credentials{Mechanism: o.SASL, User: o.User, Password: o.Password, PasswordFile: o.PasswordFile,
-		TokenFile: o.TokenFile}.Load()
+	s, err = p.Credentials(client.Credentials{Mechanism: o.SASL, User: o.User, Password: o.Password, PasswordFile: o.PasswordFile,
+		TokenFile: o.TokenFile})
+	if s.TLS, s.AllowCommonName = conf, o.AllowCommonName; err == nil {
+		err = p.SecureTLS(&s)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+		return s, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	s.TLS, s.AllowCommonName = conf, o.AllowCommonName && o.Dial == nil
-	return s.Opts(), nil
+	s.AllowCommonName = s.AllowCommonName && o.Dial == nil
+	return s, nil
 }
 
 // withTimeout applies Options.Timeout to one call.

@@ -78,6 +78,9 @@ func (c *Client) explain(what string, err error) error {
 	var code *kerr.Error
 	var network *net.OpError
 	switch text := err.Error(); {
+	case errors.Is(err, client.ErrNoCredentials): // it has its own advice
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && c.o.file != nil && c.o.file.Source != "":
+		return fmt.Errorf("%s: %w", what, advised{err, strings.TrimSuffix(text, ".") + "; " + c.o.file.CredentialsAdvice()})
 	case errors.As(err, &code):
 		return fmt.Errorf("%s: %w", what, withAdvice(code, err))
 	case unsupported(err):

@@ -40,6 +40,10 @@ func (o Options) registryOptions(address string) (r client.RegistryOptions, with
 	if r.TLS, err = o.tlsConfig(); err != nil {
 		return r, false, err
 	}
+	var token func(context.Context) (string, error)
+	if s := o.file; s != nil {
+		o.AllowCommonName, o.User, o.Password, o.TokenFile, token = s.AllowCommonName, s.User, s.Password, s.TokenFile, s.Token
+	}
 	if o.AllowCommonName {
 		r.DialTLS = client.CommonNameDialer(r.TLS.Clone(), r.Timeout)
 	}
@@ -47,11 +51,11 @@ func (o Options) registryOptions(address string) (r client.RegistryOptions, with
 	case u.User != nil:
 		r.User = u.User.Username()
 		r.Password, _ = u.User.Password()
-	case o.User == "" && o.PasswordFile == "" && o.TokenFile == "":
+	case o.User == "" && o.PasswordFile == "" && o.TokenFile == "" && token == nil:
 	case u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback():
 		withheld = true
-	case o.TokenFile != "":
-		r.TokenFile = o.TokenFile
+	case o.TokenFile != "" || token != nil:
+		r.TokenFile, r.Token = o.TokenFile, token
 	case o.User == "" || o.Password == "" && o.PasswordFile == "":
 		return r, false, fmt.Errorf("%w: authentication needs a user and a password file", ErrOptions)
 	case o.Password != "":

@@ -13,7 +13,6 @@ package checks
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -128,7 +127,7 @@ type Options struct {
 	NeedSpace int64         // required free bytes in Dir; default 1 GiB
 	NeedWrite int64         // required flushed write throughput in bytes/s; 0 accepts any
 	Brokers   []string      // host:port of each broker to probe
-	TLS       *tls.Config   // nil for plaintext
+	DialTLS   Dial          // nil for plaintext
 	Bandwidth bool          // also measure the bandwidth to each broker
 	Metrics   []string      // the brokers' metrics URLs, which must respond
 	Baseline  string        // directory of recorded results; empty skips the check
@@ -178,7 +177,7 @@ func Run(ctx context.Context, o Options) []Result {
 		all = append(all, clockSynced())
 	}
 	for _, b := range o.Brokers {
-		all = append(all, network(ctx, b, o.TLS, o.Bandwidth)...)
+		all = append(all, network(ctx, b, o.DialTLS, o.Bandwidth)...)
 	}
 	return append(all, checklist(ctx, o)...)
 }

@@ -2,7 +2,6 @@ package checks
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -27,8 +26,11 @@ const (
 	bandwidthRounds = 32
 )
 
+// Dial connects to a broker.
+type Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 // network measures the ApiVersions round-trip time to a broker and, optionally, the bandwidth.
-func network(ctx context.Context, broker string, secure *tls.Config, bandwidth bool) []Result {
+func network(ctx context.Context, broker string, secure Dial, bandwidth bool) []Result {
 	r := Result{Condition: "round trip to " + broker, Required: fmt.Sprintf("median <= %v", maxRoundTrip), Severity: Warning}
 	if _, _, err := net.SplitHostPort(broker); err != nil {
 		broker = net.JoinHostPort(broker, "9092")
@@ -62,16 +64,13 @@ func network(ctx context.Context, broker string, secure *tls.Config, bandwidth b
 	return []Result{r, b}
 }
 
-func dial(ctx context.Context, broker string, secure *tls.Config) (net.Conn, error) {
+func dial(ctx context.Context, broker string, secure Dial) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	var c net.Conn
-	var err error
-	if secure != nil {
-		c, err = (&tls.Dialer{Config: secure}).DialContext(ctx, "tcp", broker)
-	} else {
-		c, err = (&net.Dialer{}).DialContext(ctx, "tcp", broker)
+	if secure == nil {
+		secure = new(net.Dialer).DialContext
 	}
+	c, err := secure(ctx, "tcp", broker)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,8 @@ func CommonNameDialer(base *tls.Config, timeout time.Duration) func(ctx context.
 	}
 }
 
-// verifyServer checks a server's chain, which the handshake guarantees not to be empty, and its host name.
+// verifyServer checks a server's chain, which the handshake guarantees not to be empty, and its host name
+// unless host is empty.
 func verifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
 	leaf := *chain[0]
 	if !hasSAN(&leaf) {

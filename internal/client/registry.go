@@ -13,8 +13,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/streambus/streambus/wire/bearer"
 )
 
 // RegistryRequests is the number of concurrent requests for which a Registry keeps connections.
@@ -27,6 +25,8 @@ type RegistryOptions struct {
 	URL            *url.URL // its credentials are ignored, and its query goes with every request
 	User, Password string   // for HTTP Basic authentication
 	TokenFile      string   // replaces them; is reread for each request
+
+	Token func(context.Context) (string, error) // replaces TokenFile
 
 	TLS     *tls.Config
 	DialTLS func(ctx context.Context, network, address string) (net.Conn, error) // optional
@@ -45,6 +45,9 @@ type Registry struct {
 
 // NewRegistry returns a Registry without contacting it.
 func NewRegistry(o RegistryOptions) *Registry {
+	if o.Token == nil && o.TokenFile != "" {
+		o.Token = tokenFile(o.TokenFile)
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost, transport.TLSClientConfig, transport.DialTLSContext = RegistryRequests, o.TLS, o.DialTLS
 	base := *o.URL
@@ -113,8 +116,8 @@ func (r *Registry) roundTrip(ctx context.Context, method, path string, in any) (
 	req.URL.RawQuery = strings.Trim(r.o.URL.RawQuery+"&"+req.URL.RawQuery, "&")
 	req.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
 	req.Header.Set("User-Agent", r.o.UserAgent)
-	if r.o.TokenFile != "" {
-		token, err := bearer.Read(r.o.TokenFile)
+	if r.o.Token != nil {
+		token, err := r.o.Token(ctx)
 		if err != nil {
 			return 0, nil, err
 		}

@@ -2,14 +2,17 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/streambus/streambus/internal/textfile"
@@ -38,6 +41,13 @@ type Security struct {
 	TokenFile string // replaces User and Password for OAuthBearer
 
 	AllowCommonName bool // with TLS: see CommonNameDialer
+
+	// Source is the properties file from which the credentials come, for advice. It is empty if they come from flags.
+	Source string
+	// Token, if set, returns a current token for OAuthBearer and replaces TokenFile.
+	Token func(context.Context) (string, error)
+
+	custom sasl.Mechanism // for the mechanisms that only a properties file configures
 }
 
 // Opts returns the options of a Kafka client.
@@ -46,6 +56,9 @@ func (s Security) Opts() (list []kgo.Opt) {
 		list = append(list, kgo.Dialer(CommonNameDialer(s.TLS, 5*time.Second)))
 	} else if s.TLS != nil {
 		list = append(list, kgo.DialTLSConfig(s.TLS))
+	}
+	if s.custom != nil {
+		return append(list, kgo.SASL(s.custom))
 	}
 	switch s.Mechanism {
 	case "PLAIN":
@@ -58,6 +71,17 @@ func (s Security) Opts() (list []kgo.Opt) {
 		list = append(list, kgo.SASL(bearer.File(s.TokenFile)))
 	}
 	return list
+}
+
+// DialTLS returns a function that connects with TLS until its context ends, or nil for plaintext.
+func (s Security) DialTLS() func(ctx context.Context, network, address string) (net.Conn, error) {
+	switch {
+	case s.TLS == nil:
+		return nil
+	case s.AllowCommonName:
+		return CommonNameDialer(s.TLS, 0)
+	}
+	return (&tls.Dialer{Config: s.TLS}).DialContext
 }
 
 // Credentials are the SASL options as a user gives them.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/streambus/streambus/internal/keystore"
 	"github.com/streambus/streambus/internal/textfile"
 )
 
@@ -73,7 +74,7 @@ func (f TLSFiles) keyPair() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	if bytes.Contains(key, []byte("BEGIN ENCRYPTED PRIVATE KEY")) || bytes.Contains(key, []byte("Proc-Type: 4,ENCRYPTED")) {
-		return tls.Certificate{}, errors.New("the key is encrypted, which only the broker supports: decrypt it with `openssl pkey -in FILE -out key.pem`")
+		return tls.Certificate{}, errors.New("the key is encrypted: name it and its password in a --command-config file, or decrypt it with `openssl pkey -in FILE -out key.pem`")
 	}
 	return tls.X509KeyPair(cert, key)
 }
@@ -86,4 +87,56 @@ func readPEM(path string) ([]byte, error) {
 			"or `openssl pkey -inform der -in FILE`, and JKS first to PKCS#12 with `keytool -importkeystore`", err)
 	}
 	return b, err
+}
+
+// Store is a key store or trust store in PKCS#12 or JKS format, as a flag names it.
+type Store struct {
+	Path         string
+	PasswordFile string // optional; its first line is the password, which can be empty
+}
+
+// Certificates returns the private keys with their certificates. flag is the flag that names the store, for errors.
+func (s Store) Certificates(flag string) ([]tls.Certificate, error) {
+	b, err := s.read(flag, false)
+	if err == nil && len(b.Pairs()) == 0 {
+		err = fmt.Errorf("%s %s holds %s, but needs a private key and its certificate", flag, s.Path, b.Holds())
+	}
+	return b.Pairs(), err
+}
+
+// Roots returns the trusted certificates. flag is as in Certificates.
+func (s Store) Roots(flag string) (*x509.CertPool, error) {
+	b, err := s.read(flag, true)
+	if err == nil && len(b.Certs) == 0 {
+		err = fmt.Errorf("%s %s holds %s, but no certificate to trust", flag, s.Path, b.Holds())
+	}
+	return poolOf(b.Certs), err
+}
+
+func (s Store) read(flag string, trust bool) (b keystore.Bundle, err error) {
+	if s.Path == "" {
+		return b, fmt.Errorf("%s-password-file needs %[1]s", flag)
+	}
+	var password string
+	if s.PasswordFile != "" {
+		if password, err = textfile.FirstLine(s.PasswordFile); err != nil {
+			return b, fmt.Errorf("%s-password-file: %w", flag, err)
+		}
+	}
+	b.Legacy = true
+	switch err := b.Read(keystore.Source{Path: s.Path}, keystore.Secrets{Store: password, Key: password}, trust); {
+	case errors.Is(err, keystore.ErrNoPassword):
+		return b, fmt.Errorf("%s %w: pass %[1]s-password-file", flag, err)
+	case err != nil:
+		return b, fmt.Errorf("%s %w", flag, err)
+	}
+	return b, nil
+}
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certs {
+		pool.AddCert(c)
+	}
+	return pool
 }

@@ -41,6 +41,7 @@ Flags:
                           Metadata requests for invalid topic names; no topics are created
   --tls                   connect with TLS; no authentication is needed
   --tls-ca FILE           trusted certificates in PEM (implies --tls; default: the system's)
+  --command-config FILE   client properties, as for Kafka's tools: the brokers and TLS; flags override it
   --metrics URL,..        URLs that must respond (default: http://HOST:9644/metrics of each broker)
   --baseline DIR          directory of this machine's baseline results (default bin/baseline)
   --rollback-plan FILE    a document that describes how to stop the test and roll back
@@ -68,7 +69,7 @@ func main() {
 	os.Exit(code)
 }
 
-func parse(args []string) (o checks.Options, asJSON bool, err error) {
+func parse(args []string, notes io.Writer) (o checks.Options, asJSON bool, err error) {
 	f := flag.NewFlagSet("preflight", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	size := func(p *int64) func(string) error {
@@ -96,6 +97,7 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 	f.BoolVar(&o.Bandwidth, "bandwidth", false, "")
 	secure := f.Bool("tls", false, "")
 	ca := f.String("tls-ca", "", "")
+	config := f.String("command-config", "", "")
 	f.Func("metrics", "", list(&o.Metrics))
 	f.StringVar(&o.Baseline, "baseline", "bin/baseline", "")
 	f.StringVar(&o.Rollback, "rollback-plan", "", "")
@@ -110,17 +112,39 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 		return o, asJSON, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
 	case o.Window < 10*time.Millisecond || o.Window > time.Hour:
 		return o, asJSON, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
-	case o.Bandwidth && len(o.Brokers) == 0:
-		return o, asJSON, errors.New("--bandwidth needs --brokers")
 	}
+	var s client.Security
 	if *secure || *ca != "" {
-		o.TLS, err = client.TLSFiles{CA: *ca, Flag: "--tls"}.Load()
+		s.TLS, err = client.TLSFiles{CA: *ca, Flag: "--tls"}.Load()
+	}
+	if err == nil && *config != "" {
+		o.Brokers, err = readProperties(*config, o.Brokers, &s, notes)
+	}
+	o.DialTLS = s.DialTLS()
+	if err == nil && o.Bandwidth && len(o.Brokers) == 0 {
+		err = errors.New("--bandwidth needs --brokers")
 	}
 	return o, asJSON, err
 }
 
+// readProperties completes the brokers and TLS from a file. The checks do not authenticate.
+func readProperties(path string, brokers []string, s *client.Security, notes io.Writer) ([]string, error) {
+	p, err := client.ReadProperties(path)
+	if err == nil {
+		err = p.SecureTLS(s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	brokers = p.Brokers(brokers)
+	if unused := p.Unused(); unused != "" {
+		fmt.Fprintln(notes, "note:", unused)
+	}
+	return brokers, nil
+}
+
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	o, asJSON, err := parse(args)
+	o, asJSON, err := parse(args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
 		if _, err := io.WriteString(stdout, help); err != nil {
 			return exitFailure

@@ -19,15 +19,21 @@ var ErrRejected = errors.New("the broker rejected the OAuth token")
 
 // File returns a mechanism that reads the token from the named file at each authentication.
 func File(name string) sasl.Mechanism {
-	return mechanism{name, oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-		token, err := Read(name)
-		return oauth.Auth{Token: token}, err
+	return Mechanism("in "+name, nil, func(context.Context) (string, error) { return Read(name) })
+}
+
+// Mechanism returns a mechanism that calls token at each authentication, and sends the SASL extensions with the result.
+// origin completes "the token" in errors.
+func Mechanism(origin string, extensions map[string]string, token func(context.Context) (string, error)) sasl.Mechanism {
+	return mechanism{origin, oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		t, err := token(ctx)
+		return oauth.Auth{Token: t, Extensions: extensions}, err
 	})}
 }
 
 // mechanism wraps franz-go's to explain a rejection, which franz-go reports as "unexpected data".
 type mechanism struct {
-	file string
+	origin string
 	sasl.Mechanism
 }
 
@@ -45,8 +51,8 @@ func (m mechanism) Challenge(response []byte) (done bool, next []byte, err error
 	if json.Unmarshal(response, &failure) != nil || failure.Status == "" {
 		failure.Status = "unknown"
 	}
-	return false, nil, fmt.Errorf("%w in %s (status %.40q): check its expiry, issuer and audience; the broker's log has the reason",
-		ErrRejected, m.file, failure.Status)
+	return false, nil, fmt.Errorf("%w %s (status %.40q): check its expiry, issuer and audience; the broker's log has the reason",
+		ErrRejected, m.origin, failure.Status)
 }
 
 // maxTokenBytes is the size limit of a token. Kafka's own limit is lower.

@@ -44,7 +44,7 @@ func TestByteOrderMark(t *testing.T) {
 }
 
 func TestRejectionIsExplained(t *testing.T) {
-	m := mechanism{file: "token.jwt"}
+	m := mechanism{origin: "in token.jwt"}
 	if done, _, err := m.Challenge(nil); !done || err != nil {
 		t.Errorf("an empty response: %t, %v", done, err)
 	}

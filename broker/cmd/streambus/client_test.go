@@ -1,10 +1,14 @@
 package main
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/client"
 )
 
 // TestClientConfigs checks the quoting of each format. Package clients runs the real clients on the output.
@@ -60,6 +64,36 @@ func TestClientConfigsShortenRecovery(t *testing.T) {
 		for _, w := range want {
 			if !strings.Contains(b.String(), w) {
 				t.Errorf("%s lacks %q:\n%s", kind, w, b.String())
+			}
+		}
+	}
+}
+
+// TestClientConfigsReadBack checks that --command-config reads what `client config` writes.
+func TestClientConfigsReadBack(t *testing.T) {
+	for _, kind := range []string{"java", "librdkafka"} {
+		for _, mechanism := range client.Mechanisms {
+			a := clientParams{Listener: admin.Listener{Address: "[::1]:9093", Protocol: "SASL_SSL", Mechanisms: []string{mechanism}},
+				User: `a"b\c ü😀`, CA: "../../../internal/client/testdata/ca.pem"}
+			var b strings.Builder
+			if err := configs.ExecuteTemplate(&b, kind, a); err != nil {
+				t.Fatal(err)
+			}
+			path := filepath.Join(t.TempDir(), "client.properties")
+			if err := os.WriteFile(path, []byte(strings.ReplaceAll(b.String(), "TOKEN_URL", "http://127.0.0.1:1")), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			p, err := client.ReadProperties(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := p.Credentials(client.Credentials{})
+			if err := errors.Join(err, p.SecureTLS(&s)); err != nil {
+				t.Fatal(err)
+			}
+			if s.Mechanism != mechanism || s.TLS.RootCAs == nil || p.Brokers(nil)[0] != a.Address ||
+				s.Token == nil && (s.User != a.User || s.Password != "PASSWORD") {
+				t.Errorf("%s, %s: %+v", kind, mechanism, s)
 			}
 		}
 	}

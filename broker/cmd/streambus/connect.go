@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/internal/client"
 	"golang.org/x/term"
 )
@@ -51,6 +52,10 @@ func (r *remote) resolveConnection(c *cobra.Command) (err error) {
 	}
 	servers := os.Getenv(serversVariable)
 	switch dir := localDataDir(); {
+	case given("data-dir") && r.config != "":
+		return fmt.Errorf("%w: --data-dir connects to the local broker without authentication, and cannot be combined with --command-config", errUsage)
+	case r.config != "":
+		return r.resolveFromFile(c, servers)
 	case given("data-dir") && given("bootstrap-server", "sasl-user", "sasl-token-file"):
 		return fmt.Errorf("%w: --data-dir connects to the local broker without authentication, and cannot be combined with --bootstrap-server or SASL flags", errUsage)
 	case given("data-dir"):
@@ -74,9 +79,37 @@ func (r *remote) resolveConnection(c *cobra.Command) (err error) {
 			}
 		}
 	})
-	client.WarnUnused(c.ErrOrStderr(), r.o.SASL, r.o.TokenFile)
-	if err == nil && r.o.User != "" && r.o.PasswordFile == "" && isTerminal(os.Stdin) {
-		r.o.Password, err = askPassword(c, "password for "+r.o.User+": ")
+	if err != nil {
+		return err
+	}
+	return completeOptions(c, &r.o, "", "")
+}
+
+// resolveFromFile completes the connection options from the flags, then --command-config, then servers.
+func (r *remote) resolveFromFile(c *cobra.Command, servers string) error {
+	if !c.Flags().Changed("bootstrap-server") {
+		r.o.Brokers = nil
+	}
+	err := completeOptions(c, &r.o, r.config, "")
+	if len(r.o.Brokers) == 0 && servers != "" {
+		r.o.Brokers = strings.Split(servers, ",")
+	}
+	return err
+}
+
+// completeOptions asks for a missing password, and reads the properties file config unless that is empty. where ends the
+// prompt.
+func completeOptions(c *cobra.Command, o *admin.Options, config, where string) (err error) {
+	client.WarnUnused(c.ErrOrStderr(), o.SASL, o.TokenFile)
+	if o.User != "" && o.PasswordFile == "" && isTerminal(os.Stdin) {
+		o.Password, err = askPassword(c, "password for "+o.User+where+": ")
+	}
+	if err != nil || config == "" {
+		return err
+	}
+	unused, err := o.ReadProperties(config)
+	if unused != "" {
+		fmt.Fprintln(c.ErrOrStderr(), "note:", unused)
 	}
 	return err
 }

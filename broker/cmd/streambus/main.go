@@ -125,7 +125,8 @@ Exit codes: 0 success, 1 failure, 2 usage error, 75 the data directory is in use
 // kafkaFlags maps flags of Kafka's command-line tools to their equivalents.
 var kafkaFlags = map[string]string{
 	"from-beginning": "--from start", "max-messages": "--max", "partitions": "streambus topic add-partitions TOPIC --total N",
-	"producer-property": "--acks or --compression", "command-config": "--sasl-user and --tls-ca",
+	"producer-property": "--acks or --compression", "consumer.config": "--command-config",
+	"producer.config": "--command-config",
 }
 
 // suggestFlag returns the flag that the user probably meant by an unknown one, or "".

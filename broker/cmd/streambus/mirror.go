@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
@@ -13,8 +12,9 @@ import (
 // mirrorFlags are shared by `mirror` and its subcommands.
 type mirrorFlags struct {
 	remote
-	from admin.Options
-	o    admin.MirrorOptions
+	from       admin.Options
+	fromConfig string // --from-command-config
+	o          admin.MirrorOptions
 }
 
 func mirrorCommand() *cobra.Command {
@@ -122,6 +122,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	m.flags(c)
 	f := c.PersistentFlags()
 	f.StringSliceVar(&m.from.Brokers, "from", nil, "`HOST:PORT` of brokers of the source")
+	f.StringVar(&m.fromConfig, "from-command-config", "", "--command-config `FILE` for the source; its bootstrap.servers can replace --from")
 	f.BoolVar(&m.from.TLS, "from-tls", false, "--tls for the source")
 	f.StringVar(&m.from.CAFile, "from-tls-ca", "", "--tls-ca `FILE` for the source")
 	f.StringVar(&m.from.CertFile, "from-tls-cert", "", "--tls-cert `FILE` for the source")
@@ -143,13 +144,11 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 // run connects to both clusters for f.
 func (m *mirrorFlags) run(f func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error) func(*cobra.Command, []string) error {
 	return m.withClient(func(ctx context.Context, c *cobra.Command, target *admin.Client, _ []string) (err error) {
+		if err := completeOptions(c, &m.from, m.fromConfig, " on the source"); err != nil {
+			return fmt.Errorf("source: %w", err)
+		}
 		if len(m.from.Brokers) == 0 {
 			return fmt.Errorf("%w: name the source cluster with --from HOST:PORT", errUsage)
-		}
-		if m.from.User != "" && m.from.PasswordFile == "" && isTerminal(os.Stdin) {
-			if m.from.Password, err = askPassword(c, "password for "+m.from.User+" on the source: "); err != nil {
-				return err
-			}
 		}
 		m.from.Timeout = m.remote.o.Timeout
 		source, err := admin.Connect(m.from)

@@ -22,6 +22,7 @@ import (
 type remote struct {
 	o        admin.Options
 	dataDir  string
+	config   string // --command-config
 	registry string // --schema-registry
 	format   format
 	yes      bool
@@ -34,7 +35,8 @@ mirror must be StreamBus. Results go to stdout, and everything else to stderr. F
 suit awk: unless stdout is a terminal, a space in any column but the last is printed as \x20.
 
 On a broker's host, --data-dir connects through the admin socket in the data directory, as a superuser and without
-authentication. Each --tls and --sasl flag takes its default from the environment: STREAMBUS_SASL_USER for --sasl-user.`
+authentication. Each --tls and --sasl flag takes its default from the environment: STREAMBUS_SASL_USER for --sasl-user.
+--command-config reads the brokers, TLS and SASL from a client.properties file, and replaces those variables.`
 
 // serversVariable is the environment variable with the default of --bootstrap-server.
 const serversVariable = "STREAMBUS_BOOTSTRAP_SERVERS"
@@ -49,6 +51,8 @@ func (r *remote) flags(c *cobra.Command) {
 	f.Var(&r.format, "format", "output format: text or json")
 	f.StringVar(&r.dataDir, "data-dir", "", "connect through the admin socket in a local broker's data directory `DIR`")
 	f.DurationVar(&r.o.Timeout, "timeout", defaultTimeout, "how long to wait for the cluster")
+	f.StringVar(&r.config, "command-config", "",
+		"client properties `FILE`, as for Kafka's tools or librdkafka: brokers, TLS and SASL; flags override it")
 	f.BoolVar(&r.o.TLS, "tls", false, "connect with TLS")
 	f.StringVar(&r.o.CAFile, "tls-ca", "", "PEM `FILE` with the CA certificates to trust (implies --tls; default: the system's)")
 	f.StringVar(&r.o.CertFile, "tls-cert", "", "PEM `FILE` with the client certificate for mTLS (implies --tls)")

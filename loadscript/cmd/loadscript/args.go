@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
+	"github.com/streambus/streambus/loadscript/internal/tuning"
 )
 
 // commandLine holds the parsed arguments of run, check and plan. A script's own flags are known only after it has been
@@ -154,17 +155,27 @@ type scriptFlags struct {
 	only    string
 
 	maxSteps uint64
-	stdin    []byte // content of the script "-"
-	omb      string // an Open Messaging Benchmark workload to use instead of a script
-	driver   string // its driver file
+	stdin    []byte        // content of the script "-"
+	omb      string        // an Open Messaging Benchmark workload to use instead of a script
+	driver   string        // its driver file
+	config   string        // --command-config
+	files    clientFiles   // read from config and driver
+	defaults plan.Defaults // that config gave to the script
 }
 
 // read evaluates the script or imports the workload.
 func (f *scriptFlags) read(ctx context.Context, path string, settings []script.Setting, stderr io.Writer) (*script.Script, error) {
 	if f.omb == "" {
-		return sandbox.Read(ctx, f.options(path, settings, stderr))
+		o := f.options(path, settings, stderr)
+		o.Defaults = tuning.Defaults(f.files.config, plan.Defaults{})
+		if path == plainScript {
+			o.Settings = append(plainSettings(o.Defaults), settings...)
+		}
+		f.defaults = o.Defaults
+		return sandbox.Read(ctx, o)
 	}
-	s, err := omb.Load(path, f.driver)
+	s, driver, err := omb.Load(path, f.driver, f.files.config)
+	f.files.driver = driver
 	s.Unused = settings // a workload has no parameters
 	return s, err
 }
@@ -185,6 +196,8 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 		"bootstrap servers, as `host:port,...` (also --bootstrap-server); default: start an embedded broker")
 	flags.StringVar(&f.brokers, "bootstrap-server", "", "the same as --brokers")
 	flags.Lookup("bootstrap-server").Hidden = true
+	flags.StringVar(&f.config, "command-config", "",
+		"client properties `file`, as for Kafka's tools or librdkafka: brokers, TLS, SASL and client settings; the script and flags override it")
 	flags.StringVar(&f.only, "only", "", "select only the scenario with this `name`")
 	flags.StringVar(&f.omb, "import-omb", "", "use an Open Messaging Benchmark workload `file` instead of a script")
 	flags.StringVar(&f.driver, "omb-driver", "", "with --import-omb: the Kafka driver `file`, which configures clients and topics")
@@ -192,8 +205,12 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.seed, "seed", 0, "override every scenario's seed with this `number`")
 }
 
-// settings returns the script settings from -p and --brokers, followed by those written as --name.
+// settings returns the script settings from -p and --brokers, followed by those written as --name. It also reads
+// --command-config, so it must precede read.
 func (f *scriptFlags) settings(flags *pflag.FlagSet, cl commandLine) ([]script.Setting, error) {
+	if err := f.readConfig(); err != nil {
+		return nil, err
+	}
 	var out []script.Setting
 	for _, p := range f.params {
 		name, value, ok := strings.Cut(p, "=")
@@ -251,9 +268,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	if len(out.brokers) == 0 {
 		out.brokers = script.SplitBrokers(f.brokers)
 	}
-	if len(out.brokers) == 0 {
-		out.brokers = s.Named
-	}
+	out.brokers = f.files.brokers(out.brokers)
 	for _, b := range out.brokers {
 		if _, port, err := net.SplitHostPort(b); err != nil || port == "" {
 			return nil, usagef("--brokers %s: %q is not host:port; for example --brokers localhost:9092", strings.Join(out.brokers, ","), b)
@@ -261,6 +276,11 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	}
 	if err := f.applyTo(cmd.Flags(), out.plan); err != nil {
 		return nil, err
+	}
+	if f.omb == "" {
+		tuning.Reconcile(f.files.config, f.defaults, out.plan)
+		f.files.config.Ignore("set start and commit in the script's consume()", "auto.offset.reset", "enable.auto.commit",
+			"auto.commit.interval.ms")
 	}
 	for _, n := range s.Notes {
 		fmt.Fprintf(stderr, "%s:%d:%d: note: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message)

@@ -143,6 +143,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 		`  loadscript run scripts/smoke.star
   loadscript run scripts/spike.star --duration 2m --rate 5k/s --spike-rate 50k/s
   loadscript run scripts/spike.star --brokers host1:9092,host2:9092 --out results/today
+  loadscript run scripts/spike.star --command-config client.properties
   loadscript run scripts/latency.star --ab base=./old,cand=bin/streambus
   loadscript run scripts/failover.star --nodes 3
   loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.4.0
@@ -194,9 +195,10 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 		return err
 	}
 	opts.Brokers, opts.Only = l.brokers, f.only
-	if opts.Security, err = secure.security(l.brokers); err != nil {
+	if opts.Security, err = secure.security(l.brokers, f.files.connection()); err != nil {
 		return err
 	}
+	opts.Properties = f.files.outcomes(opts.Stderr)
 	client.WarnUnused(opts.Stderr, secure.mechanism, secure.tokenFile)
 	if opts.Registry, err = opts.RegistryFlags.registry(secure.ca); err != nil {
 		return err
@@ -274,6 +276,11 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 			continue
 		}
 		l, err := load(cmd.Context(), cmd, path, f, settings, stderr)
+		if err == nil && f.config+f.driver != "" {
+			if _, err = new(securityFlags).load(f.files.connection()); err == nil {
+				f.files.outcomes(stderr)
+			}
+		}
 		if err != nil {
 			e, ok := err.(*exit)
 			if !ok {
@@ -364,10 +371,11 @@ read-only, which of the plan's topics and consumer groups are already in use and
 			if asJSON {
 				return writeJSON(stdout, l.plan)
 			}
-			security, err := secure.security(l.brokers)
+			security, err := secure.security(l.brokers, f.files.connection())
 			if err != nil {
 				return err
 			}
+			f.files.outcomes(stderr)
 			client.WarnUnused(cmd.ErrOrStderr(), secure.mechanism, secure.tokenFile)
 			if err := l.plan.Chart(stdout, chartWidth(stdout, width)); err != nil || len(l.brokers) == 0 {
 				return err

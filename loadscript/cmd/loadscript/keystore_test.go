@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/streambus/streambus/internal/client"
 )
 
 func TestPKCS12Stores(t *testing.T) {
@@ -39,10 +41,10 @@ func TestPKCS12Stores(t *testing.T) {
 	}
 	keys, trusted := file(pkcs12.Modern.Encode(key, cert, nil, "secret")),
 		file(pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{cert}, "secret"))
-	right, wrong := file([]byte("secret\r\n"), nil), file([]byte("other"), nil)
+	right, wrong := file([]byte("\ufeffsecret\r\n"), nil), file([]byte("other"), nil)
 
-	flags := securityFlags{serverName: "broker", keystore: storeFlags{keys, right}, truststore: storeFlags{trusted, right}}
-	s, err := flags.security([]string{"127.0.0.1:9093"})
+	flags := securityFlags{serverName: "broker", keystore: client.Store{Path: keys, PasswordFile: right}, truststore: client.Store{Path: trusted, PasswordFile: right}}
+	s, err := flags.security([]string{"127.0.0.1:9093"}, &client.Properties{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,14 +63,13 @@ func TestPKCS12Stores(t *testing.T) {
 	}
 
 	for want, flags := range map[string]securityFlags{
-		"pass --tls-keystore-password-file": {keystore: storeFlags{path: keys}},
-		"is wrong":                          {truststore: storeFlags{trusted, wrong}},
-		"one private key":                   {keystore: storeFlags{trusted, right}},
-		"only trusted certificates":         {truststore: storeFlags{keys, right}},
-		"needs --tls-keystore":              {keystore: storeFlags{passwordFile: right}},
-		"this is a JKS file":                {keystore: storeFlags{path: file([]byte{0xfe, 0xed, 0xfe, 0xed}, nil)}},
+		"pass --tls-keystore-password-file": {keystore: client.Store{Path: keys}},
+		"cannot be decrypted":               {truststore: client.Store{Path: trusted, PasswordFile: wrong}},
+		"needs a private key":               {keystore: client.Store{Path: trusted, PasswordFile: right}},
+		"needs --tls-keystore":              {keystore: client.Store{PasswordFile: right}},
+		"invalid JKS file":                  {keystore: client.Store{Path: file([]byte{0xfe, 0xed, 0xfe, 0xed}, nil)}},
 	} {
-		if _, err := flags.security([]string{"127.0.0.1:9093"}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := flags.security([]string{"127.0.0.1:9093"}, &client.Properties{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -108,11 +109,8 @@ func TestSecurityFilesWithByteOrderMarks(t *testing.T) {
 	securedRegistry(t, dir)
 	cert, password := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "password")
 	f := securityFlags{ca: cert, cert: cert, key: filepath.Join(dir, "key.pem"), user: "u", passwordFile: password}
-	if s, err := f.security([]string{"unused"}); err != nil || s.Password != registryPassword || len(s.TLS.Certificates) != 1 {
+	if s, err := f.security([]string{"unused"}, &client.Properties{}); err != nil || s.Password != registryPassword || len(s.TLS.Certificates) != 1 {
 		t.Errorf("got %+v, %v", s, err)
-	}
-	if _, got, err := (&storeFlags{cert, password}).read("--tls-keystore"); got != registryPassword {
-		t.Errorf("a store's password is %q: %v", got, err)
 	}
 }
 

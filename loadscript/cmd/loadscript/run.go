@@ -25,25 +25,26 @@ import (
 
 // runOptions holds the command-line options of a run, apart from the plan.
 type runOptions struct {
-	Brokers   []string // host:port; empty = start the embedded cluster
-	Out       string   // results directory; may not exist yet
-	Only      string   // --only; already applied to the plan
-	Seed      *uint64  // --seed; already applied to the plan
-	Quiet     bool     // hide progress
-	Format    string   // summary format: "text", "json" or "kafka-perf"
-	Brief     bool     // print a brief summary, for repeated runs
-	Live      liveOptions
-	Sources   []report.Source // of the plan
-	Security  client.Security
-	NewTopics bool             // --only-new-topics
-	Prepare   time.Duration    // --prepare-limit
-	Segment   workload.Segment // --segment
-	RunID     uint64           // --run-id; 0: a random one
-	Registry  *schema.Registry // from RegistryFlags; nil: none
-	Cluster   clusterFlags     // what to start when Brokers is empty
-	Streambus string           // streambus binary for the embedded cluster; empty = search for it
-	Stdout    io.Writer
-	Stderr    io.Writer
+	Brokers    []string // host:port; empty = start the embedded cluster
+	Out        string   // results directory; may not exist yet
+	Only       string   // --only; already applied to the plan
+	Seed       *uint64  // --seed; already applied to the plan
+	Quiet      bool     // hide progress
+	Format     string   // summary format: "text", "json" or "kafka-perf"
+	Brief      bool     // print a brief summary, for repeated runs
+	Live       liveOptions
+	Sources    []report.Source // of the plan
+	Security   client.Security
+	Properties []report.ClientProperty // of --command-config and --omb-driver
+	NewTopics  bool                    // --only-new-topics
+	Prepare    time.Duration           // --prepare-limit
+	Segment    workload.Segment        // --segment
+	RunID      uint64                  // --run-id; 0: a random one
+	Registry   *schema.Registry        // from RegistryFlags; nil: none
+	Cluster    clusterFlags            // what to start when Brokers is empty
+	Streambus  string                  // streambus binary for the embedded cluster; empty = search for it
+	Stdout     io.Writer
+	Stderr     io.Writer
 
 	RegistryFlags registryFlags
 }
@@ -131,6 +132,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	describe := func(res *report.Results) {
 		res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
+		res.ClientProperties = opts.Properties
 	}
 	if out.checkpoints != nil {
 		options.Checkpoint = func(res *report.Results) {

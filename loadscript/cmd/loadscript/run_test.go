@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -136,7 +137,7 @@ func TestRunPlanWithAWrongPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 		flags := securityFlags{mechanism: "scram-sha-256", user: "alice", passwordFile: file}
-		secure, err := flags.security(c.ListenAddrs())
+		secure, err := flags.security(c.ListenAddrs(), &client.Properties{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/tls"
 	"errors"
 	"os"
 	"strconv"
@@ -12,14 +13,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
-// securityFlags configure TLS and SASL authentication. Except for the PKCS#12 stores, they have the
+// securityFlags configure TLS and SASL authentication. Except for the stores, they have the
 // same names as in streambus.
 type securityFlags struct {
 	tls, allowCommonName          bool
 	ca, cert, key, serverName     string
 	mechanism, user, passwordFile string
 	tokenFile                     string
-	keystore, truststore          storeFlags
+	keystore, truststore          client.Store
 }
 
 func (f *securityFlags) add(flags *pflag.FlagSet) {
@@ -27,8 +28,8 @@ func (f *securityFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.ca, "tls-ca", "", "PEM `file` of CA certificates to trust (implies --tls; default: the system's)")
 	flags.StringVar(&f.cert, "tls-cert", "", "PEM `file` with the client certificate, for mutual TLS (implies --tls)")
 	flags.StringVar(&f.key, "tls-key", "", "PEM `file` with the client's private key")
-	f.keystore.add(flags, "tls-keystore", "the client's private key and certificate, for mutual TLS")
-	f.truststore.add(flags, "tls-truststore", "the CA certificates to trust")
+	storeFlags(flags, &f.keystore, "tls-keystore", "the client's private key and certificate, for mutual TLS")
+	storeFlags(flags, &f.truststore, "tls-truststore", "the CA certificates to trust")
 	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` to verify in the brokers' certificates, if it differs from their address")
 	flags.BoolVar(&f.allowCommonName, "tls-allow-cn", false,
 		"accept a certificate that names the broker only in its common name, as Java clients do (implies --tls)")
@@ -65,34 +66,67 @@ func (f *securityFlags) fromEnv(environment func(string) string) error {
 	return nil
 }
 
-// security loads the files that the flags name. brokers is the value of --brokers; if it is empty, the environment is
-// ignored, because the embedded broker needs no authentication.
-func (f *securityFlags) security(brokers []string) (s client.Security, err error) {
-	if len(brokers) > 0 {
+// security combines the flags with a properties file. brokers is the value of --brokers. The environment is ignored if
+// that is empty, because the embedded broker needs no authentication, and if the file has a security.protocol.
+func (f *securityFlags) security(brokers []string, file *client.Properties) (s client.Security, err error) {
+	if len(brokers) > 0 && !file.Has("security.protocol") {
 		if err := f.fromEnv(os.Getenv); err != nil {
 			return s, err
 		}
 	}
-	if *f == (securityFlags{}) {
-		return s, nil
-	}
-	if len(brokers) == 0 {
+	if len(brokers) == 0 && *f != (securityFlags{}) {
 		return s, usagef("--tls and --sasl flags require --brokers: the embedded broker uses neither")
 	}
-	s, err = client.Credentials{Mechanism: f.mechanism, User: f.user, PasswordFile: f.passwordFile, TokenFile: f.tokenFile,
-		Flag: "--sasl"}.Load()
+	if s, err = f.load(file); err == nil && len(brokers) == 0 && (s.TLS != nil || s.Mechanism != "") {
+		err = usagef("%s: security.protocol requires bootstrap.servers or --brokers: the embedded broker uses neither TLS nor SASL", file.Path)
+	}
+	return s, err
+}
+
+// load reads the files that the flags and the properties name.
+func (f *securityFlags) load(file *client.Properties) (s client.Security, err error) {
+	s, err = file.Credentials(client.Credentials{Mechanism: f.mechanism, User: f.user, PasswordFile: f.passwordFile,
+		TokenFile: f.tokenFile, Flag: "--sasl"})
 	if n := diag.Nearest(strings.ToUpper(f.mechanism), client.Mechanisms); errors.Is(err, client.ErrMechanism) && n != "" {
 		return s, usagef("%v; did you mean %s?", err, n)
-	} else if err != nil {
+	}
+	if err == nil {
+		s.AllowCommonName = f.allowCommonName
+		s.TLS, err = f.tlsConfig()
+	}
+	if err == nil {
+		err = file.SecureTLS(&s)
+	}
+	if err != nil {
 		return s, usagef("%v", err)
 	}
+	return s, nil
+}
+
+// tlsConfig returns nil if no flag asks for TLS.
+func (f *securityFlags) tlsConfig() (*tls.Config, error) {
 	files := client.TLSFiles{CA: f.ca, Cert: f.cert, Key: f.key, ServerName: f.serverName}
-	if !f.tls && !f.allowCommonName && files == (client.TLSFiles{}) && f.keystore == (storeFlags{}) && f.truststore == (storeFlags{}) {
-		return s, nil
+	keys, trust := f.keystore != client.Store{}, f.truststore != client.Store{}
+	switch {
+	case !f.tls && !f.allowCommonName && files == client.TLSFiles{} && !keys && !trust:
+		return nil, nil
+	case trust && f.ca != "":
+		return nil, errors.New("--tls-truststore and --tls-ca (or STREAMBUS_TLS_CA) both name the trusted certificates: use one")
+	case keys && f.cert != "":
+		return nil, errors.New("--tls-keystore and --tls-cert (or STREAMBUS_TLS_CERT) both name the client certificate: use one")
 	}
-	files.Flag, s.AllowCommonName = "--tls", f.allowCommonName
-	if s.TLS, err = files.Load(); err != nil {
-		return s, usagef("%v", err)
+	files.Flag = "--tls"
+	c, err := files.Load()
+	if err == nil && trust {
+		c.RootCAs, err = f.truststore.Roots("--tls-truststore")
 	}
-	return s, f.addStores(s.TLS)
+	if err == nil && keys {
+		c.Certificates, err = f.keystore.Certificates("--tls-keystore")
+	}
+	return c, err
+}
+
+func storeFlags(flags *pflag.FlagSet, s *client.Store, name, holds string) {
+	flags.StringVar(&s.Path, name, "", "PKCS#12 or JKS `file` with "+holds+" (implies --tls)")
+	flags.StringVar(&s.PasswordFile, name+"-password-file", "", "`file` whose first line is the password of --"+name)
 }

@@ -1,15 +1,11 @@
 package drive
 
 import (
-	"context"
-	"crypto/tls"
-	"net"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
@@ -57,19 +53,10 @@ func (l *links) close() {
 // upstream returns the dialer from the proxies to the brokers. TLS starts at the proxy, which must see plaintext
 // frames.
 func upstream(opts Options) proxy.Dial {
-	if opts.Dial != nil || opts.Security.TLS == nil {
+	if opts.Dial != nil {
 		return proxy.Dial(opts.Dial)
 	}
-	if opts.Security.AllowCommonName {
-		return client.CommonNameDialer(opts.Security.TLS, 0)
-	}
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		c := opts.Security.TLS.Clone()
-		if host, _, err := net.SplitHostPort(address); err == nil && c.ServerName == "" {
-			c.ServerName = host
-		}
-		return (&tls.Dialer{Config: c}).DialContext(ctx, network, address)
-	}
+	return opts.Security.DialTLS()
 }
 
 // clientOpts returns the options that all clients of a flow share. They connect through the flow's front if it has one.

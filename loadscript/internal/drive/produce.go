@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,7 +171,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		kgo.ProducerBatchCompression(codec(flow.Compression)),
 		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
 		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
-		kgo.RecordDeliveryTimeout(30*time.Second+flow.Linger),
+		kgo.RecordDeliveryTimeout(cmp.Or(flow.DeliveryTimeout, 30*time.Second+flow.Linger)),
 		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
 	opts = append(opts, clientID(flow.ClientID)...)
@@ -187,7 +188,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 	}
 	if !flow.Idempotent {
 		// franz-go allows one request in flight. The Java client, with which results are compared, allows five.
-		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5))
+		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(cmp.Or(flow.InFlight, 5)))
 	}
 	return opts
 }

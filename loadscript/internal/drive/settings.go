@@ -25,6 +25,9 @@ func fetchOpts(f plan.Fetch) []kgo.Opt {
 		kgo.FetchMaxBytes(int32(most)),
 		kgo.BrokerMaxReadBytes(int32(2 * max(most, plan.DefaultFetchBytes))), // a response may exceed its limit by a batch
 	}
+	if f.Rack != "" {
+		opts = append(opts, kgo.Rack(f.Rack))
+	}
 	if f.PartitionBytes > 0 {
 		opts = append(opts, kgo.FetchMaxPartitionBytes(int32(f.PartitionBytes)))
 	}

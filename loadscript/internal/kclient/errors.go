@@ -30,6 +30,9 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	var dns *net.DNSError
 	var early *kgo.ErrFirstReadEOF
 	switch {
+	case errors.Is(err, client.ErrNoCredentials): // it has its own advice
+	case s.Source != "" && errors.Is(err, kerr.SaslAuthenticationFailed):
+		hint = "authentication failed: " + s.CredentialsAdvice()
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.Mechanism == client.OAuthBearer:
 		hint = "authentication failed: the token in --sasl-token-file must be valid for this cluster and not expired; the broker's log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -44,7 +47,7 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	case errors.Is(err, kerr.IllegalSaslState):
 		hint = client.NoSASLAdvice
 	case errors.As(err, &authority):
-		hint = "the brokers' certificate is signed by an unknown authority: pass the CA certificate with --tls-ca"
+		hint = "the brokers' certificate is signed by an unknown authority: pass the CA certificate with --tls-ca, or in the trust store of --command-config"
 	case errors.As(err, &host):
 		hint = client.HostAdvice(host)
 	case errors.As(err, &record):

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -15,6 +14,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/properties"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -27,38 +28,36 @@ import (
 //	topicConfig: |                       and commonConfig, producerConfig, consumerConfig: Java properties
 //	  min.insync.replicas=2
 //
-// properties.go says what becomes of each client property.
+// The table in package client says what becomes of each client property.
 type driver struct {
-	brokers     []string
 	replication int
 	topic       []plan.Config
 
-	producerID  string
-	acks        string
-	compression string
-	linger      time.Duration
-	batch       int
-	idempotent  bool
-
-	consumerID     string
+	clients        plan.Defaults
 	autoCommit     bool
 	commitInterval time.Duration // 0: the default
-	isolation      string
 	start          string
-	fetch          plan.Fetch
 
-	at    map[string]plan.Pos // of the client properties that were applied
+	file  *client.Properties // the client blocks
 	notes []plan.Problem
 }
 
 // newDriver returns the most common settings of the benchmark's Kafka drivers.
 func newDriver() *driver {
-	return &driver{acks: "all", compression: "none", linger: driverLinger, batch: driverBatch, idempotent: true,
-		isolation: "read_uncommitted", start: "earliest", at: map[string]plan.Pos{}}
+	return &driver{start: "earliest", file: &client.Properties{}, clients: plan.Defaults{Acks: "all", Compression: "none",
+		Linger: driverLinger, BatchBytes: driverBatch, Isolation: "read_uncommitted"}}
 }
 
-// loadDriver reads a driver file. Validation errors are script.Errors.
-func loadDriver(path string) (*driver, error) {
+// load reads a driver file. Validation errors are script.Errors.
+func (d *driver) load(path string) error {
+	src, err := readFile(path)
+	if err != nil {
+		return err
+	}
+	return d.parse(path, src)
+}
+
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -68,17 +67,13 @@ func loadDriver(path string) (*driver, error) {
 	if err == nil && len(src) > maxFile {
 		err = &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return parseDriver(path, text.ToUTF8(src))
+	return text.ToUTF8(src), err
 }
 
-func parseDriver(path string, text []byte) (*driver, error) {
+func (d *driver) parse(path string, text []byte) error {
 	r := newParser(path, text)
 	r.confidential = true
-	d := newDriver()
-	blocks := map[string][]property{}
+	blocks := map[string][]properties.Entry{}
 	for _, pair := range r.settings(text, "driver") {
 		name, value := pair[0], pair[1]
 		var err error
@@ -106,19 +101,18 @@ func parseDriver(path string, text []byte) (*driver, error) {
 			r.report(r.pos(name), fmt.Sprintf("%s: %v", shownKey(name.Value, yamlKey), err), "", "")
 		}
 	}
-	for _, p := range blocks["topicConfig"] {
-		d.topic = slices.DeleteFunc(d.topic, func(c plan.Config) bool { return c.Name == p.key }) // as in Java, the last one counts
-		d.topic = append(d.topic, plan.Config{Name: p.key, Value: p.value})
+	for _, e := range blocks["topicConfig"] {
+		if isSecurity(e.Key) {
+			r.reject(e, errors.New("is not a topic setting: move it to commonConfig"))
+		}
+		d.topic = slices.DeleteFunc(d.topic, func(c plan.Config) bool { return c.Name == e.Key }) // as in Java, the last one counts
+		d.topic = append(d.topic, plan.Config{Name: e.Key, Value: e.Value})
 	}
-	// A client's own block overrides the common one, wherever it stands in the file.
-	d.apply(r, blocks["commonConfig"], producer|consumer)
-	d.apply(r, blocks["producerConfig"], producer)
-	d.apply(r, blocks["consumerConfig"], consumer)
+	d.configure(r, blocks["commonConfig"], blocks["producerConfig"], blocks["consumerConfig"])
 	if len(r.errors) > 0 {
-		return nil, r.sortedErrors()
+		return r.sortedErrors()
 	}
-	d.reconcile()
-	return d, nil
+	return nil
 }
 
 // kafkaDrivers are the driver classes whose load loadscript reproduces. Both use Kafka's Java client.
@@ -140,48 +134,14 @@ func (d *driver) note(pos plan.Pos, format string, args ...any) {
 	d.notes = append(d.notes, plan.Problem{Pos: pos, Message: fmt.Sprintf(format, args...)})
 }
 
-// notApplied notes that a property has no effect, if the file sets it.
-func (d *driver) notApplied(key, why string) {
-	if pos, ok := d.at[key]; ok {
-		d.note(pos, "%s is not applied: %s", key, why)
-	}
-}
+func (d *driver) idempotent() bool { return d.clients.Acks == "all" && !d.clients.NoIdempotence }
 
-// reconcile resolves the properties that depend on each other, or on loadscript's limits.
-func (d *driver) reconcile() {
-	if d.acks != "all" && d.idempotent {
-		d.idempotent = false
-		d.notApplied("enable.idempotence", "it needs acks=all")
-	}
-	if !d.autoCommit {
-		d.notApplied("auto.commit.interval.ms", "it needs enable.auto.commit=true")
-	} else {
-		clamp(d, "auto.commit.interval.ms", &d.commitInterval, time.Millisecond, math.MaxInt64, time.Millisecond)
-	}
-	clamp(d, "fetch.max.wait.ms", &d.fetch.MaxWait, plan.MinFetchWait, plan.MaxFetchWait, time.Millisecond)
-	clamp(d, "fetch.max.bytes", &d.fetch.MaxBytes, 1, plan.MaxFetchBytes, 1)
-	response := plan.DefaultFetchBytes
-	if d.fetch.MaxBytes > 0 {
-		response = d.fetch.MaxBytes
-	}
-	clamp(d, "fetch.min.bytes", &d.fetch.MinBytes, 0, response, 1)
-	clamp(d, "max.partition.fetch.bytes", &d.fetch.PartitionBytes, 1, response, 1)
-}
-
-// clamp limits the value of a property that the file sets, and notes a change in the property's unit.
-func clamp[T int | time.Duration](d *driver, key string, v *T, lo, hi, unit T) {
-	if pos, ok := d.at[key]; ok && (*v < lo || *v > hi) {
-		*v = min(max(*v, lo), hi)
-		d.note(pos, "%s is applied as %d, the nearest value that loadscript supports here", key, *v/unit)
-	}
-}
-
-// batchBytes returns the batch size for records of the given size, which must fit in a batch.
-func (d *driver) batchBytes(messageSize int) int {
-	size := d.batch
-	least := 2*messageSize + plan.BatchOverhead
-	clamp(d, "batch.size", &size, least, max(least, size), 1)
-	return max(size, least)
+// produce completes a flow with the producers' settings.
+func (d *driver) produce(f plan.Produce) plan.Produce {
+	c := d.clients
+	f.Acks, f.Idempotent, f.Compression, f.Linger, f.ClientID = c.Acks, d.idempotent(), c.Compression, c.Linger, c.ProducerID
+	f.BatchBytes, f.InFlight, f.DeliveryTimeout = max(c.BatchBytes, f.SmallestBatch()), c.InFlight, c.DeliveryTimeout
+	return f
 }
 
 // commit returns the consumers' commit policy. Without auto-commit, the benchmark commits after each poll.
@@ -197,10 +157,10 @@ func (d *driver) commit() plan.Commit {
 
 // invariants returns the guarantees of the client settings, like verify = "auto" in a script.
 func (d *driver) invariants() (list []plan.Invariant) {
-	if d.acks == "all" {
+	if d.clients.Acks == "all" {
 		list = append(list, plan.NoLoss)
 	}
-	if d.idempotent {
+	if d.idempotent() {
 		list = append(list, plan.NoDuplicates, plan.InOrder)
 	}
 	return append(list, plan.NoCorruption)
@@ -214,7 +174,7 @@ var (
 
 // shownKey returns how a message refers to a key.
 func shownKey(key string, form *regexp.Regexp) string {
-	if _, known := clientProperties[key]; known || form.MatchString(key) {
+	if key == "acks" || form.MatchString(key) {
 		return key
 	}
 	return "this line"

@@ -3,6 +3,7 @@ package omb
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -49,6 +51,8 @@ consumerConfig: |
   auto.commit.interval.ms=2000
 `
 
+// loadBoth returns the imported script or its diagnostics. Its notes include the properties that were not applied as written,
+// and its Doc lists the brokers.
 func loadBoth(t *testing.T, driver string) (*script.Script, string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -57,7 +61,7 @@ func loadBoth(t *testing.T, driver string) (*script.Script, string) {
 			t.Fatal(err)
 		}
 	}
-	s, err := Load(filepath.Join(dir, "workload.yaml"), filepath.Join(dir, "driver.yaml"))
+	s, file, err := Load(filepath.Join(dir, "workload.yaml"), filepath.Join(dir, "driver.yaml"), &client.Properties{})
 	var diags script.Errors
 	if errors.As(err, &diags) {
 		var out strings.Builder
@@ -66,6 +70,14 @@ func loadBoth(t *testing.T, driver string) (*script.Script, string) {
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+	s.Doc = strings.Join(file.Brokers(nil), " ")
+	for _, o := range file.Outcomes() {
+		if o.Status != client.Applied {
+			s.Notes = append(s.Notes, plan.Problem{Message: o.Name + " is not applied: " + o.Reason})
+		} else if o.Reason != "" {
+			s.Notes = append(s.Notes, plan.Problem{Message: o.Name + " is applied " + o.Reason})
+		}
 	}
 	return s, ""
 }
@@ -84,8 +96,8 @@ func TestDriverFile(t *testing.T) {
 	if c.Start != "latest" || c.Commit != (plan.Commit{Kind: "every", Every: 2 * time.Second}) {
 		t.Errorf("%+v", c)
 	}
-	if len(sc.Verify) != 1 || sc.Verify[0] != plan.NoCorruption || strings.Join(s.Named, " ") != "kafka1:9092 kafka2:9092" {
-		t.Errorf("verifies %v on %v", sc.Verify, s.Named)
+	if len(sc.Verify) != 1 || sc.Verify[0] != plan.NoCorruption || s.Doc != "kafka1:9092 kafka2:9092" {
+		t.Errorf("verifies %v on %v", sc.Verify, s.Doc)
 	}
 	s, _ = loadBoth(t, "name: Kafka")
 	if f := s.Plan.Scenarios[0].Consume[0]; f.Commit.Kind != "poll" {
@@ -97,9 +109,9 @@ func TestDriverFileErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"driverClass: io.openmessaging.benchmark.driver.pulsar.PulsarBenchmarkDriver": "driver.yaml:1:1: driverClass: is not the Kafka driver",
 		"replicationFactor: x":                          "driver.yaml:1:1: replicationFactor: must be a whole number from 1 to 100",
-		"producerConfig: |\n  acks=2\n":                 `driver.yaml:2:3: acks: must be one of all, 1, 0, not "2"`,
+		"producerConfig: |\n  acks=2\n":                 `driver.yaml:2:3: acks: must be one of all, 1, 0`,
 		"\nproducerConfig: |\n\n  acks=1\n  lingr.ms=2": "driver.yaml:5:3: lingr.ms: this Java client property is not supported",
-		"commonConfig: |\n  security.protocol=SASL_SSL": "security.protocol: set authentication and TLS on the command line",
+		"commonConfig: |\n  sasl.mechanism=GSSAPI":      "sasl.mechanism: must be one of",
 		"producerConfig: |\n  transactional.id=x":       "write a script for transactions",
 		"producerConfig: |\n  acks":                     "acks: must be key=value",
 		"pooledConfig: x":                               "pooledConfig: is not a setting of the Kafka driver",
@@ -125,19 +137,18 @@ consumerConfig: |
   fetch.max.bytes=4000
   max.partition.fetch.bytes=2000
 commonConfig: |
-  security.protocol=PLAINTEXT
   bootstrap.servers=a:1,\
     b:2
   client.id=any
   acks=0
   linger.ms=2
 `)
-	if diags != "" || len(s.Notes) > 0 {
+	if diags != "" || len(s.Notes) != 1 || s.Notes[0].Message != "linger.ms is not applied: line 4 overrides it" {
 		t.Fatal(diags, s)
 	}
 	p, c := s.Plan.Scenarios[0].Produce[0], s.Plan.Scenarios[0].Consume[0]
-	if p.ClientID != "writer" || p.Acks != "0" || p.Linger != 7*time.Millisecond || len(s.Named) != 2 {
-		t.Errorf("%+v on %v", p, s.Named)
+	if p.ClientID != "writer" || p.Acks != "0" || p.Linger != 7*time.Millisecond || s.Doc != "a:1 b:2" {
+		t.Errorf("%+v on %v", p, s.Doc)
 	}
 	if c.ClientID != "any" || c.Commit.Every != 100*time.Millisecond ||
 		c.Fetch != (plan.Fetch{MinBytes: 1000, MaxBytes: 4000, PartitionBytes: 2000, MaxWait: 3 * time.Second}) {
@@ -152,17 +163,15 @@ func TestUnappliedSettingsAreReported(t *testing.T) {
 		"consumerConfig: acks=1":                               "acks is not applied",
 		"consumerConfig: auto.commit.interval.ms=5":            "auto.commit.interval.ms is not applied",
 		"producerConfig: |\n acks=1\n enable.idempotence=true": "enable.idempotence is not applied",
-		"producerConfig: batch.size=0":                         "batch.size is applied as 2",
+		"producerConfig: batch.size=0":                         "batch.size is applied as 1536,",
 		"consumerConfig: fetch.max.wait.ms=0":                  "fetch.max.wait.ms is applied as 10,",
 		"consumerConfig: max.partition.fetch.bytes=104857600":  "max.partition.fetch.bytes is applied as 52428800,",
 
 		"commonConfig: bootstrap.servers=a:1\nproducerConfig: bootstrap.servers=b:1": "bootstrap.servers is not applied",
 		"consumerConfig: |\n enable.auto.commit=true\n auto.commit.interval.ms=0":    "auto.commit.interval.ms is applied as 1,",
 	}
-	for _, group := range unappliedProperties {
-		for _, key := range group.keys {
-			cases["commonConfig: "+key+"=1"] = key + " is not applied"
-		}
+	for _, key := range []string{"key.serializer", "buffer.memory", "retries", "group.id", "max.in.flight.requests.per.connection"} {
+		cases["commonConfig: "+key+"=1"] = key + " is not applied"
 	}
 	for text, want := range cases {
 		if s, diags := loadBoth(t, text); diags != "" || len(s.Notes) != 1 || !strings.HasPrefix(s.Notes[0].Message, want) {
@@ -209,8 +218,8 @@ func TestNoMessageHasASecret(t *testing.T) {
 		var asWorkload strings.Builder
 		_, err := Parse("driver.yaml", []byte(text))
 		err.(script.Errors).Print(&asWorkload)
-		if _, diags := loadBoth(t, text); diags == "" || strings.Contains(diags+asWorkload.String(), "hunter2") {
-			t.Errorf("%q:\n%s%s", text, diags, asWorkload.String())
+		if s, diags := loadBoth(t, text); strings.Contains(fmt.Sprint(diags, asWorkload.String(), s, cmp.Or(s, &script.Script{}).Plan), "hunter2") {
+			t.Errorf("%q:\n%s%s%v", text, diags, asWorkload.String(), s)
 		}
 	}
 }
@@ -219,8 +228,8 @@ func FuzzDriver(f *testing.F) {
 	f.Add([]byte(smallDriver))
 	f.Add([]byte("producerConfig: \"a\\nb=c\"\ncommonConfig: {a: b}"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		d, err := parseDriver("driver.yaml", text)
-		if err != nil {
+		d := newDriver()
+		if d.parse("driver.yaml", text) != nil {
 			return
 		}
 		if s, err := parse("workload.yaml", []byte(smallWorkload), d); err == nil && s.Plan.Check() != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -16,10 +15,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/tuning"
 )
 
 // Limits of a workload.
@@ -147,28 +147,32 @@ func (r *parser) notes(w *workload) (list []plan.Problem) {
 	return list
 }
 
-// Load reads a workload file and, unless driverPath is empty, a driver file. The error is a script.Errors or an
-// *fs.PathError.
-func Load(path, driverPath string) (s *script.Script, err error) {
+// Load reads a workload file and, unless driverPath is empty, a driver file, whose client properties it returns too.
+// They override the load settings in base. The error is a script.Errors or an *fs.PathError.
+func Load(path, driverPath string, base *client.Properties) (*script.Script, *client.Properties, error) {
 	d := newDriver()
+	d.apply(base)
+	fromBase := d.clients
 	if driverPath != "" {
-		if d, err = loadDriver(driverPath); err != nil {
-			return &script.Script{}, err
+		if err := d.load(driverPath); err != nil {
+			return &script.Script{}, d.file, err
 		}
 	}
-	f, err := os.Open(path)
+	src, err := readFile(path)
 	if err != nil {
-		return &script.Script{}, err
+		return &script.Script{}, d.file, err
 	}
-	defer f.Close()
-	src, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	switch {
-	case err != nil:
-		return &script.Script{}, err
-	case len(src) > maxFile:
-		return &script.Script{}, &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
+	s, err := parse(path, src, d)
+	if err == nil {
+		tuning.Reconcile(base, fromBase, s.Plan)
+		tuning.Reconcile(d.file, d.clients, s.Plan)
+		for _, name := range []string{"auto.offset.reset", "enable.auto.commit", "auto.commit.interval.ms"} {
+			if d.file.Has(name) {
+				base.Ignore("the driver file sets it too", name)
+			}
+		}
 	}
-	return parse(path, text.ToUTF8(src), d)
+	return s, d.file, err
 }
 
 // Parse parses a workload's text. A payload file is resolved relative to path.
@@ -192,7 +196,7 @@ func parse(path string, text []byte, d *driver) (*script.Script, error) {
 		return &script.Script{}, r.errors
 	}
 	slices.SortStableFunc(d.notes, func(a, b plan.Problem) int { return a.Pos.Line - b.Pos.Line })
-	return &script.Script{Plan: p, Doc: p.Title, Named: d.brokers, Notes: append(r.notes(w), d.notes...)}, nil
+	return &script.Script{Plan: p, Doc: p.Title, Notes: append(r.notes(w), d.notes...)}, nil
 }
 
 // parser holds the state for parsing one file.
@@ -399,19 +403,16 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 		Verify: d.invariants()}
 	base := strings.Trim(invalidTopicChars.ReplaceAllString(name, "-"), "-.")
 	base = firstNonEmpty(base[:min(len(base), 200)], "omb")
-	batch := d.batchBytes(w.MessageSize)
 	for i := range w.Topics {
 		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]),
 			Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
-		s.Produce = append(s.Produce, plan.Produce{Topic: t, Pos: r.pos(r.at["producersPerTopic"]),
-			Producers: w.ProducersPerTopic, Value: value, Key: w.key(),
-			Acks: d.acks, Idempotent: d.idempotent, Compression: d.compression, Linger: d.linger,
-			BatchBytes: batch, ClientID: d.producerID})
+		s.Produce = append(s.Produce, d.produce(plan.Produce{Topic: t, Pos: r.pos(r.at["producersPerTopic"]),
+			Producers: w.ProducersPerTopic, Value: value, Key: w.key()}))
 		for j := range w.SubscriptionsPerTopic {
 			s.Consume = append(s.Consume, plan.Consume{Topic: t, Pos: r.pos(r.at["subscriptionsPerTopic"]),
 				Group: fmt.Sprintf("%s-sub-%d", t.Name, j), Members: w.ConsumerPerSubscription,
-				Isolation: d.isolation, Start: d.start, Commit: d.commit(), Protocol: "classic",
-				ClientID: d.consumerID, Fetch: d.fetch})
+				Isolation: d.clients.Isolation, Start: d.start, Commit: d.commit(), Protocol: "classic",
+				ClientID: d.clients.ConsumerID, Fetch: d.clients.Fetch})
 		}
 	}
 	if w.ConsumerBacklogSizeGB > 0 {

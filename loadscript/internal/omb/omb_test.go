@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -52,7 +53,7 @@ func layout(t *testing.T, text string) string {
 
 func load(t *testing.T, text string) *plan.Plan {
 	t.Helper()
-	s, err := Load(layout(t, text), "")
+	s, _, err := Load(layout(t, text), "", &client.Properties{})
 	if err != nil {
 		var out strings.Builder
 		var e script.Errors
@@ -180,7 +181,7 @@ func TestErrors(t *testing.T) {
 		{"name: 1-topic", "name: [", 2, "invalid YAML", ""},
 		{"name: 1-topic", "\x00", 1, "invalid YAML", ""},
 	} {
-		_, err := Load(layout(t, strings.Replace(usual, tc.old, tc.new, 1)), "")
+		_, _, err := Load(layout(t, strings.Replace(usual, tc.old, tc.new, 1)), "", &client.Properties{})
 		var diags script.Errors
 		switch {
 		case tc.want == "" && err == nil:
@@ -193,7 +194,7 @@ func TestErrors(t *testing.T) {
 				diags[0].Suggest, tc.line, tc.want, tc.suggest)
 		}
 	}
-	if _, err := Load("testdata/none.yaml", ""); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := Load("testdata/none.yaml", "", &client.Properties{}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing file: %v", err)
 	}
 	for _, text := range []string{"", "5", "- a\n- b", "a: &a [*a]"} {
@@ -203,8 +204,8 @@ func TestErrors(t *testing.T) {
 		}
 	}
 	// All errors are reported together.
-	_, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big",
-		"producerRate", "rate").Replace(usual)), "")
+	_, _, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big",
+		"producerRate", "rate").Replace(usual)), "", &client.Properties{})
 	var diags script.Errors
 	if !errors.As(err, &diags) || len(diags) != 3 {
 		t.Errorf("%v", err)

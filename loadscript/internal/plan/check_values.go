@@ -30,13 +30,11 @@ func (c *flowChecker) value(p *Produce) {
 	}
 	if k := p.Key.Value; k != nil {
 		c.valueTree(*k, p.Pos, "key", 0)
-		largest += k.LargestSize()
 	}
 	for _, h := range p.Headers {
 		c.valueTree(h.Value, p.Pos, "headers", 0)
-		largest += len(h.Key) + h.Value.LargestSize()
 	}
-	if len(*c.problems) == before && largest+BatchOverhead > p.BatchBytes {
+	if largest = p.SmallestBatch() - BatchOverhead; len(*c.problems) == before && largest+BatchOverhead > p.BatchBytes {
 		c.add(p.Pos, "value", fmt.Sprintf("a value of %s does not fit into a batch of %s", FormatSize(float64(largest)),
 			FormatSize(float64(p.BatchBytes))),
 			fmt.Sprintf("batch = %q (the topic's max.message.bytes must allow it too)",

@@ -14,6 +14,35 @@ type Fetch struct {
 	MaxBytes       int           `json:"max_bytes,omitempty"`       // fetch.max.bytes
 	PartitionBytes int           `json:"partition_bytes,omitempty"` // max.partition.fetch.bytes
 	MaxWait        time.Duration `json:"max_wait_ns,omitempty"`     // fetch.max.wait.ms
+	Rack           string        `json:"rack,omitempty"`            // client.rack
+}
+
+// Defaults are client settings from a properties file, for the flows that do not set their own. A zero field has no effect.
+type Defaults struct {
+	ProducerID      string
+	Acks            string
+	NoIdempotence   bool
+	Compression     string
+	Linger          time.Duration
+	BatchBytes      int
+	InFlight        int
+	DeliveryTimeout time.Duration
+
+	ConsumerID string
+	Isolation  string
+	Fetch      Fetch
+}
+
+// SmallestBatch returns the size of a batch that holds the flow's largest record.
+func (p *Produce) SmallestBatch() int {
+	size := p.Value.LargestSize() + BatchOverhead
+	if k := p.Key.Value; k != nil {
+		size += k.LargestSize()
+	}
+	for _, h := range p.Headers {
+		size += len(h.Key) + h.Value.LargestSize()
+	}
+	return size
 }
 
 // Defaults of the fetch settings, as in Kafka's Java client, and the limits of the client settings.
@@ -25,6 +54,8 @@ const (
 	MinFetchWait  = 10 * time.Millisecond
 	MaxFetchWait  = time.Minute
 	maxClientID   = 256
+
+	MaxInFlightRequests = 1000
 )
 
 // ClientSettings describes the flow's client ID and target partition, each after a comma. It is empty by default.

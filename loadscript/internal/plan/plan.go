@@ -102,6 +102,9 @@ type Produce struct {
 	ClientID    string        `json:"client_id,omitempty"`   // empty: loadscript's own
 	Pinned      bool          `json:"pinned,omitempty"`      // all records go to Partition
 	Partition   int           `json:"partition,omitempty"`
+
+	InFlight        int           `json:"in_flight,omitempty"`           // requests per broker without idempotence; 0: five
+	DeliveryTimeout time.Duration `json:"delivery_timeout_ns,omitempty"` // 0: 30 s after Linger
 }
 
 // Header is one record header.

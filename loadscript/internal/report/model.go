@@ -33,6 +33,30 @@ type Results struct {
 	Partial     bool               `json:"partial,omitempty"` // a checkpoint of a run that was killed or is still running
 	Scenarios   []Scenario         `json:"scenarios"`
 	Verdict     Verdict            `json:"verdict"`
+
+	ClientProperties []ClientProperty `json:"client_properties,omitempty"`
+}
+
+// ClientProperty says what became of a line of a client properties file or a driver file.
+type ClientProperty struct {
+	File   string `json:"file"`
+	Line   int    `json:"line"`
+	Name   string `json:"name"`
+	Value  string `json:"value,omitempty"`  // only if it cannot be a secret
+	Status string `json:"status"`           // "applied" or "no effect"; a refused property prevents the run
+	Reason string `json:"reason,omitempty"` // why it has no effect, or how it was applied
+}
+
+// outcome describes the property's value and status.
+func (p ClientProperty) outcome() string {
+	s := p.Status
+	if p.Reason != "" {
+		s += " (" + p.Reason + ")"
+	}
+	if p.Value != "" {
+		s = p.Value + ": " + s
+	}
+	return s
 }
 
 // word returns the verdict in one word.

@@ -140,6 +140,9 @@ func environment(r *Results) [][2]string {
 		}
 		list = append(list, [2]string{"--" + p.Name, line})
 	}
+	for _, p := range r.ClientProperties {
+		list = append(list, [2]string{fmt.Sprintf("%s (%s:%d)", p.Name, p.File, p.Line), p.outcome()})
+	}
 	for _, c := range r.Cluster.Config {
 		name := c.Name
 		if c.Broker >= 0 {

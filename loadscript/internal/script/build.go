@@ -82,10 +82,7 @@ func buildProduce(c *call) (any, error) {
 		}
 	}
 	p.Value = clamped(p.Value, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes))
-	p.Idempotent = p.Acks == "all"
-	if c.has("idempotent") {
-		p.Idempotent = arg[bool](c, "idempotent")
-	}
+	c.producerDefaults(p)
 	if p.Key.Kind == "field" && c.has("value") {
 		checkKeyInValue(c, p)
 	}
@@ -159,6 +156,7 @@ func buildConsume(c *call) (any, error) {
 	if c.has("fetch_wait") {
 		f.Fetch.MaxWait = c.positive("fetch_wait")
 	}
+	c.consumerDefaults(f)
 	if f.Group == "" {
 		for _, name := range []string{"commit", "protocol"} {
 			if c.has(name) {

@@ -21,7 +21,7 @@ import (
 var ReservedFlags = []string{"out", "only", "seed", "quiet", "format", "streambus", "help", "param", "p", "json",
 	"width", "bootstrap_server", "version", "max_steps",
 	"import_omb", "repeat", "ab", "prometheus", "remote_write", "cluster", "kafka_home", "sasl_mechanism", "sasl_user", "sasl_password_file",
-	"tls", "tls_ca", "tls_cert", "tls_key", "tls_server_name"}
+	"tls", "tls_ca", "tls_cert", "tls_key", "tls_server_name", "command_config"}
 
 var paramName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_]{0,63}$`)
 

@@ -29,6 +29,8 @@ type Options struct {
 	Timeout  time.Duration      // for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
+	Defaults plan.Defaults // for the client settings that a flow omits
+
 	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
 
 	// OnStep, if set, is called with the current position before each interpreter step.
@@ -40,7 +42,6 @@ type Script struct {
 	Plan   *plan.Plan     // nil if there are errors
 	Doc    string         // docstring of the file
 	Params []plan.Param   // declared parameters, in order
-	Named  []string       // brokers named by an accompanying file; --brokers overrides them
 	Notes  []plan.Problem // what the user should know about how the input was read
 	Unused []Setting      `json:"-"` // settings that no param() declares; nil if the script stopped early
 }

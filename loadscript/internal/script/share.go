@@ -55,10 +55,12 @@ func buildShareConsume(c *call) (any, error) {
 		t := c.topicOf("dead_letter").Topic
 		share.DeadLetter = &t
 	}
-	return flow{topic: c.topic(), consume: &plan.Consume{
+	f := &plan.Consume{
 		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"),
 		ThinkTime: time.Duration(arg[units.Dur](c, "think_time")), Isolation: arg[string](c, "isolation"), Start: "latest",
 		Commit: plan.Commit{Kind: "none"}, ClientID: arg[string](c, "client_id"), Fetch: plan.Fetch{MaxWait: c.positive("fetch_wait")},
 		Share: share,
-	}}, nil
+	}
+	c.consumerDefaults(f)
+	return flow{topic: c.topic(), consume: f}, nil
 }

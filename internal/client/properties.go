@@ -1,0 +1,237 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/streambus/streambus/internal/properties"
+	"github.com/streambus/streambus/internal/textfile"
+)
+
+// Status says what became of a property.
+type Status string
+
+// The statuses of a property.
+const (
+	Applied  Status = "applied"
+	NoEffect Status = "no effect"
+	Refused  Status = "refused"
+)
+
+// Outcome is the status of one line of a file. It holds no secret.
+type Outcome struct {
+	Line    int
+	Name    string // as the file spells it; empty if the line may be part of a secret
+	Value   string // only of the properties that the table marks as public
+	Status  Status
+	Reason  string // for Applied, a qualification if there is one
+	Unknown bool   // the table lacks the name
+}
+
+// Properties is a client configuration file with the names of Kafka's Java client or of librdkafka.
+//
+// A property has no effect until a program takes its value, so Outcomes cannot claim more than the program did. Methods
+// name a property by its first name in the table. The zero value is an empty file. It is not safe for concurrent use.
+type Properties struct {
+	Path string
+
+	lines  []*line
+	byName map[string]*line
+}
+
+type line struct {
+	Outcome
+	value string
+}
+
+// ReadProperties reads a file. The error lists the properties that the table refuses.
+func ReadProperties(path string) (*Properties, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, textfile.MaxBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(b) > textfile.MaxBytes {
+		return nil, fmt.Errorf("%s: the file is larger than %d MiB: check the path", path, textfile.MaxBytes>>20)
+	}
+	if b, err = textfile.Decode(b); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	p := NewProperties(path, properties.Parse(b))
+	return p, p.Err()
+}
+
+// keyForm is the form of a property's name. Other text in its place may be the rest of a wrapped secret.
+var keyForm = regexp.MustCompile(`^[a-z][a-zA-Z0-9_-]{0,40}(\.[a-zA-Z0-9_-]{1,40}){1,12}$`)
+
+// NewProperties checks entries against the table. As in Java, the last entry for a property counts.
+func NewProperties(path string, entries []properties.Entry) *Properties {
+	p := &Properties{Path: path, byName: map[string]*line{}}
+	for _, e := range entries {
+		l := &line{Outcome{Line: e.Line, Name: e.Key, Status: NoEffect}, e.Value}
+		p.lines = append(p.lines, l)
+		d := lookup(e.Key)
+		if d == nil {
+			l.classifyUnknown(e)
+			continue
+		}
+		if d.literal {
+			l.value = e.Raw
+		}
+		l.classify(d)
+		if earlier := p.byName[d.names[0]]; earlier != nil && earlier.value == l.value {
+			earlier.Status = "" // a repetition is not worth a report
+		} else if earlier != nil {
+			earlier.Status, earlier.Reason = NoEffect, fmt.Sprintf("line %d overrides it", l.Line)
+		}
+		p.byName[d.names[0]] = l
+	}
+	return p
+}
+
+func (l *line) classify(d *definition) {
+	l.Reason = cmp.Or(d.noEffect, "this command does not use it")
+	if d.refused != "" {
+		l.Status, l.Reason = Refused, d.refused
+	} else if d.check != nil {
+		var err error
+		if l.value, err = d.check(l.value); err != nil {
+			l.Status, l.Reason = Refused, err.Error()
+		} else if d.public {
+			l.Value = l.value
+		}
+	}
+}
+
+// classifyUnknown reports an unknown property, as Java does. It refuses one that may have been meant to secure the
+// connection.
+func (l *line) classifyUnknown(e properties.Entry) {
+	l.Unknown, l.Reason = true, "it is not a known property"
+	switch prefix, _, _ := strings.Cut(e.Key, "."); {
+	case !keyForm.MatchString(e.Key) || e.Bare:
+		l.Name, l.Status = "", Refused
+		l.Reason = `is not a property; to continue a value on the next line, end its line with a \`
+	case prefix == "security" || prefix == "ssl" || prefix == "sasl":
+		l.Status, l.Reason = Refused, "is not a supported security property: check its spelling, or remove it"
+	}
+}
+
+// Has reports whether the file has a valid value for a property.
+func (p *Properties) Has(name string) bool {
+	if d := lookup(name); d == nil || d.names[0] != name {
+		panic("client: " + name + " is not the first name of a property in the table")
+	}
+	return p.byName[name] != nil && p.byName[name].Status != Refused
+}
+
+// Take returns a property's value in Java's spelling, and marks it as applied. It returns "" if the file lacks it.
+func (p *Properties) Take(name string) string {
+	if !p.Has(name) {
+		return ""
+	}
+	p.set(name, Applied, "")
+	return p.byName[name].value
+}
+
+// TakeInt is Take for a property that the table checks to be a number. It returns 0 if the file lacks it.
+func (p *Properties) TakeInt(name string) int {
+	n, _ := strconv.Atoi(p.Take(name))
+	return n
+}
+
+// Qualify records how the effect of an applied property differs from its value.
+func (p *Properties) Qualify(name, how string) { p.set(name, Applied, how) }
+
+// Ignore records why properties have no effect.
+func (p *Properties) Ignore(why string, names ...string) {
+	for _, name := range names {
+		p.set(name, NoEffect, why)
+	}
+}
+
+func (p *Properties) set(name string, s Status, reason string) {
+	if p.Has(name) {
+		p.byName[name].Status, p.byName[name].Reason = s, reason
+	}
+}
+
+// ignoreGroup records why the properties of a group have no effect, except for those that were applied.
+func (p *Properties) ignoreGroup(g Group, why string) {
+	for name, l := range p.byName {
+		if d := lookup(name); d.group == g && d.noEffect == "" && l.Status == NoEffect {
+			l.Reason = why
+		}
+	}
+}
+
+// refuse marks a property as refused, and returns the resulting Err. The file need not have the property.
+func (p *Properties) refuse(name, format string, args ...any) error {
+	if !p.Has(name) {
+		return fmt.Errorf("%s: %s: %s", p.Path, name, fmt.Sprintf(format, args...))
+	}
+	p.set(name, Refused, fmt.Sprintf(format, args...))
+	return p.Err()
+}
+
+// Outcomes returns the status of each property, in the order of the entries.
+func (p *Properties) Outcomes() (list []Outcome) {
+	for _, l := range p.lines {
+		if l.Status != "" {
+			list = append(list, l.Outcome)
+		}
+	}
+	return list
+}
+
+// maxListed bounds the refusals in an error, for a file that is no properties file at all.
+const maxListed = 10
+
+// Err lists the refused properties. It returns nil if there are none.
+func (p *Properties) Err() error {
+	var list []string
+	for _, l := range p.lines {
+		if l.Status == Refused && len(list) < maxListed {
+			list = append(list, fmt.Sprintf("%s:%d: %s: %s", p.Path, l.Line, cmp.Or(l.Name, "this line"), l.Reason))
+		}
+	}
+	if list == nil {
+		return nil
+	}
+	return fmt.Errorf("%s", strings.Join(list, "\n"))
+}
+
+// Unused names the properties without effect in one line. It returns "" if there are none.
+func (p *Properties) Unused() string {
+	var names []string
+	for _, l := range p.lines {
+		if l.Status == NoEffect && !slices.Contains(names, l.Name) {
+			names = append(names, l.Name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s: no effect on this command: %s", p.Path, strings.Join(names, ", "))
+}
+
+// Brokers returns the bootstrap servers: those given, which override the file, or else the file's.
+func (p *Properties) Brokers(given []string) []string {
+	if len(given) == 0 {
+		if list := p.Take("bootstrap.servers"); list != "" {
+			return strings.Split(list, ",")
+		}
+	} else if p.Take("bootstrap.servers") != strings.Join(given, ",") {
+		p.Ignore("the command names other brokers", "bootstrap.servers")
+	}
+	return given
+}

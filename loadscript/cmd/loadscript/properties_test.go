@@ -1,0 +1,57 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// A run takes its brokers, credentials and client settings from the file, and its results list them without the password.
+func TestRunWithCommandConfig(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "hunter2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	var fromRack atomic.Bool
+	cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fromRack.CompareAndSwap(false, r.(*kmsg.FetchRequest).Rack == "zone-a")
+		return nil, nil, false
+	})
+	dir := t.TempDir()
+	config, script, out := filepath.Join(dir, "client.properties"), filepath.Join(dir, "s.star"), filepath.Join(dir, "out")
+	for path, text := range map[string]string{
+		config: "bootstrap.servers=" + cluster.ListenAddrs()[0] + "\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+			"sasl.username=alice\nsasl.password=hunter2\nclient.rack=zone-a\nretries=3\n",
+		script: `scenario("s", produce("t"), consume("t"), rate = "100/s", duration = "300ms", thresholds = ["produce.latency.max < 1m"])`,
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var printed, notes bytes.Buffer
+	cmd := newRun(&printed, &notes)
+	cmd.SetArgs([]string{script, "--command-config", config, "--out", out})
+	if err := cmd.Execute(); err != nil || !fromRack.Load() {
+		t.Fatalf("%v; fetched with the rack: %v\n%s%s", err, fromRack.Load(), &notes, &printed)
+	}
+	want := map[string]string{report.ResultsFile: `"no effect"`, report.PageFile: "PLAIN: applied"}
+	files, _ := filepath.Glob(filepath.Join(out, "*.*"))
+	for _, path := range files {
+		b, err := os.ReadFile(path)
+		if name := filepath.Base(path); err != nil || bytes.Contains(b, []byte("hunter2")) || !bytes.Contains(b, []byte(want[name])) {
+			t.Errorf("%s has the password, or lacks %q: %v", name, want[name], err)
+		}
+	}
+	if len(files) < len(want) || strings.Contains(printed.String()+notes.String(), "hunter2") {
+		t.Errorf("%v\n%s%s", files, &notes, &printed)
+	}
+}
