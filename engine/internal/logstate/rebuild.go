@@ -23,7 +23,7 @@ func (l *Rebuilder) Replay(h batch.Batch, into *txn.Index) error {
 	if h.BaseOffset() < l.From {
 		return nil
 	}
-	l.Producers.Update(h)
+	l.updateProducer(h)
 	l.Epochs.Add(h.LeaderEpoch(), h.BaseOffset())
 	return l.ReplayTransaction(h, into)
 }

@@ -86,8 +86,24 @@ func (m *State) checkTransaction(b batch.Batch) error {
 // Apply applies the next batch, whose offsets are assigned. Its leader epoch is added only when it is flushed
 // (Epochs.Add). For an abort marker, Apply returns the entry for the transaction index of the marker's segment.
 func (m *State) Apply(b batch.Batch) (a txn.Aborted, aborted bool) {
-	m.Producers.Update(b)
+	m.updateProducer(b)
 	return m.Txns.Update(b)
+}
+
+// updateProducer applies a batch to the producer state, before Txns gets it. A marker that begins an epoch and ends an open
+// transaction has bumped that epoch, so sequence 0 follows. Without an open transaction, the producer may have begun the
+// epoch itself, in batches that compaction removed after it had expired.
+func (m *State) updateProducer(b batch.Batch) {
+	if !b.Control() {
+		m.Producers.Update(b)
+		return
+	}
+	id := b.ProducerID()
+	epoch, _ := m.Producers.Epoch(id)
+	m.Producers.Update(b)
+	if _, open := m.Txns.Of(id); !open && b.ProducerEpoch() != epoch {
+		m.Producers.ForgetSequence(id)
+	}
 }
 
 // LastStable returns the last stable offset for a high watermark. If the watermark has moved back, transactions decided

@@ -63,8 +63,8 @@ type lastMarker struct {
 	number int64 // highest marker number from that coordinator (batch.NumberedMarker); 0 if unknown
 }
 
-// anySequence replaces the first sequence of a producer known only from a marker. Its earlier batches may have been
-// deleted, and it continues their sequence unless the marker bumped its epoch.
+// anySequence replaces the first sequence of a producer whose epoch is known only from a marker. Its earlier batches
+// may have been deleted or compacted, and it continues their sequence unless the marker bumped its epoch.
 const anySequence batch.Sequence = -2
 
 // state is kept small, because most producers write only once.
@@ -194,6 +194,13 @@ func (t *Table) Update(h batch.Batch) {
 		return
 	}
 	s.push(sent{first: h.BaseSequence(), last: h.LastSequence(), base: h.BaseOffset()})
+}
+
+// ForgetSequence lets a producer continue with any sequence, if only a marker has begun its epoch.
+func (t *Table) ForgetSequence(id batch.ProducerID) {
+	if s := t.of[id]; s != nil && !s.wrote() {
+		s.newest.first = anySequence
+	}
 }
 
 // coordinator returns the coordinator epoch of a marker. ended is false for other batches.
