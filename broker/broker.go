@@ -344,8 +344,10 @@ func (b *Broker) serve(ctx context.Context) error {
 		if err := b.membership.cluster.Lifecycle.Ready(ctx); err != nil {
 			return err
 		}
-		missing := func() int { // a conflicting replica never catches up
-			return max(outOfSyncReplicas(b.topics.Store().Image(), int32(c.Int("node.id")))-len(b.topics.Conflicts()), 0)
+		started := time.Now()
+		missing := func() int {
+			lagging := outOfSyncReplicas(b.topics.Store().Image(), int32(c.Int("node.id")))
+			return max(lagging-stuckReplicas(b.topics.Conflicts(), b.topics.Blocked(), time.Since(started)), 0)
 		}
 		b.health.outOfSync.Store(&missing)
 	} else {

@@ -3,6 +3,7 @@ package broker_test
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -11,11 +12,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A broker returns on a snapshot from before a tombstone that is gone. With two replicas and a min ISR of 2 it is still
-// eligible, and must start over all the same.
-func TestRolledBackCompactedReplicaStartsOver(t *testing.T) {
-	t.Parallel()
-	c := startOrders(t, []int32{1, 2}, "min.insync.replicas=2", "log.retention.check.interval.ms=20")
+// compactedOrders is a compacted topic, and a snapshot of the second broker from before a tombstone that is gone.
+type compactedOrders struct {
+	*orders
+	old *disk.Mem
+}
+
+// stores reports whether a broker's log may have a text.
+func (c compactedOrders) stores(i int, text string) bool {
+	return slices.ContainsFunc(logFiles(c.t, c.dirs[i], "orders-0", ".log"), func(name string) bool {
+		content, err := disk.ReadFile(diskOf(c.dirs[i]), name, 1<<20)
+		return err != nil || bytes.Contains(content, []byte(text)) // it is being replaced
+	})
+}
+
+func (c compactedOrders) keepsOldCopy() bool {
+	return setAsideHolds(diskOf(c.dirs[1]), c.dirs[1], "orders-0", "old value")
+}
+
+func startCompactedOrders(t *testing.T, replicas []int32, set ...string) compactedOrders {
+	c := compactedOrders{orders: startOrders(t, replicas, append(set, "log.retention.check.interval.ms=20")...)}
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	defer cl.Close()
 	var compacted []kadm.AlterConfig
@@ -26,28 +42,62 @@ func TestRolledBackCompactedReplicaStartsOver(t *testing.T) {
 	if altered, err := kadm.NewClient(cl).AlterTopicConfigs(within(t, testTimeout), compacted, "orders"); err != nil || altered[0].Err != nil {
 		t.Fatal(altered, err)
 	}
-	stores := func(i int, text string) bool {
-		return slices.ContainsFunc(logFiles(t, c.dirs[i], "orders-0", ".log"), func(name string) bool {
-			content, err := disk.ReadFile(diskOf(c.dirs[i]), name, 1<<20)
-			return err != nil || bytes.Contains(content, []byte(text)) // it is being replaced
-		})
-	}
-	writeUntil := func(what string, done func() bool) {
-		testenv.Eventually(t, what, func() bool { produceRecords(t, cl, kgo.KeyStringRecord("busy", "x")); return done() })
-	}
 	produceRecords(t, cl, kgo.KeyStringRecord("kept", "1"), kgo.KeyStringRecord("deleted", "old value"))
-	old := c.snapshot(1)
+	c.old = c.snapshot(1)
 	produceRecords(t, cl, &kgo.Record{Key: []byte("deleted")}, kgo.KeyStringRecord("later", "1"))
-	writeUntil("both replicas remove the tombstone", func() bool {
-		return stores(0, "later") && stores(1, "later") && !stores(0, "deleted") && !stores(1, "deleted")
+	testenv.Eventually(t, "all replicas remove the tombstone", func() bool {
+		produceRecords(t, cl, kgo.KeyStringRecord("busy", "x"))
+		return !slices.ContainsFunc(replicas, func(id int32) bool { return !c.stores(int(id-1), "later") || c.stores(int(id-1), "deleted") })
 	})
+	return c
+}
 
+// With two replicas and a min ISR of 2, the rolled-back one is still eligible, and must start over all the same. It waits
+// for room, and its broker is ready meanwhile.
+func TestRolledBackCompactedReplicaStartsOver(t *testing.T) {
+	t.Parallel()
+	c := startCompactedOrders(t, []int32{1, 2}, "min.insync.replicas=2", "http.listeners=http://127.0.0.1:0")
 	c.brokers[1].stop()
-	memDisks.Store(c.dirs[1], old)
+	cramped := &crampedDisk{Mem: c.old}
+	cramped.free.Store(1 << 40)
+	memDisks.Store(c.dirs[1], cramped)
+	c.disks[1] = disk.Inject(cramped, func(op disk.Op, name string) error {
+		if op == "rename" && strings.Contains(name, "orders-0/erased") { // it finds that it is stale
+			cramped.free.CompareAndSwap(1<<40, 1)
+		}
+		return nil
+	})
 	c.start(1)
 	c.logged("replica is stale and starts over")
-	c.logged("deleting the old copy of a log")
+	c.logged("waits for disk space")
+	c.brokers[1].awaitReason(200, "replica_needs_space", true)
+	if c.keepsOldCopy() || !c.stores(1, "old value") {
+		t.Fatal("the replica has started over without room for a second copy")
+	}
+
+	cramped.free.Store(1 << 41)
 	c.await(2)
-	writeUntil("the new copy has the later records", func() bool { return stores(1, "kept") && stores(1, "later") })
-	testenv.Eventually(t, "the deleted key is gone from the new copy", func() bool { return !stores(1, "deleted") })
+	c.logged("deleting the old copy of a log")
+	c.brokers[1].awaitReason(200, "replica_needs_space", false)
+	testenv.Eventually(t, "only the new copy is left, without the deleted key", func() bool {
+		return c.stores(1, "kept") && c.stores(1, "later") && !c.stores(1, "deleted") && !c.keepsOldCopy()
+	})
+}
+
+// The new copy comes from the leader, so the third replica must confirm it. That one returns only after a restart.
+func TestStaleCopyIsKeptUntilItsReplacementIsVerified(t *testing.T) {
+	t.Parallel()
+	c := startCompactedOrders(t, []int32{1, 2, 3}, "replica.verification.interval.ms=0", "http.listeners=http://127.0.0.1:0")
+	c.replaceDisks(nil, c.old, nil)
+	c.startSome(0, 1)
+	c.logged("replica is stale and starts over")
+	c.await(2)
+	c.brokers[1].awaitReason(200, "catching_up", false)
+	c.brokers[1].Disconnect()
+	c.brokers[1].stop()
+	if !c.keepsOldCopy() || strings.Contains(c.brokers[1].logs.String(), "deleting the old copy") {
+		t.Fatal("the old copy is deleted, although only the leader has the same records as the new one")
+	}
+	c.start(1, 2)
+	testenv.Eventually(t, "the old copy is deleted", func() bool { return !c.keepsOldCopy() })
 }

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -106,6 +108,19 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		if r := h.Ready(); !r.Ready || len(r.Reasons) > 0 {
 			t.Errorf("with %d: %+v", missing, r)
 		}
+	}
+}
+
+// A blocked replica has its own reason. A corrupt one delays readiness only while its replacement may be about to begin.
+func TestBlockedReplicasAreNotCatchingUp(t *testing.T) {
+	b := topics.Blocked{Corrupt: []string{"a-0", "b-0"}, NoRoom: []string{"c-0"}}
+	for uptime, want := range map[time.Duration]int{0: 2, replacementGrace: 3} {
+		if got := stuckReplicas([]string{"a-0"}, b, uptime); got != want {
+			t.Errorf("%v after the start, %d replicas are stuck, want %d", uptime, got, want)
+		}
+	}
+	if got := blockedReplicas(b); len(got) != 2 || got[0].Code != "replica_corrupt" || !strings.Contains(got[0].Message, "a-0, b-0") {
+		t.Errorf("%+v", got)
 	}
 }
 

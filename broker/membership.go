@@ -45,7 +45,6 @@ type membership struct {
 	server    *listen.Server             // of the inter-broker listener
 	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
 	listener  config.Listener
-	diverged  bool                               // see topics.Cluster
 	calls     peer.Pool                          // for transactions, share groups and metrics
 	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
 	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
@@ -99,7 +98,6 @@ func (o *membership) member() topics.Cluster {
 		StopFetching: o.followers.Stop,
 		AskOffsets:   o.askOffsets,
 		Resign:       o.cluster.Lifecycle.Resign,
-		Diverged:     o.diverged,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)),
 				o.topics.Await(ctx, o.topics.Store().Image().Index()))

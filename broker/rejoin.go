@@ -63,12 +63,11 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 		}
 	}
 	if rejoin != nil {
-		if store, err = b.replaceMetadata(ctx, l, rejoin, err); err == nil {
+		if store, err = b.replaceMetadata(ctx, l, rejoin, diverged, err); err == nil {
 			err = b.joinCluster(ctx, l, live, store, rejoin.Peers)
 		}
 	}
 	if err == nil && diverged {
-		b.membership.diverged = true
 		err = b.setAsideUnassigned(ctx, store)
 	}
 	if err != nil {
@@ -102,7 +101,7 @@ func (b *Broker) abandonJoin(ctx context.Context, store *meta.Store) (*memberRec
 
 // replaceMetadata sets the metadata log aside and starts an empty one, once the cluster has shown that it has a
 // controller without this broker. why is what is wrong with the log.
-func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memberRecord, why error) (*meta.Store, error) {
+func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memberRecord, diverged bool, why error) (*meta.Store, error) {
 	if len(r.Peers) == 0 {
 		return nil, lostMetadata(b.o.Config.DataDir(), why)
 	}
@@ -110,6 +109,11 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memb
 		"its partitions. If they cannot elect one, run `streambus log repair --new-quorum` on one of them", "err", why)
 	if err := b.awaitController(ctx, l, r); err != nil {
 		return nil, err
+	}
+	if diverged { // first, because no later start can tell without the old metadata log
+		if err := b.markDiverged(); err != nil {
+			return nil, err
+		}
 	}
 	// A log's name does not identify its topic, so the logs of a topic that is newer than the record cannot be used.
 	known := map[string]bool{}
@@ -130,6 +134,19 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memb
 		return nil, err
 	}
 	return store, store.Member().AddHosted(ctx, r.Topics)
+}
+
+// markDiverged durably marks the partitions' logs, so that each starts over when it follows (reconcile.Diverged).
+func (b *Broker) markDiverged() error {
+	for _, name := range b.engine.Names() {
+		if name == metadataLogName {
+			continue
+		}
+		if err := b.engine.MarkDiverged(name); err != nil {
+			return fmt.Errorf("replace the diverged metadata log: %w", err)
+		}
+	}
+	return nil
 }
 
 // setAsideUnassigned keeps the logs that the quorum's metadata does not assign to this broker. The reconciler would delete

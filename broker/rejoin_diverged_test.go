@@ -62,6 +62,10 @@ func TestDivergedMemberRejoins(t *testing.T) {
 		if _, err := disk.ReadFile(fs, path.Join(dir, "member"), 1<<20); err != nil && setAsideHolds(fs, dir, "__cluster_metadata-0", "") {
 			t.Fatalf("a crash before %s leaves no sign of the interrupted rejoin: %v", x.before, err)
 		}
+		if _, err := disk.ReadFile(fs, path.Join(dir, "orders-0", "log.diverged"), 1); err != nil &&
+			setAsideHolds(fs, dir, "__cluster_metadata-0", "") && !setAsideHolds(fs, dir, "orders-0", "") {
+			t.Fatalf("a crash before %s leaves a diverged replica unmarked: %v", x.before, err)
+		}
 	}
 
 	// In between, the logs of the lost topic are live, but the metadata that knew it is gone.

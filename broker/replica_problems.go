@@ -2,7 +2,9 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/control"
@@ -15,7 +17,33 @@ func replicaProblems(m *topics.Manager) []problem.Problem {
 	if m == nil {
 		return nil
 	}
-	return append(restoreProgress(m.Store().Image()), conflictingReplicas(m.Conflicts())...)
+	return slices.Concat(restoreProgress(m.Store().Image()), conflictingReplicas(m.Conflicts()), blockedReplicas(m.Blocked()))
+}
+
+// replacementGrace is how long after a start a corrupt replica counts as catching up. Its replacement usually begins within
+// that time, and a rolling restart must wait for it.
+const replacementGrace = 30 * time.Second
+
+// stuckReplicas counts the replicas outside the ISR that are not catching up, and so do not keep a broker from being ready.
+func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) int {
+	stuck := slices.Concat(conflicts, b.NoRoom)
+	if uptime >= replacementGrace {
+		stuck = append(stuck, b.Corrupt...)
+	}
+	slices.Sort(stuck)
+	return len(slices.Compact(stuck))
+}
+
+func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
+	if len(b.Corrupt) > 0 {
+		all = append(all, problem.Problem{Code: "replica_corrupt", Message: "the replicas of " + abbreviate(b.Corrupt) +
+			" are corrupt, and stay out of the ISR until they are repaired or their leaders are found intact; the broker's log has the details"})
+	}
+	if len(b.NoRoom) > 0 {
+		all = append(all, problem.Problem{Code: "replica_needs_space", Message: "the replicas of " + abbreviate(b.NoRoom) +
+			" must be copied again, and stay out of the ISR until the disk has room for both copies; free some space, or reassign them"})
+	}
+	return all
 }
 
 func restoreProgress(i *meta.Image) []problem.Problem {

@@ -60,7 +60,7 @@ func (l *ledger) forge(broker int32) {
 	last, _, _ := log.MaxTimestamp()
 	var b batch.Builder
 	b.Add(time.Now(), []byte("balance"), []byte("wrong"))
-	err = log.Truncate(2)
+	err = log.Truncate(log.EndOffset() - 1)
 	_, appendErr := log.Append(b.Batch(), last.Epoch, nil)
 	if err := errors.Join(err, appendErr, e.Close()); err != nil {
 		t.Fatal(err)
@@ -233,6 +233,30 @@ func TestNothingIsDeletedWithoutAMajority(t *testing.T) {
 	l.c.start(int(wrong - 1))
 	testenv.Eventually(t, "the reassignment completes", func() bool { return slices.Equal(l.partition().Replicas, []int32{wrong}) })
 	testenv.Eventually(t, "the right record is kept", func() bool { return l.has(wrong, "orders-0", "right") && reported("0") })
+}
+
+// The replica that would stay differs only behind an open transaction.
+func TestReassignmentVerifiesAboveTheLastStableOffset(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, 2, map[string]*string{"cleanup.policy": new("compact")})
+	open := l.c.client(kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	must(t, open.BeginTransaction())
+	produceRecords(t, open, kgo.KeyStringRecord("pending", "1"))
+	produceRecords(t, l.c.client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite()), kgo.KeyStringRecord("balance", "later"))
+	l.await(admin.ReplicasAgree, "")
+	right, wrong := l.partition().Replicas[0], l.partition().Replicas[1]
+	l.forge(wrong)
+	var shrink kadm.AlterPartitionAssignmentsReq
+	shrink.Assign("orders", 0, []int32{wrong})
+	if moves, err := l.adm.AlterPartitionAssignments(within(t, testTimeout), shrink); err != nil || moves.Error() != nil {
+		t.Fatal(moves, err)
+	}
+	testenv.Eventually(t, "the reassignment is held or complete", func() bool {
+		return l.logged(int(right-1), "within offsets 3 to 4") || len(l.partition().Replicas) == 1
+	})
+	if p := l.partition(); len(p.Replicas) != 2 || !l.has(right, "orders-0", "later") {
+		t.Fatalf("the only replica with an acknowledged record was given up: %+v", p)
+	}
 }
 
 // Nobody has read the corrupt segment of the one replica that stays.

@@ -43,9 +43,9 @@ type viewPart struct {
 	from, size int64
 }
 
-// View returns a View, which the caller must release. high is a high watermark that this replica has reached, and r must
-// end at or below the leader's last stable offset for it. Errors: ErrOffsetOutOfRange, ErrCompactedBeyond, ErrCorrupt if
-// any range of the log is quarantined, ErrClosed, ErrFailed.
+// View returns a View, which the caller must release. high is a high watermark that this replica has reached. The range
+// must end at or below the leader's last stable offset for it, or at or below high if it is Unstable. Errors:
+// ErrOffsetOutOfRange, ErrCompactedBeyond, ErrCorrupt if any range of the log is quarantined, ErrClosed, ErrFailed.
 func (r Replica) View(of DigestRange, high batch.Offset) (*View, error) {
 	l := r.l
 	if err := l.writeOut(); err != nil {
@@ -96,7 +96,7 @@ func (v *View) Release() {
 // DigestOptions bound the resources of View.Digest.
 type DigestOptions struct {
 	MaxKeys int         // in memory at once, at up to DigestKeyBytes each; more keys take more passes over the range
-	Awaited bool        // somebody waits for the result; otherwise the reads share the scrubber's rate
+	Awaited bool        // a caller waits for the result; otherwise the reads share the scrubber's rate
 	Read    func(n int) // called with the size of each read; may be nil
 }
 

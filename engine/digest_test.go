@@ -312,6 +312,23 @@ func TestDigestsShowDifferences(t *testing.T) {
 	}
 }
 
+// Above the last stable offset, a replica that has already seen a transaction end has the same digest as one that has not.
+func TestUnstableDigestIgnoresTheEndOfATransaction(t *testing.T) {
+	t.Parallel()
+	w := newWatcher()
+	l := mustLog(t, mustOpen(t, smallOptions(disk.NewMem(), "/d")), "t-0", LogOptions{Observer: w})
+	txn := batch.Builder{ProducerID: 7, Sequenced: true, Transactional: true}
+	txn.Add(time.UnixMilli(1), []byte("a"), []byte("2"))
+	appendAll(t, l, w, keyed("a", "1", 1), txn.Batch(), keyed("b", "1", 1))
+	of := DigestRange{From: 1, To: 3, Unstable: true}
+	open, err1 := digestOf(l, of, 3, DigestOptions{})
+	appendAll(t, l, w, batch.EndTxnMarker(batch.Commit, 7, 0, 1, time.UnixMilli(1)))
+	ended, err2 := digestOf(l, of, 3, DigestOptions{})
+	if err := cmp.Or(err1, err2); err != nil || open != ended || open.Sum == 0 {
+		t.Errorf("%+v while it is open, %+v after its end: %v", open, ended, err)
+	}
+}
+
 // A log that was never compacted must not pass a lost batch off as compaction, which would exempt records without a key.
 func TestDigestTellsALostBatchFromCompaction(t *testing.T) {
 	t.Parallel()

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
+	"slices"
 	"time"
 
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
@@ -43,24 +46,52 @@ func (e *Engine) Drop(name string) error {
 // crash the files are either there or still the log's.
 //
 // Only an operator deletes them, unless the log is open and stale (Replica.MarkStale). They then stay until the next log of
-// that name is complete (Replica.ConfirmComplete) or dropped. If that one becomes stale too, it is dropped, and the first
-// copy stays. Errors: those of Drop.
+// that name is verified (Replica.ConfirmVerified) or dropped. If that one becomes stale before it has caught up, it is
+// dropped, and the first copy stays. No end offset is enough for the replacement of an open log that is Replica.Diverged,
+// which is therefore Erased.Short until Replica.ConfirmComplete, and leaves the old copy to the operator.
+//
+// Errors: those of Drop, and ErrNoRoomForCopy for a stale or diverged log.
 func (e *Engine) SetAside(name string) (kept string, err error) {
-	var record Erased
 	e.catalog.mu.Lock()
 	_, exists := e.catalog.find(name)
 	l := e.catalog.logs[name]
 	e.catalog.mu.Unlock()
-	if l != nil {
-		record, _ = ReplicaOf(l).Erased()
-	}
 	if !exists {
 		return "", fmt.Errorf("set %s aside: %w", name, ErrNoLog)
 	}
 	defer e.housekeeper.recountCorruption()
-	if first, ok := e.staleCopies.find(name, false); ok && record.Stale {
-		return first.dir.Path, e.drop(name, "")
+	if l == nil {
+		return e.moveAside(name, nil)
 	}
+	r := ReplicaOf(l)
+	if r.Diverged() {
+		if err := r.MarkStale(math.MaxInt64); err != nil {
+			return "", err
+		}
+	}
+	record, _ := r.Erased()
+	if !record.Stale {
+		return e.moveAside(name, l)
+	}
+	if older := e.staleCopies.find(name, false); !r.Diverged() && len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
+		return older[len(older)-1].dir.Path, e.drop(name, "")
+	}
+	c := staleCopy{required: record.Required, bytes: l.SizeBytes()}
+	release, err := e.staleCopies.claim(c.bytes)
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	c.held = l.segments.all()
+	if kept, err = e.moveAside(name, l); err == nil {
+		c.dir, c.held = logdir.Dir{FS: e.o.FS, Path: kept}, slices.DeleteFunc(c.held, (*segment.Segment).Released)
+		e.staleCopies.add(name, c)
+	}
+	return kept, err
+}
+
+// moveAside drops a log, and moves its directory to logdir.SetAsideDir. l is nil if the log is not open.
+func (e *Engine) moveAside(name string, l *Log) (kept string, err error) {
 	if l != nil { // its newest batches may be only in the commit log
 		if err := e.checkpoints.await(); err != nil {
 			return "", err
@@ -77,10 +108,17 @@ func (e *Engine) SetAside(name string) (kept string, err error) {
 		return "", e.vol.Classify(err)
 	}
 	kept = path.Join(dir, logdir.SetAsideName(name, time.Now()))
-	if err = e.drop(name, kept); err == nil && record.Stale {
-		e.staleCopies.add(name, staleCopy{logdir.Dir{FS: e.o.FS, Path: kept}, record.Required})
+	return kept, e.drop(name, kept)
+}
+
+// all returns the segments, without acquiring them.
+func (x *segmentList) all() (segments []*segment.Segment) {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	for _, p := range x.list {
+		segments = append(segments, p.seg)
 	}
-	return kept, err
+	return segments
 }
 
 func (e *Engine) drop(name, keep string) error {
@@ -106,11 +144,7 @@ func (e *Engine) drop(name, keep string) error {
 	var segments []*segment.Segment
 	if l != nil {
 		l.locks.revoke()
-		l.mu.Lock()
-		for _, p := range l.segments.list {
-			segments = append(segments, p.seg)
-		}
-		l.mu.Unlock()
+		segments = l.segments.all()
 	}
 	e.catalog.remove(s, segments)
 	if l != nil { // first, because syncing the directory may need these descriptors
@@ -252,8 +286,8 @@ func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 	e := x.e
 	for _, seg := range segments {
 		e.deleteLater(seg.Size(), func() {
-			if seg.Released() && !e.vol.IsStopped() {
-				_ = segment.Shrink(dir.FS, dir.File(seg.Base), e.paceDeletion) // delete reports what it cannot remove
+			if seg.Released() {
+				x.shrink(dir, seg.Base)
 			}
 		})
 	}
@@ -262,6 +296,13 @@ func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 			x.delete(dir)
 		}
 	})
+}
+
+// shrink frees the space of a segment without readers, under the pacer.
+func (x *drops) shrink(dir logdir.Dir, base batch.Offset) {
+	if !x.e.vol.IsStopped() {
+		_ = segment.Shrink(dir.FS, dir.File(base), x.e.paceDeletion) // delete reports what it cannot remove
+	}
 }
 
 // delete deletes a dropped log's directory, and reports what remains of it.

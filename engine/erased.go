@@ -43,15 +43,17 @@ func (r Replica) Inherit(o ErasedOffsets, from ErasedSource) error {
 }
 
 // MarkStale durably records that the log must be replaced by a copy that reaches the offset required. Engine.SetAside
-// then keeps its files only until that copy is complete. Errors: those of Inherit.
+// then keeps its files only until that copy is verified. Errors: those of Inherit.
 func (r Replica) MarkStale(required batch.Offset) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
 }
 
-// ConfirmComplete records that the log has all committed records, as a member of the ISR does, and releases the stale
-// copy that it replaces. It does I/O only in the first call after a replacement or an unclean election.
+// ConfirmComplete records that the log has all committed records, as a member of the ISR does. If it is Erased.Short, the
+// stale copy that it replaces becomes the operator's; otherwise that waits for ConfirmVerified. It does I/O only in the
+// first call after a replacement, Engine.MarkDiverged or an unclean election.
 func (r Replica) ConfirmComplete() {
 	l := r.l
+	l.clearDiverged()
 	was, ok := r.Erased()
 	if !ok {
 		return
@@ -60,7 +62,9 @@ func (r Replica) ConfirmComplete() {
 	if was.Complete(end) == was {
 		return
 	}
-	l.e.staleCopies.release(l.name, !was.Short(end))
+	if was.Short(end) {
+		l.e.staleCopies.release(l.name, false)
+	}
 	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }
 
@@ -100,10 +104,10 @@ func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
 	return err
 }
 
-// loadErased reads the record of a log that is being opened, and has its high watermark. Errors: I/O errors.
+// loadErased reads the record and the marks of a log that is being opened, and has its high watermark. Errors: I/O errors.
 func (l *Log) loadErased(exists bool) error {
 	if exists {
-		if err := l.readErased(); err != nil {
+		if err := errors.Join(l.readErased(), l.loadDiverged()); err != nil {
 			return err
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +54,30 @@ func (x *erasing) compact() error {
 	}
 	ReplicaOf(x.l).SetHighWatermark(x.l.FlushedEnd())
 	return compactOnce(x.l)
+}
+
+func (x *erasing) restart() {
+	must(x.t, x.e.Close())
+	*x = *openErasing(x.t, x.e.o.FS)
+}
+
+// startOver replaces the log with an empty one that must reach an offset.
+func (x *erasing) startOver(required batch.Offset) error {
+	must(x.t, ReplicaOf(x.l).MarkStale(required))
+	_, err := x.e.SetAside("t-0")
+	if err == nil {
+		x.open()
+	}
+	return err
+}
+
+func (x *erasing) awaitDeletions() {
+	swept := make(chan struct{})
+	x.e.deleteLater(0, func() { close(swept) })
+	select {
+	case <-swept:
+	case <-x.e.Failed():
+	}
 }
 
 func (x *erasing) record() Erased { r, _ := ReplicaOf(x.l).Erased(); return r }
@@ -143,6 +169,38 @@ func TestExpiredProducerContinuesAfterARebuild(t *testing.T) {
 	}
 }
 
+// The rebuilt state has a transaction of an older epoch, and of the current one only the marker.
+func TestExpiredTransactionalProducerContinuesAfterARebuild(t *testing.T) {
+	transactional := func(epoch batch.ProducerEpoch, sequence batch.Sequence, key string) batch.Batch {
+		b := batch.Builder{ProducerID: 1, ProducerEpoch: epoch, BaseSequence: sequence, Sequenced: true, Transactional: true}
+		b.Add(time.Now(), []byte(key), []byte("v"))
+		return b.Batch()
+	}
+	commit := func(epoch batch.ProducerEpoch) batch.Batch {
+		return batch.EndTxnMarker(batch.Commit, 1, epoch, 1, time.Now())
+	}
+	mem := disk.NewMem()
+	x := openErasing(t, mem)
+	ReplicaOf(x.l).SetFullISR(false) // which keeps the markers
+	appendAll(t, x.l, x.w, transactional(0, 0, "kept"), commit(0), transactional(1, 0, "busy"), commit(1))
+	x.l.mu.Lock()
+	x.l.state.Producers.SetTime(time.Now().Add(time.Hour))
+	x.l.state.ExpireProducers(time.Minute)
+	x.l.mu.Unlock()
+	x.fill()
+	must(t, x.compact())
+	if got := x.record().Producers; got != 3 {
+		t.Fatalf("expired producers are recorded below %d, want 3", got)
+	}
+	must(t, errors.Join(x.e.Close(), mem.Remove("/d/t-0/"+logstate.SnapshotFile)))
+	x = openErasing(t, mem)
+	x.restart() // from a snapshot
+	appendAll(t, x.l, x.w, transactional(1, 1, "next"), commit(2))
+	if _, err := x.l.Append(transactional(2, 1, "gap"), 0, nil); !errors.Is(err, ErrOutOfOrderSequence) {
+		t.Errorf("a gap after a marker that bumps the epoch: %v", err)
+	}
+}
+
 // copiesAside returns the size of the first segment of each log that is set aside.
 func copiesAside(fs disk.FS) (sizes []int64) {
 	parent := path.Join("/d", logdir.SetAsideDir)
@@ -184,7 +242,21 @@ func TestStaleCopyLastsUntilItIsReplaced(t *testing.T) {
 		finish func(x *erasing)
 		copies int
 	}{
-		"the new copy catches up":   {func(x *erasing) { x.fill(); ReplicaOf(x.l).ConfirmComplete() }, 0},
+		"the new copy catches up": {func(x *erasing) { x.fill(); ReplicaOf(x.l).ConfirmComplete() }, 1},
+		"it is verified after a restart": {func(x *erasing) {
+			x.fill()
+			ReplicaOf(x.l).ConfirmComplete()
+			x.restart()
+			ReplicaOf(x.l).ConfirmComplete()
+			ReplicaOf(x.l).ConfirmVerified()
+		}, 0},
+		"it is verified after an unclean election": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete(); ReplicaOf(x.l).ConfirmVerified() }, 1},
+		"it catches up, and becomes stale before it is verified": {func(x *erasing) {
+			x.fill()
+			ReplicaOf(x.l).ConfirmComplete()
+			must(t, x.startOver(9))
+			ReplicaOf(x.l).ConfirmComplete()
+		}, 2},
 		"the replica is deleted":    {func(x *erasing) { must(t, x.e.Drop("t-0")) }, 0},
 		"it is elected while short": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete() }, 1},
 		"it is elected beyond the tombstones, but below what replaced older values": {func(x *erasing) {
@@ -198,10 +270,7 @@ func TestStaleCopyLastsUntilItIsReplaced(t *testing.T) {
 		first := keyed("a", "the first copy", 1)
 		for _, b := range []batch.Batch{first, keyed("a", "2", 1)} {
 			appendAll(t, x.l, x.w, b)
-			must(t, ReplicaOf(x.l).MarkStale(4))
-			_, err := x.e.SetAside("t-0")
-			must(t, err)
-			x.open()
+			must(t, x.startOver(4))
 		}
 		must(t, x.e.Close())
 		x = openErasing(t, mem)
@@ -209,14 +278,124 @@ func TestStaleCopyLastsUntilItIsReplaced(t *testing.T) {
 			t.Fatalf("%s: after starting over twice: %+v; bytes set aside: %v", name, x.record(), got)
 		}
 		c.finish(x)
-		swept := make(chan struct{})
-		x.e.deleteLater(0, func() { close(swept) })
-		<-swept
+		x.awaitDeletions()
 		must(t, x.e.Close())
 		x = openErasing(t, mem)
 		if got := copiesAside(mem); len(got) != c.copies || x.record().Short(x.l.EndOffset()) {
 			t.Errorf("%s: %+v; bytes set aside: %v", name, x.record(), got)
 		}
 		must(t, x.e.Close())
+	}
+}
+
+// limitedDisk reports a chosen amount of free space.
+type limitedDisk struct {
+	disk.FS
+	free atomic.Int64
+}
+
+func (d *limitedDisk) Free(string) (int64, error) { return d.free.Load(), nil }
+
+// The disk has room for one second copy, but not for two, until the first is complete.
+func TestStaleLogWaitsForRoom(t *testing.T) {
+	d := &limitedDisk{FS: disk.NewMem()}
+	d.free.Store(1 << 40)
+	x, w := openErasing(t, d), newWatcher()
+	x.fill()
+	other := mustLog(t, x.e, "u-0", LogOptions{Observer: w})
+	appendAll(t, other, w, keyed("a", strings.Repeat("x", 2000), 1))
+	must(t, ReplicaOf(other).MarkStale(9))
+	size := x.l.SizeBytes()
+	must(t, x.startOver(4))
+	setAsideOther := func() error {
+		mustLog(t, x.e, "u-0", LogOptions{})
+		d.free.Store(x.e.o.ReserveBytes + size + 1000)
+		defer d.free.Store(1 << 40)
+		_, err := x.e.SetAside("u-0")
+		return err
+	}
+	x.restart()
+	if err := setAsideOther(); !errors.Is(err, ErrNoRoomForCopy) || len(copiesAside(d)) != 1 {
+		t.Fatalf("%v; bytes set aside: %v", err, copiesAside(d))
+	}
+	x.fill()
+	x.restart()
+	must(t, setAsideOther())
+}
+
+// After a power cut at any point of its deletion, the next start finds a stale copy whole, or deletes its records.
+func TestStaleCopyDeletionSurvivesAPowerCut(t *testing.T) {
+	for n, over := int64(0), false; !over; n++ {
+		mem, cut := disk.NewMem(), &cutter{}
+		cut.left.Store(never64)
+		x := openErasing(t, disk.Inject(mem, cut.rule))
+		appendAll(t, x.l, x.w, keyed("a", "1", 1))
+		must(t, x.startOver(4))
+		x.fill()
+		whole := copiesAside(mem)
+		cut.left.Store(n)
+		ReplicaOf(x.l).ConfirmVerified()
+		x.awaitDeletions()
+		over = !cut.off.Swap(true)
+		_ = x.e.Close()
+		mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)
+		x = openErasing(t, mem)
+		x.awaitDeletions()
+		got, listed := copiesAside(mem), len(x.e.StaleCopies()) > 0
+		if listed && (over || !slices.Equal(got, whole)) || !listed && len(got) > 0 && got[0] > 0 {
+			t.Errorf("power cut at operation %d: the copy is listed: %t; bytes set aside: %v", n, listed, got)
+		}
+		_ = x.e.Close()
+	}
+}
+
+func TestStaleCopyIsDeletedInSteps(t *testing.T) {
+	var steps atomic.Int64
+	x := &erasing{t: t, e: mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+		if op == "truncate" && strings.Contains(name, logdir.SetAsideDir) {
+			steps.Add(1)
+		}
+		return nil
+	}), "/d")), w: newWatcher()}
+	x.l = mustLog(t, x.e, "t-0", LogOptions{Observer: x.w})
+	for step := int64(os.Getpagesize() * os.Getpagesize() / 8); x.l.SizeBytes() <= step; {
+		appendAll(t, x.l, x.w, keyed("a", strings.Repeat("x", 50_000), 1))
+	}
+	must(t, x.startOver(1))
+	x.fill()
+	ReplicaOf(x.l).ConfirmVerified()
+	if x.awaitDeletions(); steps.Load() == 0 || len(copiesAside(x.e.o.FS)) > 0 {
+		t.Errorf("%d steps; bytes set aside: %v", steps.Load(), copiesAside(x.e.o.FS))
+	}
+}
+
+func TestDivergedMark(t *testing.T) {
+	for name, c := range map[string]struct {
+		finish func(x *erasing)
+		short  bool
+		copies int
+	}{
+		"it is in the ISR": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete() }, false, 0},
+		"it starts over":   {func(x *erasing) { _, err := x.e.SetAside("t-0"); must(t, err); x.open(); x.fill() }, true, 1},
+	} {
+		mem := disk.NewMem()
+		x := openErasing(t, mem)
+		x.fill()
+		must(t, x.e.Close())
+		e := mustOpen(t, crashOptions(mem))
+		must(t, e.MarkDiverged("t-0"))
+		mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
+		if x = openErasing(t, mem); !ReplicaOf(x.l).Diverged() || x.record().Short(x.l.EndOffset()) {
+			t.Fatalf("%s: after a power cut, the mark is lost or the log is short: %+v", name, x.record())
+		}
+		c.finish(x)
+		if x.restart(); ReplicaOf(x.l).Diverged() || x.record().Short(x.l.EndOffset()) != c.short {
+			t.Errorf("%s: diverged: %t, %+v", name, ReplicaOf(x.l).Diverged(), x.record())
+		}
+		ReplicaOf(x.l).ConfirmComplete()
+		ReplicaOf(x.l).ConfirmVerified()
+		if x.awaitDeletions(); len(copiesAside(mem)) != c.copies {
+			t.Errorf("%s: bytes set aside: %v", name, copiesAside(mem))
+		}
 	}
 }

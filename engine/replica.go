@@ -69,6 +69,7 @@ type replicaState struct {
 	uploaded   atomic.Int64 // see SetUploaded
 
 	compactAhead atomic.Bool            // see SetCompactAhead
+	diverged     atomic.Bool            // see Engine.MarkDiverged
 	erased       atomic.Pointer[Erased] // nil without a record; stored under core.SnapshotLock
 }
 

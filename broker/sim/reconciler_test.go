@@ -194,7 +194,7 @@ func (x localReplica) Log() reconcile.LogState {
 }
 
 // SetAside leaves the empty log that Open would create. The model does not keep the old copy.
-func (x localReplica) SetAside() error {
+func (x localReplica) SetAside(reconcile.Cause) error {
 	r := x.replica()
 	w, l := x.p.w, r.log
 	w.tracef("broker %d sets partition %d aside: %+v", x.p.n.id, x.at.Index, l.erased)

@@ -145,6 +145,8 @@ func (r *run) fileOf(name, base string) error {
 		return r.watermarks(name)
 	case base == logdir.ErasedFile:
 		return r.erased(name)
+	case base == logdir.DivergedFile:
+		return r.note(at(name, 0, 0), "the log may have records of a history that the metadata quorum has lost")
 	case base == logdir.KeepFile:
 		return r.note(at(name, 0, 0), "the log was being set aside")
 	case base == metaName:

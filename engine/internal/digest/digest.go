@@ -41,6 +41,9 @@ type Range struct {
 	From, To  batch.Offset // a batch belongs to the range that has its last offset
 	Compacted batch.Offset // records below it may have been compacted
 	Salt      uint64
+	// Unstable means that the range lies above the leader's last stable offset. It has no table, and Log.Open does not count,
+	// because replicas learn at different times that a transaction has ended.
+	Unstable bool
 }
 
 // HasTable reports whether the digest includes the last value of each key.
@@ -59,8 +62,8 @@ type Log struct {
 	// Scan calls f with at least the verified batches that overlap the Range, in order, until f fails.
 	Scan    func(f func(batch.Batch) error) error
 	Aborted func(batch.Batch) bool // of a transactional batch; needed only for a table
-	// Open is the first offset of a transaction that the replica has not seen the end of, or batch.NoOffset. Within the
-	// Range it is a difference, because it stops read_committed consumers.
+	// Open is the first offset of a transaction that the replica has not seen the end of, or batch.NoOffset. Within a
+	// stable Range it is a difference, because it stops read_committed consumers.
 	Open batch.Offset
 	// Compacted is how far the log is known to be compacted, here or where it was copied from.
 	Compacted batch.Offset
@@ -71,7 +74,7 @@ type Log struct {
 func Compute(log Log, r Range, maxKeys int) (Digest, error) {
 	s := summer{log: log, r: r, sha: sha256.New(),
 		table: table{last: math.MaxUint64, limit: max(maxKeys, 1), values: map[uint64]uint64{}}}
-	if r.From <= log.Open && log.Open < r.To {
+	if !r.Unstable && r.From <= log.Open && log.Open < r.To {
 		s.Sum = s.hash(nil, int64(log.Open))
 	}
 	for first := true; first || s.table.advance(); first = false {

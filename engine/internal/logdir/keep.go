@@ -10,9 +10,18 @@ import (
 // dropped, so without it recovery would delete the files. Opening the log removes it.
 const KeepFile = "log.keep"
 
+// DivergedFile is an empty file in the directory of a log whose leader epochs may not identify its records.
+const DivergedFile = "log.diverged"
+
 // Keep durably creates KeepFile, unless the directory has been lost.
-func (f Dir) Keep() error {
-	file, err := f.FS.Create(path.Join(f.Path, KeepFile))
+func (f Dir) Keep() error { return f.Mark(KeepFile) }
+
+// Kept reports whether the directory has KeepFile.
+func (f Dir) Kept() (bool, error) { return f.Marked(KeepFile) }
+
+// Mark durably creates an empty file, unless the directory has been lost.
+func (f Dir) Mark(name string) error {
+	file, err := f.FS.Create(path.Join(f.Path, name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -27,9 +36,17 @@ func (f Dir) Keep() error {
 	return f.Sync()
 }
 
-// Kept reports whether the directory has KeepFile.
-func (f Dir) Kept() (bool, error) {
-	file, err := f.FS.Open(path.Join(f.Path, KeepFile))
+// Unmark durably removes the file of Mark.
+func (f Dir) Unmark(name string) error {
+	if err := f.FS.Remove(path.Join(f.Path, name)); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// Marked reports whether the directory has the file of Mark.
+func (f Dir) Marked(name string) (bool, error) {
+	file, err := f.FS.Open(path.Join(f.Path, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {

@@ -31,7 +31,7 @@ const (
 
 var (
 	temporaryName = regexp.MustCompile(`^(0|[1-9]\d*)(?:\.[1-9]\d*)?(\.new|\.deleted)$`)
-	logFileName   = regexp.MustCompile(`^(\d{20}\.(log|seal|index|timeindex|txnindex)|log\.(meta|keep)|erased|recap|recap\.first)` +
+	logFileName   = regexp.MustCompile(`^(\d{20}\.(log|seal|index|timeindex|txnindex)|log\.(meta|keep|diverged)|erased|recap|recap\.first)` +
 		`(\.(tmp|cleaned|swap|deleted|damaged\d*))?$`)
 )
 

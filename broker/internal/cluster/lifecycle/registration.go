@@ -37,6 +37,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	b.Features[meta.LogElections] = meta.Range{Max: 1}
 	if l.o.Verifies {
 		b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}
+		b.Features[meta.UnstableDigests] = meta.Range{Max: 1}
 	}
 	if l.o.Cordoned {
 		b.Features[meta.CordonedByConfig] = meta.Range{Max: 1}

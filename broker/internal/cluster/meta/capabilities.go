@@ -34,6 +34,9 @@ const ReplicaVerification = "streambus.replica.verification"
 // topic, and to skip schema IDs after a takeover.
 const TopicDefaults = "streambus.topic.defaults"
 
+// UnstableDigests is the capability of a broker to compute digests of the records above the last stable offset.
+const UnstableDigests = "streambus.unstable.digests"
+
 // Has reports whether a broker's release has a capability. A nil Broker has none.
 func (b *Broker) Has(capability string) bool { return b != nil && b.Features[capability].Max > 0 }
 

@@ -30,8 +30,6 @@ type Cluster struct {
 	// yet.
 	Resign     func(ctx context.Context, all []control.Leadership) error
 	AskOffsets AskOffsets
-	// Diverged means that this broker has just replaced metadata that the quorum has lost, so its logs are in doubt.
-	Diverged bool
 }
 
 // AskOffsets calls Catalog.LocalOffsets on another broker. One of an older release gives errors.ErrUnsupported.
@@ -58,9 +56,6 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 	k.reconciler.replicas.free = k.reconciler.trigger
-	if m.Diverged {
-		k.reconciler.replicas.suspectEpochs(e.Names())
-	}
 	c.publish(view{})
 	hosted, err := s.Member().Hosted(ctx)
 	if err != nil {

@@ -14,6 +14,14 @@ import (
 
 func logName(topic string, partition int) string { return fmt.Sprintf("%s-%d", topic, partition) }
 
+// parseLogName reverses logName.
+func parseLogName(name string) (topic string, partition int, ok bool) {
+	dash := strings.LastIndexByte(name, '-')
+	partition, err := strconv.Atoi(name[dash+1:])
+	topic = name[:max(dash, 0)]
+	return topic, partition, err == nil && logName(topic, partition) == name
+}
+
 // reportOrphans warns about logs that belong to no topic (T2).
 func reportOrphans(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 	known := map[string]bool{logName(MetadataTopic, 0): true}
@@ -53,9 +61,8 @@ func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 // dropMatching deletes the logs for which f returns true.
 func dropMatching(e *engine.Engine, f func(topic string, partition int) bool) error {
 	logs := slices.DeleteFunc(e.Names(), func(name string) bool {
-		dash := strings.LastIndexByte(name, '-')
-		n, err := strconv.Atoi(name[dash+1:])
-		return dash < 0 || err != nil || logName(name[:dash], n) != name || !f(name[:dash], n)
+		topic, n, ok := parseLogName(name)
+		return !ok || !f(topic, n)
 	})
 	return forEach(len(logs), maxParallel, func(i int) error { return e.Drop(logs[i]) })
 }

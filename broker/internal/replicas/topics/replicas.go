@@ -29,7 +29,6 @@ type replicaManager struct {
 
 	foundStale atomic.Bool // a replica has become stale or was abandoned since the last image was applied
 	approvals  sync.Map    // of control.Partition to reconcile.Approval
-	diverged   sync.Map    // of the names of logs whose leader epochs are in doubt (diverged.go)
 	conflicts  conflicts
 }
 
@@ -39,15 +38,24 @@ func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now sl
 		refill.Cancel()
 	}
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
-	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], effectiveMinISR(r.live.View(), t.Topic)(t.Replicas[n]), was.err)
-	repeated := errors.Is(was.err, engine.ErrResourceExhausted) && errors.Is(result.Offline, engine.ErrResourceExhausted)
-	_, refills := result.Offline.(*partition.Refill)
-	if local.failed && err == nil && !repeated && !refills { // it is retried every second
-		r.log.Error("replica is offline", "partition", local.name(), "err", result.Offline)
+	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], effectiveMinISR(r.live.View(), t.Topic, t.Replicas[n]), was.err)
+	if local.failed && err == nil {
+		r.logOffline(local.name(), was.err, result.Offline)
 	}
-	local.settleDiverged()
 	local.err = result.Offline
 	return local.slot, result.Changed, err
+}
+
+// logOffline logs why a replica is offline. A shortage is retried every second, and logged once.
+func (r *replicaManager) logOffline(name string, was, now error) {
+	repeats := func(shortage error) bool { return errors.Is(was, shortage) && errors.Is(now, shortage) }
+	switch _, refills := now.(*partition.Refill); {
+	case refills, repeats(engine.ErrResourceExhausted), repeats(engine.ErrNoRoomForCopy):
+	case errors.Is(now, engine.ErrNoRoomForCopy):
+		r.log.Error("replica must start over, and waits for disk space; free some, or reassign the partition", "partition", name, "err", now)
+	default:
+		r.log.Error("replica is offline", "partition", name, "err", now)
+	}
 }
 
 // dropReassigned deletes the logs that reconcile.Reassigned names. No log may be open.
@@ -124,12 +132,10 @@ func (r *localReplica) Log() reconcile.LogState {
 	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compacted: r.topic.options.Compact && log.StartOffset() < log.EndOffset()}
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	s.Erased, _ = r.p.Erased()
-	s.Erased.Stale = s.Erased.Stale || r.diverged()
-	s.End, s.Abandoned = log.EndOffset(), r.abandoned()
+	s.End, s.Diverged = log.EndOffset(), engine.ReplicaOf(log).Diverged()
+	s.Abandoned = r.m.conflicts.abandoned(r.id(), r.p.Role().Epoch)
 	return s
 }
-
-func (r *localReplica) abandoned() bool { return r.m.conflicts.abandoned(r.id(), r.p.Role().Epoch) }
 
 func (r *localReplica) PrepareToLead() error {
 	err := alignWithTier(r.p, r.image, r.topic, r.index, r.err, r.m.log)
@@ -154,32 +160,27 @@ func (r *localReplica) StartFetching(leader int32, rebuild bool) {
 
 func (r *localReplica) StopFetching() bool { return r.m.StopFetching(r.p, r.m.free) }
 
-func (r *localReplica) SetAside() error {
-	diverged := r.diverged()
-	if diverged {
-		if err := r.markDiverged(); err != nil {
-			r.failed = true
-			return err
-		}
-	}
+// setAsideReasons explain each cause, and what becomes of the old copy.
+var setAsideReasons = map[reconcile.Cause]string{
+	reconcile.Stale:    "it is replicated again; the old copy is kept until the new one is verified",
+	reconcile.Outvoted: "it differs from the majority, and is replicated again; delete the old copy when you no longer need it",
+	reconcile.Diverged: "it may have records of a history that the quorum has lost, and is replicated again; delete the old copy " +
+		"when you no longer need it",
+	reconcile.Abandoned: "the other replicas have lost committed records and continued without them, and the topic's current flush " +
+		"settings allow a loss; it is replicated again; the old copy may be the only one with those records",
+}
+
+func (r *localReplica) SetAside(why reconcile.Cause) error {
 	kept, err := r.m.engine.SetAside(r.name())
 	if r.failed = err != nil; r.failed {
 		return err
 	}
 	r.p.Close()
-	reason := "it is replicated again; the old copy is kept until the new one is in sync"
-	if v, ok := r.m.approvals.LoadAndDelete(r.id()); ok && v.(reconcile.Approval).Outvoted {
-		reason = "it differs from the majority, and is replicated again; delete the old copy when you no longer need it"
-	}
-	if diverged {
-		reason = "it may have records of a history that the quorum has lost, and is replicated again; delete the old copy when you no longer need it"
-	}
-	if r.abandoned() {
+	r.m.approvals.Delete(r.id())
+	if why == reconcile.Abandoned {
 		r.m.conflicts.markSetAside(r.id())
-		reason = "the other replicas have lost committed records and continued without them, and the topic's current flush settings " +
-			"allow a loss; it is replicated again; the old copy may be the only one with those records"
 	}
-	r.m.states.Change("set replica aside", r.name(), reason, "dir", kept)
+	r.m.states.Change("set replica aside", r.name(), setAsideReasons[why], "dir", kept)
 	past := r.traffic()
 	r.slot = slot{past: &past}
 	return nil

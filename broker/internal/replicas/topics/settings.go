@@ -65,12 +65,12 @@ func TargetFactor(v *config.View, t *meta.Topic) int {
 	return max(InternalReplicationFactor(v, t), control.RestoredFactor(t))
 }
 
-// effectiveMinISR returns a function that gives the ISR size at which a partition of t commits. Until a restored cluster
-// has its brokers back, the replicas that the partition has yet to regain count as out of sync.
-func effectiveMinISR(v *config.View, t *meta.Topic) func(meta.Replicas) int {
+// effectiveMinISR returns the ISR size at which a partition of t commits. Until a restored cluster has its brokers back,
+// the replicas that the partition has yet to regain count as out of sync.
+func effectiveMinISR(v *config.View, t *meta.Topic, at meta.Replicas) int {
 	minISR := MinISR(v, t)
 	restored := min(minISR, TargetFactor(v, t), v.Int(control.RestoredBrokersKey))
-	return func(at meta.Replicas) int { return max(control.EffectiveMinISR(at, minISR), restored) }
+	return max(control.EffectiveMinISR(at, minISR), restored)
 }
 
 // minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand

@@ -120,9 +120,8 @@ func (t *Topic) hasStaleReplica() bool {
 
 // staleMinISR reports whether an open partition's min ISR differs from the current settings.
 func (t *Topic) staleMinISR(v *config.View) bool {
-	minISR := effectiveMinISR(v, t.Topic)
 	for n, s := range t.slots {
-		if s.p != nil && s.p.Role().MinISR != minISR(t.Replicas[n]) {
+		if s.p != nil && s.p.Role().MinISR != effectiveMinISR(v, t.Topic, t.Replicas[n]) {
 			return true
 		}
 	}

@@ -14,6 +14,7 @@ type Bounds struct {
 	Start, Stable, High batch.Offset // High is read after Stable
 	Settled             bool         // High covers every record that was ever committed
 	Compact             bool         // by the topic's cleanup.policy
+	Unstable            bool         // the replicas can compare the records between Stable and High
 	// StepEnd returns where a step of a plain log that starts at an offset should end. It is above that offset.
 	StepEnd func(from batch.Offset) batch.Offset
 }
@@ -45,6 +46,7 @@ const (
 // The reasons for which different digests prove nothing.
 const (
 	unsettled = "the leader does not know the high watermark yet"
+	overtaken = "the log is compacted above the last stable offset"
 	changing  = "the digests differ in another way at each reading"
 )
 
@@ -52,7 +54,8 @@ const (
 //
 // A plain log takes a step for each part, so that retention and other partitions do not wait for it. A compacted log
 // takes one, up to the current last stable offset, because the cleaner may have passed any earlier one. A log whose policy
-// is plain is treated as compacted as far as a replica shows traces of compaction.
+// is plain is treated as compacted as far as a replica shows traces of compaction. Nothing is compacted above the last stable
+// offset, so from there to the high watermark every log is compared like a plain one.
 type Comparison struct {
 	replicas  []int32      // those that still take part
 	next, end batch.Offset // what is left of this reading; end is NoOffset before the first step
@@ -76,7 +79,9 @@ func NewComparison(replicas []int32, from batch.Offset) *Comparison {
 // Next returns the next request, or false when the Result is complete. salt must be random.
 func (c *Comparison) Next(b Bounds, salt uint64) (Request, bool) {
 	if c.end == batch.NoOffset {
-		c.end, c.result.End = b.Stable, b.Stable
+		if c.end, c.result.End = b.Stable, b.Stable; b.Unstable {
+			c.end = b.High
+		}
 	}
 	for c.next = max(c.next, b.Start); c.next >= c.end || len(c.replicas) == 0; c.next = max(c.next, b.Start) {
 		if !c.endReading() {
@@ -84,14 +89,16 @@ func (c *Comparison) Next(b Bounds, salt uint64) (Request, bool) {
 		}
 	}
 	r := Request{High: b.High, Replicas: slices.Clone(c.replicas), Final: c.attempts == maxAttempts-1, settled: b.Settled}
-	r.DigestRange = engine.DigestRange{From: c.next, To: max(b.Stable, c.end), Salt: salt}
+	r.DigestRange = engine.DigestRange{From: c.next, To: b.Stable, Salt: salt}
 	switch {
+	case r.From >= b.Stable:
+		r.To, r.Unstable = min(c.end, b.StepEnd(r.From)), true
 	case b.Compact:
 		r.Compacted = r.To
 	case c.compacted > r.From:
 		r.Compacted = min(c.compacted, r.To)
 	default:
-		r.To = min(c.end, b.StepEnd(r.From))
+		r.To = min(r.To, c.end, b.StepEnd(r.From))
 	}
 	return r, true
 }
@@ -121,6 +128,10 @@ func (c *Comparison) Observe(r Request, answers map[int32]Answer) (failures int)
 	}
 	switch {
 	case !differ:
+	case r.Unstable && compacted > r.From: // the transaction has ended since, so the next attempt is below Bounds.Stable
+		if !c.giveUp(r, c.all(overtaken)) {
+			return c.attempts
+		}
 	case compacted > max(r.From, r.Compacted) && r.Compacted < r.To:
 		if c.compacted, c.widened = compacted, c.widened+1; c.widened > maxWidening {
 			c.compacted = math.MaxInt64

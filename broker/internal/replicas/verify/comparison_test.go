@@ -97,6 +97,46 @@ func TestComparison(t *testing.T) {
 	}
 }
 
+// An open transaction holds the last stable offset at 40.
+func TestComparisonAboveTheLastStableOffset(t *testing.T) {
+	for _, compact := range []bool{false, true} {
+		b := plainBounds()
+		b.Stable, b.Compact, b.Unstable = 40, compact, true
+		bounds := func() Bounds { return b }
+		wrongAt95 := func(id int32, r Request) Answer {
+			if r.Unstable != (r.To > b.Stable) || r.Unstable && (r.HasTable() || r.From < b.Stable) {
+				t.Errorf("request %+v with the last stable offset %d", r, b.Stable)
+			}
+			return differsAt(r, id, map[int32]batch.Offset{1: -1, 2: 95, 3: -1}[id])
+		}
+		if got, _ := compare(t, bounds, wrongAt95); fmt.Sprint(got.Groups) != "[[1 3] [2]]" || got.From != 90 || got.End != 40 {
+			t.Errorf("compact %t: %+v", compact, got)
+		}
+
+		// Broker 2 has compacted records above that offset, because the transaction has just ended, or for no reason.
+		for _, ends := range []bool{true, false} {
+			b.Stable = 40
+			got, _ := compare(t, bounds, func(id int32, r Request) Answer {
+				if r.Unstable && ends {
+					b.Stable = 100
+				}
+				if id != 2 || r.To <= 40 || r.Compacted >= min(r.To, 60) || r.From >= 60 {
+					return Answer{}
+				}
+				return Answer{Digest: engine.Digest{Sum: 1, Compacted: 60}}
+			})
+			if got.Differs() || got.Clean() != ends {
+				t.Errorf("compact %t, the transaction ends %t: %+v", compact, ends, got)
+			}
+		}
+
+		b.Stable, b.Unstable = 40, false
+		if got, _ := compare(t, bounds, wrongAt95); !got.Clean() {
+			t.Errorf("compact %t, with a replica of an older release: %+v", compact, got)
+		}
+	}
+}
+
 // The replicas answer as engine.View promises (digest.G1, G2), while the log grows, its policy changes, and each replica
 // trims and compacts by itself. In half of the histories one has a record of its own, at an offset that none deletes.
 func TestComparisonAccusesOnlyTheWrongReplica(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -29,9 +30,12 @@ const (
 func nameOf(t *meta.Topic, partition int32) string { return fmt.Sprintf("%s-%d", t.Name, partition) }
 
 // boundsOf describes a leader's log.
-func boundsOf(t *topics.Topic, p *partition.Partition) Bounds {
+func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition) Bounds {
 	term, _ := partition.Leader{Partition: p}.Leadership()
 	b := Bounds{Settled: term.Settled(), Compact: t.Compacted(), Start: p.Start()}
+	b.Unstable = !slices.ContainsFunc(p.Role().ISR, func(id int32) bool {
+		return i.Registered[id].Has(meta.ReplicaVerification) && !i.Registered[id].Has(meta.UnstableDigests)
+	})
 	b.Stable = p.Log().Stable(p.HighWatermark())
 	b.High = p.HighWatermark()
 	b.StepEnd = func(from batch.Offset) batch.Offset {
@@ -56,7 +60,7 @@ func (v *Verifier) ask(ctx context.Context, term control.Leadership, r *run, req
 		}
 	}()
 	message := rpc.DigestRequest{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch, From: request.From, To: request.To,
-		Compacted: request.Compacted, Salt: request.Salt, High: request.High, Awaited: r.awaited}
+		Compacted: request.Compacted, Salt: request.Salt, High: request.High, Awaited: r.awaited, Unstable: request.Unstable}
 	answers := map[int32]Answer{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -93,18 +97,26 @@ func (v *Verifier) call(ctx context.Context, broker int32, call int8, request, r
 	return rpc.Decode(body, response)
 }
 
-// Handle handles rpc.CallDigest and rpc.CallDifference. Errors: a malformed request, or a nil Verifier.
+// Handle handles rpc.CallDigest, rpc.CallDifference and rpc.CallConfirmReplacement. Errors: a malformed request, or a nil
+// Verifier.
 func (v *Verifier) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	if v == nil {
 		return nil, errors.New("the broker is starting")
 	}
-	if call == rpc.CallDifference {
+	switch call {
+	case rpc.CallDifference:
 		var d rpc.Difference
 		if err := rpc.Decode(body, &d); err != nil {
 			return nil, err
 		}
 		v.learn(d)
 		return rpc.Encode(rpc.Empty{}), nil
+	case rpc.CallConfirmReplacement:
+		var r rpc.Replacement
+		if err := rpc.Decode(body, &r); err != nil {
+			return nil, err
+		}
+		return rpc.Encode(v.confirm(r)), nil
 	}
 	var r rpc.DigestRequest
 	if err := rpc.Decode(body, &r); err != nil {
@@ -144,7 +156,7 @@ func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition
 
 // compute takes its view of the log before it waits for memory, so that compaction cannot overtake the request.
 func (v *Verifier) compute(ctx context.Context, log *engine.Log, r rpc.DigestRequest, read func(n int)) (engine.Digest, error) {
-	of := engine.DigestRange{From: r.From, To: r.To, Compacted: r.Compacted, Salt: r.Salt}
+	of := engine.DigestRange{From: r.From, To: r.To, Compacted: r.Compacted, Salt: r.Salt, Unstable: r.Unstable}
 	view, err := engine.ReplicaOf(log).View(of, r.High)
 	if err != nil {
 		return engine.Digest{}, err

@@ -11,17 +11,19 @@
 // The package does not choose between copies without a majority, does not compare the bucket, and leaves corruption to
 // package repair.
 //
-//	comparison.go  Comparison: the requests of one comparison, and what their answers prove; no I/O, no clock
-//	result.go      Result: which replicas agree, and what follows from that
-//	task.go        when a partition is compared; no I/O, no clock
-//	verifier.go    Verifier: follows the metadata, and runs the comparisons
-//	digests.go     asking replicas for digests, and computing the local ones
-//	remedy.go      what a replica does about a difference
-//	report.go      results for the admin client, the controller and the metrics
+//	comparison.go    Comparison: the requests of one comparison, and what their answers prove; no I/O, no clock
+//	result.go        Result: which replicas agree, and what follows from that
+//	task.go          when a partition is compared; no I/O, no clock
+//	verifier.go      Verifier: follows the metadata, and runs the comparisons
+//	digests.go       asking replicas for digests, and computing the local ones
+//	remedy.go        what a replica does about a difference
+//	replacements.go  when the stale copy of a replica that has started over is deleted
+//	report.go        results for the admin client, the controller and the metrics
 //
 // # Invariants
 //
-//	V1  Only committed, decided records are compared, so no later append or election changes a digest.
+//	V1  Only committed records are compared, and the outcome of a transaction only below the last stable offset, so no
+//	    later append or election changes a digest.
 //	V2  A difference counts only if a second reading, with another salt, divides the replicas in the same way.
 //	V3  A replica is replaced only if more than half of the partition's replicas, and at least two, agree against it.
 //	    Those that a reassignment is adding are copies of the leader, and have no vote.
@@ -29,4 +31,6 @@
 //	V5  A reassignment deletes a replica only after those that stay have read all their records and agree, with each other
 //	    and with the rest or its majority.
 //	V6  A replica is replaced only if the disk has room for both copies, and at most once a day while its broker runs.
+//	V7  A stale copy is deleted only after its replacement agrees with more than half of the other replicas, and no
+//	    replica differs. With two replicas that is the leader alone, which has then read and checked all its records.
 package verify

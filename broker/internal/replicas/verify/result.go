@@ -17,7 +17,7 @@ type Result struct {
 	Corrupt  []int32
 	Failed   map[int32]string // the reason for each
 	From, To batch.Offset     // the differences are within these offsets
-	End      batch.Offset     // at least the records below it were compared
+	End      batch.Offset     // at least the records below it were compared, and they were stable
 }
 
 // Differs reports whether replicas have different contents.
@@ -42,6 +42,18 @@ func (r Result) Vouches(at meta.Replicas, staying []int32) bool {
 		return contains(r.Majority(at), staying)
 	}
 	return contains(slices.Concat(r.Groups...), staying)
+}
+
+// Confirms reports whether a replica that has started over may delete its stale copy (V7).
+func (r Result) Confirms(at meta.Replicas, replica int32) bool {
+	return len(r.Groups) == 1 && confirms(at, r.Groups[0], replica)
+}
+
+// confirms reports whether a group has a replica, and more than half of the partition's other voting replicas.
+func confirms(at meta.Replicas, group []int32, replica int32) bool {
+	others := without(without(at.Brokers, at.Adding), []int32{replica})
+	absent := without(others, group)
+	return slices.Contains(group, replica) && 2*len(absent) < len(others)
 }
 
 // Describe returns a result of package status, and the details for an operator.

@@ -42,6 +42,30 @@ func TestMajorityAndVouching(t *testing.T) {
 	}
 }
 
+// V7, for broker 2
+func TestConfirmation(t *testing.T) {
+	moving := inSync(1, 2, 3, 4)
+	moving.Adding = ids(4)
+	for name, x := range map[string]struct {
+		groups [][]int32
+		at     meta.Replicas
+		want   bool
+	}{
+		"all of three":            {[][]int32{{1, 2, 3}}, inSync(1, 2, 3), true},
+		"only its source":         {[][]int32{{1, 2}}, inSync(1, 2, 3), false},
+		"its source and a copy":   {[][]int32{{1, 2, 4}}, moving, false},
+		"both of two":             {[][]int32{{1, 2}}, inSync(1, 2), true},
+		"it is the only replica":  {[][]int32{{2}}, inSync(2), false},
+		"it was not compared":     {[][]int32{{1, 3}}, inSync(1, 2, 3), false},
+		"one of five is down":     {[][]int32{{1, 2, 3, 4}}, inSync(1, 2, 3, 4, 5), true},
+		"another replica differs": {[][]int32{{1, 2, 3, 4}, {5}}, inSync(1, 2, 3, 4, 5), false},
+	} {
+		if got := (Result{Groups: x.groups}).Confirms(x.at, 2); got != x.want {
+			t.Errorf("%s: confirmed is %t", name, got)
+		}
+	}
+}
+
 // V4
 func TestRemedy(t *testing.T) {
 	for name, x := range map[string]struct {

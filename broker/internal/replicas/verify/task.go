@@ -20,6 +20,8 @@ const (
 	// reassignment waits at most maxBackoff.
 	minBackoff = time.Second
 	maxBackoff = 10 * time.Minute
+	// maxReplacementBackoff is maxBackoff for a replacement, which holds up nothing but the deletion of its stale copy.
+	maxReplacementBackoff = 6 * time.Hour
 	// differenceBackoff replaces minBackoff after a difference, which a remedy ends sooner by changing the members.
 	differenceBackoff = time.Minute
 )
@@ -57,7 +59,7 @@ type task struct {
 	backoff time.Duration
 	retry   time.Time // of a reassignment's comparison
 
-	requested, polled time.Time // the admin client's newest ticket, and its last request
+	requested, polled time.Time // the newest ticket of the admin client or a replacement, and the last request
 	reassigning       time.Time // since when a reassignment waits only for a comparison; zero: none does
 }
 
@@ -105,7 +107,7 @@ func (t *task) abandon() {
 	}
 }
 
-// request notes that the admin client waits for a comparison that begins at or after a time.
+// request notes that a caller waits for a comparison that begins at or after a time.
 func (t *task) request(now, since time.Time) {
 	if t.polled = now; since.After(t.requested) {
 		t.requested = since

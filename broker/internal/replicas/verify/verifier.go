@@ -135,6 +135,7 @@ func (v *Verifier) Run(ctx context.Context) {
 	wg.Go(func() { v.runLane(ctx, false) })
 	wg.Go(func() { v.runRemedies(ctx) })
 	wg.Go(func() { v.runVouching(ctx) })
+	wg.Go(func() { v.runReplacements(ctx) })
 	for v.follow(); v.followWake.wait(ctx, time.Hour); {
 		v.follow()
 	}
@@ -249,8 +250,8 @@ func (v *Verifier) step(ctx context.Context, at control.Partition, r *run) {
 	v.mu.Unlock()
 	topic, p := v.local(at)
 	failures := 2 // the replica is offline, or has yet to take its role
-	if p != nil && p.Epoch() == term.Epoch {
-		request, more := r.Next(boundsOf(topic, p), rand.Uint64())
+	if p != nil && p.Epoch() == term.Epoch && !settling(p) {
+		request, more := r.Next(boundsOf(v.o.Topics.Store().Image(), topic, p), rand.Uint64())
 		if !more {
 			v.finish(ctx, term, r, topic)
 			return
@@ -262,6 +263,12 @@ func (v *Verifier) step(ctx context.Context, at control.Partition, r *run) {
 		r.notBefore = time.Now().Add(stepBackoff << failures)
 		v.mu.Unlock()
 	}
+}
+
+// settling reports whether a new leader is about to learn the high watermark. A comparison would omit committed records.
+func settling(p *partition.Partition) bool {
+	term, _ := partition.Leader{Partition: p}.Leadership()
+	return !term.Settled() && p.Role().HasMinISR()
 }
 
 // finish records the result of a run, and tells the replicas of a difference.

@@ -88,10 +88,12 @@ var samples = map[int8][2]any{
 	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true}, ReplicaReport{Intact: true, Verified: true, End: 20}},
 	CallTransfer:       {Transfer{From: resignation, To: 3}, index},
 
-	CallDigest: {DigestRequest{meta.UUID{7}, 3, 4, 10, 20, 15, 1<<63 + 1, 25, true},
+	CallDigest: {DigestRequest{meta.UUID{7}, 3, 4, 10, 20, 15, 1<<63 + 1, 25, true, true},
 		Digest{Sum: 1<<63 + 2, Compacted: 12, Start: 5, Corrupt: true, Failure: "behind"}},
 	CallDifference: {Difference{meta.UUID{7}, 3, 4, 1, []int32{2, 3}}, Empty{}},
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
+
+	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5"}, Confirmation{"5", true, "differ"}},
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},

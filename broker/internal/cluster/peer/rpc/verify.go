@@ -10,15 +10,19 @@ const (
 	CallDigest     int8 = 50 // DigestRequest -> Digest; any broker
 	CallDifference int8 = 51 // Difference -> Empty; any broker
 	CallVerified   int8 = 52 // Verifications -> Empty
+
+	CallConfirmReplacement int8 = 53 // Replacement -> Confirmation; the partition's leader
 )
 
 func (DigestRequest) message() {}
 func (Digest) message()        {}
 func (Difference) message()    {}
 func (Verifications) message() {}
+func (Replacement) message()   {}
+func (Confirmation) message()  {}
 
 // DigestRequest asks a replica for a digest: see verify.Request. The way in which the engine computes one is part of the
-// protocol, so another way needs another call.
+// protocol, so another way needs another call or capability.
 type DigestRequest struct {
 	Topic     meta.UUID    `json:"Topic"`
 	Index     int32        `json:"Index"`
@@ -28,7 +32,8 @@ type DigestRequest struct {
 	Compacted batch.Offset `json:"Compacted"`
 	Salt      uint64       `json:"Salt"`
 	High      batch.Offset `json:"High"`
-	Awaited   bool         `json:"Awaited"` // see engine.DigestOptions
+	Awaited   bool         `json:"Awaited"`  // see engine.DigestOptions
+	Unstable  bool         `json:"Unstable"` // needs meta.UnstableDigests
 }
 
 // Digest is a replica's answer: see verify.Answer.
@@ -61,4 +66,21 @@ type Verification struct {
 	Index   int32       `json:"Index"`
 	Epoch   batch.Epoch `json:"Epoch"`
 	Brokers []int32     `json:"Brokers"`
+}
+
+// Replacement asks whether a replica that has started over agrees with the others. The caller repeats it until the
+// Confirmation has a result.
+type Replacement struct {
+	Topic  meta.UUID   `json:"Topic"`
+	Index  int32       `json:"Index"`
+	Epoch  batch.Epoch `json:"Epoch"`
+	Broker int32       `json:"Broker"`
+	Ticket string      `json:"Ticket"` // of the last Confirmation; empty for a new comparison
+}
+
+// Confirmation has the result of a comparison that began after its ticket was issued, or no result yet.
+type Confirmation struct {
+	Ticket    string `json:"Ticket"`
+	Confirmed bool   `json:"Confirmed"`
+	Refusal   string `json:"Refusal"` // why the comparison does not confirm the replica
 }

@@ -35,7 +35,7 @@ type Replica interface {
 	StopFetching() bool
 	// SetAside closes a replica that does not fetch, and moves its log out of the way (engine.Engine.SetAside). After an
 	// error the replica is still open.
-	SetAside() error
+	SetAside(why Cause) error
 	// Delete stops fetching, closes the replica and deletes its log.
 	Delete() error
 }
@@ -46,8 +46,44 @@ type LogState struct {
 	Compacted           bool // it has records, and its topic is compacted
 	Syncing, SameLeader bool // see partition.Follower.InitialSync
 	Abandoned           bool // it conflicts with the current leader, and its topic has agreed to lose records
+	Diverged            bool // see engine.Engine.MarkDiverged
 	Erased              engine.Erased
 	End                 batch.Offset
+}
+
+// Cause is why a follower starts over: its log is set aside, and replicated again.
+type Cause uint8
+
+// The causes.
+const (
+	// Stale means that the leader has removed a tombstone or marker that the log lacks.
+	Stale Cause = iota + 1
+	// Outvoted means that a majority has other contents (Approval.Outvoted).
+	Outvoted
+	// Diverged means that the broker's metadata had diverged from the quorum's, which may have assigned the log's leader
+	// epochs again. Epochs then no longer identify records, so the follower cannot find where it differs from the leader.
+	Diverged
+	// Abandoned is LogState.Abandoned.
+	Abandoned
+)
+
+// cause returns why a replica must start over now, if it must. A member of the ISR never does. If there are several
+// causes, it returns the one that makes the old copy most valuable.
+func cause(r Replica, role partition.Role, to meta.Replicas, approved *Approval) (why Cause, ok bool) {
+	if !role.Follows() || slices.Contains(to.ISR, role.Self) {
+		return 0, false
+	}
+	switch log := r.Log(); {
+	case log.Abandoned && !Electable(to, role.Self):
+		return Abandoned, true
+	case log.Diverged:
+		return Diverged, true
+	case approved != nil && approved.Outvoted:
+		return Outvoted, true
+	case log.Erased.Stale:
+		return Stale, true
+	}
+	return 0, false
 }
 
 // Approval permits replacing a corrupt log: in an epoch, its leader has verified that it has every committed record
@@ -122,11 +158,8 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	if now.Changed || offline != nil {
 		approved = approval(r, role, to)
 	}
-	if approved != nil && approved.Outvoted || role.Follows() && !slices.Contains(to.ISR, node) && r.Log().Erased.Stale {
-		return startOver(r, role)
-	}
-	if role.Follows() && !Electable(to, node) && r.Log().Abandoned {
-		return startOver(r, role)
+	if why, ok := cause(r, role, to, approved); ok {
+		return startOver(r, role, why)
 	}
 	if now.Changed && role.Follows() {
 		r.StartFetching(to.Leader, mustRebuild(r, node, to, approved != nil))
@@ -134,14 +167,14 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	return now, nil
 }
 
-// startOver sets a stale, outvoted or abandoned replica aside, and fetches it again. A stale one may be an eligible
-// leader replica: a partition below min ISR could otherwise never recover. Describe keeps it from being elected until it
-// has caught up.
-func startOver(r Replica, role partition.Role) (Result, error) {
+// startOver sets a replica aside, and fetches it again. A stale or diverged one may be an eligible leader replica: a
+// partition below min ISR could otherwise never recover. Describe keeps it from being elected until it has caught up.
+// Without room for both copies it stays offline, and the shell retries.
+func startOver(r Replica, role partition.Role, why Cause) (Result, error) {
 	if !r.StopFetching() {
 		return Result{Offline: ErrTruncating}, nil
 	}
-	err := r.SetAside()
+	err := r.SetAside(why)
 	if err == nil {
 		err = r.Open(role)
 	}

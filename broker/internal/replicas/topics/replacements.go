@@ -1,0 +1,47 @@
+package topics
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine"
+)
+
+// Replacements returns the partitions whose stale copies wait until their new local replicas are verified.
+func (m *Manager) Replacements() (all []control.Partition) {
+	for _, name := range m.reconciler.engine.StaleCopies() {
+		if topic, n, ok := parseLogName(name); ok {
+			if t := m.Topic(topic); t != nil {
+				all = append(all, control.Partition{Topic: t.ID, Index: int32(n)})
+			}
+		}
+	}
+	return all
+}
+
+// Blocked names the local followers that are outside the ISR for another reason than lag. The lists are sorted.
+type Blocked struct {
+	Corrupt []string // they wait for a repair, or for a leader that has verified its own log
+	NoRoom  []string // they must start over, and wait for disk space
+}
+
+// Blocked omits the replicas that a reassignment is adding.
+func (m *Manager) Blocked() (b Blocked) {
+	node := m.reconciler.replicas.Node
+	for t := range m.reconciler.catalog.view.Load().byName.Values() {
+		for n, s := range t.slots {
+			switch at := t.Replicas[n]; {
+			case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node), slices.Contains(at.Adding, node):
+			case errors.Is(s.err, engine.ErrNoRoomForCopy):
+				b.NoRoom = append(b.NoRoom, logName(t.Name, n))
+			case t.Corrupt(n), s.p != nil && hasCorruptRecords(s.p):
+				b.Corrupt = append(b.Corrupt, logName(t.Name, n))
+			}
+		}
+	}
+	slices.Sort(b.Corrupt)
+	slices.Sort(b.NoRoom)
+	return b
+}
