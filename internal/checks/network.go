@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/streambus/streambus/wire"
@@ -39,7 +40,12 @@ func network(ctx context.Context, broker string, secure Dial, bandwidth bool) []
 	if err == nil {
 		defer func() { _ = c.Close() }() // nothing to flush
 		var trips []time.Duration
-		if trips, err = ping(c); err == nil {
+		if trips, err = ping(c); err == nil && len(trips) == 1 {
+			r.Current, r.Passed = fmt.Sprintf("at most %v (the listener allows one request)", rounded(trips[0])), trips[0] <= maxRoundTrip
+			if !r.Passed {
+				r.Do = "the only request before authentication includes the setup of its connection: measure on a listener without SASL"
+			}
+		} else if err == nil {
 			median := trips[len(trips)/2]
 			r.Current, r.Passed = fmt.Sprintf("median %v, max %v", rounded(median), rounded(trips[len(trips)-1])), median <= maxRoundTrip
 			if !r.Passed {
@@ -77,7 +83,8 @@ func dial(ctx context.Context, broker string, secure Dial) (net.Conn, error) {
 	return c, c.SetDeadline(time.Now().Add(2 * connectTimeout)) // covers the whole probe
 }
 
-// ping returns the sorted round-trip times of ApiVersions requests, which need no authentication.
+// ping returns the sorted round-trip times of ApiVersions requests, which need no authentication. It returns only one
+// if the broker then closes the connection, as Apache Kafka does on a SASL listener.
 func ping(c net.Conn) ([]time.Duration, error) {
 	q := wire.NewRequest(wire.KeyAPIVersions)
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{ClientID: "preflight", HasClientID: true}, q)
@@ -90,6 +97,9 @@ func ping(c net.Conn) ([]time.Duration, error) {
 		response, err := wire.ReadFrame(c, maxResponseBytes, nil)
 		if errors.Is(err, wire.ErrFrameTooLarge) { // such as HTTP/1.1 400
 			return nil, fmt.Errorf("the server is not a Kafka broker, or it expects TLS: %w", err)
+		}
+		if len(trips) == 1 && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+			return trips, nil
 		}
 		if err != nil {
 			return nil, fmt.Errorf("no ApiVersions response: %w", err)

@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/internal/checks"
@@ -24,6 +27,37 @@ func preflight(args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = run(context.Background(), args, &out, &errs)
 	return code, out.String(), errs.String()
+}
+
+// The file names the broker and its CA. The broker closes a connection at its second request, like Kafka's SASL listeners.
+func TestCommandConfig(t *testing.T) {
+	const files = "../../internal/client/testdata/"
+	pair, err := tls.LoadX509KeyPair(files+"server.pem", files+"server.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	requests := 0
+	cluster.ControlKey(int16(kmsg.ApiVersions), func(kmsg.Request) (kmsg.Response, error, bool) {
+		requests++
+		return nil, errors.New("not authenticated"), requests > 1
+	})
+	path := filepath.Join(t.TempDir(), "client.properties")
+	text := "bootstrap.servers=" + strings.Replace(cluster.ListenAddrs()[0], "127.0.0.1", "localhost", 1) +
+		"\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nssl.truststore.location=" + files + "truststore.jks"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	metrics := httptest.NewServer(http.NotFoundHandler())
+	defer metrics.Close()
+	_, out, notes := preflight("--window", "10ms", "--dir", t.TempDir(), "--metrics", metrics.URL, "--command-config", path)
+	if !strings.Contains(out, "the listener allows one request") || !strings.HasSuffix(notes, "this command: sasl.mechanism\n") {
+		t.Error(out, notes)
+	}
 }
 
 func TestChecklist(t *testing.T) {
