@@ -128,13 +128,13 @@ func tlsHint(err error) string {
 	var host x509.HostnameError
 	switch text := err.Error(); {
 	case errors.As(err, &authority):
-		return "; pass the certificate of the broker's CA with --tls-ca"
+		return "; pass the certificate of the broker's CA with --tls-ca, or in the trust store of --command-config"
 	case errors.As(err, &host):
 		return "; " + client.HostAdvice(host)
 	case errors.As(err, &record):
 		return "; this listener does not use TLS: omit --tls, or use the port of a TLS listener"
 	case strings.Contains(text, "remote error"):
-		return "; the broker requires a trusted client certificate: pass --tls-cert and --tls-key"
+		return "; the broker requires a trusted client certificate: pass --tls-cert and --tls-key, or a key store in --command-config"
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -207,7 +208,7 @@ func (p *Properties) Err() error {
 	if list == nil {
 		return nil
 	}
-	return fmt.Errorf("%s", strings.Join(list, "\n"))
+	return errors.New(strings.Join(list, "\n"))
 }
 
 // Unused names the properties without effect in one line. It returns "" if there are none.

@@ -76,7 +76,7 @@ func TestRefusals(t *testing.T) {
 		"bootstrap.servers=u:a-secret@host:1":                 "without credentials",
 		"config.providers=file":                               "placeholders are not resolved",
 		"enable.ssl.certificate.verification=false":           "must be true",
-		"sasl.login.callback.handler.class=com.example.Vault": "Java classes cannot be loaded",
+		"sasl.login.callback.handler.class=com.example.Vault": "whose behaviour is built in",
 		usePlain: "needs username and password",
 		usePlain + plainLogin + "\npassword=\"a-secret\";\nrest.a-secret": ":5: this line: is not a property",
 		usePlain + plainLogin + `username="u" password="a-secret"`:        "with the semicolon",

@@ -189,7 +189,7 @@ func javaClass(names ...string) func(string) (string, error) {
 		case class == "IAMOAuthBearerLoginCallbackHandler":
 			return v, errors.New("for IAM, remove it, and set sasl.mechanism=" + MSKIAM + " with IAMLoginModule")
 		}
-		return v, fmt.Errorf("Java classes cannot be loaded; built in: %s", strings.Join(names, ", "))
+		return v, fmt.Errorf("must be a class whose behaviour is built in: %s", strings.Join(names, ", "))
 	}
 }
 

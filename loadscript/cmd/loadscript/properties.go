@@ -50,12 +50,15 @@ func (c clientFiles) brokers(given []string) []string {
 	return c.driver.Brokers(c.config.Brokers(given))
 }
 
-// connection returns the file that configures TLS and SASL.
+// connection returns the file that configures TLS and SASL. The benchmark's stock drivers say PLAINTEXT, which leaves the
+// choice to the flags and the environment.
 func (c clientFiles) connection() *client.Properties {
-	if c.config.Has("security.protocol") || c.driver.Path == "" {
-		return c.config
+	if c.config.Has("security.protocol") {
+		c.driver.Ignore("--command-config sets it too", "security.protocol")
+	} else if protocol := c.driver.Take("security.protocol"); protocol != "" && protocol != "PLAINTEXT" {
+		return c.driver
 	}
-	return c.driver
+	return c.config
 }
 
 // outcomes returns what became of each property, and prints a note for each that was not applied as written.

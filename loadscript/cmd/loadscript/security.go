@@ -67,9 +67,9 @@ func (f *securityFlags) fromEnv(environment func(string) string) error {
 }
 
 // security combines the flags with a properties file. brokers is the value of --brokers. The environment is ignored if
-// that is empty, because the embedded broker needs no authentication, and if the file has a security.protocol.
+// that is empty, because the embedded broker needs no authentication, and if there is a file.
 func (f *securityFlags) security(brokers []string, file *client.Properties) (s client.Security, err error) {
-	if len(brokers) > 0 && !file.Has("security.protocol") {
+	if len(brokers) > 0 && file.Path == "" {
 		if err := f.fromEnv(os.Getenv); err != nil {
 			return s, err
 		}
