@@ -62,7 +62,7 @@ func (d diskReport) percent() int {
 func (d diskReport) other() int64 {
 	rest := d.used
 	for _, size := range d.sizes {
-		rest -= footprint(size)
+		rest -= placement.Footprint(size)
 	}
 	return max(rest, 0)
 }

@@ -64,19 +64,11 @@ func (c *Client) newPlan(ctx context.Context, how ReassignOptions, leaving ...in
 	for i := range p.parts {
 		part := &p.parts[i]
 		for _, id := range part.Before {
-			part.Bytes = max(part.Bytes, footprint(p.reports[id].sizes[keyOf(*part)]))
+			part.Bytes = max(part.Bytes, placement.Footprint(p.reports[id].sizes[keyOf(*part)]))
 		}
 		p.Add(*part)
 	}
 	return p, ctx.Err()
-}
-
-// footprint returns the disk space that a log of that size may take, with what is preallocated for its active segment.
-func footprint(size int64) int64 {
-	if size == 0 {
-		return 0
-	}
-	return size + min(max(size/3, 256<<10), 16<<20)
 }
 
 // readAssignments fills in the brokers, the partitions and the reassignments in progress.

@@ -13,7 +13,7 @@ import (
 
 // ReassignOptions configure the calls that reassign partitions.
 type ReassignOptions struct {
-	Throttle int64 // bytes per second at which each broker replicates the replicas being added; 0: unlimited
+	Throttle int64 // bytes per second at which each broker replicates the replicas being added; 0: the cluster's autopilot.rate
 	NoWait   bool  // start all reassignments at once, instead of in batches, and return
 	DryRun   bool  // only return the plan
 	Progress func(left, all int)
@@ -62,9 +62,42 @@ func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how Reass
 	return c.execute(ctx, p)
 }
 
+// balanceRounds bounds how often Balance plans, in case the partitions grow as fast as they move.
+const balanceRounds = 10
+
 // Balance spreads the replicas and leaders of topics evenly over the brokers, as far as they have room. No topics
 // means all, including internal ones. Partitions with a replica on a broker that is down stay as they are.
-func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...string) ([]Assignment, error) {
+//
+// It plans again until the plan is empty, because a plan cannot use the space that its own moves free.
+func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...string) (moved []Assignment, err error) {
+	if held, said := how.Held, map[string]bool{}; held != nil { // each round would repeat the warnings
+		how.Held = func(why string) {
+			if !said[why] {
+				said[why] = true
+				held(why)
+			}
+		}
+	}
+	var p *plan
+	for range balanceRounds {
+		var more []Assignment
+		if p, err = c.planBalance(ctx, how, topics); err == nil {
+			more, err = c.execute(ctx, p)
+		}
+		if moved = mergeAssignments(moved, more); err != nil || len(more) == 0 || how.NoWait || how.DryRun {
+			break
+		}
+	}
+	if err != nil || how.NoWait || how.DryRun {
+		return moved, err
+	}
+	_, err = c.electLeaders(ctx, false, topics, func(in kmsg.MetadataResponseTopicPartition) bool {
+		return !p.broker(in.Replicas[0]).Down
+	})
+	return moved, err
+}
+
+func (c *Client) planBalance(ctx context.Context, how ReassignOptions, topics []string) (*plan, error) {
 	p, err := c.newPlan(ctx, how)
 	if err != nil {
 		return nil, err
@@ -81,14 +114,23 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 			how.notify("Broker %d gets less than its share, to keep its disk at most %d%% full.", id, p.maxUsage())
 		}
 	}
-	moved, err := c.execute(ctx, p)
-	if err != nil || how.NoWait || how.DryRun {
-		return moved, err
+	return p, nil
+}
+
+// mergeAssignments appends later reassignments to earlier ones, so that each partition appears once.
+func mergeAssignments(all, later []Assignment) []Assignment {
+	index := map[partitionKey]int{}
+	for n, a := range all {
+		index[partitionKey{a.Topic, a.Partition}] = n
 	}
-	_, err = c.electLeaders(ctx, false, topics, func(in kmsg.MetadataResponseTopicPartition) bool {
-		return !p.broker(in.Replicas[0]).Down
-	})
-	return moved, err
+	for _, a := range later {
+		if n, again := index[partitionKey{a.Topic, a.Partition}]; again {
+			all[n].Replicas = a.Replicas
+		} else {
+			all = append(all, a)
+		}
+	}
+	return all
 }
 
 // Reassign places the replicas of a topic's partitions on these brokers; no partitions means all. The brokers take turns

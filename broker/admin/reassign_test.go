@@ -31,7 +31,7 @@ func TestScheduleStartsBatches(t *testing.T) {
 		room      map[int32]int64
 		want      int
 	}{
-		{"each broker gets a batch, and moves that copy nothing do not wait", 0, nil, movesPerBroker + 5 + 30},
+		{"each broker gets a batch, and moves that copy nothing do not wait", 0, nil, placement.MovesPerBroker + 5 + 30},
 		{"nothing has completed", 0, nil, 0},
 		{"some have", 3, nil, 3},
 		{"the replicas being copied need the room", 10, map[int32]int64{4: 105}, 0},

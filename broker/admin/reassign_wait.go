@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,10 +20,6 @@ const itemsPerRequest = 1000
 
 // pollInterval is how often a command checks whether a change has taken effect.
 const pollInterval = 200 * time.Millisecond
-
-// movesPerBroker bounds the replicas that a command has one broker copy at a time. Each batch then completes soon, and
-// frees its old replicas' space.
-const movesPerBroker = 20
 
 // execute starts a plan's reassignments in batches, and waits until the partitions have their new replicas.
 func (c *Client) execute(ctx context.Context, p *plan) (moved []Assignment, err error) {
@@ -73,25 +70,16 @@ type schedule struct{ waiting, active []move }
 // next activates and returns the waiting moves that can start, given how many bytes each broker has room for. One
 // whose room is absent has no limit.
 func (s *schedule) next(room map[int32]int64) (batch []move) {
-	copies, bytes := map[int32]int{}, map[int32]int64{}
-	count := func(m move) {
-		for _, id := range m.receivers {
-			copies[id]++
-			bytes[id] += m.bytes // all of it, although some may have arrived: at worst, the next move waits for this one
-		}
-	}
+	slots := placement.Slots{Room: room}
 	for _, m := range s.active {
-		count(m)
+		slots.Take(m.bytes, m.receivers)
 	}
 	s.waiting = slices.DeleteFunc(s.waiting, func(m move) bool {
-		for _, id := range m.receivers {
-			if free, known := room[id]; copies[id] >= movesPerBroker || known && bytes[id]+m.bytes > free {
-				return false
-			}
+		starts := slots.TryTake(m.bytes, m.receivers)
+		if starts {
+			batch = append(batch, m)
 		}
-		count(m)
-		batch = append(batch, m)
-		return true
+		return starts
 	})
 	s.active = append(s.active, batch...)
 	return batch

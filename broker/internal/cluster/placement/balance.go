@@ -13,31 +13,43 @@ const usageTolerance = 0.10
 // Balance evens out the given partitions, which have been added, with few moves. Replicas on brokers that are down or
 // cordoned stay in place. It returns the brokers that get less than their share because they lack room.
 func (p *Planner) Balance(parts []Partition) (full []int32) {
-	bySize := make([]*Partition, len(parts))
-	for n := range parts {
-		bySize[n] = &parts[n]
-	}
-	slices.SortStableFunc(bySize, func(a, b *Partition) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	bySize := pointers(parts)
+	slices.SortStableFunc(bySize, largerFirst)
 	// This ends: each step improves one of P3 to P6 and worsens none before it, except that P4 comes first here.
 	lacking := map[int32]bool{}
 	for moved := true; moved; {
 		moved = false
 		clear(lacking)
 		for _, part := range bySize {
-			for p.moveReplica(part, lacking) {
+			for p.moveReplica(part, nil, lacking) {
 				moved = true
 			}
 		}
 		moved = moved || p.evenDisks(bySize)
 	}
+	p.BalanceLeaders(parts)
+	return slices.Sorted(maps.Keys(lacking))
+}
+
+// BalanceLeaders evens out the preferred leaders of the given partitions, which copies nothing.
+func (p *Planner) BalanceLeaders(parts []Partition) {
 	for moved := true; moved; {
 		moved = false
 		for n := range parts {
 			moved = p.moveLeader(&parts[n]) || moved
 		}
 	}
-	return slices.Sorted(maps.Keys(lacking))
 }
+
+func pointers(parts []Partition) []*Partition {
+	all := make([]*Partition, len(parts))
+	for n := range parts {
+		all[n] = &parts[n]
+	}
+	return all
+}
+
+func largerFirst(a, b *Partition) int { return cmp.Compare(b.Bytes, a.Bytes) }
 
 // movable reports whether balancing may take replicas from the broker, and open whether it may give it some.
 func (b *broker) movable() bool { return !b.Down && !b.Cordoned }
@@ -48,21 +60,25 @@ func (b *broker) open() bool    { return b.movable() && !b.Exhausted }
 func narrows(ofTopic, total int) bool { return ofTopic > 1 || ofTopic == 1 && total > 1 }
 
 // moveReplica moves one replica of a partition to a less used rack, off a disk that is over the limit, or to a broker
-// with fewer replicas, and reports whether it did. It records in lacking the brokers that only lacked room.
-func (p *Planner) moveReplica(part *Partition, lacking map[int32]bool) bool {
+// with fewer replicas, and reports whether it did. It records in lacking the brokers that only lacked room. With
+// goals, the move must serve one.
+func (p *Planner) moveReplica(part *Partition, goals *Goals, lacking map[int32]bool) bool {
 	for _, from := range p.resolve(part.Replicas) {
 		if !from.movable() {
 			continue
 		}
 		rest := without(part.Replicas, from.ID)
 		here, overfull := p.inRack(rest, from.Rack), from.Total > 0 && from.after > from.limit && part.Bytes > 0
+		overfull = overfull && (goals == nil || slices.Contains(goals.Relieve, from.ID))
 		to := cheapest(p.brokers, func(b *broker) (cost, bool) {
 			if !b.movable() || slices.Contains(part.Replicas, b.ID) {
 				return cost{}, false
 			}
 			there, ofTopic := p.inRack(rest, b.Rack), b.topics[part.Topic].Replicas
 			fewer := narrows(from.topics[part.Topic].Replicas-ofTopic, from.all.Replicas-b.all.Replicas)
-			if there > here || there == here && !overfull && !fewer {
+			fewer = fewer && (goals == nil || slices.Contains(goals.Fill, b.ID))
+			spreads := there < here && (goals == nil || goals.Racks)
+			if there > here || !spreads && !overfull && !fewer {
 				return cost{}, false
 			}
 			if b.Exhausted || !b.fits(part) {

@@ -1,9 +1,11 @@
-// Package placement decides which brokers hold a partition's replicas. The controller uses it for new partitions, and
-// the admin commands for reassignments. It is pure, and knows neither the metadata nor the protocol.
+// Package placement decides which brokers hold a partition's replicas. The controller uses it for new partitions and
+// the autopilot, and the admin commands for reassignments. It is pure, and knows neither the metadata nor the protocol.
 //
 //	planner.go  Planner: the brokers, and their replica counts and disk usage under the plan so far
 //	place.go    new partitions, and changes of a partition's replication factor or brokers
 //	balance.go  moves that even out racks, replica counts, disk usage and preferred leaders
+//	goals.go    the autopilot's moves: balancing for some goals only, and replacing one replica
+//	slots.go    which moves of a plan start now
 //	racks.go    how many racks a partition uses, and could use
 //
 // # Rules

@@ -41,6 +41,7 @@ type Load struct{ Replicas, Leaders int }
 // Options configure a Planner.
 type Options struct {
 	MaxUsage int    // percent; 0: DefaultMaxUsage
+	Headroom int    // the percentage of the space for replicas that the plan leaves free below that limit
 	Seed     uint64 // breaks ties between brokers for new partitions
 }
 
@@ -76,7 +77,8 @@ func (p *Planner) Full(id int32) bool { return p.broker(id).full() }
 func New(brokers []Broker, o Options) *Planner {
 	p := &Planner{byID: map[int32]*broker{}, rng: rand.New(rand.NewPCG(o.Seed, 0))}
 	for _, b := range brokers {
-		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: b.Limit(o.MaxUsage)}
+		limit := b.Limit(o.MaxUsage) - max(b.Total-b.Reserve-b.Other, 0)/100*int64(o.Headroom)
+		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: limit}
 		p.brokers = append(p.brokers, p.byID[b.ID])
 	}
 	slices.SortFunc(p.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
