@@ -26,6 +26,9 @@ type Settings struct {
 	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
 	// rate means unlimited.
 	Rate func(control.Partition) int64
+	// MoveRate is like Rate, for a partition that Rate does not limit. It applies only to the records that the leader had
+	// when the copy began, so that a busy partition catches up. nil: unlimited.
+	MoveRate func(control.Partition) int64
 	// Protects is control.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
 	// lacks committed records. It must not block, and is called again after each backoff.
 	Protects func(control.Partition) bool
@@ -38,6 +41,7 @@ type Shared struct {
 	LogChange func(message, partition, reason string, args ...any) // statelog.Logger.Change
 
 	throttle throttle
+	moves    throttle      // for MoveRate
 	received atomic.Uint64 // bytes of record batches
 }
 
@@ -97,6 +101,7 @@ type replica struct {
 	id              control.Partition
 	delayedUntil    time.Time     // end of its backoff or throttle delay
 	rate            int64         // the throttle rate behind that delay; negative if it is not throttled
+	backlog         batch.Offset  // the high watermark of the first response with records; 0 before that
 	lastErr         error         // the error behind its backoff
 	full            bool          // the last response failed for lack of disk space or file descriptors
 	notReadyBackoff time.Duration // the last backoff for errLeaderNotReady

@@ -99,6 +99,9 @@ func (c *Core) receive(now time.Time, r *replica, epoch batch.Epoch, in *wire.Fe
 	r.pipelined = true
 	r.continuity.Appended(batch.Offset(in.Tags.Covers.Next))
 	c.awaitFlush(r, r.log.EndOffset())
+	if r.backlog == 0 {
+		r.backlog = max(batch.Offset(in.HighWatermark), 1)
+	}
 	c.applyThrottle(now, r, len(in.Records))
 	return nil
 }

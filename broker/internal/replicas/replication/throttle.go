@@ -33,16 +33,29 @@ func (t *throttle) charge(now time.Time, bytes int, rate int64) time.Duration {
 // rateCheckInterval is how often throttled partitions check for a new rate. The old one may have delayed them by days.
 const rateCheckInterval = time.Second
 
-// throttledBytes limits a throttled partition's response. Thousands may be fetched before the first one is delayed.
+// throttledBytes limits a throttled partition's response, unless the rate allows more in 10 ms.
+// Thousands may be fetched before the first one is delayed.
 const throttledBytes = 64 << 10
 
 // rate returns a replica's throttle in bytes per second, or a negative value for none. An ISR member is never
 // throttled, because producers wait for it.
 func (c *Core) rate(r *replica) int64 {
+	rate, _ := c.throttleOf(r)
+	return rate
+}
+
+// throttleOf returns a replica's rate, and the throttle that it shares with the others of that rate.
+func (c *Core) throttleOf(r *replica) (int64, *throttle) {
 	if c.inSync(r) {
-		return -1
+		return -1, nil
 	}
-	return c.Rate(r.id)
+	if rate := c.Rate(r.id); rate >= 0 {
+		return rate, &c.throttle
+	}
+	if c.MoveRate == nil || r.backlog > 0 && r.log.EndOffset() >= r.backlog {
+		return -1, nil
+	}
+	return c.MoveRate(r.id), &c.moves
 }
 
 func (c *Core) inSync(r *replica) bool { return slices.Contains(r.Role().ISR, c.Node) }
@@ -57,7 +70,7 @@ func (c *Core) maxBytes(r *replica) int {
 	case r.Blank():
 		return 1 // one batch shows that there are records, and is fetched again
 	case c.rate(r) >= 0:
-		return min(c.PartitionBytes, throttledBytes)
+		return int(min(int64(c.PartitionBytes), max(throttledBytes, c.rate(r)/100)))
 	}
 	return c.PartitionBytes
 }
@@ -77,11 +90,11 @@ func (c *Core) window(r *replica) int {
 
 // applyThrottle delays a replica that has exceeded its rate.
 func (c *Core) applyThrottle(now time.Time, r *replica, bytes int) {
-	rate := c.rate(r)
+	rate, t := c.throttleOf(r)
 	if rate < 0 {
 		return
 	}
-	if wait := c.throttle.charge(now, bytes, rate); wait > 0 {
+	if wait := t.charge(now, bytes, rate); wait > 0 {
 		r.delayedUntil, r.rate = now.Add(wait), rate
 	}
 }

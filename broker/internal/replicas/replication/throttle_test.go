@@ -87,3 +87,22 @@ func TestThrottledFetchesAreSmall(t *testing.T) {
 		}
 	}
 }
+
+// A partition that grows faster than MoveRate must still catch up.
+func TestMoveRateSparesNewRecords(t *testing.T) {
+	f := newFollower(t, disk.NewMem())
+	f.manager.shared.Node, f.manager.shared.MoveRate = 1, func(control.Partition) int64 { return 1 << 30 }
+	f.manager.shared.Rate = func(control.Partition) int64 { return -1 }
+	role := f.role
+	role.PartitionEpoch, role.ISR = 1, []int32{2}
+	f.partitions[1].SetRole(role)
+	f.fetcher.request()
+	core := f.fetcher.core
+	r := core.replicas[control.Partition{Topic: topic, Index: 1}]
+	if f.apply(response(1, 5, 2, batchAt(0, 5))); core.rate(r) < 0 {
+		t.Error("the backlog is not throttled")
+	}
+	if f.apply(response(1, 5, 100, batchAt(1, 5))); core.rate(r) >= 0 {
+		t.Error("records that arrived during the copy are throttled")
+	}
+}
