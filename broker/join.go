@@ -43,7 +43,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	o.calls.Dialer = dialer(b.o, l, x, peers)
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
-	membership.Capacity = b.capacity
+	membership.Capacity, membership.Disk, membership.Audit = b.capacity, b.describeDisk, b.auditAutopilot
 	membership.Health = func() cluster.Health {
 		h := cluster.Health{Exhausted: len(b.engine.Shortages()) > 0, Overflow: b.ownOverflow(store)}
 		if r := b.repairer.Load(); r != nil {
@@ -163,6 +163,7 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Rate: func(at control.Partition) int64 {
 				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
+			MoveRate: func(at control.Partition) int64 { return moveRate(electionPolicy(live), store.Image(), node, at) },
 			Protects: func(at control.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
 			Object:   o.cluster.Lifecycle.Object,
 		},

@@ -22,6 +22,7 @@ func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 	s := o.topics.Store()
 	return &metrics.Cluster{
 		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
+		Autopilot:     o.cluster.Controller.Autopilot,
 		Verification:  o.verificationMetrics,
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },

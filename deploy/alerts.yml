@@ -213,6 +213,14 @@ groups:
           summary: "{{ $value }} partitions have several replicas in one rack and none in another; the loss of a rack may make them unavailable"
           do: "Run streambus cluster balance."
 
+      - alert: StreamBusAutopilotBlocked
+        expr: streambus_autopilot_state{state="blocked"} > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The autopilot cannot heal or balance the cluster"
+          do: "streambus cluster says why, and what to do. See docs/operations/cluster.md#autopilot."
+
       - alert: StreamBusReassignmentStuck
         expr: streambus_partitions_reassigning > 0 and changes(streambus_partitions_reassigning[6h]) == 0
         for: 1h

@@ -36,6 +36,8 @@ type Overview struct {
 	Moving     int      `json:"moving"` // partitions being reassigned
 	Brokers    []Node   `json:"brokers"`
 	Remarks    []string `json:"remarks"` // warnings with advice, most severe first
+
+	Autopilot Autopilot `json:"autopilot,omitzero"`
 }
 
 func (o *Overview) controlled() bool {
@@ -63,7 +65,7 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	var groups groupSupport
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Controller }); i >= 0 && len(nodes) > 1 && !reported.isSilent(nodes[i].ID) {
 		if factor = defaultFactor(ctx, informant, nodes[i].ID); factor > 0 { // the caller is an operator
-			topics = topicNames(all)
+			topics, o.Autopilot = topicNames(all), describeAutopilot(ctx, informant, nodes[i].ID)
 			groups = describeGroupSupport(ctx, informant, slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return reported.isSilent(n.ID) }))
 		}
 	}

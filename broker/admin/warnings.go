@@ -136,6 +136,7 @@ func (f findings) warnings(o *Overview) []string {
 		strings.Join(f.fenced, ""))
 	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, start a replacement with its configuration and an empty data directory; or add other brokers, and run `streambus cluster drain ID...` and then `streambus cluster unregister ID...`.",
 		strings.Join(f.fenced, ", "))
+	warn(o.Autopilot.State == "blocked", "%s", o.Autopilot.sentence())
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
 	out = append(out, f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == "" })...)
 	warn(f.groups.warning() != "", "%s", f.groups.warning())

@@ -35,3 +35,14 @@ tests:
           - {labels: '{pod="streambus-1"}', value: 1}
           - {labels: '{pod="streambus-3"}', value: 1}
           - {labels: '{pod="streambus-4"}', value: 1}
+
+  - name: only a blocked autopilot alerts
+    interval: 1m
+    input_series:
+      - {series: 'streambus_autopilot_state{namespace="shop",pod="streambus-0",state="waiting"}', values: 1+0x20 0+0x20}
+      - {series: 'streambus_autopilot_state{namespace="shop",pod="streambus-0",state="blocked"}', values: 0+0x20 1+0x20}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="StreamBusAutopilotBlocked"}', eval_time: 20m, exp_samples: []}
+      - expr: count by (pod) (ALERTS{alertname="StreamBusAutopilotBlocked",alertstate="firing"})
+        eval_time: 37m
+        exp_samples: [{labels: '{pod="streambus-0"}', value: 1}]

@@ -74,6 +74,9 @@ func printOverview(c *cobra.Command, f format, o admin.Overview) error {
 	if o.Moving > 0 {
 		fmt.Fprintf(out, "%s being reassigned.\n", text.Plural(o.Moving, "partition"))
 	}
+	if notice := o.Autopilot.Notice(); notice != "" {
+		fmt.Fprintln(out, notice)
+	}
 	return nil
 }
 

@@ -23,7 +23,8 @@ The plan moves as few replicas as it can, and clients keep working meanwhile. Co
 So are partitions with a replica on a broker that is down. If other files take most of a disk, replicas may use half of
 the rest in any case, unless you lower --max-disk-usage.
 
-Run it after adding a broker. The controller restores preferred leaders automatically, but never moves replicas.`,
+The command plans again until nothing is left to move; --dry-run and --no-wait cover the first plan only. The autopilot
+does a part of this by itself, after autopilot.delay.ms: it fills new brokers, relieves full disks and spreads over racks.`,
 		Example: "  streambus cluster balance --dry-run\n  streambus cluster balance orders payments --throttle 50MB",
 	}
 	throttle := reassignFlags(c, &how)
@@ -60,7 +61,8 @@ func reassignCommand(r *remote) *cobra.Command {
 leader; with several partitions the brokers take turns. Clients keep working meanwhile.
 
 With --cancel, return the named partitions, or all, to the replicas that they had before the reassignment in progress,
-whichever command started it. That command fails, and starts no further batch. Completed reassignments stay.
+whichever command started it. That command fails, and starts no further batch. Completed reassignments stay. The autopilot
+starts nothing for autopilot.delay.ms afterwards.
 
 The former name of this command, move, still works.`,
 		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB\n" +
@@ -103,7 +105,7 @@ The former name of this command, move, still works.`,
 func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func() error) {
 	var rate string
 	c.Flags().StringVar(&rate, "throttle", "",
-		"limit replication to `BYTES` per second per broker, as in 50MB; applies only to the replicas being added")
+		"limit replication to `BYTES` per second per broker, as in 50MB, instead of autopilot.rate; applies only to the replicas being added")
 	c.Flags().BoolVar(&how.NoWait, "no-wait", false, "start all reassignments at once instead of in batches, and do not wait for them")
 	c.Flags().IntVar(&how.MaxDiskUsage, "max-disk-usage", 85, "do not fill a broker's disk beyond this `PERCENT`")
 	c.Flags().BoolVar(&how.DryRun, "dry-run", false, "print the plan without applying it")

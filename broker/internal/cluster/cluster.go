@@ -50,6 +50,10 @@ type Options struct {
 	// Verify handles the calls of other brokers that compare replicas. With it, the broker must verify its reassignments.
 	Verify func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
+	// Disk handles rpc.CallDisk, and Audit records an action of the autopilot. Policy.Autopilot needs both.
+	Disk  func(rpc.DiskQuery) rpc.Disk
+	Audit func(what string, args ...any)
+
 	Capacity   meta.Capacity                                          // what this broker registers
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
 	Tier       func(call int8, body []byte) ([]byte, error)           // handles the calls of tiered storage
@@ -115,6 +119,7 @@ func New(o Options) *Cluster {
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Session: o.Session,
 		Rebalance: o.Rebalance, Factor: o.Factor, Serve: o.Serve, CreateTopic: o.CreateTopic, Logs: c.logs, Logger: o.Logger,
+		Disk: o.Disk, Audit: o.Audit,
 	})
 	return c
 }

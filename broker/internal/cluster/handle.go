@@ -68,6 +68,10 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		if c.o.Verify != nil {
 			return c.o.Verify(ctx, r.Call, r.Body)
 		}
+	case rpc.CallDisk:
+		if c.o.Disk != nil {
+			return controller.Decoded(r.Body, func(q rpc.DiskQuery) (rpc.Message, error) { return c.o.Disk(q), nil })
+		}
 	case rpc.CallAwaitIndex:
 		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)

@@ -4,6 +4,8 @@ package config
 // has no effect, because rejecting it would fail all other settings in the request. A value that requests an
 // unsupported feature is rejected.
 var TopicDefs = []Def{
+	{Name: "autopilot.balance", Kind: Bool, Default: "true", Own: true, ClusterOnly: true,
+		Doc: "Let the autopilot move the topic's replicas to balance the cluster. false keeps a manual placement, except that the replicas of a dead broker are still replaced."},
 	{Name: "cleanup.policy", Kind: List, Check: cleanupPolicy, Broker: "log.cleanup.policy",
 		Doc: "delete removes segments by age and size. compact keeps the last record of each key, and rejects records without a key. List both to combine them, or neither to keep everything."},
 	{Name: "compressed.records.check", Kind: Bool, Default: "true", Own: true,

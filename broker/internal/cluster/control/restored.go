@@ -56,47 +56,35 @@ func ProgressOfRestore(i *meta.Image) (p RestoreProgress, ok bool) {
 	return p, true
 }
 
-// FinishRestore forgets the replication factors that IncreaseReplicationFactors has reached. Once all brokers are back and no partition is being
-// reassigned, it balances the cluster, because IncreaseReplicationFactors has favoured the brokers that came first.
-func (r Policy) FinishRestore(i *meta.Image) (changes []meta.Change) {
-	brokers, live := RestoredBrokers(i), 0
-	for _, b := range r.Brokers(i) {
-		if !b.Down {
-			live++
-		}
-	}
-	moving := func(at meta.Replicas) bool { return len(at.Adding)+len(at.Removing) > 0 || at.Leader == meta.NoBroker }
-	balance := brokers > 0 && live >= brokers
+// ForgetRestoredFactors deletes the replication factors that IncreaseReplicationFactors has reached.
+func (r Policy) ForgetRestoredFactors(i *meta.Image) (changes []meta.Change) {
 	for t := range i.Topics.Values() {
 		factor := RestoredFactor(t)
 		if factor > 0 && !slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return at.Factor() < factor }) {
 			changes = append(changes, meta.SetTopicSettings(t.ID, meta.WithoutSetting(t.Settings, RestoredFactorKey)))
 		}
-		balance = balance && factor == 0 && !slices.ContainsFunc(t.Replicas, moving)
-	}
-	if !balance {
-		return changes
-	}
-	return append(r.balance(i), meta.SetClusterSettings(withoutKey(i.BrokerSettings[meta.EveryBroker], RestoredBrokersKey)))
-}
-
-func (r Policy) balance(i *meta.Image) (changes []meta.Change) {
-	var parts []placement.Partition
-	p := placement.New(r.Brokers(i), placement.Options{})
-	for _, name := range slices.Sorted(i.Topics.Keys()) {
-		for n, at := range i.Topics.Get(name).Replicas {
-			parts = append(parts, placement.Partition{Topic: name, Index: int32(n), Before: at.Brokers, Replicas: at.Brokers})
-			p.Add(parts[len(parts)-1])
-		}
-	}
-	p.Balance(parts)
-	for _, part := range parts {
-		if !slices.Equal(part.Before, part.Replicas) {
-			moved, _ := r.Reassign(i, i.Topics.Get(part.Topic), part.Index, part.Replicas) // the planner's brokers are valid
-			changes = append(changes, moved...)
-		}
 	}
 	return changes
+}
+
+// restoreAwaitsBalance reports whether a restored cluster has all its brokers and replicas back. The Autopilot then
+// balances it, because IncreaseReplicationFactors has favoured the brokers that came first, and deletes RestoredBrokersKey.
+func restoreAwaitsBalance(i *meta.Image, brokers []placement.Broker) bool {
+	want, live := RestoredBrokers(i), 0
+	for _, b := range brokers {
+		if !b.Down {
+			live++
+		}
+	}
+	if want == 0 || live < want {
+		return false
+	}
+	for t := range i.Topics.Values() {
+		if RestoredFactor(t) > 0 || slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return at.Leader == meta.NoBroker }) {
+			return false
+		}
+	}
+	return true
 }
 
 func withoutKey(settings map[string]string, key string) map[string]string {

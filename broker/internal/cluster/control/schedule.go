@@ -42,8 +42,8 @@ func (s *Schedule) Scan(r Policy, i *meta.Image) (due []Task, ok bool) {
 		s.grown = i
 		due = append(due, Task{"topic grows to its replication factor",
 			func(r Policy, i *meta.Image) []meta.Change { return r.IncreaseReplicationFactors(i, s.Factor) }})
-		if len(r.FinishRestore(i)) > 0 {
-			due = append(due, Task{"the restored cluster has its brokers back", Policy.FinishRestore})
+		if len(r.ForgetRestoredFactors(i)) > 0 {
+			due = append(due, Task{"restored topics have their replication factors back", Policy.ForgetRestoredFactors})
 		}
 	}
 	return due, true

@@ -34,6 +34,9 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFacto
 				control.ErrFactor, m.Topic, m.Partition, factor)
 		}
 		changes, err := r.Reassign(i, t, m.Partition, m.Brokers)
+		if err == nil && m.Brokers == nil {
+			c.autopilot.pause()
+		}
 		if err == nil {
 			err = admission.Admit(r, i, at.Brokers, m.Brokers)
 		}

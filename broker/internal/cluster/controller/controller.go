@@ -13,6 +13,7 @@
 //	conflicts.go   the replicas that conflict with their leaders
 //	verified.go    leaders' reports that the replicas of a reassignment are verified
 //	admin.go       reassignments, elections and unregistering
+//	autopilot.go   running control.Autopilot
 //	voters.go      the quorum's voters
 //	transfer.go    planned leadership transfers
 //	propagate.go   waiting until all brokers have applied a change
@@ -48,6 +49,10 @@ type Options struct {
 
 	// Logs describes this broker's replicas, as rpc.CallSurvey does.
 	Logs func(ctx context.Context, request rpc.Survey) rpc.Logs
+	// Disk describes this broker's data directory, as rpc.CallDisk does. It and Audit are needed only with Policy.Autopilot.
+	Disk func(rpc.DiskQuery) rpc.Disk
+	// Audit records an action of the autopilot.
+	Audit func(what string, args ...any)
 	// Serve handles a client's request that another broker has forwarded.
 	Serve func(ctx context.Context, caller rpc.Caller, request []byte) ([]byte, error)
 	// CreateTopic creates a topic that another broker needs.
@@ -65,6 +70,7 @@ type Controller struct {
 	reports     reports
 	conflicts   conflicts
 	verified    verifications
+	autopilot   autopilot
 	events      *statelog.Logger
 	propagation propagation
 	outage      sync.Mutex // held by fenceOutage
@@ -101,6 +107,7 @@ func (c *Controller) Run(ctx context.Context) {
 	var transfers sync.WaitGroup
 	defer transfers.Wait()
 	transfers.Go(func() { c.runElections(ctx) })
+	transfers.Go(func() { c.runAutopilot(ctx) })
 	schedule := control.Schedule{Rebalance: c.o.Rebalance, Factor: c.o.Factor}
 	schedule.Standby(time.Now())
 	for {

@@ -48,7 +48,8 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
 			if err == nil && of.Kind == topics.BrokerResource && of.Name != "" {
 				entries = append(entries, describeCapacity(r.s.Disk, in.ConfigurationKeys)...)
-				entries = append(entries, describeProblems(r.s.Problems, in.ConfigurationKeys)...)
+				entries = append(entries, describeJSON(problem.Key, r.s.Problems, in.ConfigurationKeys)...)
+				entries = append(entries, describeJSON(problem.AutopilotKey, r.s.Autopilot, in.ConfigurationKeys)...)
 			}
 			described = len(entries)
 		}
@@ -93,13 +94,13 @@ func describeCapacity(d Disk, keys []string) []config.Entry {
 		Value: new(strconv.Itoa(d.MaxReplicas())), Origin: config.FromDefault, ReadOnly: true}}
 }
 
-// describeProblems returns the entry of package problem, if it is among the keys.
-func describeProblems(problems func() []problem.Problem, keys []string) []config.Entry {
-	if problems == nil || !slices.Contains(keys, problem.Key) {
+// describeJSON returns an entry of package problem, if it is among the keys.
+func describeJSON[T any](key string, value func() T, keys []string) []config.Entry {
+	if value == nil || !slices.Contains(keys, key) {
 		return nil
 	}
-	text, _ := json.Marshal(problems()) // this type cannot fail
-	return []config.Entry{{Def: &config.Def{Name: problem.Key}, Value: new(string(text)), Origin: config.FromDefault, ReadOnly: true}}
+	text, _ := json.Marshal(value()) // those types cannot fail
+	return []config.Entry{{Def: &config.Def{Name: key}, Value: new(string(text)), Origin: config.FromDefault, ReadOnly: true}}
 }
 
 // settingsKey identifies a requested resource and its keys.

@@ -37,6 +37,7 @@ type Options struct {
 	Topics            *topics.Manager
 	Tier              *tier.Reader             // nil without tiered storage
 	Problems          func() []problem.Problem // of this broker; may be nil
+	Autopilot         func() problem.Autopilot // may be nil
 	Bucket            Bucket                   // nil without tiered storage
 	Verifier          Verifier                 // nil on a standalone broker
 	Groups            *coordinators.Directory[*group.Coordinator]

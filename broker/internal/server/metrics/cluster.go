@@ -21,6 +21,7 @@ type Cluster struct {
 	Unreachable  func(broker int32) bool
 	Received     func() uint64                        // bytes of record batches replicated from leaders
 	Redundancy   func(*meta.Image) control.Redundancy // may be nil
+	Autopilot    func() control.Status                // may be nil
 	Verification func() Verification                  // may be nil
 
 	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
@@ -104,6 +105,7 @@ type clusterStats struct {
 	brokers, fencedBrokers         int
 	topics, partitions, leaderless int
 	redundancy                     control.Redundancy // only on the controller
+	autopilot                      control.State      // empty, except on the controller of a cluster
 }
 
 // cluster reads the metadata. A standalone broker is a cluster of one, in which corrupt partitions have no leader.
@@ -129,6 +131,9 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	}
 	if c.isController && r.Cluster.Redundancy != nil {
 		c.redundancy = r.Cluster.Redundancy(i)
+	}
+	if c.isController && r.Cluster.Autopilot != nil {
+		c.autopilot = r.Cluster.Autopilot().State
 	}
 	c.topics = i.Topics.Len()
 	for t := range i.Topics.Values() {

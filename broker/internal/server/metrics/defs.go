@@ -132,6 +132,8 @@ var Native = []*Def{
 		"Partitions with several replicas in one rack and none in another that could take one. Reported by the active controller; other brokers report 0."),
 	def("streambus_partitions_reassigning", Gauge,
 		"Partitions that are being reassigned. Reported by the active controller; other brokers report 0."),
+	def("streambus_autopilot_state", Gauge,
+		"1 for the autopilot's current state, 0 for the others: idle, waiting, moving, blocked, off. `streambus cluster` gives the reason. Reported by the active controller of a cluster; other brokers report 0.", "state"),
 
 	def("streambus_capacity_used", Gauge,
 		"What this broker holds, by resource: replicas, segments, mappings (memory-mapped index files), metadata_bytes (topics, ACLs, users, quotas and settings), group_bytes (groups and committed offsets), member_bytes (members of groups), transactional_id_bytes or transaction_bytes (open transactions). Bytes are estimates.", "resource"),

@@ -94,6 +94,7 @@ var samples = map[int8][2]any{
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
 
 	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5"}, Confirmation{"5", true, "differ"}},
+	CallDisk:               {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}}}},
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
