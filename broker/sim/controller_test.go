@@ -16,6 +16,7 @@ import (
 
 // controllerShell is the shell around control.Sessions, Schedule and Policy, and a part of a process.
 type controllerShell struct {
+	pilotShell
 	sessions *control.Sessions
 	schedule control.Schedule
 	exited   map[int32]int64 // the broker epochs of processes that it has seen exit

@@ -33,6 +33,7 @@
 //	corruption_test.go       batches are damaged, and logs do not open: TestCorruption
 //	rollback_test.go         disks come back shortened, rolled back or without metadata: TestLostTails
 //	layout_test.go           brokers in racks are cordoned, drained and replaced, by package placement: TestLayoutChanges
+//	autopilot_test.go        control.Autopilot heals and balances, while brokers are lost and partitions grow: TestAutopilot
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
@@ -92,6 +93,8 @@
 //	V48  Every copy of a compacted log says the same: its values and open transactions are those of the uncompacted log.
 //	V49  On each replica, a tombstone or marker outlives the records that it ends by delete.retention.ms.
 //	V50  A member of the ISR accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
+//	V51  to V55 are the autopilot's A1 to A5, checked at the commit of each plan. It moves nothing while it is off, and no
+//	     replica of a broker that has been down for less than the delay.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
@@ -108,6 +111,8 @@
 //	V33  New records are acknowledged.
 //	V34  No partition has an open transaction.
 //	V47  A drained broker has no replica and no vote, and a rebalance spreads each partition over the most racks.
+//	V56  The autopilot's moves end (A6).
+//	V57  It replaces a dead broker's replicas or says why it cannot, and a rolling restart moves none.
 //
 // # Final comparison of the logs with the clients' responses
 //

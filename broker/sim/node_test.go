@@ -164,7 +164,7 @@ func (n *node) start() {
 	p.work()
 	p.every(tick, func() { p.core.Tick(); p.work() })
 	p.schedule.Standby(p.monotonic())
-	p.every(w.limits.session/10, func() { p.runController(); p.runElections() })
+	p.every(w.limits.session/10, func() { p.runController(); p.runElections(); p.runAutopilot() })
 	p.every(time.Second, p.reconcile)
 	p.every(200*time.Millisecond, p.stayUnfenced)
 	if w.txns != nil {
@@ -543,7 +543,8 @@ func (p *process) stall(limit time.Duration) {
 
 func (w *world) policy() control.Policy {
 	return control.Policy{
-		MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
+		Autopilot: w.fleet.settings,
+		MinISR:    func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
 		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },
 		Stalled:   func(id int32) bool { p := w.nodes[id-1].p; return p != nil && p.stalled },
 	}

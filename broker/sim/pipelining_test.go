@@ -52,6 +52,7 @@ var schedules = map[mode][]schedule{
 	pipelining:    {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower, laneBusy},
 	lostTails:     {electionWaits, shortLoses, deposed, wrongClockLeads, rejoined},
 	corruption:    {patched, corruptLeader, leaderUnfit, rebuilt, discarded, operatorRepairs},
+	autopilot:     {brokerHealed, moveRedirected, rebalanced, rollingQuiet},
 	layoutChanges: {brokerReplaced},
 	transactions:  {loadBelowMinISR},
 	fullDisks:     {allFull, fullPreferred},

@@ -22,6 +22,8 @@ const (
 	reassign         = "broker/internal/cluster/control/reassign.go"
 	elections        = "broker/internal/cluster/control/election.go"
 	sessions         = "broker/internal/cluster/control/sessions.go"
+	autopilotCore    = "broker/internal/cluster/control/autopilot.go"
+	autopilotPlan    = "broker/internal/cluster/control/autopilot_plan.go"
 	repairCore       = "broker/internal/replicas/repair/core.go"
 	receive          = "broker/internal/replicas/partition/receive.go"
 	fetcherCore      = "broker/internal/replicas/replication/core.go"
@@ -176,6 +178,22 @@ var plantedReads = []bug{
 var plantedLayout = []bug{
 	{"a cordoned broker gets new replicas", []edit{{reassign, "case i.Cordoned(b) &&", "case false &&"}}},
 	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.Cordoned(b.ID),", ""}}},
+}
+
+// plantedAutopilot break A1 to A6, in that order, and the delay.
+var plantedAutopilot = []bug{
+	{"healing gives up a rack", []edit{{"broker/internal/cluster/placement/goals.go", "case lastInRack && there > 0:", "case lastInRack && false:"}}},
+	{"a partition without a leader is reassigned", []edit{
+		{autopilotPlan, "if s.at.Leader == meta.NoBroker {", "if false {"}, {autopilotPlan, "} else if !s.sized {", "} else if false {"}}},
+	{"a dead replica is removed before its replacement is in sync", []edit{{reassign, "minus(brokers, original), minus(original, brokers)",
+		"minus(brokers, original), slices.DeleteFunc(minus(original, brokers), func(b int32) bool { return !c.alive(b) })"}}},
+	{"healing starts while half of the brokers are down", []edit{{autopilotCore, "down > 0 && 2*down >= holders", "down > 0 && down >= holders"}}},
+	{"balancing replaces a reassignment in progress", []edit{
+		{autopilotPlan, "case d.changes(n) || a.moves[s.Partition] != nil:", "case d.changes(n):"},
+		{autopilotPlan, "case s.sized && len(s.at.ISR) == len(s.at.Brokers) &&", "case s.sized &&"}}},
+	{"replicas leave a full disk for one that they fill", []edit{{autopilotCore, "b.Total, b.Used, b.Reserve, b.Other = d.Total, d.Used, d.Reserve, d.Other",
+		"if d.Used > d.Total/100*85 {\nb.Total, b.Used = d.Total, d.Used\n}"}}},
+	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "case lasted(since, s.Delay, o.Now):", "case lasted(since, 0, o.Now):"}}},
 }
 
 // plantedAdmin are bugs that admin operations reveal.
@@ -353,6 +371,7 @@ var plans = []struct {
 	{"^TestLostTails$", plantedLostTails}, {"^TestDamageModel$", plantedReads}, {"^TestLayoutChanges$", plantedLayout},
 	{"^TestCompaction$", plantedCompaction}, {"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
+	{"^TestAutopilot$", plantedAutopilot},
 	{tierTests, plantedTier}, {backupTests, plantedBackup},
 }
 

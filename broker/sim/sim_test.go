@@ -37,6 +37,7 @@ const (
 	layoutChanges   mode = "layout"       // racks; brokers are cordoned, drained and replaced
 	fullDisks       mode = "full"         // disks are full for a long time; no other faults
 	compaction      mode = "compaction"   // a compacted topic; long absences, moves and rolled-back disks
+	autopilot       mode = "autopilot"    // the controller heals and balances; long absences and growing partitions
 )
 
 // simulate runs one seed, and returns the invariant violation or "".
@@ -61,6 +62,8 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		l.brokers++
 	case layoutChanges:
 		l.brokers, l.partitions, l.racks = l.brokers+2, l.partitions+2, 2+rng.IntN(3)
+	case autopilot:
+		l.brokers, l.partitions, l.racks, l.faults = l.brokers+2, l.partitions+3, 1+rng.IntN(4), 5+l.faults/2
 	case compaction:
 		l.brokers, l.partitions, l.faults = 4, 1+rng.IntN(2), 3+l.faults/3
 	case lostTails:
@@ -90,6 +93,10 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	}
 	w.faultsOff = m == bursts || m == fullDisks
 	w.bootstrap()
+	if m == autopilot {
+		w.fleet = newFleet(w)
+		w.watchBrokers(w.newest)
+	}
 	if m == bursts {
 		for range 5 {
 			w.burst()
@@ -140,6 +147,9 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		if m == layoutChanges {
 			w.changeLayout()
 		}
+		if m == autopilot {
+			w.stressAutopilot()
+		}
 		if m == pipelining {
 			w.overtake()
 		}
@@ -153,6 +163,9 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	w.heal()
 	if m == layoutChanges {
 		w.finishLayout()
+	}
+	if m == autopilot {
+		w.finishAutopilot()
 	}
 	if m == transactions {
 		w.expect(40*time.Second, "V32, V34", w.unfinishedTxns)
@@ -210,7 +223,7 @@ var defaultSeeds = testenv.Size(250, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4, autopilot: 30}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -304,7 +317,7 @@ func TestDeterminism(t *testing.T) {
 	}
 	for seed := range uint64(3) {
 		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks,
-			lostTails, layoutChanges, compaction} {
+			lostTails, layoutChanges, compaction, autopilot} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}

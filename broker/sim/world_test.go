@@ -40,6 +40,7 @@ type world struct {
 
 	mode    mode
 	leaving *node        // the broker that the operator has cordoned, or nil
+	fleet   *fleet       // nil in modes without the autopilot
 	txns    *txnWorkload // nil in modes without transactions
 
 	trace   []string // the trace, if tracing is set
