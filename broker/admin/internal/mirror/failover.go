@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,22 +150,23 @@ func uncertainties(s *state, t *topic, now time.Time) []Check {
 		{"group", "*/" + t.name, "?", "", Note, "committed offsets: " + since(c.Offsets)},
 	}
 	for _, l := range t.target.logs {
-		if r, ok := s.copyOf(t, l.index); ok && !r.Proven && r.Stale == "" {
+		if _, ok := s.copyOf(t, l.index); !ok && strings.Contains(t.target.settings["cleanup.policy"].value, "compact") {
 			checks = append(checks, Check{"partition", l.String(), "?", "", Note,
-				"it has passed compacted offsets without an audit, and may have keys that the source had deleted"})
+				"no audit has compared it with the source, so it may have keys that the source had deleted"})
 		}
 	}
 	return checks
 }
 
-// knownDefects returns an ErrDifferent for each way in which a topic had stopped following its source.
+// knownDefects returns an ErrDifferent for each way in which a topic had stopped following its source, or may have.
 func knownDefects(s *state, t *topic) (all []error) {
 	if t.record != nil && t.record.Diverged != "" {
 		all = append(all, fmt.Errorf("%w: topic %s had diverged: %s", ErrDifferent, t.name, t.record.Diverged))
 	}
 	for _, l := range t.target.logs {
-		if r, _ := s.copyOf(t, l.index); r.Stale != "" {
-			all = append(all, fmt.Errorf("%w: %w", ErrDifferent, staleError{id: l.partitionID, why: r.Stale, cutOver: true}))
+		if r, ok := s.copyOf(t, l.index); ok && !r.Proven {
+			why := cmp.Or(r.Stale, unconfirmed)
+			all = append(all, fmt.Errorf("%w: %w", ErrDifferent, staleError{id: l.partitionID, why: why, cutOver: true}))
 		}
 	}
 	return all

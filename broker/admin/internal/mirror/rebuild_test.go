@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSiblingName(t *testing.T) {
@@ -35,6 +37,31 @@ func TestSupersedes(t *testing.T) {
 		s.copies[copyKey(partitionID{"t", 0})] = copyRecord{TargetID: now.target.id.String(), Proven: !c.unproven}
 		if ready, err := s.supersedes(now, oldCopy{}, endingAt(10)); ready != c.ready || permanent(err) != c.kept {
 			t.Errorf("%s: %t, %v", name, ready, err)
+		}
+	}
+}
+
+// A takeover fails on a copy that has crossed a gap without a passed audit, and mentions one that was never audited.
+func TestFailoverReportsDoubtfulCopies(t *testing.T) {
+	id := partitionID{"t", 0}
+	now := &topic{name: "t", target: &side{logs: []partitionLog{{route: route{partitionID: id}}},
+		settings: settings{"cleanup.policy": {value: "compact"}}}}
+	for name, c := range map[string]struct {
+		record         *copyRecord
+		defect, doubts bool
+	}{
+		"proven":              {record: &copyRecord{Proven: true}},
+		"stale":               {record: &copyRecord{Stale: "why"}, defect: true},
+		"in its grace period": {record: &copyRecord{}, defect: true},
+		"never audited":       {doubts: true},
+	} {
+		s := newState()
+		if c.record != nil {
+			s.copies[copyKey(id)] = *c.record
+		}
+		defects, rows := knownDefects(s, now), fmt.Sprint(uncertainties(s, now, time.Time{}))
+		if (len(defects) > 0) != c.defect || strings.Contains(rows, "no audit") != c.doubts {
+			t.Errorf("%s: %v, %s", name, defects, rows)
 		}
 	}
 }

@@ -145,6 +145,7 @@ type survey struct {
 	divergence int64 // the old log's own writes begin here
 	first      int64 // the lowest offset that has something to save
 	bytes      int64
+	conflict   bool // the logs have had different writes at one offset
 
 	open map[batch.ProducerID]*txnRange
 	txns map[batch.ProducerID][]txnRange // those whose outcome decides their fate, by offset
@@ -165,7 +166,9 @@ func newSurvey(divergence int64) *survey {
 func (s *survey) add(b, counterpart batch.Batch) {
 	base, id, common := int64(b.BaseOffset()), b.ProducerID(), identical(b, counterpart)
 	if s.bytes += int64(len(b)); !common && conflicts(b, counterpart) {
-		s.divergence = min(s.divergence, base)
+		s.divergence, s.conflict = min(s.divergence, base), true
+	} else if common && !s.conflict { // a mirror may have run on after the cutover had recorded its offset
+		s.divergence = max(s.divergence, int64(b.NextOffset()))
 	}
 	txn := s.open[id]
 	switch kind, isMarker := markerOf(b); {

@@ -44,6 +44,7 @@ func TestReverseCompares(t *testing.T) {
 		"nothing was mirrored":             {"a", "b c", 0, "unmirrored:a"},
 		"hidden by compaction":             {"a b", "a . c c", 1, "unmirrored:b"},
 		"overwritten and unmirrored":       {"a b c", ". b a", 2, "history:a unmirrored:c"},
+		"mirrored after the cutover":       {"a b c d", "a . c b", 1, "history:b unmirrored:d"},
 		"truncated and refilled":           {"a x y", "a b c", 3, "unmirrored:x unmirrored:y"},
 		"truncated, and compacted since":   {"a x", "a . c b", 3, "history:x"},
 		"the commit was not mirrored":      {"p:a b p:c commit", "p:a b p:c abort", 3, "unmirrored:a unmirrored:c"},

@@ -262,8 +262,14 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 		return Reversed{Topic: t.name, Action: "would_keep"}, nil
 	case prefix:
 		t.kept = true
+		t.pairs(func(source, target *partitionLog) {
+			if target.start > source.start {
+				r.progress.noteTopic(t.name, "this cluster has deleted old records that the source still has; verification "+
+					"differs until they expire there too, or until you delete the topic here")
+			}
+		})
 		return Reversed{Topic: t.name, Action: "kept"}, nil
-	case t.compacted() && t.cutoverAt(0) == noCutover:
+	case t.compacted() && (t.takeover.CutoverEnds == nil || slices.Contains(t.takeover.CutoverEnds, noCutover)):
 		return row, permanentf("it is compacted, and its cutover recorded no offsets, so its unmirrored records cannot be " +
 			"told from overwritten ones; read what you need from it, and delete it")
 	case r.save == "" && !r.dryRun:
@@ -282,7 +288,13 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 
 // cutoverAt returns the end offset that a partition had on the source when it took over, or noCutover.
 func (t *reverseTopic) cutoverAt(index int) int64 {
-	return noCutover
+	switch ends := t.takeover.CutoverEnds; {
+	case ends == nil:
+		return noCutover
+	case index < len(ends):
+		return ends[index]
+	}
+	return 0 // the partition was added later
 }
 
 // isPrefix reports whether the source's logs continue the target's.
@@ -410,7 +422,8 @@ func (r *reverser) resetState(ctx context.Context, topics []*reverseTopic) error
 			continue
 		}
 		id := t.target.id.String()
-		record := topicRecord{TargetID: id, SourceCluster: r.primary, SourceID: t.source.id.String(), Overrides: t.takeover.Overrides}
+		record := topicRecord{TargetID: id, SourceCluster: r.primary, SourceID: t.source.id.String(),
+			Overrides: t.takeover.Overrides, Registry: t.takeover.Registry}
 		for _, l := range t.target.logs {
 			entries, record.Compared = append(entries, entry{key: copyKey(l.partitionID)}), append(record.Compared, l.end)
 		}
