@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// fuse is a context that ends once it has been consulted a number of times. Each request derives its timeout from it, so
+// fuse is a context that ends once its deadline has been read a number of times. Each request does that for its timeout, so
 // successive lengths interrupt a command at successive requests.
 type fuse struct {
 	context.Context
@@ -24,11 +24,11 @@ type fuse struct {
 	cancel context.CancelFunc
 }
 
-func (f *fuse) Done() <-chan struct{} {
+func (f *fuse) Deadline() (time.Time, bool) {
 	if f.left.Add(-1) < 0 {
 		f.cancel()
 	}
-	return f.Context.Done()
+	return f.Context.Deadline()
 }
 
 // interrupt runs a command with longer and longer fuses until it is done, and checks after each run.

@@ -185,6 +185,18 @@ func (s *site) takeOver(source *site) {
 	s.must(err)
 }
 
+// forceTakeOver cuts over from a source that is down.
+func (s *site) forceTakeOver(source *site) {
+	s.t.Helper()
+	lost, err := admin.Connect(admin.Options{Brokers: source.addrs, Timeout: time.Second})
+	s.must(err)
+	defer lost.Close()
+	o := standbyOptions
+	o.Force = true
+	_, err = s.Cutover(within(s.t, testTimeout), lost, o)
+	s.must(err)
+}
+
 // reverse returns a line for each topic: its name, the action, and the unmirrored, aborted and history records.
 func (s *site) reverse(source *site, o admin.ReverseOptions) (string, error) {
 	rows, err := s.ReverseMirror(within(s.t, testTimeout), source.Client, standbyOptions, o)
@@ -417,6 +429,47 @@ func TestStandbyOutlastsItsSource(t *testing.T) {
 	start(t, data, listener)
 	a.commit("g", "t", 2)
 	testenv.Eventually(t, "the offset follows", func() bool { return b.offset("g", "t") == 2 && current(stopped) })
+}
+
+// No mirrored offset lies beyond the standby's records (KAFKA-12468), also in an empty partition (KAFKA-12635). After a
+// failover, the former primary's schema registry follows the standby's, and its lost schema is named and saved.
+func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
+	t.Parallel()
+	data, dir := memDir(t), t.TempDir()
+	primary, standby := start(t, data, withRegistry), start(t, memDir(t), withRegistry)
+	a, b := newSite(t, primary.addr), newSite(t, standby.addr)
+	a.create(nil, "empty", "t")
+	a.write("t", "one")
+	a.commit("g", "t", 3) // to the standby, it is ahead of the records
+	a.commit("g", "empty", 3)
+	primary.registry().want("POST /subjects/a/versions", avroBody("A"), 0, `"id":1,`)
+	status, stop := b.follow(a)
+	testenv.Eventually(t, "the standby is current", func() bool {
+		return b.offset("g", "t") == 1 && b.offset("g", "empty") == 0 && len(status().Topics) == 3 &&
+			!slices.ContainsFunc(status().Topics, func(r admin.MirrorRow) bool { return r.CaughtUp.IsZero() })
+	})
+	stop()
+	primary.registry().want("POST /subjects/lost/versions", avroBody("Lost"), 0, `"id":2,`)
+	primary.stop()
+	b.forceTakeOver(a)
+	standby.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":10002,`)
+
+	primary = start(t, data, withRegistry)
+	a = newSite(t, primary.addr)
+	primary.registry().want("GET /schemas/ids/2", "", 0, "Lost")
+	o, notes := standbyOptions, ""
+	o.Show = func(_ []admin.MirrorRow, more []string) { notes += strings.Join(more, "\n") }
+	if _, err := a.ReverseMirror(a.ctx, b.Client, o, admin.ReverseOptions{Save: dir}); err != nil || !strings.Contains(notes, "the IDs [2]") {
+		t.Fatalf("%v\n%s", err, notes)
+	}
+	if saved := savedValues(t, dir, "_schemas", "unmirrored"); !strings.Contains(fmt.Sprint(saved), "Lost") {
+		t.Errorf("saved %q", saved)
+	}
+	a.follow(b)
+	testenv.Eventually(t, "the registry follows", func() bool {
+		_, subjects, _ := primary.registry().try("GET /subjects", "")
+		return strings.Contains(subjects, `["a","b"]`)
+	})
 }
 
 // A stray transactional producer cannot add a mirror topic to its transaction: the marker would take an offset of the source.
