@@ -148,7 +148,7 @@ func run(t *testing.T, dir, script string, isolated bool, limit time.Duration) (
 }
 
 // ports are the ports that the guides listen on.
-var ports = []string{"9092", "9093", "9192", "9644", "9645"}
+var ports = []string{"9092", "9093", "9192", "9644", "9645", "9647"}
 
 // canIsolate reports whether each guide can have its own network namespace. If not, the test is skipped unless the
 // ports are free.
