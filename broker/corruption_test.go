@@ -21,7 +21,8 @@ type segmentedTopic struct {
 }
 
 func newSegmentedTopic(t *testing.T) *segmentedTopic {
-	c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
+	c := startCluster(t, "leader.imbalance.check.interval.seconds=1",
+		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	o, ctx := &segmentedTopic{t: t, c: c, adm: kadm.NewClient(cl)}, within(t, testTimeout)
@@ -33,6 +34,10 @@ func newSegmentedTopic(t *testing.T) *segmentedTopic {
 	}
 	if err := cl.ProduceSync(ctx, o.records...).FirstErr(); err != nil {
 		t.Fatal(err)
+	}
+	// A replica that stops earlier writes no state snapshot, and then cannot open a corrupt segment to patch it.
+	for i := range c.brokers {
+		testenv.Eventually(t, "each replica knows the high watermark", func() bool { return highWatermarkOn(c, i) == 400 })
 	}
 	return o
 }

@@ -183,7 +183,7 @@ func TestFollowerKeepsCommittedRecords(t *testing.T) {
 			c.write()
 			old := c.snapshot(0)
 			c.write()
-			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c, 1) == 6 })
+			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c.testCluster, 1) == 6 })
 			c.replaceDisks(old, nil, nil)
 			c.startSome(0, 2)
 			c.await(1)
@@ -210,7 +210,7 @@ func TestFollowerKeepsCommittedRecords(t *testing.T) {
 }
 
 // highWatermarkOn returns the high watermark that a broker's replica knows. It needs a rack-aware replica selector.
-func highWatermarkOn(c *orders, i int) int64 {
+func highWatermarkOn(c *testCluster, i int) int64 {
 	conn, fetch := dial(c.t, c.brokers[i].addr), fetchRequest("orders", 0, 0)
 	fetch.MaxWaitMs, fetch.RackID = 0, fmt.Append(nil, "rack-", i+1)
 	var resp wire.FetchResponse
@@ -255,7 +255,7 @@ func TestConflictDoesNotCostTheBroker(t *testing.T) {
 			c.write()
 			old := c.snapshot(0)
 			c.write()
-			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c, 1) == 6 })
+			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c.testCluster, 1) == 6 })
 			if relaxed { // only now, so that the snapshot has the first records
 				must(t, alterWith(t, adm, "orders", "flush.messages=10000"))
 			}
