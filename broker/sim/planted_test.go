@@ -189,8 +189,8 @@ var plantedAutopilot = []bug{
 		"minus(brokers, original), slices.DeleteFunc(minus(original, brokers), func(b int32) bool { return !c.alive(b) })"}}},
 	{"healing starts while half of the brokers are down", []edit{{autopilotCore, "down > 0 && 2*down >= holders", "down > 0 && down >= holders"}}},
 	{"balancing replaces a reassignment in progress", []edit{
-		{autopilotPlan, "case d.changes(n) || a.moves[s.Partition] != nil:", "case d.changes(n):"},
-		{autopilotPlan, "case s.sized && len(s.at.ISR) == len(s.at.Brokers) &&", "case s.sized &&"}}},
+		{autopilotPlan, "case d.changes(n) || m != nil:", "case d.changes(n):"},
+		{autopilotPlan, "return minus(s.at.Brokers, s.at.ISR)", "return nil"}}},
 	{"replicas leave a full disk for one that they fill", []edit{{autopilotCore, "b.Total, b.Used, b.Reserve, b.Other = d.Total, d.Used, d.Reserve, d.Other",
 		"if d.Used > d.Total/100*85 {\nb.Total, b.Used = d.Total, d.Used\n}"}}},
 	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "case lasted(since, s.Delay, o.Now):", "case lasted(since, 0, o.Now):"}}},

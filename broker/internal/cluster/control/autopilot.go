@@ -41,6 +41,7 @@ type Autopilot struct {
 	planned   string // the agenda of the last plan; empty if another plan must follow it
 	plannedAt time.Time
 	obstacles []string // of the last plan
+	lagging   bool     // the last plan has omitted partitions with a replica outside the ISR
 	withheld  string   // what the last plan would have done, if the autopilot may not act
 }
 

@@ -90,6 +90,9 @@ type source struct {
 	reason string // why the draft changes it
 }
 
+// behind returns the replicas outside the ISR.
+func (s source) behind() []int32 { return minus(s.at.Brokers, s.at.ISR) }
+
 // Plan returns the moves to start now. It may take seconds, so the controller must not wait for it.
 func (a *Autopilot) Plan(r Policy, o Observation) Plan {
 	if a.Observe(r, o); a.agenda.hold.State != "" {
@@ -213,12 +216,15 @@ func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
 	var free []int
 	var parts []placement.Partition
 	settled := d.complete // the plan can tell that an episode is over
+	a.lagging = false
 	for n, s := range d.sources {
-		switch {
-		case d.changes(n) || a.moves[s.Partition] != nil:
-			settled = settled && a.moves[s.Partition] != nil && a.moves[s.Partition].stuck
-		// A reassignment completes only when all its target replicas are in sync.
-		case s.sized && len(s.at.ISR) == len(s.at.Brokers) && (!s.pinned || a.agenda.restore):
+		switch m := a.moves[s.Partition]; {
+		case d.changes(n) || m != nil:
+			settled = settled && m != nil && m.stuck
+		case s.pinned && !a.agenda.restore:
+		case !s.sized || len(minus(s.behind(), goals.Relieve)) > 0: // a full disk may have left the ISR
+			a.lagging = true
+		default:
 			free, parts = append(free, n), append(parts, d.parts[n])
 		}
 	}
@@ -229,6 +235,9 @@ func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
 		p.BalanceLeaders(parts)
 	}
 	for k, n := range free {
+		if behind := d.sources[n].behind(); len(minus(behind, parts[k].Replicas)) < len(behind) {
+			continue // the reassignment would wait for that replica
+		}
 		if d.parts[n] = parts[k]; d.changes(n) {
 			d.sources[n].reason, changed = a.reasonFor(parts[k], goals), append(changed, n)
 		}
@@ -258,7 +267,8 @@ func (a *Autopilot) reasonFor(part placement.Partition, goals placement.Goals) s
 	return "partitions could use more racks"
 }
 
-// endEpisodes follows an empty plan. A trigger that outlasts it is an obstacle.
+// endEpisodes follows an empty plan. A trigger that outlasts it is an obstacle. If the plan has omitted partitions
+// with a replica outside the ISR, a broker that is still short gets another episode.
 func (a *Autopilot) endEpisodes(d *draft, goals placement.Goals) {
 	for _, id := range goals.Relieve {
 		if delete(a.relieving, id); !a.full[id].IsZero() {
@@ -267,8 +277,9 @@ func (a *Autopilot) endEpisodes(d *draft, goals placement.Goals) {
 		}
 	}
 	for _, id := range goals.Fill {
-		delete(a.filling, id)
-		a.filled[id] = d.Image.Registered[id].Epoch
+		if delete(a.filling, id); !a.lagging {
+			a.filled[id] = d.Image.Registered[id].Epoch
+		}
 	}
 	if goals.Racks && !a.agenda.restore {
 		racks, stuck := liveRacks(d.brokers), map[string][]string{}

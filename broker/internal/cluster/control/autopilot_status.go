@@ -56,6 +56,8 @@ func (a *Autopilot) Status() Status {
 		return Status{Waiting, a.agenda.waiting}
 	case a.hasWork() && len(a.moves) > 0:
 		return Status{Waiting, "it continues when the reassignments in progress complete"}
+	case a.hasWork() && a.lagging:
+		return Status{Waiting, "it balances when the replicas are in sync"}
 	}
 	return Status{State: Idle}
 }

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -342,6 +341,33 @@ func TestAutopilot(t *testing.T) {
 			c.run(20 * time.Second)
 			c.wantReplicas(1, 14, 15)
 		},
+		"a disk is relieved although it is so full that it has left the ISRs": func(t *testing.T) {
+			c := newPiloted(t, "aaaaa").topic("t", 18, 2, 3, 1)
+			o := c.observation()
+			o.Disks[1] = Disk{Total: 18 * gib, Used: 18 * gib, Sizes: o.Disks[1].Sizes}
+			c.fence(1)
+			c.ready(1)
+			o.Image = c.image
+			c.pilot.Observe(c.policy, o)
+			o.Now = o.Now.Add(testDelay / 10)
+			moves := c.pilot.Plan(c.policy, o).Moves
+			if len(moves) != 5 || slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.To, 1) }) {
+				t.Fatalf("%+v", moves)
+			}
+		},
+		"a new broker is filled once the replicas are in sync": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)
+			c.fence(3)
+			c.ready(3)
+			c.copying = true
+			c.wantNoMoves(past)
+			c.wantStatus(Waiting, "it balances when the replicas are in sync")
+			c.copying = false
+			c.run(past)
+			for id := range int32(4) {
+				c.wantReplicas(id+1, 9, 9)
+			}
+		},
 		"moves in progress and stale sizes cause no overshoot (Redpanda 5839, 29241)": func(t *testing.T) {
 			c := newPiloted(t, "aaaaa").topic("t", 18, 1, 2, 3).topic("u", 12, 3, 4, 5)
 			c.disks[1], c.copying = 21*gib, true
@@ -422,32 +448,4 @@ func TestPlanIsCheckedAtItsCommit(t *testing.T) {
 			t.Errorf("%s: %d moves start, want %d", name, len(started), x.want)
 		}
 	}
-}
-
-// BenchmarkAutopilot measures a step of the loop without a plan, and a plan that fills a new broker.
-func BenchmarkAutopilot(b *testing.B) {
-	c := newPiloted(nil, "")
-	c.t = b
-	for id := range int32(30) {
-		c.join(id+1, fmt.Sprint(id%3))
-	}
-	for n := range 18 {
-		c.topic(string(rune('a'+n)), 1000)
-	}
-	c.join(31, "0")
-	o := c.observation()
-	c.pilot.Observe(c.policy, o)
-	o.Now = o.Now.Add(testDelay)
-	b.Run("observe", func(b *testing.B) {
-		for b.Loop() {
-			c.pilot.Observe(c.policy, o)
-		}
-	})
-	b.Run("plan", func(b *testing.B) {
-		for b.Loop() {
-			if c.pilot.Plan(c.policy, o).Empty() {
-				b.Fatal(c.pilot.Status())
-			}
-		}
-	})
 }

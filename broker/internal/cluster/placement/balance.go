@@ -63,7 +63,13 @@ func narrows(ofTopic, total int) bool { return ofTopic > 1 || ofTopic == 1 && to
 // with fewer replicas, and reports whether it did. It records in lacking the brokers that only lacked room. With
 // goals, the move must serve one.
 func (p *Planner) moveReplica(part *Partition, goals *Goals, lacking map[int32]bool) bool {
-	for _, from := range p.resolve(part.Replicas) {
+	sources := p.resolve(part.Replicas)
+	if goals != nil { // no later move evens out the sources, so the one with the most replicas gives
+		slices.SortStableFunc(sources, func(a, b *broker) int {
+			return cmp.Or(b.topics[part.Topic].Replicas-a.topics[part.Topic].Replicas, b.all.Replicas-a.all.Replicas)
+		})
+	}
+	for _, from := range sources {
 		if !from.movable() {
 			continue
 		}
