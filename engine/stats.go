@@ -105,6 +105,13 @@ type Stats struct {
 // Flushing returns how long the oldest disk operation that appends wait for has been running, or 0. It does no I/O.
 func (e *Engine) Flushing() time.Duration { return max(e.committer.Busy(), e.allocWaits.Oldest()) }
 
+// Commits returns Stats.Logged.Flush, and the bytes of both committers. Unlike Stats, it is cheap and never waits for a log
+// or the disk.
+func (e *Engine) Commits() (flushes timing.Snapshot, bytes uint64) {
+	logged := e.committer.Counts()
+	return logged.Flush, logged.Bytes + e.unlogged.Counts().Bytes
+}
+
 // Stats returns current statistics, at the cost of a lock for each log and one system call. Any goroutine may call it,
 // even during Close.
 func (e *Engine) Stats() Stats {

@@ -94,6 +94,18 @@ func (s *Snapshot) Below(exp int) (n uint64) {
 	return n
 }
 
+// WeightedMean returns the mean in which each duration has itself as its weight: the length of the operation that is in
+// progress at a random busy moment. Unlike the plain mean, it shows a rare long duration among many short ones. It is at
+// most 25 % too high, and 0 if there are no observations.
+func (s *Snapshot) WeightedMean() time.Duration {
+	var sum, squares float64
+	for i, c := range s.counts {
+		d := float64(lower(min(i+1, buckets-1)))
+		sum, squares = sum+float64(c)*d, squares+float64(c)*d*d
+	}
+	return time.Duration(squares / max(sum, 1))
+}
+
 // Quantile returns an upper bound of the q-quantile that is at most 25 % too high. It returns 0 if there are no
 // observations, and the last bucket's lower bound if the quantile is in that bucket.
 func (s *Snapshot) Quantile(q float64) time.Duration {
