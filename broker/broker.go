@@ -347,7 +347,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		}
 		started := time.Now()
 		missing := func() int {
-			lagging := outOfSyncReplicas(b.topics.Store().Image(), int32(c.Int("node.id")))
+			lagging := b.membership.lagging()
 			return max(lagging-stuckReplicas(b.topics.Conflicts(), b.topics.Blocked(), time.Since(started)), 0)
 		}
 		b.health.outOfSync.Store(&missing)

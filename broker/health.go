@@ -147,6 +147,7 @@ func (h *health) problems() (all []problem.Problem) {
 	}
 	all = append(all, divergence(h.verifier.Load())...)
 	all = append(all, replicaProblems(h.replicas.Load())...)
+	all = append(all, demotionProblems(h.cluster.Load(), h.replicas.Load())...)
 	return append(all, h.backups.Load().problems()...)
 }
 

@@ -189,6 +189,14 @@ groups:
           summary: "{{ $value }} brokers are fenced (down or not ready)"
           do: "streambus cluster lists them. Start them, or unregister any that will not return. See docs/operations/cluster.md."
 
+      - alert: StreamBusBrokerDemoted
+        expr: streambus_demoted > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is demoted, so commits have one copy less"
+          do: "streambus cluster says why. Repair or replace a slow disk, or run streambus cluster promote ID. See docs/operations/cluster.md#demote-a-slow-broker."
+
       - alert: StreamBusUnderReplicated
         expr: streambus_partitions_under_replicated > 0
         for: 10m

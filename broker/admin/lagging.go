@@ -99,6 +99,8 @@ func (f findings) lagWarnings() (out []string) {
 			why = "it does not respond, so its progress is unknown."
 		case l.offline:
 			why = "its replica is offline. Its log gives the reason."
+		case f.problems.demoted(l.broker):
+			why = "it is demoted."
 		case l.throttled:
 			why = fmt.Sprintf("replication is throttled. To lift that: `streambus config unset --topic TOPIC %s`.", throttledReplicas)
 		case active[link{l.broker, l.leader}]:

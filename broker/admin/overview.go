@@ -26,6 +26,7 @@ type Node struct {
 	Behind     int    `json:"behind"`   // replicas outside the ISR, except those that a reassignment is adding
 	Disk       int    `json:"disk"`     // percentage of its file system that is in use
 	Cordoned   bool   `json:"cordoned"` // it gets no new replicas; known only while it is live
+	Demoted    bool   `json:"demoted"`  // it neither leads nor delays commits, and is Cordoned; likewise
 }
 
 // Overview summarizes a cluster's health.

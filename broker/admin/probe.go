@@ -155,6 +155,7 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 			continue
 		}
 		n := &nodes[slices.Index(nodes, b)]
+		n.Demoted = h.problems.demoted(b.ID)
 		if n.Disk, n.Cordoned = disks[i].percent(), disks[i].cordoned; disks[i].full {
 			h.full = append(h.full, fmt.Sprint(b.ID))
 		}

@@ -159,7 +159,7 @@ func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string
 		case slices.Contains(to[:i], id):
 			return nil, fmt.Errorf("broker %d is named twice, but holds at most one replica of a partition", id)
 		case b.Cordoned && slices.ContainsFunc(p.parts, isNew):
-			return nil, fmt.Errorf("broker %d is cordoned; `streambus cluster uncordon %[1]d` lets it take replicas", id)
+			return nil, fmt.Errorf("broker %d is cordoned or demoted; `streambus cluster uncordon %[1]d` or `promote %[1]d` lets it take replicas", id)
 		}
 	}
 	if len(to) == 0 {

@@ -87,7 +87,7 @@ func (w weaknesses) warnings(nodes []Node, full nameList) (out []string) {
 		if n.Disk > placement.DefaultMaxUsage && !slices.Contains(full, id) {
 			filling = append(filling, id)
 		}
-		if n.Cordoned {
+		if n.Cordoned && !n.Demoted {
 			cordoned = append(cordoned, id)
 		}
 	}

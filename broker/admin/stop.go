@@ -142,9 +142,9 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 			}
 		}
 	}
-	if slices.Sort(missing); len(short) > 0 {
-		risks = append(risks, fmt.Sprintf("%s would have fewer in-sync replicas than min.insync.replicas, because the replicas on %s are out of sync.",
-			short.of("partition"), brokerList(slices.Compact(missing))))
+	if missing = slices.Compact(slices.Sorted(slices.Values(missing))); len(short) > 0 {
+		risks = append(risks, fmt.Sprintf("%s would have fewer in-sync replicas than min.insync.replicas, because the replicas on %s are out of sync.%s",
+			short.of("partition"), brokerList(missing), s.problems.demotionAdvice(missing)))
 	}
 	down := slices.DeleteFunc(slices.Clone(s.brokers), func(n Node) bool {
 		return n.State == "here" || n.ID == id || !slices.Contains(s.voters, n.ID)

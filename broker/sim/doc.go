@@ -38,6 +38,7 @@
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
 //	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
+//	demotion_test.go         brokers with slow disks are demoted and promoted: TestDemotions
 //	full_test.go             disks stay full: TestFullDisks
 //	compaction_test.go       keys, tombstones and transactions through absences, moves and rollbacks: TestCompaction
 //
@@ -95,6 +96,7 @@
 //	V50  A member of the ISR accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
 //	V51  to V55 are the autopilot's A1 to A5, checked at the commit of each plan. It moves nothing while it is off, and no
 //	     replica of a broker that has been down for less than the delay.
+//	V58  A demotion leaves an ISR its min ISR, and at least two members.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
@@ -113,6 +115,8 @@
 //	V47  A drained broker has no replica and no vote, and a rebalance spreads each partition over the most racks.
 //	V56  The autopilot's moves end (A6).
 //	V57  It replaces a dead broker's replicas or says why it cannot, and a rolling restart moves none.
+//	V59  Under load, a demoted broker leads nothing and is in no ISR that can spare it, but completes a reassignment, and
+//	     rejoins the ISR when another replica fails.
 //
 // # Final comparison of the logs with the clients' responses
 //

@@ -40,7 +40,7 @@ func (w *world) setCordon(n *node, on bool) {
 		w.tracef("admin cordons broker %d: %t", n.id, on)
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
 			if !on {
-				return i.Uncordon(n.id), nil
+				return i.UnsetBroker(n.id, meta.CordonSetting), nil
 			}
 			return []meta.Change{meta.SetBrokerSettings(n.id, map[string]string{meta.CordonSetting: "*"})}, nil
 		})

@@ -257,6 +257,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 
 // checkPartitionChange checks a partition's new metadata.
 func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was, at meta.Replicas) {
+	w.coverDemotion(i, was, at)
 	w.tracef("entry %d: partition %d has leader %d, epoch %d, partition epoch %d, ISR %v, ELR %v, replicas %v",
 		inGeneration(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
 	if at.Epoch < was.Epoch || at.PartitionEpoch < was.PartitionEpoch ||

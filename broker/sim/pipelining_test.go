@@ -40,6 +40,10 @@ const (
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
 
+	demotedLeaves    schedule = "a demoted follower leaves the ISR"
+	demotedRejoins   schedule = "a demoted follower rejoins an ISR that needs it"
+	appendsAbandoned schedule = "a demoted leader transfers its leadership with appends in progress"
+
 	deletesRemoved      schedule = "compaction removes a tombstone or a marker"
 	producerForgotten   schedule = "compaction removes the last batch of an expired producer"
 	startedOver         schedule = "a replica resumes below a removed tombstone or marker, and starts over"
@@ -55,6 +59,7 @@ var schedules = map[mode][]schedule{
 	autopilot:     {brokerHealed, moveRedirected, rebalanced, rollingQuiet},
 	layoutChanges: {brokerReplaced},
 	transactions:  {loadBelowMinISR},
+	demotions:     {demotedLeaves, demotedRejoins, appendsAbandoned},
 	fullDisks:     {allFull, fullPreferred},
 	compaction:    {deletesRemoved, producerForgotten, startedOver},
 }

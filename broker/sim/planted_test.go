@@ -14,6 +14,7 @@ type edit struct{ file, old, new string }
 
 const (
 	core             = "broker/internal/replicas/partition/core.go"
+	demotion         = "broker/internal/replicas/partition/demotion.go"
 	position         = "broker/internal/replicas/partition/position.go"
 	progress         = "broker/internal/replicas/partition/progress.go"
 	brokers          = "broker/internal/cluster/control/brokers.go"
@@ -176,7 +177,7 @@ var plantedReads = []bug{
 
 // plantedLayout are bugs that show when brokers are cordoned and drained.
 var plantedLayout = []bug{
-	{"a cordoned broker gets new replicas", []edit{{reassign, "case i.Cordoned(b) &&", "case false &&"}}},
+	{"a cordoned broker gets new replicas", []edit{{reassign, "case i.HasCordon(b) &&", "case false &&"}}},
 	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.Cordoned(b.ID),", ""}}},
 }
 
@@ -245,6 +246,18 @@ var plantedFull = []bug{
 	{"a full broker gets its leadership back", []edit{
 		{reassign, " && !c.exhausted(preferred) {", " {"}, {reassign, "case c.exhausted(preferred) &&", "case false &&"},
 	}},
+}
+
+// plantedDemotion are bugs that show when brokers are demoted.
+var plantedDemotion = []bug{
+	{"the leader stops waiting for a demoted follower that is still in the ISR", []edit{{core,
+		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
+		"case c.demoted(b) || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
+	}}},
+	{"a demotion leaves one copy", []edit{{demotion, "max(c.role.effectiveMinISR(), minCopies)", "c.role.effectiveMinISR()"}}},
+	{"a demoted leader transfers without its acknowledged records", []edit{{core, " && c.high >= c.transferEnd", ""}}},
+	{"a demoted follower never rejoins", []edit{{core, "if c.spares(broker, c.role.ISR) {", "if c.demoted(broker) {"}}},
+	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " || c.demotions.Awaited", ""}}},
 }
 
 const (
@@ -369,6 +382,7 @@ var plans = []struct {
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 	{"^TestLostTails$", plantedLostTails}, {"^TestDamageModel$", plantedReads}, {"^TestLayoutChanges$", plantedLayout},
+	{"^TestDemotions$", plantedDemotion},
 	{"^TestCompaction$", plantedCompaction}, {"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
 	{"^TestAutopilot$", plantedAutopilot},

@@ -47,6 +47,7 @@ func (p *process) reconcile() {
 		p.opened = true
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
+			r.setDemotions(i)
 			if r.role.Leads() {
 				r.step(partition.Tick{Now: p.monotonic(), Eligible: p.store.Image().EligibleForISR})
 				r.announceLogStart()

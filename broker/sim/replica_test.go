@@ -180,6 +180,7 @@ func (r *replica) step(e partition.Event) {
 	if fx.ProposeISR != nil {
 		w.tracef("broker %d proposes ISR %v for partition %d in partition epoch %d", r.p.n.id, fx.ProposeISR, r.at.Index,
 			r.role.PartitionEpoch)
+		r.checkDemotionFloor(fx.ProposeISR)
 		r.proposed = append(r.proposed, fx.ProposeISR...)
 		r.p.propose(r, fx.ProposeISR)
 	}

@@ -38,6 +38,7 @@ const (
 	fullDisks       mode = "full"         // disks are full for a long time; no other faults
 	compaction      mode = "compaction"   // a compacted topic; long absences, moves and rolled-back disks
 	autopilot       mode = "autopilot"    // the controller heals and balances; long absences and growing partitions
+	demotions       mode = "demotions"    // brokers with slow disks are demoted and promoted
 )
 
 // simulate runs one seed, and returns the invariant violation or "".
@@ -150,6 +151,9 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		if m == autopilot {
 			w.stressAutopilot()
 		}
+		if m == demotions {
+			w.changeDemotion()
+		}
 		if m == pipelining {
 			w.overtake()
 		}
@@ -160,7 +164,13 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 			w.loseQuorum()
 		}
 	}
+	if m == demotions {
+		w.endDemotions()
+	}
 	w.heal()
+	if m == demotions {
+		w.demoteUnderLoad()
+	}
 	if m == layoutChanges {
 		w.finishLayout()
 	}
@@ -223,7 +233,7 @@ var defaultSeeds = testenv.Size(250, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4, autopilot: 30}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4, autopilot: 30, demotions: 6}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -317,7 +327,7 @@ func TestDeterminism(t *testing.T) {
 	}
 	for seed := range uint64(3) {
 		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks,
-			lostTails, layoutChanges, compaction, autopilot} {
+			lostTails, layoutChanges, compaction, autopilot, demotions} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}

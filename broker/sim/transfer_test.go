@@ -27,6 +27,15 @@ func (p *process) prepareTransfer(term control.Leadership, respond func(error)) 
 			r.step(partition.TransferAborted{})
 		}
 	})
+	respond = once(respond)
+	if p.w.mode == demotions {
+		p.w.after(p.w.between(0, 200*time.Millisecond), p, func() { // the drain times out
+			if !r.removed && r.role.Epoch == term.Epoch && r.core.CanAbandonAppends() {
+				p.w.cover(appendsAbandoned, r.HighWatermark() < r.log.end)
+				respond(nil)
+			}
+		})
+	}
 	r.await(term.Epoch, entry{next: r.log.end}, true, func(_ entry, ok bool) {
 		if !ok {
 			respond(errTransfer)
@@ -34,6 +43,17 @@ func (p *process) prepareTransfer(term control.Leadership, respond func(error)) 
 		}
 		respond(nil)
 	})
+}
+
+// once ignores all responses but the first.
+func once(respond func(error)) func(error) {
+	responded := false
+	return func(err error) {
+		if !responded {
+			responded = true
+			respond(err)
+		}
+	}
 }
 
 // electPreferred runs a preferred leader election for each partition.

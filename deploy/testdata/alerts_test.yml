@@ -13,6 +13,17 @@ tests:
         eval_time: 16m
         exp_samples: [{labels: '{alertname="StreamBusAbsent",namespace="shop",statefulset="streambus"}', value: 1}]
 
+  - name: a demotion alerts once it has lasted
+    interval: 1m
+    input_series:
+      - {series: 'up{job="streambus",namespace="shop",pod="streambus-0"}', values: 1+0x10}
+      - {series: 'streambus_demoted{namespace="shop",pod="streambus-0"}', values: 1 1 0+0x8}
+      - {series: 'streambus_demoted{namespace="shop",pod="streambus-1"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, pod) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="StreamBusBrokerDemoted",pod="streambus-1"}', value: 1}]
+
   - name: certificates alert in the last fifth of their lifetime, but no more than 14 days ahead
     interval: 1m
     input_series:

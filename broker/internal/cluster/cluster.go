@@ -59,6 +59,7 @@ type Options struct {
 	Tier       func(call int8, body []byte) ([]byte, error)           // handles the calls of tiered storage
 	Factor     func(*meta.Topic) int                                  // see controller.Options
 	Flushing   func() time.Duration                                   // see lifecycle.Options
+	Flushes    func() rpc.Flushes                                     // see lifecycle.Options
 	Health     func() Health                                          // see lifecycle.Options
 	OnIsolated func()                                                 // see lifecycle.Options
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
@@ -114,7 +115,7 @@ func New(o Options) *Cluster {
 		Cordoned: o.Cordoned, Verifies: o.Verify != nil,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
-		OnConflict: o.OnConflict,
+		OnConflict: o.OnConflict, Flushes: o.Flushes,
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Session: o.Session,

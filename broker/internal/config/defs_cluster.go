@@ -13,6 +13,8 @@ var clusterDefs = []Def{
 		Doc: "What the controller does by itself. heal: it demotes a slow broker, and replaces the replicas of a dead one. all: it also moves replicas off full disks, to new brokers and across racks. off: it only reports what it would do, as it does while the feature autopilot.version is 0. Set it for all brokers, since the controller's value applies."},
 	{Name: "autopilot.rate", Kind: Long, Default: "50000000", Lo: 1024, Hi: maxInt64, Dynamic: true, ClusterOnly: true, Own: true,
 		Doc: "The maximum rate, in bytes per second, at which a broker copies the replicas that reassignments give it, unless follower.replication.throttled.replicas lists them. Records that arrive during the copy are exempt. It applies only while the autopilot is enabled."},
+	{Name: "broker.demotion", Kind: String, Default: "none", Check: checkDemotion, Dynamic: true, PerBroker: true, ClusterOnly: true, Own: true,
+		Doc: "Whether the broker is demoted: none, manual (set by `streambus cluster demote`), or automatic (set by the controller while the disk is slow). A demoted broker keeps replicating, but leads, joins an ISR and gets new replicas only where no other broker can. It can only be set dynamically."},
 	{Name: "broker.rack", Kind: String, Nullable: true, ClusterOnly: true,
 		Doc: "The broker's failure domain, such as a rack or an availability zone. A partition's replicas are spread over as many racks as possible, and consumers can fetch from a replica in their own."},
 	{Name: "broker.session.timeout.ms", Kind: Int, Default: "3000", Lo: 100, Hi: maxInt32, ClusterOnly: true,
@@ -85,6 +87,14 @@ func oneOfSelectors(v Value) string {
 		return ""
 	}
 	return "it must be " + rackSelector + ", or unset"
+}
+
+// checkDemotion refuses a static demotion, because the controller and the leaders see only the metadata.
+func checkDemotion(v Value) string {
+	if v.Raw != "none" && v.Source != dynamicBroker && v.Source != dynamicCluster {
+		return "it can only be set dynamically; run `streambus cluster demote ID`"
+	}
+	return oneOf("none", "manual", "automatic")(v)
 }
 
 // NearestReplicas reports whether consumers may fetch from a follower in their rack.

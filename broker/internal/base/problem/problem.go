@@ -7,6 +7,9 @@ package problem
 // Key names the entry.
 const Key = "streambus.problems"
 
+// Demoted is the Code of a broker that is demoted.
+const Demoted = "demoted"
+
 // Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
 type Problem struct {
 	Code     string `json:"code"`    // the reason in /readyz

@@ -13,6 +13,8 @@
 //	reassign.go    reassignments and preferred or unclean elections
 //	replicas.go    corrupt and offline replicas
 //	exhausted.go   brokers that are out of disk space or file descriptors
+//	demoted.go     what a demoted broker may still lead and receive
+//	outliers.go    Outliers: which broker to demote for a slow disk, and when to promote it
 //	links.go       routing around a cut link between two brokers
 //	force.go       a forced new quorum
 //	restored.go    giving a restored cluster its replication factors and its balance back
@@ -24,6 +26,7 @@
 //	redundancy.go  partitions that are less redundant than they should be
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
+//	leader_damper.go  LeaderDamper: a broker that keeps losing its leadership does not get it back
 //	clock.go       Clock: the time by which a broker expires data; each broker decides this for itself
 //	voters.go      VoterSet: the quorum's voters
 //

@@ -6,20 +6,19 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// A broker that is out of disk space or file descriptors refuses writes. Leadership moves from such a broker to a healthy
-// one and never the other way, so nothing flaps when all replicas are exhausted.
+// A broker that is out of disk space or file descriptors refuses writes, and a demoted one delays them. Leadership moves
+// from such a broker to a fitter one.
 
 func (c *change) exhausted(broker int32) bool {
 	return c.policy.Exhausted != nil && c.policy.Exhausted(broker)
 }
 
-// replacement is the healthy in-sync replica that should take over from an exhausted leader; meta.NoBroker: the leader
-// is healthy, or there is none.
+// replacement is the fitter in-sync replica that should take over from the leader; meta.NoBroker: there is none.
 func (c *change) replacement(at meta.Replicas) int32 {
-	if at.Leader == meta.NoBroker || !c.exhausted(at.Leader) {
+	if at.Leader == meta.NoBroker || c.fitness(at.Leader) == healthy {
 		return meta.NoBroker
 	}
-	if next := c.first(at.Brokers, at.ISR); next != meta.NoBroker && !c.exhausted(next) {
+	if next := c.first(at.Brokers, at.ISR); next != meta.NoBroker && c.fitness(next) > c.fitness(at.Leader) {
 		return next
 	}
 	return meta.NoBroker
@@ -38,12 +37,15 @@ func (c *change) preferred(at meta.Replicas) int32 {
 	return at.Brokers[0]
 }
 
-// Unwritable returns up to most partitions whose leader is exhausted while a healthy replica is in sync. Elect moves
+// Unwritable returns up to most partitions whose leader is exhausted while a fitter replica is in sync. Elect moves
 // them.
-func (r Policy) Unwritable(i *meta.Image, most int) (out []Partition) {
+func (r Policy) Unwritable(i *meta.Image, most int) []Partition { return r.ledBy(i, unwritable, most) }
+
+// ledBy returns up to most partitions whose leader has that fitness, and a replacement.
+func (r Policy) ledBy(i *meta.Image, f fitness, most int) (out []Partition) {
 	c := r.on(i)
 	for id := range i.Registered {
-		if !c.exhausted(id) {
+		if c.fitness(id) != f {
 			continue
 		}
 		c.each(id, func(t *meta.Topic, p int32, at meta.Replicas) {

@@ -17,11 +17,11 @@ type Link struct{ From, To int32 }
 func (r Policy) Bypass(i *meta.Image, links []Link) []meta.Change {
 	c := r.on(i)
 	links = slices.DeleteFunc(slices.Clone(links), func(l Link) bool { return l.From == l.To || !c.alive(l.From) || !c.alive(l.To) })
-	demoted := coverLinks(links)
+	bypassed := coverLinks(links)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
-			if slices.Contains(demoted, at.Leader) {
-				at.Leader = c.bestConnected(at, demoted, links)
+			if slices.Contains(bypassed, at.Leader) {
+				at.Leader = c.bestConnected(at, bypassed, links)
 			}
 			cutOff := slices.DeleteFunc(slices.Clone(at.ISR), func(b int32) bool { return !slices.Contains(links, Link{b, at.Leader}) })
 			if at.Leader != t.Replicas[p].Leader || len(cutOff) > 0 {
@@ -55,11 +55,11 @@ func coverLinks(links []Link) (brokers []int32) {
 	return brokers
 }
 
-// bestConnected returns the in-sync replica, not one of demoted, that most of the ISR can reach; or the current leader.
-func (c *change) bestConnected(at meta.Replicas, demoted []int32, links []Link) int32 {
+// bestConnected returns the in-sync replica, not one of bypassed, that most of the ISR can reach; or the current leader.
+func (c *change) bestConnected(at meta.Replicas, bypassed []int32, links []Link) int32 {
 	best, fewest := at.Leader, len(at.ISR)
 	for _, b := range at.Brokers {
-		if !slices.Contains(at.ISR, b) || !c.alive(b) || c.exhausted(b) || slices.Contains(demoted, b) {
+		if !slices.Contains(at.ISR, b) || !c.alive(b) || c.fitness(b) != healthy || slices.Contains(bypassed, b) {
 			continue
 		}
 		cut := 0

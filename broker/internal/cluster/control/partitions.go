@@ -18,6 +18,9 @@ type Policy struct {
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
 
+	// Flapping says that a broker keeps losing its leadership (LeaderDamper). nil: none does.
+	Flapping func(*meta.Broker) bool
+
 	// Stalled says that a broker keeps reporting a stalled disk. nil: none does.
 	Stalled func(broker int32) bool
 
@@ -160,15 +163,16 @@ func (r Policy) Reconcile(i *meta.Image) []meta.Change {
 	return c.changes()
 }
 
-// first returns the first of brokers that is among some and alive. It picks an exhausted broker only as a last resort.
+// first returns the first of brokers that is among some and alive. It picks a demoted or exhausted broker only as a last
+// resort.
 func (c *change) first(brokers, some []int32) int32 {
 	fallback := meta.NoBroker
 	for _, b := range brokers {
 		switch {
 		case !slices.Contains(some, b) || !c.alive(b):
-		case !c.exhausted(b):
+		case c.fitness(b) == healthy:
 			return b
-		case fallback == meta.NoBroker:
+		case fallback == meta.NoBroker || c.fitness(b) > c.fitness(fallback):
 			fallback = b
 		}
 	}

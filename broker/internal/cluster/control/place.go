@@ -18,7 +18,11 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 		return nil, fmt.Errorf("%w: %d replicas requested, but the limit is %d and the cluster has %d brokers",
 			ErrFactor, factor, meta.MaxReplicas, len(i.Registered))
 	}
-	p, minISR, out := r.planner(i, seed, of), r.MinISR(of), make([]meta.Placement, partitions)
+	basis := i
+	if needsDemoted(i, factor) {
+		basis = i.WithoutDemotions()
+	}
+	p, minISR, out := r.planner(basis, seed, of), r.MinISR(of), make([]meta.Placement, partitions)
 	for n := range out {
 		brokers, err := p.Place(of.Name, 0, factor, minISR)
 		if err != nil {
@@ -56,11 +60,11 @@ func (r Policy) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *plac
 	return p
 }
 
-// Usable returns the brokers that may get new replicas: all that are not cordoned. A broker that is stopping or has
+// Usable returns the brokers that may get new replicas: all without a cordon. A broker that is stopping or has
 // stopped usually comes back, and topics must be created during a rolling restart too.
 func Usable(i *meta.Image) (all []*meta.Broker) {
 	for id, b := range i.Registered {
-		if !i.Cordoned(id) {
+		if !i.HasCordon(id) {
 			all = append(all, b)
 		}
 	}
@@ -78,7 +82,7 @@ func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 	if len(at.ISR) == 0 {
 		at.Eligible = slices.Clone(brokers) // the first to come back leads
 	} else {
-		at.Leader = at.ISR[0]
+		at.Leader = Policy{}.on(i).first(brokers, at.ISR)
 	}
 	return meta.Placement{Partition: partition, Replicas: at}
 }

@@ -38,7 +38,9 @@ func CheckReplicas(i *meta.Image, brokers []int32, current ...int32) error {
 			return fmt.Errorf("%w: broker %d is named twice", ErrAssignment, b)
 		case i.Registered[b] == nil:
 			return fmt.Errorf("%w: there is no broker %d", ErrAssignment, b)
-		case i.Cordoned(b) && !slices.Contains(current, b):
+		case i.Demoted(b) && !slices.Contains(current, b) && !needsDemoted(i, len(brokers)):
+			return fmt.Errorf("%w: broker %d is demoted; `streambus cluster promote %[2]d` lets it take replicas", ErrAssignment, b)
+		case i.HasCordon(b) && !slices.Contains(current, b):
 			return fmt.Errorf("%w: broker %d is cordoned; `streambus cluster uncordon %[2]d` lets it take replicas", ErrAssignment, b)
 		}
 	}
@@ -143,6 +145,8 @@ func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean boo
 		return nil, fmt.Errorf("%w: broker %d leads %s-%d", ErrNoElection, at.Leader, t.Name, partition)
 	case unclean:
 		c.policy.Unclean = func(*meta.Topic) bool { return true }
+	case c.fitness(preferred) == slow && c.fitness(at.Leader) >= slow && !slices.Contains(at.Removing, at.Leader):
+		return nil, fmt.Errorf("%w: broker %d is demoted", ErrNoPreferred, preferred)
 	case !c.alive(preferred) || !slices.Contains(at.ISR, preferred):
 		return nil, fmt.Errorf("%w: broker %d is not in the ISR of %s-%d", ErrNoPreferred, preferred, t.Name, partition)
 	case c.exhausted(preferred) && !slices.Contains(at.Removing, at.Leader):
@@ -159,10 +163,13 @@ func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean boo
 
 // Imbalanced returns up to most partitions that their preferred replica could lead and does not. A broker regains
 // leadership only when it is in all its ISRs, so that it does not serve clients while it catches up. A replica that
-// conflicts with its leader never catches up, and does not count.
+// conflicts with its leader never catches up, and does not count. A demoted or flapping broker regains none.
 func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	behind := map[int32]bool{}
+	for id, b := range i.Registered {
+		behind[id] = i.Demoted(id) || r.Flapping != nil && r.Flapping(b)
+	}
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if at.Leader == meta.NoBroker { // there is no leader to catch up with

@@ -58,6 +58,9 @@ func (s *Schedule) Transfers(r Policy, i *meta.Image, linkCut bool, now time.Tim
 	if due = r.Unwritable(i, MaxTransfers); len(due) > 0 {
 		return due, "the leader is out of disk space or file descriptors"
 	}
+	if due = r.ledBy(i, slow, MaxTransfers); len(due) > 0 {
+		return due, "the leader is demoted"
+	}
 	if s.Rebalance <= 0 || now.Sub(s.rebalanced) <= s.Rebalance || linkCut {
 		return nil, ""
 	}

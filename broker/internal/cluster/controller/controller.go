@@ -9,6 +9,8 @@
 //	requests.go    calls of other brokers
 //	links.go       routing around a cut link between two brokers
 //	exhaustion.go  brokers that are out of disk space or file descriptors
+//	demotion.go    demoting a broker with a slow disk
+//	flapping.go    brokers that keep losing their leadership
 //	reports.go     brokers' reports of corrupt replicas and of descriptors in use
 //	conflicts.go   the replicas that conflict with their leaders
 //	verified.go    leaders' reports that the replicas of a reassignment are verified
@@ -67,6 +69,8 @@ type Controller struct {
 	sessions    sessions
 	links       cutLinks
 	exhaustion  exhaustion
+	outliers    outliers
+	flapping    flapping
 	reports     reports
 	conflicts   conflicts
 	verified    verifications
@@ -88,6 +92,7 @@ func New(o Options) *Controller {
 	}
 	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
 	c.o.Policy.Verified, c.o.Policy.Stalled, c.o.Policy.Conflicts = c.verified.has, c.reports.stalled, c.conflicts.has
+	c.outliers.core.Session, c.flapping.core.Session, c.o.Policy.Flapping = o.Session, o.Session, c.flapping.has
 	return c
 }
 
@@ -122,12 +127,14 @@ func (c *Controller) Run(ctx context.Context) {
 		if !state.Leads {
 			schedule.Standby(time.Now())
 			c.reports.standBy()
+			c.outliers.standBy()
 			continue
 		}
 		if c.fenceOutage(ctx) != nil {
 			continue
 		}
 		c.ExpireSessions(ctx, state.Term)
+		c.updateDemotions(ctx)
 		c.updateVoters(ctx)
 		tasks, changed := schedule.Scan(c.o.Policy, c.o.Store.Image())
 		for _, task := range tasks {

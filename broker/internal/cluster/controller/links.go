@@ -56,6 +56,6 @@ func (c *Controller) bypassCutLinks(ctx context.Context, from int32, unreachable
 	})
 	if len(links) > 0 && len(unreachable) > 0 {
 		reason := fmt.Sprintf("broker %d cannot reach brokers %v", from, unreachable)
-		c.maintain(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Bypass(i, links) })
+		c.failOver(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Bypass(i, links) })
 	}
 }

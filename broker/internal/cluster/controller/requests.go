@@ -174,6 +174,7 @@ func (c *Controller) predatesRestore(ctx context.Context, b meta.Broker) bool {
 // updateState fences or unfences a broker at its own request. One that does not answer heartbeats, or is flapping, stays
 // fenced and asks again.
 func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.BrokerStatus, error) {
+	c.outliers.observe(c.o.Store.Image(), s)
 	if s.Exhausted && c.exhaustion.report(s.Node) {
 		c.o.Logger.Warn("broker is out of disk space or file descriptors; moving its leadership to healthy replicas", "broker", s.Node)
 	}

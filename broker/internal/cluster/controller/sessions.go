@@ -76,7 +76,7 @@ func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
 			reason = fmt.Sprintf("broker %d exited", id)
 		}
 		c.announceFencing(b, silence)
-		c.maintain(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Fence(i, id) })
+		c.failOver(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Fence(i, id) })
 		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced {
 			c.damp(b, silence)
 		}

@@ -10,6 +10,7 @@
 //	shutdown.go       controlled shutdown
 //	replicas.go       giving up single replicas that are corrupt or cannot be opened
 //	disk.go           stepping down while the disk is stalled, and reporting Health
+//	flushes.go        reporting how fast the disk is, and giving up the quorum's leadership while demoted
 //	monitor.go        the links to the other brokers: what this broker waits for, and cut links
 //	isolation.go      Isolation: other brokers may have taken over while this one is cut off
 //	clocks.go         expiry by the majority's clock; clock skew and split-brain warnings
@@ -31,6 +32,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 )
 
@@ -50,6 +52,7 @@ type Options struct {
 	Election   time.Duration
 	Session    time.Duration
 	Flushing   func() time.Duration // age of the oldest outstanding disk write; nil: unknown
+	Flushes    func() rpc.Flushes   // since the previous call; nil: unknown
 	Health     func() Health
 	OnIsolated func() // called when an Isolation begins; may be nil
 	// OnConflict is called whenever the controller rejects an objection, because the leader has committed other records.
@@ -111,7 +114,7 @@ func New(o Options) *Lifecycle {
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
-		l.watchDisk, l.sendObjections, l.reportHealth, l.greetFenced, l.warnIfUnlisted} {
+		l.watchDisk, l.sendObjections, l.reportHealth, l.reportFlushes, l.greetFenced, l.warnIfUnlisted} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

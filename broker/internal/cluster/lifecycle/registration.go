@@ -91,12 +91,15 @@ func (l *Lifecycle) Ready(ctx context.Context) error {
 
 // Report sends this broker's state to the controller, and returns whether it is fenced. The local metadata may learn
 // that much later if the disk is stalled.
-func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) {
+func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) { return l.report(ctx, nil) }
+
+func (l *Lifecycle) report(ctx context.Context, flushes *rpc.Flushes) (fenced bool, err error) {
 	b := l.self(l.o.Store.Image())
 	if b == nil {
 		return false, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, l.peers.Node)
 	}
 	state := rpc.BrokerState{Node: b.ID, Epoch: b.Epoch, Ready: l.ready.Load() && !l.diskStalled.Load(), Leave: l.leaving.Load()}
+	state.Flushes = flushes
 	l.o.Health().addTo(&state)
 	if ids := l.unreachable.Load(); ids != nil {
 		state.Unreachable = *ids

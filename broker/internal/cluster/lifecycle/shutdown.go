@@ -84,8 +84,11 @@ func (l *Lifecycle) transferQuorum(ctx context.Context) error {
 		return err
 	}
 	var best quorum.Progress // the first among equals, as Quorum.Drop chooses: two candidates could split the vote
+	i := l.o.Store.Image()
+	demoted := func(p quorum.Progress) bool { b := peer.BrokerOf(i, p.Member); return b != nil && i.Demoted(b.ID) }
 	for _, p := range members {
-		if p.Member != l.peers.Member && !p.Learner && p.Active && (best.Member == 0 || p.Match > best.Match) {
+		better := best.Member == 0 || demoted(best) && !demoted(p) || demoted(best) == demoted(p) && p.Match > best.Match
+		if p.Member != l.peers.Member && !p.Learner && p.Active && better {
 			best = p
 		}
 	}

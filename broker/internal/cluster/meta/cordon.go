@@ -13,8 +13,11 @@ const (
 	CordonedByConfig = "streambus.cordoned"
 )
 
-// Cordoned reports whether a broker must get no new replicas. A dynamic setting overrides its configuration.
-func (i *Image) Cordoned(id int32) bool {
+// Cordoned reports whether a broker must get no new replicas: it has a cordon, or is demoted.
+func (i *Image) Cordoned(id int32) bool { return i.HasCordon(id) || i.Demoted(id) }
+
+// HasCordon reports whether an operator has cordoned a broker. A dynamic setting overrides its configuration.
+func (i *Image) HasCordon(id int32) bool {
 	if dirs, ok := i.BrokerSettings[id][CordonSetting]; ok {
 		return strings.Trim(dirs, ", ") != ""
 	}
@@ -22,13 +25,15 @@ func (i *Image) Cordoned(id int32) bool {
 	return b != nil && b.Features[CordonedByConfig].Max > 0
 }
 
-// Uncordon returns the change that deletes a broker's dynamic CordonSetting, if it has one.
-func (i *Image) Uncordon(id int32) []Change {
-	if _, ok := i.BrokerSettings[id][CordonSetting]; !ok {
+// UnsetBroker returns the change that deletes some dynamic settings of a broker, if it has any of them.
+func (i *Image) UnsetBroker(id int32, names ...string) []Change {
+	rest := maps.Clone(i.BrokerSettings[id])
+	for _, name := range names {
+		delete(rest, name)
+	}
+	if len(rest) == len(i.BrokerSettings[id]) {
 		return nil
 	}
-	rest := maps.Clone(i.BrokerSettings[id])
-	delete(rest, CordonSetting)
 	return []Change{SetBrokerSettings(id, rest)}
 }
 

@@ -28,7 +28,9 @@ type Core struct {
 	proposed      []int32 // the ISR proposal in flight, or nil
 	maybeInISR    []int32 // replicas that a proposal with unknown outcome may have added to the ISR
 	proposedAt    time.Time
-	transferUntil int32     // below this partition epoch, the controller may transfer leadership at any moment
+	transferUntil int32        // below this partition epoch, the controller may transfer leadership at any moment
+	transferEnd   batch.Offset // the flushed end when the last transfer started
+	demotions     Demotions
 	now           time.Time // from the last event that carried a time
 }
 
@@ -40,6 +42,7 @@ type followerState struct {
 	fetchedAt   time.Time
 	leaderEnd   batch.Offset  // the leader's log end offset at fetchedAt
 	caughtUp    time.Time     // when it was last caught up
+	milestone   milestone     // see measureLag
 	atEnd       bool          // it was at the log end when the leader last checked
 	ineligible  bool          // its broker is fenced or shutting down, so it cannot join the ISR
 	hasDeleted  bool          // it still has records that the leader deleted, and would expose them as leader
@@ -55,6 +58,7 @@ const (
 	NotRemoved RemovalReason = iota
 	Lagging                  // it has been behind for longer than Core.Lag
 	Exhausted                // its disk is full, or it is out of file descriptors
+	Demoted                  // its broker is demoted
 )
 
 // checkLag starts the follower's lag clock when the leader first sees it behind the log end. The time of its last fetch
@@ -178,7 +182,7 @@ func (c *Core) Step(e Event) Effects {
 			c.followers, c.leaderHigh, fx.Resign = nil, 0, true
 		}
 	case TransferStarted:
-		c.transferUntil = max(c.transferUntil, e.Until)
+		c.transferUntil, c.transferEnd = max(c.transferUntil, e.Until), c.flushed
 		c.proposed, c.proposedAt = c.role.ISR, c.now // block ISR proposals: a new partition epoch would cancel the transfer
 	case TransferAborted:
 		c.proposed = nil
@@ -233,6 +237,8 @@ func (c *Core) Step(e Event) Effects {
 		if c.proposed = nil; changed {
 			fx.ProposeISR = c.maybeConfirmISR()
 		}
+	case Demotions:
+		c.demotions = e
 	case Failed:
 		fx.Fail = !c.failed
 		c.failed = true
@@ -323,7 +329,7 @@ func (c *Core) committable() batch.Offset {
 		f := c.followers[b]
 		switch {
 		case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):
-			if f == nil || f.ineligible || f.full || f.end < c.high || c.now.Sub(f.fetchedAt) > fetchSilenceLimit ||
+			if f == nil || f.ineligible || f.full || !c.joining(b, f) || c.now.Sub(f.fetchedAt) > fetchSilenceLimit ||
 				c.now.Sub(f.caughtUp) > c.Lag {
 				continue
 			}
@@ -357,6 +363,9 @@ func (c *Core) recordFetch(e Fetched) {
 	f.brokerEpoch, f.end, f.start, f.fetchedAt, f.leaderEnd = e.BrokerEpoch, e.End, e.Start, e.Now, c.end
 	f.ineligible, f.hasDeleted, f.full = !e.Eligible(e.Broker, e.BrokerEpoch), e.HasDeleted, e.Full
 	f.checkLag(c.end, e.Now)
+	if c.demoted(e.Broker) {
+		f.measureLag(milestone{c.end, e.Now})
+	}
 }
 
 // maybeExpandISR proposes to add a follower that has caught up.
@@ -364,6 +373,9 @@ func (c *Core) maybeExpandISR(broker int32, eligible EligibleFunc) []int32 {
 	f := c.followers[broker]
 	if f == nil || !c.role.Leads() || c.failed || c.proposed != nil || c.role.inSync(broker) ||
 		f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.hasDeleted || f.full || !eligible(broker, f.brokerEpoch) {
+		return nil
+	}
+	if c.spares(broker, c.role.ISR) {
 		return nil
 	}
 	if len(c.role.ISR) < c.role.effectiveMinISR() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {
@@ -394,8 +406,8 @@ func (c *Core) maybeConfirmISR() []int32 {
 	return c.propose(slices.Clone(c.role.ISR), c.now)
 }
 
-// maybeShrinkISR proposes to remove lagging followers, and full ones as far as min ISR allows. It also expires a
-// proposal that got no response.
+// maybeShrinkISR proposes to remove lagging followers, and full and demoted ones as far as min ISR allows. It also
+// expires a proposal that got no response.
 func (c *Core) maybeShrinkISR(now time.Time) []int32 {
 	if !c.hasRole || !c.role.Leads() || c.failed {
 		return nil
@@ -428,7 +440,7 @@ func (c *Core) maybeShrinkISR(now time.Time) []int32 {
 		f.removal = Exhausted
 		return true
 	})
-	if len(keep) == len(c.role.ISR) {
+	if keep = c.withoutDemoted(keep); len(keep) == len(c.role.ISR) {
 		return nil
 	}
 	return c.propose(keep, now)
@@ -478,6 +490,12 @@ func (c *Core) localAckEnd() batch.Offset {
 
 // noTransferPending reports that no planned leadership transfer can still take effect.
 func (c *Core) noTransferPending() bool { return c.role.PartitionEpoch >= c.transferUntil }
+
+// CanAbandonAppends reports whether a transfer may go ahead before the appends in progress are committed: the leader is
+// demoted, and the ISR has every record that it has acknowledged (P5). Its disk may never drain the log in time.
+func (c *Core) CanAbandonAppends() bool {
+	return c.role.Leads() && slices.Contains(c.demotions.Brokers, c.role.Self) && c.high >= c.transferEnd
+}
 
 // Role returns the current role.
 func (c *Core) Role() Role { return c.role }

@@ -5,6 +5,7 @@
 // package knows neither topic names nor sockets.
 //
 //	core.go          Core: a pure state machine, Step(event) -> effects, without clock, lock or goroutine
+//	demotion.go      which demoted followers the ISR can spare; pure
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
 //	position.go      divergence checks between a follower's log and the leader's
 //	receive.go       which of a leader's batches a follower appends; pure
@@ -39,6 +40,8 @@
 //	P7  Followers may read what the leader is still flushing, and may acknowledge it first. The high watermark still
 //	    waits for the leader's flush. A leader that loses such records never leads in that epoch again (control, C4),
 //	    so the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
+//	P8  A demotion leaves the ISR at least min ISR members, and at least two. When it has fewer, the demoted follower
+//	    rejoins.
 //
 // # Locks
 //

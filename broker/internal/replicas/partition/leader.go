@@ -89,11 +89,16 @@ func (l Leader) LowWatermark(eligible EligibleFunc) batch.Offset {
 	return l.core.LowWatermark(start, eligible)
 }
 
-// RemovalReason returns why this leader proposed to remove a follower from the current ISR.
+// RemovalReason calls Core.RemovalReason.
 func (l Leader) RemovalReason(broker int32) RemovalReason {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if f := l.core.followers[broker]; f != nil {
+	return l.core.RemovalReason(broker)
+}
+
+// RemovalReason returns why the leader proposed to remove a follower from the current ISR.
+func (c *Core) RemovalReason(broker int32) RemovalReason {
+	if f := c.followers[broker]; f != nil {
 		return f.removal
 	}
 	return NotRemoved

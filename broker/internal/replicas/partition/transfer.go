@@ -95,7 +95,8 @@ func (g *appendGate) resume(pause chan struct{}) (resumed bool) {
 
 // PrepareTransfer pauses appends in a leader epoch and returns when the whole ISR has the whole log, so that any member
 // can become leader. The pause ends with a new leader, with AbortTransfer, or after maxPause. The controller may
-// transfer leadership while the partition epoch is below until. Errors: ErrNotLeader, the context's; appends resume
+// transfer leadership while the partition epoch is below until. For a demoted leader it is enough if the ISR has the
+// acknowledged records when ctx ends; producers retry the others. Errors: ErrNotLeader, the context's; appends resume
 // then.
 func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until int32) (err error) {
 	r := l.Role()
@@ -103,7 +104,9 @@ func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until in
 		return fmt.Errorf("%w, or no other replica is in sync", ErrNotLeader)
 	}
 	defer func() {
-		if err != nil {
+		if err != nil && l.canAbandonAppends(epoch) {
+			err = nil
+		} else if err != nil {
 			l.AbortTransfer()
 		}
 	}()
@@ -113,6 +116,12 @@ func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until in
 	}
 	end := l.log.EndOffset() // covers every record acknowledged with acks=1
 	return l.waitUntil(ctx, func() bool { return l.HighWatermark() >= end }, func(r *Role) bool { return r.Leads() && r.Epoch == epoch })
+}
+
+func (l Leader) canAbandonAppends(epoch batch.Epoch) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err == nil && l.core.role.Epoch == epoch && l.core.CanAbandonAppends()
 }
 
 // AbortTransfer resumes appends after PrepareTransfer.

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"slices"
@@ -113,6 +114,9 @@ type replica struct {
 	rebuild bool
 	free    func() // if not nil, called when the realignment of a removed replica ends
 
+	firstFetch int          // the number of the first fetch that named it since its last realignment, or 0
+	leaderHigh batch.Offset // the highest high watermark in a response
+
 	pipelined  bool // the last response was appended, so the leader may keep its send position
 	continuity partition.Continuity
 	unflushed  []batch.Offset // the log's end after each response that is not acknowledged yet
@@ -127,6 +131,16 @@ func NewCore(s *Shared, leader int32) *Core {
 
 // Len returns the number of replicas.
 func (c *Core) Len() int { return len(c.replicas) }
+
+// Behind counts the replicas that have not received all that the leader had committed at its last response.
+func (c *Core) Behind() (n int) {
+	for _, r := range c.replicas {
+		if r.firstFetch == 0 || r.firstFetch > c.answered || r.realign != nil || r.lastErr != nil || r.log.EndOffset() < r.leaderHigh {
+			n++
+		}
+	}
+	return n
+}
 
 // Add starts fetching a partition. With rebuild it discards the local log first.
 func (c *Core) Add(p Replica, at control.Partition, rebuild bool) {
@@ -224,7 +238,7 @@ func (c *Core) Request() *wire.FetchRequest {
 			continue
 		}
 		pos := r.Role().Position(r.log)
-		r.start = r.log.StartOffset()
+		r.start, r.firstFetch = r.log.StartOffset(), cmp.Or(r.firstFetch, c.answered+c.inFlight)
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != wire.UUID(r.id.Topic) {
 			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(r.id.Topic)})
 		}

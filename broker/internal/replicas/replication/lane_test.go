@@ -101,3 +101,22 @@ func TestLaneChangeKeepsFullDisk(t *testing.T) {
 		t.Errorf("the probe asks for %d bytes, want a report of the full disk", got)
 	}
 }
+
+// A replica is behind until the leader has responded, and it has all that the leader had committed.
+func TestBehind(t *testing.T) {
+	t.Parallel()
+	f := newFollower(t, disk.NewMem())
+	want := func(n int) {
+		t.Helper()
+		if got := f.fetcher.core.Behind(); got != n {
+			t.Fatalf("%d replicas are behind, want %d", got, n)
+		}
+	}
+	f.fetcher.request()
+	want(2)
+	f.apply(response(0, 5, 2, batchAt(0, 5)))
+	want(1)
+	f.fetcher.request()
+	f.apply(response(0, 5, 2, batchAt(1, 5)))
+	want(0)
+}

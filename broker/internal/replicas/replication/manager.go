@@ -178,6 +178,24 @@ func (m *Manager) changeLane(p *partition.Partition) (done bool) {
 	return ok
 }
 
+// Behind returns Core.Behind of all leaders' catch-up lanes. It does not wait for a lane that is applying a response, which
+// may wait for the disk, but returns math.MaxInt.
+func (m *Manager) Behind() (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for to, f := range m.fetchers {
+		if to.lane != CatchUp {
+			continue
+		}
+		if !f.mu.TryLock() {
+			return math.MaxInt
+		}
+		n += f.core.Behind()
+		f.mu.Unlock()
+	}
+	return n
+}
+
 // Received returns the bytes of record batches replicated so far.
 func (m *Manager) Received() uint64 { return m.shared.received.Load() }
 

@@ -147,6 +147,6 @@ func (c *Core) Realigned(now time.Time, x Realignment, err error) {
 		c.backOff(now, r, err)
 	default:
 		c.pending = append(c.pending, r)
-		r.lastErr, r.notReadyBackoff, r.full = nil, 0, false
+		r.lastErr, r.notReadyBackoff, r.full, r.firstFetch = nil, 0, false, 0
 	}
 }

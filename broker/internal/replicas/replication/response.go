@@ -34,6 +34,7 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 			if in.Tags == nil || in.Tags.CurrentLeader == nil || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {
 				continue // F2: the response is from an older leader epoch, and a new fetch follows
 			}
+			r.leaderHigh = max(r.leaderHigh, batch.Offset(in.HighWatermark))
 			if in.ErrorCode == wire.CodeOffsetOutOfRange && !partition.MustRestart(r.log, batch.Offset(in.LogStartOffset)) {
 				continue // the log has grown since that fetch, and the next one reports it
 			}

@@ -148,7 +148,8 @@ func (c *Configs) findBroker(name string) (*target, error) {
 			if node == meta.EveryBroker {
 				own, cluster = i.BrokerSettings[int32(self)], next
 			}
-			fault := cmp.Or(v.CheckBroker(own, cluster), checkDeletionGuard(i, i.BrokerSettings[node], next))
+			fault := cmp.Or(v.CheckBroker(own, cluster), checkDeletionGuard(i, i.BrokerSettings[node], next),
+				checkDemotion(i, i.BrokerSettings[node], next))
 			for _, id := range c.brokerIDs() { // of another broker, only the dynamic settings are known
 				before := v.With(i.BrokerSettings[id], i.BrokerSettings[meta.EveryBroker])
 				switch node {

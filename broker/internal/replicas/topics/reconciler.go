@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -103,12 +104,13 @@ func (r *reconciler) behind() bool { return !r.catalog.progress.reached(r.store.
 
 // tick lets the local leaders check for lagging followers, and logs stalls. Only run calls it.
 func (r *reconciler) tick(now time.Time) {
-	eligible, stalls := r.store.Image().EligibleForISR, &r.stalls
+	eligible, demoted, stalls := r.store.Image().EligibleForISR, r.store.Image().DemotedBrokers(), &r.stalls
 	for t := range r.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
 			if s.p == nil {
 				continue
 			}
+			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Awaited: control.AwaitsDemoted(t.Replicas[n], demoted)})
 			lead := partition.Leader{Partition: s.p}
 			if s.p.Role().Leads() {
 				lead.Tick(now, eligible)

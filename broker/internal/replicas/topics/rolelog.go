@@ -65,6 +65,8 @@ func removalReason(b *meta.Broker, proposed partition.RemovalReason, assigned bo
 		return "lagged for longer than replica.lag.time.max.ms"
 	case proposed == partition.Exhausted:
 		return "is out of disk space or file descriptors"
+	case proposed == partition.Demoted:
+		return "is demoted"
 	case b != nil && b.ShuttingDown:
 		return "is shutting down"
 	case b == nil || b.Fenced:

@@ -100,6 +100,7 @@ func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 // clusterStats is this broker's view of the whole cluster.
 type clusterStats struct {
 	isController, hasController, fenced bool // of this broker
+	demoted                             bool // likewise
 	standsIn                            bool // there is no controller, and this is the reachable broker with the lowest ID
 
 	brokers, fencedBrokers         int
@@ -117,7 +118,7 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	i := r.Cluster.Image()
 	c.isController, c.hasController = r.Cluster.IsController(), r.Cluster.HasController()
 	self := i.Registered[r.NodeID]
-	c.fenced = self == nil || self.Fenced
+	c.fenced, c.demoted = self == nil || self.Fenced, i.Demoted(r.NodeID)
 	c.standsIn = !c.hasController && !c.fenced
 	for _, b := range i.Registered {
 		if b.ID < r.NodeID && !b.Fenced && r.Cluster.reachable(b.ID) > 0 {

@@ -145,6 +145,7 @@ var Native = []*Def{
 	def("streambus_controller", Gauge, "1 when this broker is the active controller."),
 	def("streambus_controller_known", Gauge, "1 when this broker knows the active controller. At 0, its cluster metadata may be stale."),
 	def("streambus_fenced", Gauge, "1 when this broker's metadata shows it as fenced: it leads no partition and is in no ISR."),
+	def("streambus_demoted", Gauge, "1 when this broker is demoted, for a slow disk or by an operator: it leads and is in an ISR only where it cannot be spared."),
 	def("streambus_leader_changes_total", Counter,
 		"Times that this broker took over the leadership of an existing partition, in a cluster."),
 	def("streambus_isr_shrinks_total", Counter, "ISR shrinks of partitions that this broker leads."),

@@ -175,6 +175,7 @@ func (e *emitter) cluster(c clusterStats) {
 	e.flag("streambus_controller", c.isController)
 	e.flag("streambus_controller_known", c.hasController)
 	e.flag("streambus_fenced", c.fenced)
+	e.flag("streambus_demoted", c.demoted)
 	e.num("streambus_brokers", c.ifController(c.brokers), "active")
 	e.num("streambus_brokers", c.ifController(c.fencedBrokers), "fenced")
 	e.num("streambus_partitions_leaderless", c.reportedLeaderless())

@@ -98,6 +98,14 @@ type BrokerState struct {
 	// Older brokers omit these.
 	Overflow int         `json:"Overflow,omitzero"` // see meta.Overflow
 	Corrupt  []Partition `json:"Corrupt,omitzero"`  // its corrupt replicas; MaxCorrupt of them mean that there may be more
+	Flushes  *Flushes    `json:"Flushes,omitzero"`  // only in the periodic report
+}
+
+// Flushes is what a broker's disk has done since its previous report: see control.Flushes.
+type Flushes struct {
+	Period  time.Duration `json:"Period"`
+	Latency time.Duration `json:"Latency"`
+	Bytes   int64         `json:"Bytes"`
 }
 
 // MaxCorrupt bounds BrokerState.Corrupt.

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/base/problem"
+)
+
+const demotionKey = "broker.demotion"
+
+// Demote demotes brokers until Promote. A demoted broker keeps replicating, but leads, joins ISRs and gets new replicas
+// only where no other broker can.
+func (c *Client) Demote(ctx context.Context, ids ...int32) ([]Result, error) {
+	return c.setDemotion(ctx, ids, map[string]string{demotionKey: "manual"}, nil, "demoted")
+}
+
+// Promote ends the demotion of brokers, also an automatic one.
+func (c *Client) Promote(ctx context.Context, ids ...int32) ([]Result, error) {
+	return c.setDemotion(ctx, ids, nil, []string{demotionKey}, "promoted")
+}
+
+func (c *Client) setDemotion(ctx context.Context, ids []int32, set map[string]string, unset []string, result string) (rows []Result, err error) {
+	describe, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, err := c.nodes(describe)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkKnown(nodes, ids...); err != nil {
+		return nil, err
+	}
+	if len(set) > 0 && !slices.ContainsFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }) {
+		return nil, errors.New("no other broker could take over; a demotion must leave out at least one broker")
+	}
+	for _, id := range ids {
+		if _, err := c.AlterSettings(ctx, brokerResource(id), set, unset, false); err != nil {
+			return rows, err
+		}
+		rows = append(rows, Result{"broker", fmt.Sprint(id), result})
+	}
+	return rows, nil
+}
+
+// demoted reports whether a broker says that it is demoted.
+func (b brokerProblems) demoted(id int32) bool {
+	return slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted })
+}
+
+// demotionAdvice tells how to get the demoted ones among some brokers back into the ISRs.
+func (b brokerProblems) demotionAdvice(ids []int32) (advice string) {
+	for _, id := range ids {
+		if b.demoted(id) {
+			advice += fmt.Sprintf(" Broker %d is demoted: `streambus cluster promote %[1]d` lets it rejoin the ISRs.", id)
+		}
+	}
+	return advice
+}

@@ -1,0 +1,91 @@
+package partition
+
+import (
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Demotions tells a replica which brokers are demoted (meta.Demotion). A leader keeps them out of the ISR where it can
+// spare them, so that commits do not wait for their disks. They keep fetching, and so can return at once.
+//
+// It changes only which ISR the leader proposes. P1 still holds for a demoted member of the ISR, so safety does not depend
+// on when, or whether, a leader learns of a demotion.
+type Demotions struct {
+	Brokers []int32
+	Awaited bool // a reassignment needs them in the ISR to complete
+}
+
+func (Demotions) event() {}
+
+// minCopies is the smallest ISR that a demotion leaves, whatever the min ISR.
+const minCopies = 2
+
+// demoted reports whether a follower is demoted.
+func (c *Core) demoted(broker int32) bool {
+	return broker != c.role.Self && slices.Contains(c.demotions.Brokers, broker)
+}
+
+// spares reports whether a follower is demoted, and an ISR has enough other members that can store records (P8).
+func (c *Core) spares(broker int32, isr []int32) bool {
+	if !c.demoted(broker) || c.demotions.Awaited {
+		return false
+	}
+	others := 0
+	for _, b := range isr {
+		if f := c.followers[b]; b != broker && (f == nil || !f.full) {
+			others++
+		}
+	}
+	return others >= max(c.role.effectiveMinISR(), minCopies)
+}
+
+// withoutDemoted removes the followers that an ISR can spare.
+func (c *Core) withoutDemoted(isr []int32) []int32 {
+	for _, b := range c.demotions.Brokers {
+		if f := c.followers[b]; f != nil && slices.Contains(isr, b) && c.spares(b, isr) {
+			f.removal = Demoted
+			isr = slices.DeleteFunc(isr, func(member int32) bool { return member == b })
+		}
+	}
+	return isr
+}
+
+// joining reports whether the high watermark should wait for a follower outside the ISR, if that is fetching and has been
+// caught up recently. A demoted follower trails the high watermark for as long as records arrive, so when the ISR needs
+// it, the high watermark waits until it is there.
+func (c *Core) joining(broker int32, f *followerState) bool {
+	if c.demoted(broker) {
+		return f.end >= c.start && !c.spares(broker, c.role.ISR)
+	}
+	return f.end >= c.high
+}
+
+// milestone is the leader's log end at some time.
+type milestone struct {
+	end batch.Offset
+	at  time.Time
+}
+
+// measureLag counts a demoted follower as caught up to the last milestone that it has passed. While commits do not wait
+// for it, it may never reach the log end as of its previous fetch, although it is only one flush behind.
+func (f *followerState) measureLag(now milestone) {
+	if f.end < f.milestone.end {
+		return
+	}
+	if f.milestone.at.After(f.caughtUp) {
+		f.caughtUp = f.milestone.at
+	}
+	f.milestone = now
+}
+
+// SetDemotions applies the demotions in the metadata. A leader acts on them at its next Tick.
+func (p *Partition) SetDemotions(d Demotions) {
+	p.mu.Lock()
+	same := d.Awaited == p.core.demotions.Awaited && slices.Equal(d.Brokers, p.core.demotions.Brokers)
+	p.mu.Unlock()
+	if !same {
+		p.step(d, nil)
+	}
+}

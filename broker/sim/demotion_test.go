@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+)
+
+// TestDemotions adds brokers with slow disks that are demoted and promoted at any moment, several at once too.
+func TestDemotions(t *testing.T) { seeds(t, demotions) }
+
+// setDemotions tells a replica of the demotions in an image, as the reconciler's tick does.
+func (r *replica) setDemotions(i *meta.Image) {
+	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.mode == demotions {
+		demoted := i.DemotedBrokers()
+		r.step(partition.Demotions{Brokers: demoted, Awaited: control.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
+	}
+}
+
+// setDemotion asks the controller, if there is one, to change a broker's demotion.
+func (w *world) setDemotion(n *node, d meta.Demotion) {
+	if p := w.controller(); p != nil && w.newest.Demotion(n.id) != d {
+		w.tracef("admin sets the demotion of broker %d: %s", n.id, d)
+		p.command(func(i *meta.Image) ([]meta.Change, error) { return i.SetDemotion(n.id, d), nil })
+	}
+}
+
+// changeDemotion promotes a demoted broker, or demotes another, whose disk is usually slow.
+func (w *world) changeDemotion() {
+	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	switch {
+	case w.newest.Demoted(n.id):
+		n.slow = 0
+		w.setDemotion(n, meta.NotDemoted)
+	case len(w.newest.DemotedBrokers()) == 0 || w.chance(4):
+		n.slow = w.between(0, 800*time.Millisecond)
+		w.run(w.between(0, time.Second), nil)
+		w.setDemotion(n, meta.ManualDemotion)
+	}
+}
+
+// endDemotions promotes all brokers as soon as there is a controller.
+func (w *world) endDemotions() {
+	if len(w.newest.DemotedBrokers()) > 0 || !w.faultsOff || w.controller() == nil {
+		w.after(time.Second, nil, w.endDemotions)
+	}
+	for _, n := range w.nodes {
+		w.setDemotion(n, meta.NotDemoted)
+	}
+}
+
+// checkDemotionFloor checks V58 for an ISR proposal.
+func (r *replica) checkDemotionFloor(isr []int32) {
+	for _, b := range r.role.ISR {
+		if !slices.Contains(isr, b) && r.core.RemovalReason(b) == partition.Demoted && len(isr) < max(r.role.MinISR, 2) {
+			r.p.w.failf("V58: broker %d proposes ISR %v for partition %d, without demoted broker %d", r.p.n.id, isr, r.at.Index, b)
+		}
+	}
+}
+
+func (w *world) coverDemotion(i *meta.Image, was, at meta.Replicas) {
+	for _, b := range i.DemotedBrokers() {
+		before, after := slices.Contains(was.ISR, b), slices.Contains(at.ISR, b)
+		w.cover(demotedLeaves, before && !after && was.Epoch == at.Epoch && !i.Registered[b].Fenced)
+		w.cover(demotedRejoins, !before && after && was.Epoch == at.Epoch)
+	}
+}
+
+// demoteUnderLoad checks V59 in a healthy cluster.
+func (w *world) demoteUnderLoad() {
+	w.sleep(2 * time.Second) // for the last round of endDemotions
+	partitions := func() []meta.Replicas { return w.newest.ByID.Get(w.topic).Replicas }
+	slow, loaded := w.nodes[partitions()[0].Leader-1], true
+	defer func() { loaded = false }()
+	var load func()
+	load = func() {
+		if loaded {
+			w.produce(0, true, func(bool) {})
+			w.after(100*time.Millisecond, nil, load)
+		}
+	}
+	load()
+	slow.slow = 50 * time.Millisecond
+	spared := func() string {
+		w.setDemotion(slow, meta.ManualDemotion)
+		for index, at := range partitions() {
+			if at.Leader == slow.id && len(at.ISR) > 1 || len(at.Adding)+len(at.Removing) > 0 ||
+				slices.Contains(at.Brokers, slow.id) && slices.Contains(at.ISR, slow.id) != (len(at.Brokers) <= 2) {
+				return fmt.Sprintf("partition %d: %+v", index, at)
+			}
+		}
+		return ""
+	}
+	w.expect(30*time.Second, "V59: the demoted broker is spared", spared)
+
+	was := partitions()[0]
+	if len(was.Brokers) != 3 {
+		return
+	}
+	if spare := slices.IndexFunc(w.nodes, func(n *node) bool { return !slices.Contains(was.Brokers, n.id) }); spare >= 0 {
+		target := []int32{was.Leader, slow.id, w.nodes[spare].id}
+		w.expect(30*time.Second, "V59: a reassignment completes", func() string {
+			at := partitions()[0]
+			if p := w.controller(); p != nil && p.commands == 0 && slices.Equal(at.Brokers, was.Brokers) {
+				p.command(func(i *meta.Image) ([]meta.Change, error) {
+					return w.policy().Reassign(i, i.ByID.Get(w.topic), 0, target)
+				})
+			}
+			if !slices.Equal(at.Brokers, target) {
+				return fmt.Sprintf("%+v", at)
+			}
+			return spared()
+		})
+	}
+	failed := w.nodes[partitions()[0].ISR[w.rng.IntN(2)]-1]
+	failed.p.stop("killed beside a demoted broker")
+	w.expect(30*time.Second, "V59: the demoted broker rejoins", func() string {
+		if at := partitions()[0]; !slices.Contains(at.ISR, slow.id) {
+			return fmt.Sprintf("%+v", at)
+		}
+		return ""
+	})
+}
