@@ -90,7 +90,9 @@ func TestMirrorBatchesRequests(t *testing.T) {
 		n := len(names)
 		switch req := req.(type) {
 		case *kmsg.DescribeConfigsRequest:
-			n = len(req.Resources)
+			if req.Resources[0].ResourceType == kmsg.ConfigResourceTypeTopic {
+				n = len(req.Resources)
+			}
 		case *kmsg.ListOffsetsRequest:
 			n = len(req.Topics)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -184,7 +185,7 @@ func (f *fetcher) fetch(ctx context.Context, leader int32, next map[int32]int64)
 	req.Topics = append(req.Topics, topic)
 	ctx, done := context.WithTimeout(ctx, fetchWait+f.c.o.Timeout)
 	defer done()
-	resp, err := f.c.kgo.Broker(int(leader)).Request(ctx, req)
+	resp, err := f.c.kgo.Broker(int(leader)).Request(ctx, client.ByName(req))
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ type MirrorOptions struct {
 	Quotas   bool     // mirror client quotas too
 	Until    bool     // end when the target has caught up with an idle source, and verify
 	Force    bool     // Cutover proceeds despite differences, or without a source that does not answer
+	Waive    []string // differences that verification accepts: the Kind of a MirrorCheck, or Kind:Name, where Name may be a pattern
 
 	// Deprecated: Use ACLs.
 	Rules bool
@@ -53,11 +54,11 @@ type MirrorRow struct {
 
 // MirrorCheck is one comparison of the source with the target.
 type MirrorCheck struct {
-	Kind   string `json:"kind"` // topic, partition, setting, group, acl or quota
+	Kind   string `json:"kind"` // topic, partition, setting, override, broker, group, acl, access or quota
 	Name   string `json:"name"`
 	Source string `json:"source"` // of a partition: START..END/CHECKSUM of the last batch
 	Target string `json:"target"`
-	Result string `json:"result"` // ok, note or differs
+	Result string `json:"result"` // ok, note, differs or waived
 	Detail string `json:"detail"` // what differs, and what to do
 }
 
@@ -115,14 +116,14 @@ func (c *Client) MirrorBack(ctx context.Context, to *Client, o MirrorOptions) er
 }
 
 func (c *Client) asTarget() *mirror.Cluster {
-	return &mirror.Cluster{Name: "target", Client: c.kgo, Timeout: c.o.Timeout, Explain: c.explain}
+	return &mirror.Cluster{Name: "target", User: c.o.User, Client: c.kgo, Timeout: c.o.Timeout, Explain: c.explain}
 }
 
 // sourceFlags turns advice about connection flags into advice about the source's.
 var sourceFlags = strings.NewReplacer("--bootstrap-server", "--from", "--tls", "--from-tls", "--sasl", "--from-sasl")
 
 func (c *Client) asSource() *mirror.Cluster {
-	return &mirror.Cluster{Name: "source", Client: c.kgo, Timeout: c.o.Timeout, Explain: func(what string, err error) error {
+	return &mirror.Cluster{Name: "source", User: c.o.User, Client: c.kgo, Timeout: c.o.Timeout, Explain: func(what string, err error) error {
 		err = c.explain(what, err)
 		return advised{err, sourceFlags.Replace(err.Error())}
 	}}
@@ -134,6 +135,13 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 		if _, err := path.Match(pattern, ""); err != nil {
 			return out, fmt.Errorf("%w: the pattern %q: %w", ErrOptions, pattern, err)
 		}
+	}
+	for _, text := range o.Waive {
+		w, err := mirror.ParseWaiver(text)
+		if err != nil {
+			return out, fmt.Errorf("%w: %w", ErrOptions, err)
+		}
+		out.Waivers = append(out.Waivers, w)
 	}
 	if o.Replicas < 0 || o.Replicas > 1<<15-1 {
 		return out, fmt.Errorf("%w: the replication factor must be from 1 to 32767, not %d", ErrOptions, o.Replicas)

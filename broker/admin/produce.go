@@ -57,7 +57,7 @@ func (c *Client) Produce(ctx context.Context, p ProduceOptions, in io.Reader) ([
 	if err != nil {
 		return nil, err
 	}
-	defer s.client.Close()
+	defer func() { s.client.Close() }() // the sender may replace its client
 	what := "produce to " + p.Topic
 	if err := s.begin(ctx); err != nil {
 		return nil, c.explain(what, err)

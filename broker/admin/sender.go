@@ -12,9 +12,11 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 const (
@@ -41,6 +43,7 @@ type sender struct {
 	noAcks        bool // acks=0
 
 	topicID     [16]byte
+	byName      bool             // the cluster reports no topic ID
 	queues      []partitionQueue // by partition
 	partitioner kgo.TopicBackupPartitioner
 	id          batch.ProducerID // NoProducerID if there is none
@@ -105,7 +108,11 @@ func (s *sender) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.topicID = t.TopicID
+	if s.topicID = t.TopicID; s.topicID == [16]byte{} && !s.byName {
+		if err := s.produceByName(); err != nil {
+			return err
+		}
+	}
 	for _, p := range t.Partitions {
 		for int(p.Partition) >= len(s.queues) && int(p.Partition) < len(t.Partitions) {
 			s.queues = append(s.queues, partitionQueue{leader: -1})
@@ -246,6 +253,19 @@ func sizeOf(rec *Record) int {
 		n += 10 + len(h.Key) + len(h.Value)
 	}
 	return n
+}
+
+// produceByName replaces the client by one that sends no topic IDs.
+func (s *sender) produceByName() error {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.Produce), client.LastProduceByName)
+	next, err := kgo.NewClient(append(slices.Clone(s.client.Opts()), kgo.MaxVersions(versions))...)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	s.client.Close()
+	s.client, s.byName = next, true
+	return nil
 }
 
 // round sends one batch per partition and handles the responses.

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	sbadmin "github.com/streambus/streambus/broker/admin"
 )
 
 // mirroredTopics are the source cluster's topics. If the target rejected one of a topic's settings, the topic would
@@ -39,7 +41,7 @@ var unmirroredSettings = []string{
 // including the source's defaults; 30-day-old records must survive where retention allows; and a consumer group must
 // resume at its translated offset.
 func TestMirrorMaker(t *testing.T) {
-	jars := requireJars(t, "mirror")
+	requireJars(t, "mirror")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
 	defer cancel()
 	t.Setenv("STREAMBUS_LOG_RETENTION_CHECK_INTERVAL_MS", "500")
@@ -56,26 +58,10 @@ func TestMirrorMaker(t *testing.T) {
 	}
 	fill(ctx, t, from, "ledger", 1000)
 
-	config := filepath.Join(t.TempDir(), "mm2.properties")
 	if err := source.CommitAllOffsets(ctx, "billing", offsetsOf("ledger", 400)); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(codeBlock(t,
-		"../../docs/migrate-from-kafka.md", "properties"))
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	mirror := spawn(t, exec.Command("java", jvm(jars, "org.apache.kafka.connect.mirror.MirrorMaker", config)...))
-
-	wait := func(what string, done func() bool) {
-		t.Helper()
-		for !done() {
-			if !mirror.Running() || ctx.Err() != nil {
-				t.Fatalf("%s; MirrorMaker is running: %v", what, mirror.Running())
-			}
-			time.Sleep(200 * time.Millisecond)
-		}
-	}
+	wait, log := startMirrorMaker(ctx, t, "## Migrate with MirrorMaker", from, to)
 	wait("not all records were mirrored", func() bool { return offset(target.ListEndOffsets(ctx, "ledger")) == 1000 })
 	if _, err := target.CreateTopic(ctx, 1, 1, nil, "weekly"); err != nil {
 		t.Fatal(err)
@@ -99,19 +85,94 @@ func TestMirrorMaker(t *testing.T) {
 		}
 		return err == nil && there && committed.At > 0
 	})
-	if log := mirror.Log.String(); strings.Contains(log, "InvalidConfigurationException") {
+	if log := log(); strings.Contains(log, "InvalidConfigurationException") {
 		t.Errorf("a setting was rejected:\n%s", log)
 	}
 }
 
-// codeBlock returns the first code block of a language in a guide.
-func codeBlock(t *testing.T, guide, language string) string {
+// TestMirrorMakerBack returns to Apache Kafka as the guide describes, with what `streambus mirror back` cannot take: a
+// compacted topic with transactions. Another topic has the overrides that an earlier release's cutover left.
+func TestMirrorMakerBack(t *testing.T) {
+	requireJars(t, "mirror")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
+	defer cancel()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	kafka, streambus := startPeer(t, "kafka"), startPeer(t, "streambus")
+	original, current := admin(t, kafka), admin(t, streambus)
+	must(original.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "table"))
+	from, err := sbadmin.Connect(sbadmin.Options{Brokers: []string{kafka.addr}, Timeout: time.Minute})
+	must(nil, err)
+	defer from.Close()
+	to, err := sbadmin.Connect(sbadmin.Options{Brokers: []string{streambus.addr}, Timeout: time.Minute})
+	must(nil, err)
+	defer to.Close()
+	must(to.Cutover(ctx, from, sbadmin.MirrorOptions{}))
+	must(original.DeleteTopic(ctx, "table"))
+	must(current.CreateTopic(ctx, 1, 1, map[string]*string{
+		"mirror.enable": new("false"), "compressed.records.check": new("false"), "retention.ms": new("-1")}, "ledger"))
+	fill(ctx, t, streambus, "ledger", 10)
+
+	producer, err := kgo.NewClient(kgo.SeedBrokers(streambus.addr), kgo.TransactionalID("app"))
+	must(nil, err)
+	defer producer.Close()
+	for _, key := range []string{"first", "aborted", "last"} {
+		must(nil, producer.BeginTransaction())
+		must(producer.ProduceSync(ctx, &kgo.Record{Topic: "table", Key: []byte(key), Value: []byte("v")}).First())
+		must(nil, producer.EndTransaction(ctx, key != "aborted"))
+	}
+
+	wait, log := startMirrorMaker(ctx, t, "### Return with MirrorMaker", kafka, streambus)
+	wait("not all records were mirrored", func() bool {
+		return offset(original.ListEndOffsets(ctx, "table")) >= 2 && offset(original.ListEndOffsets(ctx, "ledger")) == 10
+	})
+	if got := readAll(ctx, t, kafka, false, "table")["table-0"]; len(got) != 2 || got[0].Key != "first" || got[1].Key != "last" {
+		t.Errorf("Kafka has %v", got)
+	}
+	table, ledger := settingsOf(ctx, t, original, "table"), settingsOf(ctx, t, original, "ledger")
+	if table["cleanup.policy"] != "compact" || ledger["retention.ms"] != "-1" {
+		t.Errorf("Kafka has the settings %v and %v", table, ledger)
+	}
+	if log := log(); strings.Contains(log, "InvalidConfigurationException") {
+		t.Errorf("a setting was rejected:\n%s", log)
+	}
+}
+
+// startMirrorMaker runs the configuration that follows a heading of the guide. wait fails the test if MirrorMaker exits.
+func startMirrorMaker(ctx context.Context, t *testing.T, heading string, kafka, streambus *peer) (
+	wait func(what string, done func() bool), log func() string) {
+	t.Helper()
+	config := filepath.Join(t.TempDir(), "mm2.properties")
+	text := strings.NewReplacer("kafka1:9092", kafka.addr, "streambus1:9092", streambus.addr).Replace(codeBlock(t,
+		"../../docs/migrate-from-kafka.md", heading, "properties"))
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mirror := spawn(t, exec.Command("java", jvm(requireJars(t, "mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", config)...))
+	return func(what string, done func() bool) {
+		t.Helper()
+		for !done() {
+			if !mirror.Running() || ctx.Err() != nil {
+				t.Fatalf("%s; MirrorMaker is running: %v", what, mirror.Running())
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+	}, mirror.Log.String
+}
+
+// codeBlock returns the first code block of a language after a heading of a guide.
+func codeBlock(t *testing.T, guide, heading, language string) string {
 	t.Helper()
 	text, err := os.ReadFile(guide)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, found := strings.Cut(string(text), "```"+language+"\n")
+	_, section, _ := strings.Cut(string(text), heading)
+	_, after, found := strings.Cut(section, "```"+language+"\n")
 	block, _, ends := strings.Cut(after, "```")
 	if !found || !ends {
 		t.Fatalf("%s has no block of %s", guide, language)

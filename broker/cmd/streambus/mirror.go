@@ -62,7 +62,8 @@ func (m *mirrorFlags) verifyCommand() *cobra.Command {
 		Use: "verify --from HOST:PORT", Short: "Compare the source with its mirror", Args: cobra.NoArgs,
 		Long: `Compare both clusters, print the table, and change nothing. For each partition it compares the log start offset, the end
 offset and the last batch, shown as START..END/CHECKSUM. It also compares the settings that decide what a topic keeps or
-accepts, the committed offsets, and the ACLs. For a topic that is cut over, it looks for later writes to the source.
+accepts, the committed offsets, the ACLs and the brokers' limits for clients, and checks that applications are authorized on the
+target. For a topic that is cut over, it looks for later writes to the source.
 
 The exit code is 0 only if no consumer or producer would see a difference. Lag is a difference, so stop the clients first.`,
 		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
@@ -137,6 +138,8 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the target's)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
 	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
+	f.StringArrayVar(&m.o.Waive, "waive", nil,
+		"accept the differences of one `KIND[:NAME]` of the verification table, such as access or 'setting:logs-*'; repeatable")
 	f.BoolVar(&m.o.ACLs, "rules", true, "")
 	f.Lookup("rules").Hidden = true
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // TestMain lets the scripts run the test binary as the streambus command.
@@ -38,6 +40,7 @@ func TestMain(m *testing.M) {
 //	crash N          kills node N and waits for its restart
 //	kfake [secure]   starts franz-go's fake cluster and sets $BROKERS; secure enables SASL and ACLs, with the
 //	                 superuser root and the password secret
+//	kfake no-ids     starts one whose metadata has no topic IDs
 //	flip FILE AT     flips a bit in a file
 //
 // $MEMDIR is a data directory for scripts whose results would depend on how full the machine's disk is.
@@ -140,8 +143,12 @@ var brokers sync.Map
 func startKfake(ts *testscript.TestScript, neg bool, args []string) {
 	opts := []kfake.Opt{kfake.NumBrokers(2), kfake.SeedTopics(2, "seeded")}
 	switch {
-	case neg || len(args) > 1 || len(args) == 1 && args[0] != "secure":
-		ts.Fatalf("usage: kfake [secure]")
+	case neg || len(args) > 1 || len(args) == 1 && args[0] != "secure" && args[0] != "no-ids":
+		ts.Fatalf("usage: kfake [secure|no-ids]")
+	case len(args) == 1 && args[0] == "no-ids":
+		versions := kversion.Tip()
+		versions.SetMaxKeyVersion(int16(kmsg.Metadata), 9)
+		opts = append(opts, kfake.MaxVersions(versions))
 	case len(args) == 1:
 		opts = append(opts, kfake.EnableACLs(), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "root", "secret"),
 			kfake.Superuser("PLAIN", "root", "secret"))

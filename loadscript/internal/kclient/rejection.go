@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,21 +25,21 @@ func IsRejection(err error) bool {
 
 // Rejection describes why a broker rejected a record with err. franz-go drops the broker's message, so for a record
 // that failed validation, Rejection sends it once more in a request of its own and reads the response.
-func Rejection(ctx context.Context, client *kgo.Client, r *kgo.Record, err error) error {
+func Rejection(ctx context.Context, c *kgo.Client, r *kgo.Record, err error) error {
 	if !errors.Is(err, kerr.InvalidRecord) && !errors.Is(err, kerr.InvalidTimestamp) && !errors.Is(err, kerr.PolicyViolation) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if reason := askAgain(ctx, client, r); reason != "" {
+	if reason := askAgain(ctx, c, r); reason != "" {
 		return fmt.Errorf("%w The broker says: %.500q", err, reason)
 	}
 	return err
 }
 
 // askAgain produces a record, and returns the error message of the response, if it gets one.
-func askAgain(ctx context.Context, client *kgo.Client, r *kgo.Record) string {
-	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}).RequestWith(ctx, client)
+func askAgain(ctx context.Context, c *kgo.Client, r *kgo.Record) string {
+	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}}).RequestWith(ctx, c)
 	if err != nil || len(metadata.Topics) != 1 {
 		return ""
 	}
@@ -49,7 +50,8 @@ func askAgain(ctx context.Context, client *kgo.Client, r *kgo.Record) string {
 		}
 		request := &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: r.Topic, TopicID: topic.TopicID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: r.Partition, Records: batchOf(r)}}}}}
-		response, err := request.RequestWith(ctx, client.Broker(int(p.Leader)))
+		answer, err := c.Broker(int(p.Leader)).Request(ctx, client.ByName(request))
+		response, _ := answer.(*kmsg.ProduceResponse)
 		if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 			return ""
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +18,7 @@ import (
 // a metadata cache, and fails a whole call for one unauthorized topic.
 type Cluster struct {
 	Name    string // in messages
+	User    string // as whom the mirror authenticates, if by a password
 	Client  *kgo.Client
 	Timeout time.Duration                      // of each request
 	Explain func(what string, err error) error // adds advice to an error, and wraps it
@@ -32,7 +34,7 @@ const (
 func send[R kmsg.Response](ctx context.Context, c *Cluster, via kmsg.Requestor, req kmsg.Request) (resp R, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
 	defer cancel()
-	got, err := via.Request(ctx, req)
+	got, err := via.Request(ctx, client.ByName(req))
 	if err != nil {
 		return resp, err
 	}
@@ -59,6 +61,7 @@ func (c *Cluster) wrap(err error, what, needs string) error {
 // metadata is a cluster's ID and the topics that the principal may describe.
 type metadata struct {
 	clusterID string
+	brokers   []int32
 	topics    map[string]*side
 }
 
@@ -73,6 +76,9 @@ func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, erro
 		return metadata{}, c.wrap(err, "list topics", "DESCRIBE on the topics")
 	}
 	m := metadata{topics: map[string]*side{}}
+	for _, b := range resp.Brokers {
+		m.brokers = append(m.brokers, b.NodeID)
+	}
 	if resp.ClusterID != nil {
 		m.clusterID = *resp.ClusterID
 	}

@@ -120,7 +120,16 @@ func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []rou
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := send[*kmsg.OffsetCommitResponse](ctx, c, c.Client, req)
+	var via kmsg.Requestor = c.Client
+	if slices.ContainsFunc(commits, func(one routedCommit) bool { return one.topicID == topicID{} }) { // see client.ByName
+		find, cancel := context.WithTimeout(ctx, c.Timeout)
+		coordinator := kadm.NewClient(c.Client).FindGroupCoordinators(find, group)[group]
+		if cancel(); coordinator.Err != nil {
+			return c.wrap(coordinator.Err, "find the coordinator of group "+group, "DESCRIBE on group "+group)
+		}
+		via = c.broker(coordinator.NodeID)
+	}
+	resp, err := send[*kmsg.OffsetCommitResponse](ctx, c, via, req)
 	if err == nil {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {

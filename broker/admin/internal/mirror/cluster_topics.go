@@ -38,7 +38,7 @@ func (c *Cluster) perTopic(names []string, size int, what, operation string,
 	return failures
 }
 
-// describeSettings fills in the settings of topics, or their errors.
+// describeSettings fills in the settings of topics, or their errors. They stay nil if the cluster describes none.
 func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side) {
 	failures := c.perTopic(slices.Sorted(maps.Keys(topics)), readBatch, "describe the settings of", "DESCRIBE_CONFIGS",
 		func(names []string, done func(string, int16, *string)) error {
@@ -61,8 +61,30 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 			return nil
 		})
 	for name, err := range failures {
-		topics[name].err = err
+		if topics[name].settings = nil; !unsupported(err) {
+			topics[name].err = err
+		}
 	}
+}
+
+// brokerSettings returns the settings of one of the brokers.
+func (c *Cluster) brokerSettings(ctx context.Context) (settings, error) {
+	m, err := c.metadata(ctx, probeName)
+	if err != nil || len(m.brokers) == 0 {
+		return nil, cmp.Or(err, errNoResponse)
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(m.brokers[0])}}
+	resp, err := send[*kmsg.DescribeConfigsResponse](ctx, c, c.Client, req)
+	if err == nil {
+		err = errNoResponse
+		for _, r := range resp.Resources {
+			if err = codeError(r.ErrorCode, r.ErrorMessage); err == nil {
+				return settingsOf(r.Configs, resp.Version), nil
+			}
+		}
+	}
+	return nil, c.wrap(err, "describe the settings of a broker", "DESCRIBE_CONFIGS on the cluster")
 }
 
 func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig, version int16) settings {

@@ -10,7 +10,7 @@ import (
 
 // Check is one row of the verification table.
 type Check struct {
-	Kind   string // topic, partition, setting, group, acl or quota
+	Kind   string // one of waivableKinds; a cutover without the source has others too
 	Name   string
 	Source string
 	Target string
@@ -23,6 +23,7 @@ const (
 	OK      = "ok"
 	Note    = "note"    // worth knowing, but no client loses or repeats anything
 	Differs = "differs" // a client would see a difference, or the check could not be made
+	Waived  = "waived"  // a difference that the operator has accepted
 )
 
 const runMirror = "run `streambus mirror` until it has caught up"
@@ -137,6 +138,11 @@ func compareCutOver(t *topic, e evidence) Check {
 // compareSettings returns a row for each visible setting that differs, or one row for all.
 func compareSettings(t *topic) (checks []Check) {
 	source, compared := t.source.settings, 0
+	if source == nil {
+		return []Check{{"setting", t.name + "/*", "?", "", Differs, fmt.Sprintf("the source does not describe its settings, and the "+
+			"target has cleanup.policy=%s and retention.ms=%s; set them as on the source, and waive this check",
+			t.target.settings["cleanup.policy"].value, t.target.settings["retention.ms"].value)}}
+	}
 	for _, key := range visibleSettings {
 		want, ok := source[key]
 		have, known := t.target.settings[key]
@@ -144,7 +150,7 @@ func compareSettings(t *topic) (checks []Check) {
 		case !ok || !known && !want.override:
 		case !known:
 			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, "-", Differs,
-				"the target does not have this setting; upgrade it, or cut over with --force"})
+				"the target does not have this setting; upgrade it, or waive this check"})
 		case !sameValue(want.value, have.value):
 			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, have.value, Differs,
 				"`streambus mirror` sets it, or says why the target refuses it"})
@@ -157,6 +163,65 @@ func compareSettings(t *topic) (checks []Check) {
 	}
 	n := fmt.Sprintf("settings=%d", compared)
 	return []Check{{"setting", t.name + "/*", n, n, OK, ""}}
+}
+
+// compareOverrides returns a row with a result for each override that decides what a topic keeps, and that a topic
+// manager would delete because the source has none.
+func compareOverrides(t *topic, result string) (checks []Check) {
+	for _, key := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
+		if want, ok := t.source.settings[key]; ok && !want.override && t.target.settings[key].override {
+			checks = append(checks, Check{"override", t.name + "/" + key, "inherited", t.target.settings[key].value, result,
+				"a topic manager would delete this override, and retention might then delete records; upgrade the target, so that " +
+					"`streambus mirror` can make it a topic default, or declare it and waive this check"})
+		}
+	}
+	return checks
+}
+
+// brokerLimits are the broker settings for which a stricter value breaks clients, with the sign of a stricter change.
+var brokerLimits = []struct {
+	key      string
+	stricter int
+	effect   string
+}{
+	{"auto.create.topics.enable", -1, "clients that rely on it cannot use new topics"},
+	{"group.max.session.timeout.ms", -1, "consumers with a longer session.timeout.ms cannot join"},
+	{"group.min.session.timeout.ms", +1, "consumers with a shorter session.timeout.ms cannot join"},
+	{"offsets.retention.minutes", -1, "idle groups lose their offsets sooner"},
+	{"transaction.max.timeout.ms", -1, "producers with a longer transaction.timeout.ms cannot start"},
+}
+
+// compareBrokers returns a row for each of brokerLimits that is stricter on the target, or one row for all. err is why a
+// broker could not be described, which managed services often refuse.
+func compareBrokers(source, target settings, err error) (checks []Check) {
+	if err != nil && permanent(err) {
+		return []Check{{"broker", "*", "?", "?", Note, "the brokers' settings are not compared: " + err.Error()}}
+	} else if err != nil {
+		return []Check{unknown("broker", "*", err)}
+	}
+	level := func(s setting) int64 {
+		if s.value == "true" {
+			return 1
+		}
+		return number(s.value)
+	}
+	compared := 0
+	for _, limit := range brokerLimits {
+		want, ok := source[limit.key]
+		have, known := target[limit.key]
+		if !ok || !known {
+			continue
+		}
+		if compared++; cmp.Compare(level(have), level(want)) == limit.stricter {
+			checks = append(checks, Check{"broker", limit.key, want.value, have.value, Differs,
+				limit.effect + "; set it on the target's brokers, or waive this check"})
+		}
+	}
+	if len(checks) > 0 {
+		return checks
+	}
+	n := fmt.Sprintf("settings=%d", compared)
+	return []Check{{"broker", "*", n, n, OK, ""}}
 }
 
 // compareGroup returns a row for each committed offset that differs, or one row for the group.
@@ -184,7 +249,7 @@ func compareGroup(g *group) (checks []Check) {
 			detail = "the source is ahead, and the group has members on the target; stop them and " + runMirror
 		case offsetBehind:
 			detail = "the group has consumed on both clusters and would read records again; set its offset on the target " +
-				"with `streambus group reset-offsets`, or cut over with --force"
+				"with `streambus group reset-offsets`, or waive this check"
 		default:
 			continue
 		}

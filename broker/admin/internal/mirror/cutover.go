@@ -28,6 +28,9 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 	case sourceLost(err):
 		return nil, fmt.Errorf("no topic was cut over: %w; if the source is lost, --force cuts over without it", err)
 	case err != nil && (v == nil || !o.Force):
+		if errors.Is(err, ErrDifferent) {
+			err = fmt.Errorf("%w\n--waive KIND[:NAME] accepts a difference", err)
+		}
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
 

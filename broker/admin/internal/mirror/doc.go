@@ -18,7 +18,8 @@
 //	            acls.go       ACLs to create and delete
 //	            quotas.go     client quotas to change
 //	            reversal.go   what a former primary has that the new one lacks
-//	            compare.go    the verification table
+//	            access.go     whether applications can use the target
+//	            compare.go    the verification table; waivers.go accepts differences in it
 //	            state.go      what must survive a restart
 //	            currency.go   up to which time a copy is known to be complete
 //	shell       cluster*.go   Kafka requests, batched, each with its own timeout
@@ -27,7 +28,7 @@
 //	            reconcile*.go one round
 //	            replicator.go the streams; failback.go writes them to a cluster that is not StreamBus
 //	            reverse.go    making a former primary a target; saved.go writes its records to files
-//	            run.go, verify.go, cutover.go, failover.go, progress.go
+//	            run.go, verify*.go, cutover.go, failover.go, progress.go
 //
 // Several processes may work on the same topics: a cutover usually runs beside a mirror. The broker skips batches that
 // it already has, and every other change is idempotent.

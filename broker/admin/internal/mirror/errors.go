@@ -41,8 +41,13 @@ func permanent(err error) bool {
 	case errors.As(err, &code):
 		return !code.Retriable && !slices.Contains(resolvedByNextRound, code)
 	}
-	text := err.Error() // franz-go exports no error for an unsupported request
-	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old")
+	return unsupported(err)
+}
+
+// unsupported reports whether a cluster does not serve a request at all.
+func unsupported(err error) bool {
+	text := fmt.Sprint(err) // franz-go exports no error for it
+	return errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old")
 }
 
 // denied reports whether err is an authorization failure.

@@ -144,6 +144,10 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 	for _, t := range s.with(statusMirrored) {
 		r := m.recordOf(t, s.sourceCluster)
 		if r.Diverged == "" && !m.failback {
+			if t.source.settings == nil {
+				m.progress.noteTopic(t.name, "the source does not describe its settings; set them on the target, above all "+
+					"cleanup.policy and retention.ms")
+			}
 			p := planSettings(t.source.settings, t.target.settings, r.Overrides)
 			if p.setsDefaults() && keepsDefaults == nil {
 				keepsDefaults = new(m.target.keepsDefaults(ctx, t.name))

@@ -15,19 +15,30 @@ func (m *mirror) compareUsers(ctx context.Context) {
 		return
 	}
 	m.usersCompared = time.Now()
-	source, err := m.source.scramUsers(ctx)
-	target, targetErr := m.target.scramUsers(ctx)
-	if err != nil || targetErr != nil {
+	missing, err := m.missingUsers(ctx)
+	if err != nil {
 		m.progress.update(func(s *Status) { s.MissingUsers = -1 })
 		return
 	}
-	var missing []string
+	if m.progress.update(func(s *Status) { s.MissingUsers = len(missing) }); len(missing) > 0 {
+		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
+	}
+}
+
+// missingUsers returns the SCRAM users of the source that the target lacks, sorted.
+func (m *mirror) missingUsers(ctx context.Context) (missing []string, err error) {
+	source, err := m.source.scramUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	target, err := m.target.scramUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, u := range source.Sorted() {
 		if _, ok := target[u.User]; !ok {
 			missing = append(missing, u.User)
 		}
 	}
-	if m.progress.update(func(s *Status) { s.MissingUsers = len(missing) }); len(missing) > 0 {
-		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
-	}
+	return missing, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -18,6 +19,7 @@ type Options struct {
 	Quotas   bool
 	Once     bool // end when the target has caught up with an idle source, and verify
 	Force    bool // cut over despite differences, or without the source
+	Waivers  []Waiver
 
 	// Show receives the progress once a second, and each note once. Report receives the verification table. Both run on
 	// the caller's goroutine, and may be nil.
@@ -157,7 +159,7 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		m.transient = false
 		s, err := m.reconcile(ctx, m.Once && activity.quiet(began))
 		if first && err == nil {
-			err = nothingToMirror(s, m.Force)
+			err = nothingToMirror(s, m.Force || slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.kind == "topic" }))
 		}
 		if m.auditFetches.Swap(0) > 0 {
 			activity.progressed = time.Now()

@@ -26,6 +26,13 @@ func TestPlanSettingsKeepsInheritedValuesInDefaults(t *testing.T) {
 	}
 }
 
+func TestCutoverOutlivesItsOverride(t *testing.T) {
+	live := &topic{source: &side{}, target: &side{settings: settings{mirrorEnable: {value: "false"}}}, record: &topicRecord{CutoverEnds: []int64{5}}}
+	if live.classify(""); live.status != statusCutOver {
+		t.Errorf("status %d: %v", live.status, live.err)
+	}
+}
+
 func TestTranslatedSettings(t *testing.T) {
 	got := settings{
 		"delete.retention.ms": {"-1", true}, "max.compaction.lag.ms": {redpandaUnlimited, false}, "retention.ms": {"-1", true},

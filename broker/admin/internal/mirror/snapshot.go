@@ -271,7 +271,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	known := m.store.aclsOf(s.sourceCluster)
 	target, targetErr := m.target.describeACLs(ctx, nil)
 	source, err := m.source.describeACLs(ctx, nil)
-	if errors.Is(err, kerr.SecurityDisabled) {
+	if errors.Is(err, kerr.SecurityDisabled) || unsupported(err) {
 		return aclPlan{}, errNoAuthorizer
 	}
 	if err != nil {

@@ -43,8 +43,8 @@ type partitionLog struct {
 type side struct {
 	id       topicID
 	logs     []partitionLog // by partition index
-	settings settings
-	err      error // the topic or its settings could not be described
+	settings settings       // nil if the cluster does not serve DescribeConfigs
+	err      error          // the topic or its settings could not be described
 }
 
 type topicStatus int
@@ -81,7 +81,9 @@ func (t *topic) compacted() bool {
 // classify decides the status of a topic that is mirrored from the cluster with the given ID.
 func (t *topic) classify(sourceCluster string) {
 	switch {
-	case t.target != nil && t.target.settings.cutOver():
+	case t.target != nil && t.target.settings.cutOver(),
+		// A release without topic defaults forgets the cutover when a topic manager deletes its override.
+		t.record != nil && t.record.CutoverEnds != nil && t.target.settings[mirrorEnable].value == "false":
 		t.status = statusCutOver
 	case t.source == nil && t.target == nil:
 		t.fail(permanentf("topic %s does not exist on the source, or the principal lacks DESCRIBE on it", t.name))

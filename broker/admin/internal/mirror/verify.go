@@ -58,22 +58,37 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	}
 	v := &verification{snapshot: s}
 	e := m.gatherEvidence(ctx, s)
+	undeclared := Note // retention does not apply before the cutover
+	if m.cutover {
+		undeclared = Differs
+	}
 	for _, t := range s.topics {
 		if err := m.streams.errorOf(t); t.status == statusMirrored && permanent(err) {
 			t.fail(err) // it says why the target is behind
 		}
 		v.checks = append(v.checks, compareTopic(t, e, m.failback)...)
+		if t.status == statusMirrored && !m.failback {
+			v.checks = append(v.checks, compareOverrides(t, undeclared)...)
+		}
 	}
 	v.checks = append(v.checks, m.checkSelection(ctx, s)...)
+	var groups []*group
 	if len(s.with(statusMirrored)) > 0 {
-		v.checks = append(v.checks, m.checkGroups(ctx, s)...)
+		groups, err = m.observeGroups(ctx, s)
+		v.checks = append(v.checks, m.checkGroups(ctx, groups, err)...)
 	}
+	var acls aclPlan
 	if m.ACLs && len(s.with(statusCutOver)) < len(s.topics) {
-		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
+		acls, err = m.observeACLs(ctx, s)
+		v.checks = append(v.checks, compareACLs(acls, err)...)
+	}
+	if len(s.with(statusMirrored)) > 0 && !m.failback {
+		v.checks = append(v.checks, m.checkInstallation(ctx, s, groups, acls.revoked)...)
 	}
 	if m.Quotas && len(s.with(statusCutOver)) < len(s.topics) {
 		v.checks = append(v.checks, compareQuotas(m.observeQuotas(ctx, s))...)
 	}
+	waive(v.checks, m.Waivers)
 	return v, ctx.Err()
 }
 
@@ -111,8 +126,8 @@ func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Chec
 	return checks
 }
 
-func (m *mirror) checkGroups(ctx context.Context, s *snapshot) (checks []Check) {
-	groups, err := m.observeGroups(ctx, s)
+// checkGroups compares the result of observeGroups.
+func (m *mirror) checkGroups(ctx context.Context, groups []*group, err error) (checks []Check) {
 	if err == nil {
 		err = m.source.checkSeesAllGroups(ctx)
 	}

@@ -362,7 +362,7 @@ func revokedACLs(e *env) {
 	}
 
 	// Cleaning up the source after a cutover does not lock clients out of the target.
-	e.source.create("next")
+	e.source.grant(e.allow("alice", "ALL", "TOPIC", e.source.create("next")))
 	e.source.revoke(read("alice"))
 	e.must(e.once(o))
 	if !e.target.has(read("alice")) {
@@ -430,7 +430,9 @@ func missingPermissions(e *env) {
 
 	root.grant(topic("READ", secret), e.allow("mirror", "DESCRIBE", "GROUP", "*"))
 	e.target = e.restrictedTarget()
-	e.must(e.cutover(e.options()))
+	o := e.options()
+	o.Waive = []string{"access"} // only the mirror has permissions there
+	e.must(e.cutover(o))
 	e.target.wantCommitted("g", open, 5)
 }
 

@@ -1,0 +1,192 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// allowEveryone is the broker setting that opens the resources without ACLs. Kafka hides its value.
+const allowEveryone = "allow.everyone.if.no.acl.found"
+
+// resource is something that clients are authorized for.
+type resource struct {
+	kind kmsg.ACLResourceType
+	name string
+}
+
+func (r resource) String() string {
+	return strings.ReplaceAll(strings.ToLower(r.kind.String()), "_", "-") + "/" + r.name
+}
+
+// operations are those without which an application cannot use a resource.
+func (r resource) operations() []kmsg.ACLOperation {
+	switch r.kind {
+	case kmsg.ACLResourceTypeGroup:
+		return []kmsg.ACLOperation{kmsg.ACLOperationRead}
+	case kmsg.ACLResourceTypeTransactionalId:
+		return []kmsg.ACLOperation{kmsg.ACLOperationWrite}
+	}
+	return []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite}
+}
+
+// policy is what is known about how a cluster authorizes principals other than its superusers.
+type policy struct {
+	enforced bool
+	fallback string // the value of allowEveryone, or "" if it is unknown
+	literal  map[resource][]acl
+	patterns []acl           // prefixed and wildcard ACLs
+	mirrors  map[string]bool // principals that only run a mirror, and so prove nothing about applications
+}
+
+func newPolicy(acls map[acl]bool, fallback string) policy {
+	p := policy{enforced: true, fallback: fallback, literal: map[resource][]acl{}, mirrors: map[string]bool{}}
+	for a := range acls {
+		r := resource{a.Resource, a.Name}
+		if a.Pattern == kmsg.ACLResourcePatternTypePrefixed || a.Name == "*" {
+			p.patterns = append(p.patterns, a)
+		} else {
+			p.literal[r] = append(p.literal[r], a)
+		}
+		if r == (resource{kmsg.ACLResourceTypeTransactionalId, mirrorID}) && a.Principal != anyUser {
+			p.mirrors[a.Principal] = true
+		}
+	}
+	return p
+}
+
+const anyUser = "User:*"
+
+// rules are the ACLs that apply to one resource.
+type rules []acl
+
+func (p policy) rulesOf(r resource) rules {
+	all := slices.Clone(p.literal[r])
+	for _, a := range p.patterns {
+		if a.Resource == r.kind && (a.Pattern != kmsg.ACLResourcePatternTypePrefixed || strings.HasPrefix(r.name, a.Name)) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// grantee is a principal that connects from a host. Either may be a wildcard, which stands for one that no ACL names.
+type grantee struct{ principal, host string }
+
+func (g grantee) String() string {
+	if g.host == "*" {
+		return g.principal
+	}
+	return g.principal + " from " + g.host
+}
+
+func (all rules) allow(g grantee, op kmsg.ACLOperation) (allowed bool) {
+	for _, a := range all {
+		if (a.Principal == g.principal || a.Principal == anyUser) && (a.Host == g.host || a.Host == "*") &&
+			(a.Operation == op || a.Operation == kmsg.ACLOperationAll) {
+			if a.Permission == kmsg.ACLPermissionTypeDeny {
+				return false
+			}
+			allowed = true
+		}
+	}
+	return allowed
+}
+
+// grantees returns everyone whom rules may tell apart, except mirrors.
+func (all rules) grantees(mirrors map[string]bool) []grantee {
+	named, hosts := map[grantee]bool{}, map[string]bool{}
+	for _, a := range all {
+		if named[grantee{a.Principal, a.Host}] = true; a.Principal == anyUser {
+			hosts[a.Host] = true
+		}
+	}
+	for _, g := range slices.Collect(maps.Keys(named)) {
+		for host := range hosts {
+			named[grantee{g.principal, host}] = true
+		}
+	}
+	maps.DeleteFunc(named, func(g grantee, _ bool) bool { return mirrors[g.principal] })
+	return slices.SortedFunc(maps.Keys(named), func(a, b grantee) int { return strings.Compare(a.String(), b.String()) })
+}
+
+// accessComparison decides whether the applications of the source can use the target.
+type accessComparison struct {
+	source, target policy
+	samePrincipals bool     // ACLs are mirrored, so a principal has one name on both clusters
+	missingUsers   []string // SCRAM users of the source that the target lacks
+}
+
+// compare returns a row for each resource and user that would be locked out or exposed, and one row for the rest.
+func (c accessComparison) compare(resources []resource) (checks []Check) {
+	if !c.target.enforced {
+		return []Check{{"access", "*", "", "", OK, "the target does not authorize clients"}}
+	}
+	needed, usable := map[string]bool{}, 0 // principals that use the target
+	for _, r := range resources {
+		have := c.target.rulesOf(r)
+		for _, a := range have {
+			needed[a.Principal] = needed[a.Principal] || a.Permission == kmsg.ACLPermissionTypeAllow
+		}
+		open := len(have) == 0 && c.target.fallback == "true"
+		needed[anyUser] = needed[anyUser] || open
+		if check := c.compareResource(r, c.source.rulesOf(r), have, open); check.Result != OK {
+			checks = append(checks, check)
+		} else {
+			usable++
+		}
+	}
+	for _, user := range c.missingUsers {
+		if principal := "User:" + user; (needed[principal] || needed[anyUser]) && !c.source.mirrors[principal] {
+			checks = append(checks, Check{"access", "user/" + user, "present", "-", Differs,
+				"the user has no password on the target; create it with `streambus user create " + user + "`"})
+		}
+	}
+	n := fmt.Sprintf("resources=%d", usable)
+	return append(checks, Check{"access", "*", n, n, OK, ""})
+}
+
+// compareResource compares the source's rules, want, with the target's. open says that the target allows everyone.
+func (c accessComparison) compareResource(r resource, want, have rules, open bool) Check {
+	row := func(source, target, result, detail string) Check {
+		return Check{"access", r.String(), source, target, result, detail}
+	}
+	restricted := c.source.enforced && (len(want) > 0 || c.source.fallback == "false") // as far as ACLs tell
+	if open && restricted {
+		return row("restricted", "everyone", Differs, "every principal may use it on the target, which has no ACL for it and "+allowEveryone+"=true")
+	} else if open {
+		return row("", "", OK, "")
+	}
+	mirrors := maps.Clone(c.target.mirrors)
+	maps.Copy(mirrors, c.source.mirrors)
+	grantees := slices.Concat(want, have).grantees(mirrors)
+	var lost, unusable []string
+	for _, op := range r.operations() {
+		used, usable := !restricted, false
+		for _, g := range grantees {
+			before, after := want.allow(g, op), have.allow(g, op)
+			if used, usable = used || before, usable || after; before && !after && c.samePrincipals {
+				lost = append(lost, fmt.Sprintf("%s for %s", op, g))
+			}
+		}
+		if used && !usable {
+			unusable = append(unusable, op.String())
+		}
+	}
+	switch {
+	case len(lost) > 0:
+		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+abridge(lost, ", "))
+	case len(unusable) > 0 && restricted:
+		return row("allowed", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or "))
+	case len(unusable) > 0:
+		return row("no ACL", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or ")+
+			"; the source may allow that by "+allowEveryone+", IAM policies, roles or having no authorizer. "+
+			"Create ACLs with `streambus acl create`, or waive this check if only superusers need it")
+	case !restricted:
+		return row("no ACL", "restricted", Note, "only the principals in the target's ACLs may use it; the source may allow others")
+	}
+	return row("", "", OK, "")
+}
