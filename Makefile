@@ -178,6 +178,12 @@ benchmark-failover: build ## write unavailability when one broker of three is ki
 	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(KEPT) -name failover -- \
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
 
+.PHONY: benchmark-degraded
+benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, about 2 minutes; OTHER=path/streambus RECORD=1
+	@echo '== degraded: three brokers, one of them with a slow disk or a backlog; then full load on healthy disks'
+	$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -timeout 10m ./bench \
+		-args -degraded $(if $(OTHER),-degraded.other=$(abspath $(OTHER)))
+
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
 FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(2)' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
 

@@ -13,6 +13,7 @@
 //	BenchmarkConcurrent_Consumers   many consumer connections
 //	BenchmarkTLS_Produce, _Consume  TLS against plaintext
 //	BenchmarkReplication_Ack        acks=all latency of three replicas against one broker, with 2 ms commits
+//	BenchmarkDegraded_…             acks=all latency beside a slow disk or a catch-up; `make benchmark-degraded`
 //	BenchmarkShare_Kafka            a share group against Apache Kafka; `make benchmark-share`
 //	BenchmarkBroker_Idle            memory and CPU without clients
 //	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data

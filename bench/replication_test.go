@@ -33,19 +33,27 @@ func oneAtATime(b *testing.B, s *server) side {
 // startSlow starts a broker with a slow disk, which ends with the benchmark. settings receives its client address.
 func startSlow(b *testing.B, settings func(addr string) []string) *server {
 	b.Helper()
+	s, _ := startWithFault(b, program(b), slowDisk, settings)
+	return s
+}
+
+// startWithFault starts a broker that ends with the benchmark, and returns the connection that takes further failpoint
+// requests.
+func startWithFault(b *testing.B, program, fault string, settings func(addr string) []string) (*server, *os.File) {
+	b.Helper()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	check(b, err)
 	parent, child := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
 	b.Cleanup(func() { _, _ = parent.Close(), child.Close() })
-	_, err = parent.WriteString(slowDisk)
+	_, err = parent.WriteString(fault)
 	check(b, err)
 	return startDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
-		cmd, err := harness.StreamBus(program(b), append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
+		cmd, err := harness.StreamBus(program, append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
 		if err == nil {
 			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
 		}
 		return cmd, err
-	})
+	}), parent
 }
 
 // startSlowCluster starts three brokers with slow disks, and returns the leader of a partition that all three replicate.

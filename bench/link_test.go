@@ -1,0 +1,82 @@
+package bench
+
+import (
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+)
+
+// slowLink models a broker's incoming link, for the connections that it dials through proxy. They share one first-in,
+// first-out queue, which a bulk transfer keeps full, as TCP does with a router's. It drops no packets.
+type slowLink struct {
+	rate  int           // bytes per second
+	queue time.Duration // the delay of a full queue
+
+	mu        sync.Mutex
+	busyUntil time.Time
+}
+
+// enqueue returns when some bytes that arrive now leave the link.
+func (l *slowLink) enqueue(bytes int) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); l.busyUntil.Before(now) {
+		l.busyUntil = now
+	}
+	l.busyUntil = l.busyUntil.Add(time.Duration(bytes) * time.Second / time.Duration(l.rate))
+	return l.busyUntil
+}
+
+// proxy returns an address that leads to target until the benchmark ends. What target sends crosses the link.
+func (l *slowLink) proxy(b *testing.B, target string) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(b, err)
+	b.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go l.relay(near, target)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// relay serves one connection until either end closes it.
+func (l *slowLink) relay(near net.Conn, target string) {
+	defer near.Close()
+	far, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(far, near)
+		_ = far.Close()
+	}()
+	type packet struct {
+		data    []byte
+		departs time.Time
+	}
+	queued := make(chan packet, 1024)
+	go func() {
+		defer close(queued)
+		for {
+			data := make([]byte, 16<<10)
+			n, err := far.Read(data)
+			if err != nil {
+				return
+			}
+			departs := l.enqueue(n)
+			queued <- packet{data[:n], departs}
+			time.Sleep(time.Until(departs) - l.queue)
+		}
+	}()
+	for p := range queued {
+		time.Sleep(time.Until(p.departs))
+		_, _ = near.Write(p.data) // after an error, far is closed and the queue drains
+	}
+}
