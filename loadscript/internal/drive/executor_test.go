@@ -10,7 +10,6 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // under replaces the stages by an executor.
@@ -133,43 +132,6 @@ func TestNeverSteadyIsInvalid(t *testing.T) {
 	}
 }
 
-// The search finds any limit within its tolerance, in a logarithmic number of trials.
-func TestBisection(t *testing.T) {
-	t.Parallel()
-	for _, limit := range []float64{1.5, 900, 10_000, 10_001, 123_456, 5e8} {
-		b := bisection{start: 10_000, tolerance: 0.05}
-		for {
-			rate, ok := b.next()
-			if !ok {
-				break
-			}
-			b.record(rate, rate <= limit)
-		}
-		if b.low > limit || b.low < limit*0.95 || b.high <= limit {
-			t.Errorf("limit %v: found [%v, %v)", limit, b.low, b.high)
-		}
-		if most := int(math.Abs(math.Log2(limit/10_000))) + 8; b.trials > most {
-			t.Errorf("limit %v: %d probes, want %d at most", limit, b.trials, most)
-		}
-	}
-	b := bisection{start: 8, tolerance: 0.05} // every rate fails
-	for {
-		rate, ok := b.next()
-		if !ok {
-			break
-		}
-		b.record(rate, false)
-	}
-	if b.low != 0 || b.trials != 4 {
-		t.Errorf("%+v, want no rate that holds after 8, 4, 2 and 1", b)
-	}
-	b = bisection{start: plan.MaxRate, tolerance: 0.05} // every rate passes
-	b.record(plan.MaxRate, true)
-	if _, ok := b.next(); ok {
-		t.Error("there is no rate above the largest")
-	}
-}
-
 // The SLO imposes an artificial limit of 400 records a second.
 func TestFindMaxRate(t *testing.T) {
 	t.Parallel()
@@ -211,34 +173,5 @@ func TestFindMaxRateThatDoesNotExist(t *testing.T) {
 	sc := res.Scenarios[0]
 	if sc.MaxRate != 0 || len(sc.Probes) != 3 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {
 		t.Errorf("found %v, probes %+v; want none after 6, 3 and 1.5", sc.MaxRate, sc.Probes)
-	}
-}
-
-// find_max_rate claims the cluster's limit only if the lowest failing rate failed because of the cluster.
-func TestSearchCaveat(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		cluster, generator float64 // their limits
-		trials             int
-		want               string
-	}{
-		"the cluster's limit":                 {5000, 1e9, maxTrials, ""},
-		"the generator's limit":               {1e9, 5000, maxTrials, "loadscript reached its own limit"},
-		"the generator failed only far above": {5000, 7000, maxTrials, ""},
-		"interrupted":                         {5000, 1e9, 2, "the search ended before"},
-	} {
-		b := bisection{start: 1000, tolerance: 0.05}
-		var trials []report.Probe
-		for rate, ok := b.next(); ok && len(trials) < c.trials; rate, ok = b.next() {
-			p := report.Probe{Rate: rate, Pass: rate <= min(c.cluster, c.generator)}
-			if rate > c.generator {
-				p.GeneratorLimit = "CPU"
-			}
-			trials = append(trials, p)
-			b.record(rate, p.Pass)
-		}
-		if got := caveat(&b, trials); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
 	}
 }

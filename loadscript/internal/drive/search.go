@@ -7,61 +7,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
-)
-
-// bisection searches for the highest passing rate. It doubles the rate until one fails (or halves it until one passes),
-// then bisects until the bounds are within the tolerance.
-type bisection struct {
-	low, high float64 // the highest passing and the lowest failing rate; 0 if none yet
-	start     float64
-	tolerance float64 // fraction of high
-	trials    int
-}
-
-const (
-	// maxTrials ends a search with contradictory results. Doubling from 1/s to plan.MaxRate takes 30 trials, and 30
-	// more find any bound to one part in a billion.
-	maxTrials = 64
-	// minRate is the rate, in records per second, below which halving stops.
-	minRate = 1
-)
-
-// next returns the rate to try; ok is false when the search is over.
-func (b *bisection) next() (rate float64, ok bool) {
-	switch {
-	case b.trials >= maxTrials:
-		return 0, false
-	case b.low == 0 && b.high == 0:
-		return b.start, true
-	case b.high == 0:
-		return min(b.low*2, plan.MaxRate), b.low < plan.MaxRate
-	case b.low == 0:
-		return b.high / 2, b.high/2 >= minRate
-	default:
-		return (b.low + b.high) / 2, b.high-b.low > b.tolerance*b.high
-	}
-}
-
-// record records whether a rate passed.
-func (b *bisection) record(rate float64, passed bool) {
-	b.trials++
-	if passed {
-		b.low = max(b.low, rate)
-	} else if b.high == 0 || rate < b.high {
-		b.high = rate
-	}
-}
-
-// A rate beyond the capacity of the generator or the cluster leaves a backlog, which an SLO on errors alone would miss.
-// A trial therefore fails if draining takes longer than both catchUpFraction of its duration and minCatchUp.
-const (
-	catchUpFraction = 0.05
-	minCatchUp      = time.Second
 )
 
 // search is the find_max_rate executor.
@@ -99,10 +50,10 @@ func (x *search) run(ctx context.Context, result *report.Scenario) {
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
-	b := bisection{start: e.StartRate, tolerance: e.Tolerance}
+	b := maxrate.Bisection{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
 	for ctx.Err() == nil {
-		rate, ok := b.next()
+		rate, ok := b.Next()
 		if !ok {
 			break
 		}
@@ -114,8 +65,8 @@ func (x *search) run(ctx context.Context, result *report.Scenario) {
 			break
 		}
 		trials = append(trials, probe)
-		b.record(rate, probe.Pass)
-		if probe.Pass && rate == b.low || b.low == 0 {
+		b.Record(probe)
+		if probe.Pass && rate == b.Low || b.Low == 0 {
 			kept = m
 		}
 		if x.meter.monitor.IsAborted() {
@@ -128,29 +79,15 @@ func (x *search) run(ctx context.Context, result *report.Scenario) {
 		}
 	}
 	x.restore(kept)
-	if b.low > 0 {
+	if b.Low > 0 {
 		x.outcome.Notes = append(x.outcome.Notes,
 			fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
-				plan.FormatRate(b.low), len(trials)))
+				plan.FormatRate(b.Low), len(trials)))
 	}
-	result.Probes, result.MaxRate = trials, b.low
-	if b.low > 0 {
-		result.MaxRateCaveat = caveat(&b, trials)
+	result.Probes, result.MaxRate = trials, b.Low
+	if b.Low > 0 {
+		result.MaxRateCaveat = b.Caveat()
 	}
-}
-
-// caveat explains why the cluster may sustain more than the highest passing rate. It returns "" if the search ended at
-// the cluster's limit.
-func caveat(b *bisection, trials []report.Probe) string {
-	for _, p := range trials {
-		if p.Rate == b.high && p.GeneratorLimit != "" {
-			return fmt.Sprintf("loadscript reached its own limit at %s: %s", plan.FormatRate(p.Rate), p.GeneratorLimit)
-		}
-	}
-	if _, more := b.next(); more || b.high == 0 {
-		return "the search ended before it found the limit"
-	}
-	return ""
 }
 
 // warmUp runs the warm-up before the first trial.
@@ -198,16 +135,8 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))
 		}
 	}
-	if n := r.Totals.Dropped; n > 0 {
-		fail(plan.FormatCount(n) + " records could not be sent in time")
-	}
-	limit := max(time.Duration(float64(e.Hold)*catchUpFraction), minCatchUp)
-	if took := time.Duration(x.outcome.Drain.TookNs); took > limit {
-		fail(fmt.Sprintf("took %s to catch up after the load ended, more than %s", plan.FormatDuration(roundTime(took)),
-			plan.FormatDuration(limit)))
-	}
-	if !x.outcome.Drain.Converged {
-		fail("the cluster did not converge: " + x.outcome.Drain.Detail)
+	for _, text := range maxrate.Overload(&r, e.Hold) {
+		fail(text)
 	}
 	if limit := evaluator.GeneratorLimit(&r); limit != "" && !probe.Pass {
 		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
