@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -32,6 +33,28 @@ func (f *clusterFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.kafkaHome, "kafka-home", os.Getenv("KAFKA_HOME"),
 		"`directory` of Apache Kafka 4 or its jars, for --cluster kafka:3 (also KAFKA_HOME)")
 	flags.Lookup("kafka-home").DefValue = "" // keep the help independent of the environment
+}
+
+// addClusterFlags adds the flags of run and sweep that say which cluster to start, and how to use a cluster.
+func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&o.Streambus, "streambus", "", "`path` of the streambus binary for the embedded broker")
+	o.Cluster.add(flags)
+	flags.BoolVar(&o.NewTopics, "only-new-topics", false,
+		"exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
+	flags.DurationVar(&o.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
+	o.RegistryFlags.add(flags)
+}
+
+// ownCluster returns the options of the cluster that a run starts if it has no brokers.
+func (o *runOptions) ownCluster(p *plan.Plan) (cluster.Options, error) {
+	own, err := o.Cluster.options(p)
+	if err == nil && len(o.Brokers) > 0 && o.Cluster.cluster != "" {
+		err = usagef("--cluster %s and --brokers are mutually exclusive", o.Cluster.cluster)
+	}
+	if err == nil && len(o.Brokers) == 0 && own.Kind == cluster.StreamBus && runtime.GOOS != "linux" {
+		err = usagef("the embedded StreamBus broker requires Linux: use --brokers, or start Apache Kafka with --cluster kafka:1")
+	}
+	return own, err
 }
 
 // options returns the cluster options for a plan.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -162,12 +161,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
 	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
-	flags.StringVar(&opts.Streambus, "streambus", "", "`path` of the streambus binary for the embedded broker")
-	opts.Cluster.add(flags)
-	flags.BoolVar(&opts.NewTopics, "only-new-topics", false,
-		"exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
-	flags.DurationVar(&opts.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
-	opts.RegistryFlags.add(flags)
+	opts.addClusterFlags(flags)
 	part.add(flags)
 	secure.add(flags)
 	return cmd

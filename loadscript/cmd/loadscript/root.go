@@ -119,7 +119,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, err) })
 	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout),
-		newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
+		newSweep(stdout, stderr), newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
 		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout), which)
 	root.InitDefaultCompletionCmd("completion") // the argument is irrelevant: the subcommands already exist
 	for _, c := range root.Commands() {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"time"
 
@@ -64,13 +63,7 @@ func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 // measure runs the plan. If the results are nil, the run did not start and the code gives the reason. Otherwise the
 // code reflects only the streamed outputs, and the verdict is in the results.
 func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Results, plan.ExitCode) {
-	own, err := opts.Cluster.options(p)
-	if err == nil && len(opts.Brokers) > 0 && opts.Cluster.cluster != "" {
-		err = usagef("--cluster %s and --brokers are mutually exclusive", opts.Cluster.cluster)
-	}
-	if err == nil && len(opts.Brokers) == 0 && own.Kind == cluster.StreamBus && runtime.GOOS != "linux" {
-		err = usagef("the embedded StreamBus broker requires Linux: use --brokers, or start Apache Kafka with --cluster kafka:1")
-	}
+	own, err := opts.ownCluster(p)
 	if err != nil {
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig

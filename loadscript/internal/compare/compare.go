@@ -165,10 +165,10 @@ func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 		return row, false
 	}
 	if len(x) > 0 {
-		row.A = summarize(x)
+		row.A = Summarize(x)
 	}
 	if len(y) > 0 {
-		row.B = summarize(y)
+		row.B = Summarize(y)
 	}
 	if len(x) > 0 && len(y) > 0 && row.A.Median != 0 {
 		effect := row.B.Median/row.A.Median - 1

@@ -113,7 +113,7 @@ func TestNoChangeIsRarelySeen(t *testing.T) {
 				rows[i].A.Values = append(rows[i].A.Values, rnd.NormFloat64())
 				rows[i].B.Values = append(rows[i].B.Values, rnd.NormFloat64())
 			}
-			rows[i].A, rows[i].B = summarize(rows[i].A.Values), summarize(rows[i].B.Values)
+			rows[i].A, rows[i].B = Summarize(rows[i].A.Values), Summarize(rows[i].B.Values)
 		}
 		var p []float64
 		for i := range rows {
@@ -168,7 +168,7 @@ func TestTheSameMedianAndEverySecondRunSlow(t *testing.T) {
 		}
 		rows[0].A.Values, rows[0].B.Values = append(rows[0].A.Values, quick), append(rows[0].B.Values, slow)
 	}
-	rows[0].A, rows[0].B = summarize(rows[0].A.Values), summarize(rows[0].B.Values)
+	rows[0].A, rows[0].B = Summarize(rows[0].A.Values), Summarize(rows[0].B.Values)
 	testRows(rows, DefaultMargin)
 	if rows[0].Outcome != Noise || !strings.Contains(rows[0].finding(), "distributions differ, p=0.0") {
 		t.Errorf("%s: %s", rows[0].Outcome, rows[0].finding())

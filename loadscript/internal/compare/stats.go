@@ -20,7 +20,8 @@ type Summary struct {
 	Values []float64 `json:"values"` // in the order of the runs
 }
 
-func summarize(values []float64) Summary {
+// Summarize returns the median of one value per run.
+func Summarize(values []float64) Summary {
 	s := benchmath.AssumeNothing.Summary(benchmath.NewSample(slices.Clone(values), &benchmath.DefaultThresholds), 1-alpha)
 	out := Summary{N: len(values), Median: s.Center, Values: values}
 	if !math.IsInf(s.Lo, 0) && !math.IsInf(s.Hi, 0) {

@@ -70,10 +70,10 @@ func TestKolmogorovSmirnov(t *testing.T) {
 }
 
 func TestMedianHasAnIntervalFromSixRuns(t *testing.T) {
-	if s := summarize([]float64{5, 1, 3, 2, 4}); s.Median != 3 || s.Lo != nil || s.Values[0] != 5 {
+	if s := Summarize([]float64{5, 1, 3, 2, 4}); s.Median != 3 || s.Lo != nil || s.Values[0] != 5 {
 		t.Errorf("five runs: %+v", s)
 	}
-	s := summarize([]float64{6, 5, 1, 3, 2, 4})
+	s := Summarize([]float64{6, 5, 1, 3, 2, 4})
 	if s.Median != 3.5 || s.Lo == nil || *s.Lo != 1 || *s.Hi != 6 { // 1 - 2/2^6 = 97 %
 		t.Errorf("six runs: %+v", s)
 	}

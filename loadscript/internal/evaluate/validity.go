@@ -50,8 +50,10 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		return v
 	}
 	for _, f := range ev.generatorFindings(r) {
+		f.Generator = true
 		find(f)
 	}
+	v.GeneratorLimit = ev.GeneratorLimit(r)
 	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
 		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
 			fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)

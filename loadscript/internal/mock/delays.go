@@ -130,6 +130,22 @@ func (b *Broker) delay() {
 	})
 }
 
+// limitRate makes the broker a single queue that serves Options.Capacity records per second.
+func (b *Broker) limitRate() {
+	var idle time.Time // when the queue will be empty; kfake calls control functions serially
+	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		if now := time.Now(); idle.Before(now) {
+			idle = now
+		}
+		records := len(b.stamps(r.(*kmsg.ProduceRequest)))
+		idle = idle.Add(time.Duration(float64(records) / b.opts.Capacity * float64(time.Second)))
+		done := idle
+		b.offLoop(func() { b.sleep(time.Until(done)) })
+		return nil, nil, false
+	})
+}
+
 // offLoop runs f outside kfake's event loop, while the calling control function's request waits. If a wait starts at
 // the instant when the connection's previous one ends, kfake starts two racing waiters. The brief sleep prevents that:
 // always under synctest, and nearly always in real time, where the race is harmless.

@@ -56,6 +56,7 @@ type Options struct {
 	Network *Network      // nil listens on loopback
 
 	RebalanceDelay time.Duration // delays the first assignment, like Kafka's group.initial.rebalance.delay.ms
+	Capacity       float64       // records per second that the broker accepts; 0 is unlimited
 }
 
 func (o *Options) defaults() {
@@ -145,6 +146,9 @@ func Start(opts Options) (*Broker, error) {
 	}
 	if opts.RebalanceDelay > 0 {
 		b.delayAssignment()
+	}
+	if opts.Capacity > 0 {
+		b.limitRate()
 	}
 	if opts.Delays != nil {
 		b.delay()

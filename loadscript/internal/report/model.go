@@ -402,6 +402,8 @@ type Sink interface {
 type Validity struct {
 	Valid    bool      `json:"valid"`
 	Findings []Finding `json:"findings"`
+	// the limit that the generator reached, if any; max_in_flight is one that leaves the measurement valid
+	GeneratorLimit string `json:"generator_limit,omitempty"`
 }
 
 // Finding is the result of one validity check.
@@ -412,6 +414,8 @@ type Finding struct {
 	Pass     bool   `json:"pass"`
 	Warn     bool   `json:"warn,omitempty"` // passed with a warning; see Detail
 	Detail   string `json:"detail,omitempty"`
+
+	Generator bool `json:"generator,omitempty"` // the check is of the generator's own speed
 }
 
 // Second is one row of the time series. It ends at TNs and lasts WidthNs, normally one second. Its latencies cover the

@@ -1,0 +1,33 @@
+package drive
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+// All these clusters have the same address.
+func TestIdentify(t *testing.T) {
+	t.Parallel()
+	identify := func(opts ...kfake.Opt) (id Identity) {
+		bubble(t, func(t *testing.T) {
+			var err error
+			if id, err = Identify(t.Context(), options(fake(t, opts...), Options{})); err != nil || len(id.APIs) == 0 {
+				t.Fatalf("%+v, %v", id, err)
+			}
+		})
+		return id
+	}
+	first := identify()
+	if again := identify(); !reflect.DeepEqual(first, again) {
+		t.Errorf("%+v and %+v differ", first, again)
+	}
+	for name, change := range map[string]kfake.Opt{
+		"ID": kfake.ClusterID("other"), "setting": kfake.BrokerConfigs(map[string]string{"log.retention.ms": "1000"}),
+	} {
+		if reflect.DeepEqual(first, identify(change)) {
+			t.Errorf("another %s gives the same identity", name)
+		}
+	}
+}

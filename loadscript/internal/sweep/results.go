@@ -1,0 +1,262 @@
+package sweep
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/compare"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// File names in the sweep's directory.
+const (
+	PageFile  = "sweep.html"
+	ChartFile = "sweep.svg"
+	CSVFile   = "sweep.csv"
+)
+
+// RemoveResults removes the files that state the results of an earlier sweep in dir. It keeps the runs.
+func RemoveResults(dir string) error {
+	for _, name := range []string{PageFile, ChartFile, CSVFile} {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeFiles replaces each result file atomically.
+func (s *Sweep) writeFiles() error {
+	if err := os.MkdirAll(s.opts.Dir, 0o755); err != nil {
+		return err
+	}
+	for name, write := range map[string]func(io.Writer) error{PageFile: s.writePage, ChartFile: s.writeChart, CSVFile: s.writeCSV} {
+		var b bytes.Buffer
+		if err := write(&b); err != nil {
+			return err
+		}
+		temporary := filepath.Join(s.opts.Dir, "."+name)
+		if err := os.WriteFile(temporary, b.Bytes(), 0o644); err != nil {
+			return err
+		}
+		if err := os.Rename(temporary, filepath.Join(s.opts.Dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// row is a point as people read it.
+type row struct {
+	Offered, Achieved, P50, P99 string
+	Status                      Status
+	Detail                      string
+	Weak                        bool
+	Reports                     []string // of the runs
+}
+
+func (s *Sweep) row(p *point) row {
+	f, worst := p.figures(s.metric), p.worst()
+	r := row{Offered: report.FormatRate(p.rate), Achieved: "-", P50: "-", P99: "-", Status: worst.status, Detail: worst.detail, Weak: f.weak}
+	if f.achieved.N > 0 {
+		r.Achieved, r.P50, r.P99 = report.FormatRate(f.achieved.Median), showLatency(f.p50), showLatency(f.p99)
+	}
+	for _, run := range p.runs {
+		if run.dir != "" {
+			r.Reports = append(r.Reports, run.dir+"/"+report.PageFile)
+		}
+	}
+	return r
+}
+
+func showLatency(s compare.Summary) string {
+	shown := report.FormatLatency(int64(s.Median))
+	if s.Lo != nil {
+		shown += fmt.Sprintf(" (%s to %s)", report.FormatLatency(int64(*s.Lo)), report.FormatLatency(int64(*s.Hi)))
+	}
+	return shown
+}
+
+func (r row) summary() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s: achieved %s, p50 %s, p99 %s; %s", r.Status, r.Achieved, r.P50, r.P99, r.Detail), "; ")
+}
+
+// Class returns the row's CSS class.
+func (r row) Class() string {
+	switch r.Status {
+	case Passed:
+		return "ok"
+	case Generator, Missed:
+		return "warn"
+	}
+	return "bad"
+}
+
+// slo describes what a point must meet.
+func (s *Sweep) slo() string {
+	var all []string
+	for _, l := range s.lines {
+		list := []string{"the rate is sustained"}
+		for _, t := range l.thresholds() {
+			if m, _ := plan.LookupMetric(t.Metric); m.Unit == plan.UnitRate && len(l.SLO) == 0 {
+				t.Expr += " at " + plan.FormatRate(l.scenario().PeakRate()) + " (scaled)"
+			}
+			list = append(list, t.Expr)
+		}
+		all = append(all, strings.Join(list, ", "))
+	}
+	if all = slices.Compact(all); len(all) > 1 {
+		return "the script's thresholds, which differ between the variants"
+	}
+	return all[0]
+}
+
+// verdict returns the outcome in one word, and its meaning.
+func (s *Sweep) verdict() (word, meaning string) {
+	switch code := s.ExitCode(); {
+	case code == plan.ExitPass:
+		return "PASS", "every variant has a rate within the SLO, and no run failed"
+	case code == plan.ExitSignal:
+		return "PARTIAL", "the sweep was stopped, or is still running"
+	case code == plan.ExitThreshold:
+		return "FAIL", "a variant has no rate within the SLO, or a run had too many errors"
+	default:
+		return "FAIL", code.String()
+	}
+}
+
+// WriteText prints the points, the highest rates, the names of the files and the verdict.
+func (s *Sweep) WriteText(w io.Writer) error {
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 3, ' ', 0)
+	fmt.Fprintf(t, "\n%s\toffered\tachieved\tp50\tp99\tstatus\n", s.metric)
+	for _, l := range s.lines {
+		for _, p := range l.points {
+			r := s.row(p)
+			fmt.Fprintf(t, "  %s\t%s\t%s\t%s\t%s\t%s\n", l.Name, r.Offered, r.Achieved, r.P50, r.P99, r.Status)
+		}
+	}
+	fmt.Fprintf(t, "\nhighest rate within the SLO (%s)\n", s.slo())
+	for _, l := range s.lines {
+		f := l.finding(&s.opts)
+		fmt.Fprintf(t, "  %s\t%s\t%s\n", l.Name, f, f.note)
+	}
+	t.Flush() // to memory
+	word, meaning := s.verdict()
+	_, err := fmt.Fprintf(w, "%s\nreport   %s\nresults  %s, %s\n\n%s: %s\n", b.String(), filepath.Join(s.opts.Dir, PageFile),
+		filepath.Join(s.opts.Dir, CSVFile), ChartFile, word, meaning)
+	return err
+}
+
+// writeCSV writes one row per point. Unknown values are empty.
+func (s *Sweep) writeCSV(w io.Writer) error {
+	rows := [][]string{{"variant", "offered_rate", "achieved_rate", "latency", "p50_ms", "p50_low_ms", "p50_high_ms",
+		"p99_ms", "p99_low_ms", "p99_high_ms", "runs", "status", "highest", "detail", "directory"}}
+	ms := func(s compare.Summary) []string {
+		cells := make([]string, 3)
+		for i, ns := range []*float64{&s.Median, s.Lo, s.Hi} {
+			if s.N > 0 && ns != nil {
+				cells[i] = strconv.FormatFloat(*ns/1e6, 'f', -1, 64)
+			}
+		}
+		return cells
+	}
+	for _, l := range s.lines {
+		found := l.finding(&s.opts)
+		for _, p := range l.points {
+			f, rate, achieved, highest := p.figures(s.metric), strconv.FormatFloat(p.rate, 'f', -1, 64), "", ""
+			if f.achieved.N > 0 {
+				achieved = strconv.FormatFloat(f.achieved.Median, 'f', 1, 64)
+			}
+			if p == found.highest {
+				if highest = "yes"; found.atLeast {
+					highest = "at least"
+				}
+			}
+			rows = append(rows, slices.Concat([]string{textCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
+				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, textCell(p.worst().detail), l.dir + "/" + rate}))
+		}
+	}
+	return csv.NewWriter(w).WriteAll(rows)
+}
+
+// textCell keeps a spreadsheet from evaluating text as a formula.
+func textCell(s string) string {
+	if strings.IndexAny(strings.TrimSpace(s), "=+-@") == 0 {
+		return "'" + s
+	}
+	return s
+}
+
+var (
+	//go:embed assets/sweep.html
+	pageHTML string
+	//go:embed assets/sweep.css
+	pageCSS string
+)
+
+var pageTemplate = template.Must(template.New("sweep").Parse(pageHTML))
+
+// page is the template's data. html/template escapes the strings; the chart escapes its own.
+type page struct {
+	CSP, Title, Word, Meaning, Metric string
+	Style                             template.CSS
+	Chart                             template.HTML
+	Facts                             [][2]string
+	Shared                            bool
+	Variants                          []variantView
+}
+
+type variantView struct {
+	Name, Highest, Note string
+	Failed              bool
+	Rows                []row
+}
+
+func (s *Sweep) writePage(w io.Writer) error {
+	style, first := report.Style()+pageCSS, s.lines[0].Plan
+	p := page{Title: first.Script, Metric: s.metric, Style: template.CSS(style), Chart: template.HTML(s.chart()),
+		CSP: fmt.Sprintf("default-src 'none'; style-src %s %s; base-uri 'none'; form-action 'none'",
+			report.SourceHash(style), report.SourceHash(chartCSS)),
+		Facts: [][2]string{{"SLO", s.slo()}, {"Runs per point", strconv.Itoa(s.opts.Repeat)}}}
+	p.Word, p.Meaning = s.verdict()
+	var times []time.Time
+	for _, l := range s.lines {
+		f := l.finding(&s.opts)
+		v := variantView{Name: l.Name, Highest: f.String(), Note: f.note, Failed: f.code != plan.ExitPass}
+		for _, point := range l.points {
+			v.Rows = append(v.Rows, s.row(point))
+			for _, r := range point.runs {
+				if p.Shared = p.Shared || r.shared; !r.started.IsZero() {
+					times = append(times, r.started)
+				}
+			}
+		}
+		p.Variants = append(p.Variants, v)
+	}
+	if len(times) > 0 {
+		const layout = "2006-01-02 15:04 MST"
+		p.Facts = append(p.Facts, [2]string{"First run", slices.MinFunc(times, time.Time.Compare).Format(layout)},
+			[2]string{"Last run", slices.MaxFunc(times, time.Time.Compare).Format(layout)})
+	}
+	for _, param := range first.Params { // those that the command line gave to all variants
+		if param.Set && param.Name != "rate" && !slices.ContainsFunc(s.lines, func(l *line) bool { return !slices.Contains(l.Plan.Params, param) }) {
+			p.Facts = append(p.Facts, [2]string{"--" + param.Name, param.Value})
+		}
+	}
+	return pageTemplate.Execute(w, p)
+}
