@@ -227,6 +227,14 @@ benchmark-codecs: build ## CPU cost of validating compressed batches, against Ap
 	sh bench/peers/install.sh
 	$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
 
+.PHONY: benchmark-sweep
+benchmark-sweep: BENCHTIME ?= 20s
+benchmark-sweep: OUT ?= bin/benchmarks/sweep
+benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir
+	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs; settings are printed'
+	sh bench/peers/install.sh
+	bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -sweep '--out $(OUT) $(SWEEP)' kafka
+
 .PHONY: benchmark-rules
 benchmark-rules: BENCHTIME ?= 300ms
 benchmark-rules: COUNT ?= 5

@@ -15,6 +15,7 @@
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
+//	sweep.go       latency against throughput, drawn by `loadscript sweep`; it runs only if -loads names it
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
 //	bareserver.go  the baseline that adds the network to the device

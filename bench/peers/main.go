@@ -48,6 +48,7 @@ type plan struct {
 	baselineLoads []string
 	fill          bool
 	settleTime    time.Duration
+	sweepFlags    string // for loadscript sweep, separated by spaces
 }
 
 // shortLoads names the loads of short.go in -loads.
@@ -64,7 +65,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
-	loads := f.String("loads", strings.Join(all, ","), "loads to run; there is also "+codecsLoad)
+	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+codecsLoad+" and "+sweepLoad)
+	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --out and --rates")
 	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {
@@ -75,8 +77,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
 	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
-		if !slices.Contains(all, name) && name != codecsLoad {
-			return nil, fmt.Errorf("%s: no such load; want one of %s, %s", name, strings.Join(all, ", "), codecsLoad)
+		if !slices.Contains(all, name) && name != codecsLoad && name != sweepLoad {
+			return nil, fmt.Errorf("%s: no such load; want one of %s, %s, %s", name, strings.Join(all, ", "), codecsLoad, sweepLoad)
 		}
 	}
 	if slices.Contains(p.baselineLoads, historyLoad) || slices.Contains(p.baselineLoads, codecsLoad) {
@@ -146,6 +148,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	}
 	if err := s.stop(func(x *side) bool { return !x.sustained }); err != nil {
 		return err
+	}
+	if slices.Contains(p.loads, sweepLoad) {
+		if err := s.sweep(ctx, out); err != nil || len(p.loads) == 1 {
+			return err
+		}
 	}
 	if err := s.sustained(ctx); err != nil {
 		return err
