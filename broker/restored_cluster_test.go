@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/tools/testenv"
@@ -46,6 +47,13 @@ func TestRestoredClusterHonoursMinISR(t *testing.T) {
 			c.start(0)
 
 			wantNumbered(t, c.brokers[0].client(kgo.ConsumeTopics("t")), 0, 10)
+			const factor = "remote.restore.replication.factor" // which a topic manager neither sees nor removes
+			manager, topic := connect(t, c.brokers[0].addr), admin.Resource{Topic: "t"}
+			_, err = manager.AlterSettings(ctx, topic, nil, []string{factor}, false)
+			must(t, err)
+			if got, err := manager.Settings(ctx, topic, false, factor); err != nil || got[0].Value != "3" || got[0].Source != "DEFAULT_CONFIG" {
+				t.Errorf("the former replication factor: %v, %v", got, err)
+			}
 			once := c.brokers[0].client(kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
 			write := func() error { return once.ProduceSync(ctx, kgo.StringRecord("new")).FirstErr() }
 			if err := write(); !errors.Is(err, kerr.NotEnoughReplicas) {
