@@ -130,13 +130,17 @@ func (b *Broker) delay() {
 	})
 }
 
+// burst is how much unused capacity the broker keeps. A connection's requests arrive one by one, and the time between
+// them would otherwise lower the capacity on a busy machine.
+const burst = 20 * time.Millisecond
+
 // limitRate makes the broker a single queue that serves Options.Capacity records per second.
 func (b *Broker) limitRate() {
 	var idle time.Time // when the queue will be empty; kfake calls control functions serially
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
-		if now := time.Now(); idle.Before(now) {
-			idle = now
+		if earliest := time.Now().Add(-burst); idle.Before(earliest) {
+			idle = earliest
 		}
 		records := len(b.stamps(r.(*kmsg.ProduceRequest)))
 		idle = idle.Add(time.Duration(float64(records) / b.opts.Capacity * float64(time.Second)))
