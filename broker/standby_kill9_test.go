@@ -211,6 +211,9 @@ func TestStandbySwitches(t *testing.T) {
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500")
 		c.dirs = []string{testenv.MemDir(t), testenv.MemDir(t), testenv.MemDir(t)}
+		if seed&2 != 0 { // half of the seeds
+			c.sets = append(c.sets, "remote.storage.url="+testenv.MemDir(t), "remote.upload.interval.ms=1000", "log.local.retention.ms=1")
+		}
 		startAll(c)
 		s := newSite(t, c.seeds()...)
 		clusters[s] = c
