@@ -1,7 +1,7 @@
 """Tests of the plans that the scripts produce for --duration and other parameters."""
 
 def test_duration_is_the_length_of_the_run():
-    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "exactly_once", "partition", "rolling_restart", "disk_faults", "cross_region", "sizing", "compare"]:
+    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "exactly_once", "partition", "rolling_restart", "disk_faults", "autopilot", "cross_region", "sizing", "compare"]:
         for length in ["1m", "10m", "2h"]:
             assert.eq(plan(script + ".star", duration = length).duration, dur(length))
 
@@ -20,7 +20,7 @@ def test_a_spike_shrinks_with_a_short_run():
     assert.eq(plan("spike.star", duration = "5s", spike_duration = "1.25s").duration, dur("5s"))
 
 def test_faults_begin_within_the_run():
-    for script in ["failover", "consumer_group", "partition", "disk_faults", "cross_region"]:
+    for script in ["failover", "consumer_group", "partition", "disk_faults", "autopilot", "cross_region"]:
         for length in ["20s", "5m"]:
             p = plan(script + ".star", duration = length)
             assert.true(len(p.fault_times) > 1, msg = script + " has too few faults")

@@ -30,6 +30,7 @@ var short = map[string]string{
 	"partition":       "--duration 10s --rate 300",
 	"rolling_restart": "--duration 15s --rate 300",
 	"disk_faults":     "--duration 20s --rate 300",
+	"autopilot":       "--duration 15s --rate 200",
 	"cross_region":    "--duration 6s --rate 300",
 	"sizing":          "--duration 10s --small 200/s --medium 500/s --large 1k/s --producers 2 --consumers 2",
 	"compare":         "--duration 4s --rounds 2 --rate 300",

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -60,9 +61,14 @@ func (o *runOptions) ownCluster(p *plan.Plan) (cluster.Options, error) {
 // options returns the cluster options for a plan.
 func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 	o := cluster.Options{Kind: cluster.StreamBus, Nodes: 1, KafkaHome: f.kafkaHome}
+	var delay time.Duration
 	for i := range p.Scenarios {
 		if l := p.Scenarios[i].Cluster; l != nil {
 			o.Nodes = max(o.Nodes, l.Brokers)
+			if l.AutopilotDelay > 0 && (delay == 0 || l.AutopilotDelay < delay) {
+				delay = l.AutopilotDelay
+				o.Config = []string{fmt.Sprint("autopilot.delay.ms=", max(delay, time.Second).Milliseconds())}
+			}
 		}
 		o.Links = o.Links || fault.NeedsLinks(p.Scenarios[i].Faults)
 		o.Failpoints = o.Failpoints || fault.NeedsFailpoints(p.Scenarios[i].Faults)
@@ -81,6 +87,9 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 	switch kind {
 	case "local", cluster.StreamBus:
 	case cluster.Kafka:
+		if delay > 0 {
+			return o, usagef("--cluster %s: the script sets autopilot_delay, and Apache Kafka has no autopilot", f.cluster)
+		}
 		o.Kind, o.Failpoints = cluster.Kafka, false // Kafka has none; CheckOn rejects faults that need them
 	default:
 		return o, usagef("--cluster %s: want local, local:3 or kafka:3", f.cluster)

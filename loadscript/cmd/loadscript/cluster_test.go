@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -34,6 +35,14 @@ func TestClusterFlag(t *testing.T) {
 		if o, err := (&clusterFlags{cluster: text}).options(three); err != nil || o.Nodes != 3 {
 			t.Errorf("--cluster %q: %+v, %v: the script asks for three", text, o, err)
 		}
+	}
+	healing := &plan.Plan{Scenarios: []plan.Scenario{
+		{Cluster: &plan.Local{Brokers: 5, AutopilotDelay: 10 * time.Second}}, {Cluster: &plan.Local{Brokers: 5, AutopilotDelay: time.Minute}}}}
+	if o, err := (&clusterFlags{}).options(healing); err != nil || strings.Join(o.Config, " ") != "autopilot.delay.ms=10000" {
+		t.Errorf("%+v, %v: want the shortest autopilot_delay", o, err)
+	}
+	if _, err := (&clusterFlags{cluster: "kafka"}).options(healing); err == nil {
+		t.Error("autopilot_delay is ignored for Apache Kafka")
 	}
 	p := &plan.Plan{Scenarios: []plan.Scenario{{}, {Faults: []plan.Fault{{Kind: "latency"}}}}}
 	if o, err := (&clusterFlags{cluster: "kafka:3"}).options(p); err != nil || !o.Links {

@@ -47,7 +47,11 @@ func scaleCluster(p *plan.Plan, set script.Setting) error {
 	}
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
-		s.Cluster = &plan.Local{Brokers: n, Pos: s.Pos}
+		scaled := plan.Local{Brokers: n, Pos: s.Pos}
+		if s.Cluster != nil {
+			scaled.AutopilotDelay = s.Cluster.AutopilotDelay
+		}
+		s.Cluster = &scaled
 	}
 	return nil
 }

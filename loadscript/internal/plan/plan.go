@@ -335,6 +335,8 @@ type Executor struct {
 type Local struct {
 	Pos     Pos `json:"pos"`
 	Brokers int `json:"brokers"`
+
+	AutopilotDelay time.Duration `json:"autopilot_delay_ns,omitempty"` // 0: the broker's default
 }
 
 // Fault is one injected fault, or a recurring one if Every is set. At counts from the start of the stages.

@@ -222,5 +222,5 @@ func buildSteady(c *call) (any, error) {
 }
 
 func buildLocal(c *call) (any, error) {
-	return &plan.Local{Pos: c.pos, Brokers: arg[int](c, "brokers")}, nil
+	return &plan.Local{Pos: c.pos, Brokers: arg[int](c, "brokers"), AutopilotDelay: time.Duration(arg[units.Dur](c, "autopilot_delay"))}, nil
 }

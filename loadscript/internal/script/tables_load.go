@@ -177,6 +177,9 @@ var executorTables = []*Builtin{
 			"The brokers are StreamBus, or Apache Kafka with `loadscript run --cluster kafka:3`.",
 		Example: `cluster = local(brokers = 3)`,
 		Params: []Param{{Name: "brokers", Type: intRange(1, plan.MaxLocalBrokers), Default: starlark.MakeInt(1),
-			Doc: "number of brokers", Example: "3"}},
+			Doc: "number of brokers", Example: "3"},
+			{Name: "autopilot_delay", Type: optional(typeDuration), Default: starlark.None, Example: `"10s"`,
+				Doc: "StreamBus's autopilot.delay.ms, at least 1 s: how long a broker is down before its replicas are replaced. " +
+					"Scenarios share the shortest; None: 15 minutes"}},
 	},
 }
