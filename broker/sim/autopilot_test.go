@@ -225,6 +225,11 @@ func (w *world) finishAutopilot() {
 	n.keepDown = false
 	n.start()
 	w.awaitNoMoves()
+	if w.chance(3) {
+		w.crowdDisks()
+		w.awaitNoMoves()
+		return
+	}
 
 	short := func(n *node) bool {
 		return 3*w.newest.ReplicasOn(n.id)*len(w.nodes) < 2*w.limits.partitions*w.limits.replicas
@@ -243,6 +248,16 @@ func (w *world) finishAutopilot() {
 		w.failf("V57: a rolling restart has moved %d partitions", w.fleet.moves-moves)
 	}
 	w.cover(rollingQuiet, true)
+}
+
+// crowdDisks shrinks the disks until one is full, and any other would be with one more replica.
+func (w *world) crowdDisks() {
+	full := w.newest.ByID.Get(w.topic).Replicas[0].Leader
+	for id, d := range w.disks(w.nodes[0].p) {
+		if w.fleet.disks[id-1] = max(d.Used/84*100, gib); id == full {
+			w.fleet.disks[id-1] = d.Used
+		}
+	}
 }
 
 // canReplace reports whether one of a broker's replicas has an obvious place: in the same rack, with room to spare.

@@ -181,7 +181,7 @@ var plantedLayout = []bug{
 	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.Cordoned(b.ID),", ""}}},
 }
 
-// plantedAutopilot break A1 to A6, in that order, and the delay.
+// plantedAutopilot break A1 to A6, in that order.
 var plantedAutopilot = []bug{
 	{"healing gives up a rack", []edit{{"broker/internal/cluster/placement/goals.go", "case lastInRack && there > 0:", "case lastInRack && false:"}}},
 	{"a partition without a leader is reassigned", []edit{
@@ -189,12 +189,9 @@ var plantedAutopilot = []bug{
 	{"a dead replica is removed before its replacement is in sync", []edit{{reassign, "minus(brokers, original), minus(original, brokers)",
 		"minus(brokers, original), slices.DeleteFunc(minus(original, brokers), func(b int32) bool { return !c.alive(b) })"}}},
 	{"healing starts while half of the brokers are down", []edit{{autopilotCore, "down > 0 && 2*down >= holders", "down > 0 && down >= holders"}}},
-	{"balancing replaces a reassignment in progress", []edit{
-		{autopilotPlan, "case d.changes(n) || m != nil:", "case d.changes(n):"},
-		{autopilotPlan, "return minus(s.at.Brokers, s.at.ISR)", "return nil"}}},
+	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "case lasted(since, s.Delay, o.Now):", "case lasted(since, 0, o.Now):"}}},
 	{"replicas leave a full disk for one that they fill", []edit{{autopilotCore, "b.Total, b.Used, b.Reserve, b.Other = d.Total, d.Used, d.Reserve, d.Other",
 		"if d.Used > d.Total/100*85 {\nb.Total, b.Used = d.Total, d.Used\n}"}}},
-	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "case lasted(since, s.Delay, o.Now):", "case lasted(since, 0, o.Now):"}}},
 }
 
 // plantedAdmin are bugs that admin operations reveal.

@@ -317,9 +317,9 @@ func TestAutopilot(t *testing.T) {
 			c.run(past)
 			c.wantReplicas(4, 12, 12)
 		},
-		"a cordoned or silent broker looks underused, and receives nothing (AutoMQ 1120)": func(t *testing.T) {
+		"a demoted or silent broker looks underused, and receives nothing (AutoMQ 1120)": func(t *testing.T) {
 			c := newPiloted(t, "aaaaaa").topic("t", 12, 1, 2, 3).topic("u", 12, 1, 2, 4)
-			c.do([]meta.Change{meta.SetBrokerSettings(5, map[string]string{meta.CordonSetting: "*"})}, nil)
+			c.do(c.image.SetDemotion(5, meta.ManualDemotion), nil)
 			c.silent = 6
 			c.fence(4)
 			c.run(3 * testDelay)
