@@ -92,8 +92,8 @@ groups:
         expr: streambus_damaged_stretches > 0 or streambus_partitions_offline > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has corrupt records, which it does not serve"
-          do: "The broker repairs them from another replica or the bucket. If the alert persists, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
+          summary: "{{ $labels.instance }} has corrupt records or an offline replica, which it does not serve"
+          do: "Its /readyz has the cause. For replica_needs_space, free disk space or reassign the partition; for files_exhausted, raise the limit. The broker repairs corrupt records from another replica or the bucket. If they persist, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
 
       - alert: StreamBusReplicasDiffer
         expr: streambus_partitions_divergent > 0
