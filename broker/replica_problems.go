@@ -26,7 +26,7 @@ const replacementGrace = 30 * time.Second
 
 // stuckReplicas counts the replicas outside the ISR that are not catching up, and so do not keep a broker from being ready.
 func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) int {
-	stuck := slices.Concat(conflicts, b.NoRoom)
+	stuck := slices.Concat(conflicts, b.NoRoom, b.LeaderUnreadable)
 	if uptime >= replacementGrace {
 		stuck = append(stuck, b.Corrupt...)
 	}
@@ -42,6 +42,10 @@ func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 	if len(b.NoRoom) > 0 {
 		all = append(all, problem.Problem{Code: "replica_needs_space", Message: "the replicas of " + abbreviate(b.NoRoom) +
 			" must be copied again, and stay out of the ISR until the disk has room for both copies; free some space, or reassign them"})
+	}
+	if len(b.LeaderUnreadable) > 0 {
+		all = append(all, problem.Problem{Code: "leader_unreadable", Message: "the replicas of " + abbreviate(b.LeaderUnreadable) +
+			" stay out of the ISR, because their leaders cannot read the next records; the leaders' logs have the cause and the fix"})
 	}
 	return all
 }

@@ -285,6 +285,8 @@ func (r *replica) UpdateLogStart(_ batch.Epoch, at batch.Offset) {
 	}
 }
 
+func (r *replica) SetLeaderUnreadable(batch.Epoch, bool) bool { return false } // only health reads it
+
 func (r *replica) AwaitFlush(end batch.Offset) bool {
 	if r.Err() != nil || r.log.flushed >= end {
 		return false

@@ -44,6 +44,21 @@ func (f Follower) MarkStale(required batch.Offset) error {
 	return err
 }
 
+// SetLeaderUnreadable records whether the leader of an epoch keeps failing to read what this replica needs next.
+func (f Follower) SetLeaderUnreadable(epoch batch.Epoch, unreadable bool) (changed bool) {
+	if !unreadable {
+		return f.unreadableIn.Swap(nil) != nil
+	}
+	old := f.unreadableIn.Swap(&epoch)
+	return old == nil || *old != epoch
+}
+
+// LeaderUnreadable reports what Follower.SetLeaderUnreadable has recorded for the current leader epoch.
+func (p *Partition) LeaderUnreadable() bool {
+	epoch := p.unreadableIn.Load()
+	return epoch != nil && *epoch == p.Role().Epoch
+}
+
 // Receive is the function Receive for this replica. The engine borrows the batches' memory, with one reference to buf
 // for each batch. If buf is nil, the caller must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {

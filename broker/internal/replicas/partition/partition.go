@@ -20,6 +20,8 @@ type Partition struct {
 
 	remoteStart func() (batch.Offset, bool) // see SetRemoteStart; may be nil
 
+	unreadableIn atomic.Pointer[batch.Epoch] // see Follower.SetLeaderUnreadable
+
 	Traffic       Traffic
 	verifications verifications
 	gate          appendGate

@@ -69,6 +69,7 @@ type Replica interface {
 	BeginInitialSync(epoch batch.Epoch) error
 	Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error
 	MarkStale(required batch.Offset) error
+	SetLeaderUnreadable(epoch batch.Epoch, unreadable bool) (changed bool)
 }
 
 // Core decides what a follower fetches from one leader in one Lane, and what it does with the responses. It has no
@@ -105,6 +106,7 @@ type replica struct {
 	backlog         batch.Offset  // the high watermark of the first response with records; 0 before that
 	lastErr         error         // the error behind its backoff
 	full            bool          // the last response failed for lack of disk space or file descriptors
+	unreadableSince time.Time     // since when every response has been a storage error; zero otherwise
 	notReadyBackoff time.Duration // the last backoff for errLeaderNotReady
 	removed         bool
 	start           batch.Offset // the log start offset last reported to the leader

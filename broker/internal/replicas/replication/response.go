@@ -63,6 +63,7 @@ func (c *Core) rewind(now time.Time, r *replica) {
 
 // handlePartition applies one partition's records, high watermark and log start offset.
 func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition, buf partition.Buffer) {
+	c.trackStorageErrors(now, r, epoch, in.ErrorCode == wire.CodeKafkaStorageError)
 	err := c.receive(now, r, epoch, in, buf)
 	if errors.Is(err, engine.ErrFull) { // deleting what the leader has deleted may be the only way to free space
 		r.UpdateLogStart(epoch, batch.Offset(in.LogStartOffset))

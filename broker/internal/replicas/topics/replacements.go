@@ -23,8 +23,9 @@ func (m *Manager) Replacements() (all []control.Partition) {
 
 // Blocked names the local followers that are outside the ISR for another reason than lag. The lists are sorted.
 type Blocked struct {
-	Corrupt []string // they wait for a repair, or for a leader that has verified its own log
-	NoRoom  []string // they must start over, and wait for disk space
+	Corrupt          []string // they wait for a repair, or for a leader that has verified its own log
+	NoRoom           []string // they must start over, and wait for disk space
+	LeaderUnreadable []string // their leaders cannot read the records that they need next
 }
 
 // Blocked omits the replicas that a reassignment is adding.
@@ -38,10 +39,13 @@ func (m *Manager) Blocked() (b Blocked) {
 				b.NoRoom = append(b.NoRoom, logName(t.Name, n))
 			case t.Corrupt(n), s.p != nil && hasCorruptRecords(s.p):
 				b.Corrupt = append(b.Corrupt, logName(t.Name, n))
+			case s.p != nil && s.p.LeaderUnreadable():
+				b.LeaderUnreadable = append(b.LeaderUnreadable, logName(t.Name, n))
 			}
 		}
 	}
 	slices.Sort(b.Corrupt)
 	slices.Sort(b.NoRoom)
+	slices.Sort(b.LeaderUnreadable)
 	return b
 }
