@@ -29,7 +29,8 @@ type oldCopy struct {
 
 func oldCopyKey(sibling string) stateKey { return stateKey{Kind: kindOldCopy, Name: sibling} }
 
-// siblingName fits into the 249 characters of a topic name.
+// siblingName fits into the 249 characters of a topic name. Brokers know this format: they do not auto-create a topic that
+// has a sibling.
 func siblingName(topic string, id topicID) string {
 	return fmt.Sprintf("%s%.200s.%s", oldCopyPrefix, topic, id)
 }

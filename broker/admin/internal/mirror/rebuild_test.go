@@ -12,6 +12,9 @@ func TestSiblingName(t *testing.T) {
 	if len(name) > 249 || (selection{"*"}).includes(name) || name == siblingName(strings.Repeat("x", 249), topicID{2}) {
 		t.Error(name)
 	}
+	if want := "__streambus_mirror_old." + strings.Repeat("x", 200) + ".AQAAAAAAAAAAAAAAAAAAAA"; name != want {
+		t.Errorf("brokers would not recognize %s", name)
+	}
 }
 
 // An old copy is deleted only when nothing suggests that it has records of its own.

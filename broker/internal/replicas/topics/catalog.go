@@ -96,6 +96,16 @@ func (c *Catalog) All() []*Topic {
 	return slices.SortedFunc(c.view.Load().byName.Values(), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 }
 
+// ContainsFunc reports whether any topic satisfies f. Unlike All, it does not sort.
+func (c *Catalog) ContainsFunc(f func(*Topic) bool) bool {
+	for t := range c.view.Load().byName.Values() {
+		if f(t) {
+			return true
+		}
+	}
+	return false
+}
+
 // Offline counts the offline partitions. It takes no lock.
 func (c *Catalog) Offline() (n int) {
 	for t := range c.view.Load().byName.Values() {

@@ -166,6 +166,9 @@ func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.Metad
 	if err == nil && (!mayCreate || !r.s.AutoCreate) || *in.Name == topics.OffsetsTopic || *in.Name == topics.TransactionsTopic {
 		err = noTopic(*in.Name)
 	}
+	if err == nil && r.s.mirrorRebuilds(*in.Name) {
+		err = noTopic(*in.Name)
+	}
 	if err != nil {
 		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(err))
 	}
