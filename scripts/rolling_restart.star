@@ -12,7 +12,7 @@ producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 3, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
 nodes = param("nodes", 3, help = "number of brokers to start")
-brokers = param("brokers", "", help = "not supported: this script can restart only brokers that the run starts")
+brokers = param("brokers", "", help = "host:port of your own cluster, whose --nodes brokers a --hook restarts; see also drill.star")
 
 replicas = min(nodes, 3)
 orders = topic("loadscript-rolling", partitions = partitions, replication = replicas, min_insync = max(1, replicas - 1))

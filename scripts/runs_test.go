@@ -40,6 +40,9 @@ var short = map[string]string{
 func TestShortRuns(t *testing.T) {
 	t.Parallel()
 	for _, name := range all(t) {
+		if name == "drill" {
+			continue // it needs a cluster that something else restarts: see TestDrillOnStreamBus in loadscript/cmd/loadscript
+		}
 		flags, ok := short[name]
 		if !ok {
 			t.Errorf("%s has no short form here", name)

@@ -104,7 +104,7 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 		// --brokers overrides local(…).
 		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control",
 			MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds, Unmeasured: "broker.",
-			Hint: "loadscript run --cluster local:3 …"}
+			Hint: "loadscript run --cluster local:3 …; for kill and restart, --hook also works"}
 	}
 	a := plan.Capabilities{
 		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes,

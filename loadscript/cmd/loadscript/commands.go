@@ -131,6 +131,10 @@ Parameters that the script declares with param() become flags; ` + "`loadscript 
 --duration and --nodes work with every script: if it does not declare them, all rates and times scale proportionally.
 Without a script, --topic, --rate, --duration and --size define a constant load (` + "`loadscript run @std/load.star --help`" + `).
 
+Every run reports the incidents that it observes: brokers that go down, shrinking ISRs and leader changes. To cause them
+on your own cluster, give --hook or --while. Hooks apply the script's kill and restart faults; if it has no faults, they
+restart every broker in turn. A broker that a hook has stopped is started again however the run ends.
+
 The first interrupt stops the load and still writes the report (exit code 105); a second one exits immediately.
 Exit codes: 0 passed, 99 threshold failed, 96 invariant violated, 95 invalid measurement, 94 cluster unreachable,
 104 invalid flags, 105 stopped by a signal, 107 script error.`
@@ -143,6 +147,8 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run scripts/spike.star --duration 2m --rate 5k/s --spike-rate 50k/s
   loadscript run scripts/spike.star --brokers host1:9092,host2:9092 --out results/today
   loadscript run scripts/spike.star --command-config client.properties
+  loadscript run drill.star --brokers host1:9092 --hook restart='kubectl delete pod "kafka-$BROKER_ID"'
+  loadscript run drill.star --brokers host1:9092 --while ./upgrade.sh
   loadscript run scripts/latency.star --ab base=./old,cand=bin/streambus
   loadscript run scripts/failover.star --nodes 3
   loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.4.0
@@ -162,6 +168,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
 	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
 	opts.addClusterFlags(flags)
+	opts.Drill.add(flags)
 	part.add(flags)
 	secure.add(flags)
 	return cmd
@@ -198,6 +205,9 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 		return err
 	}
 	if opts.Segment, opts.RunID, err = part.read(cmd.Flags(), l.plan, l.brokers, repeats); err != nil {
+		return err
+	}
+	if err := opts.Drill.check(cmd.Flags(), l.plan, l.brokers); err != nil {
 		return err
 	}
 	if cmd.Flags().Changed("seed") {
@@ -343,7 +353,7 @@ func writeJSON(w io.Writer, v any) error {
 }
 
 func newPlan(stdout, stderr io.Writer) *cobra.Command {
-	f, secure := &scriptFlags{}, &securityFlags{}
+	f, secure, commands := &scriptFlags{}, &securityFlags{}, &drillFlags{}
 	var asJSON bool
 	var width int
 	cmd := scriptCommand("plan SCRIPT [flags]", "Preview a script's load without running it",
@@ -362,6 +372,9 @@ read-only, which of the plan's topics and consumer groups are already in use and
 			if err != nil {
 				return err
 			}
+			if err := commands.check(cmd.Flags(), l.plan, l.brokers); err != nil {
+				return err
+			}
 			if asJSON {
 				return writeJSON(stdout, l.plan)
 			}
@@ -371,12 +384,17 @@ read-only, which of the plan's topics and consumer groups are already in use and
 			}
 			f.files.outcomes(stderr)
 			client.WarnUnused(cmd.ErrOrStderr(), secure.mechanism, secure.tokenFile)
-			if err := l.plan.Chart(stdout, chartWidth(stdout, width)); err != nil || len(l.brokers) == 0 {
+			if err := l.plan.Chart(stdout, chartWidth(stdout, width)); err != nil {
 				return err
+			}
+			commands.describe(stdout)
+			if len(l.brokers) == 0 {
+				return nil
 			}
 			return survey(cmd.Context(), stdout, l, security)
 		})
 	secure.add(cmd.Flags())
+	commands.add(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the plan as JSON")
 	cmd.Flags().IntVar(&width, "width", 0, "chart width in `columns` (default: the terminal width, or 100)")
 	return cmd

@@ -41,6 +41,7 @@ type runOptions struct {
 	RunID      uint64                  // --run-id; 0: a random one
 	Registry   *schema.Registry        // from RegistryFlags; nil: none
 	Cluster    clusterFlags            // what to start when Brokers is empty
+	Drill      drillFlags              // commands that disrupt the cluster
 	Streambus  string                  // streambus binary for the embedded cluster; empty = search for it
 	Stdout     io.Writer
 	Stderr     io.Writer
@@ -68,7 +69,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
-	if problems := p.CheckOn(capabilities(opts.Brokers, own)); len(problems) > 0 {
+	if problems := p.CheckOn(opts.Drill.extend(capabilities(opts.Brokers, own))); len(problems) > 0 {
 		diagnostics(problems).Print(opts.Stderr)
 		return nil, plan.ExitScript
 	}
@@ -123,6 +124,12 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		defer c.Stop()
 		useCluster(c, &options)
 	}
+	closeLog, err := opts.Drill.use(&options, opts.Out)
+	if err != nil {
+		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+		return nil, plan.ExitConfig
+	}
+	defer closeLog()
 	describe := func(res *report.Results) {
 		res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
 		res.ClientProperties = opts.Properties

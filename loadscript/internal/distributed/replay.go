@@ -180,8 +180,8 @@ func (g *merger) beginOnce() {
 	}
 }
 
-// addFault records a fault. All segments inject the same faults at the same times, so the first segment's events stand
-// for all. From other segments only failures are added.
+// addFault records a fault or an incident. All segments inject the same faults and observe the same cluster, so the
+// first segment's events stand for all. From other segments only failures are added.
 func (g *merger) addFault(segment int, e report.Event) {
 	g.beginOnce()
 	timeline := g.timeline
@@ -192,7 +192,7 @@ func (g *merger) addFault(segment int, e report.Event) {
 		e.Name += fmt.Sprintf(" in segment %d", segment+1)
 	}
 	for i, begun := range timeline.Faults() {
-		if begun.TNs == e.TNs && begun.Name == e.Name && begun.Target == e.Target {
+		if e.Replaces(begun) {
 			timeline.End(i, e)
 			return
 		}

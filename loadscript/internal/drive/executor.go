@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
@@ -24,6 +25,7 @@ type executor struct {
 	meter    *meter
 	timeline *measure.Timeline
 	outcome  *evaluate.Outcome
+	end      *atomic.Int64 // of an open-ended last stage, as in pace.Pacer; nil without one
 }
 
 // newExecutor requires that the scenario's clients are open.
@@ -38,14 +40,18 @@ func newExecutor(s *scenario) *executor {
 func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.Duration) {
 	sc := &plan.Scenario{Stages: stages, Arrivals: o.plan.Arrivals, Seed: o.plan.Seed}
 	end := begin + sc.Duration()
-	o.runShards(ctx, end, func(ctx context.Context, sh *shard) pace.Counts {
+	atLeast := end
+	if o.end != nil {
+		atLeast = 0
+	}
+	o.runShards(ctx, atLeast, func(ctx context.Context, sh *shard) pace.Counts {
 		clock, done := o.pacerClock()
 		defer done()
 		own := *sc
 		own.Stages = o.plan.FlowStages(sh.number, stages)
 		p := pace.Pacer{
 			Clock: clock, Schedule: pace.NewSchedule(&own, sh.stripe), Begin: begin, LateLimit: o.opts.LateLimit,
-			Deadline: end + o.plan.Drain,
+			Deadline: end + o.plan.Drain, End: o.end,
 		}
 		return p.Run(ctx, sh)
 	})

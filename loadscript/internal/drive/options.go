@@ -41,6 +41,8 @@ type Options struct {
 	Security    client.Security    // TLS and SASL
 	Dial        kclient.Dial       // nil dials TCP, with TLS if Security has it
 	Control     fault.Control      // controls the broker processes; nil if the run did not start them
+	Hooks       fault.Hooks        // apply kill and restart faults to brokers that the run did not start; may be nil
+	Operation   *Operation         // holds the load of the plan's only scenario, see CheckOperation; may be nil
 	Peers       *proxy.Net         // controls the links between brokers; nil if the run does not own them
 	FreeSpace   evaluate.FreeSpace // of the brokers' data directory; nil if unknown
 	Dedicated   bool               // the cluster was started for this run and has no other users

@@ -32,6 +32,7 @@ type scenario struct {
 	shards     []*shard
 	consumers  consumers
 	lagWatcher *lagWatcher
+	incidents  incidents
 	replies    *replyReader // nil without replies(…)
 
 	meter   *meter
@@ -82,6 +83,9 @@ type topicState struct {
 
 func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures, partial *distributed.Writer, opts Options) *scenario {
 	c, clocks := workload.NewSchedule(&p.Scenarios[index], opts.Segment), measure.NewClocks()
+	if opts.Operation != nil {
+		setLastStage(c, workload.OpenEnded)
+	}
 	s := &scenario{
 		execution: &execution{
 			plan: c.Plan, schedule: c, opts: opts, admin: admin,
@@ -202,6 +206,9 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.consumers.awaitAssignment(ctx); err != nil {
 		return err
 	}
+	if err := s.openWatcher(ctx); err != nil {
+		return err
+	}
 	return (&prober{plan: s.plan, shards: s.shards, consumers: s.consumers, outcome: s.outcome}).run(ctx)
 }
 
@@ -249,6 +256,9 @@ func (s *scenario) stopClients(ctx context.Context) {
 func (s *scenario) close() {
 	s.stopClients(context.Background())
 	s.links.close()
+	if w := s.incidents.watcher; w != nil {
+		w.Close()
+	}
 }
 
 // verify ensures that each topic was read to its end, and computes the ledger's verdicts. Reading back takes as long
@@ -295,12 +305,14 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		}
 	}
 	if s.plan.Executor != nil && s.plan.Executor.Kind == workload.ExecutorFindMaxRate {
-		newSearch(s).run(ctx, result) // a plan with find_max_rate has no faults
+		s.searchWithIncidents(ctx, result) // a plan with find_max_rate has no faults
 		return nil
 	}
 	executor, drain := newExecutor(s), newDrainer(s)
 	s.meter.sampler.Rebase()
 	s.timeline.Begin(s.plan.Name, time.Now())
+	unwatch := s.watchIncidents(ctx, s.incidentRecorder())
+	defer unwatch()
 	stages, begin := s.plan.Stages, time.Duration(0)
 	if s.plan.Steady != nil {
 		stages = stages[1:]
@@ -311,7 +323,8 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		return err
 	}
 	stop := s.meter.start(work)
-	if s.schedule.Closed() {
+	switch {
+	case s.schedule.Closed():
 		executor.runClosed(ctx, begin)
 		heal()
 		if s.plan.Executor.Kind == workload.ExecutorRecords { // the stage lasts until the last record is acknowledged
@@ -320,7 +333,13 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		stop()
 		executor.recordClosedStage(begin)
 		stop = s.meter.start(work)
-	} else {
+	case s.opts.Operation != nil: // the scenario has no faults
+		end := s.runHeld(ctx, executor, stages, begin)
+		stop()
+		setLastStage(s.schedule, end-(s.plan.Duration()-workload.OpenEnded))
+		s.meter.monitor.EndAt(end)
+		stop = s.meter.start(work)
+	default:
 		executor.runOpen(ctx, stages, begin)
 		executor.recordEarlyStop(ctx)
 		heal()
@@ -334,6 +353,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	if s.replies != nil {
 		s.replies.drain(ctx)
 	}
+	unwatch() // first, so that the last sample has all incidents
 	stop()
 	return nil
 }

@@ -36,6 +36,8 @@ type verifier struct {
 	topics    map[string]*topicState
 	consumers consumers
 	outcome   *evaluate.Outcome
+	// disrupted is set if brokers may have lost records that consumers had already received.
+	disrupted bool
 
 	idle          *setup.IdleContext
 	done, offsets atomic.Int64 // read back, and to read back, in the topics begun so far
@@ -43,7 +45,8 @@ type verifier struct {
 
 func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
 	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		consumers: s.consumers, outcome: s.outcome, idle: idle}
+		consumers: s.consumers, outcome: s.outcome, idle: idle,
+		disrupted: s.incidents.seen.Load() > 0 || s.opts.Hooks != nil || s.opts.Operation != nil}
 }
 
 // advance counts offsets that were read back, and restarts the timeout.
@@ -136,7 +139,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
 	}
 	complete := false
-	mustReadBack := f.ledger.Diverged() || fault.DamagesData(a.plan.Faults)
+	mustReadBack := f.ledger.Diverged() || fault.DamagesData(a.plan.Faults) || a.disrupted && written(a.plan, f.plan.Name)
 	for p, end := range ends {
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
 		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))

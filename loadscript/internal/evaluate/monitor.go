@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -13,7 +14,7 @@ import (
 )
 
 // Monitor consumes each sample as it is taken and keeps only what the verdict needs, in bounded memory. One goroutine
-// at a time may use it; Aborted, IsAborted, Series and Last are safe for concurrent use.
+// at a time may use it; Aborted, IsAborted, Series, Last, Recovering, EarliestEnd and EndAt are safe for concurrent use.
 type Monitor struct {
 	Observations
 
@@ -24,6 +25,9 @@ type Monitor struct {
 	recoveries recoveries
 	stage      int    // the last stage added to the timeline; -1 before the first
 	phase      string // the last phase added to the timeline
+
+	recovering atomic.Bool
+	end        atomic.Int64 // from EndAt, until the next sample applies it
 
 	mu   sync.Mutex // guards rows and last
 	last report.Second
@@ -50,7 +54,7 @@ func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits 
 	}
 	m := &Monitor{
 		schedule: schedule, timeline: timeline, limits: limits, aborted: make(chan struct{}),
-		recoveries: recoveries{faults: map[int]*faultTracker{}},
+		recoveries: recoveries{faults: map[int]*faultTracker{}, scripted: len(schedule.Plan.Faults) > 0},
 	}
 	m.Reset()
 	return m
@@ -102,6 +106,14 @@ func (m *Monitor) Restore(saved Observations) {
 func (m *Monitor) Observe(t measure.Sample, phase string) {
 	m.recordTransitions(t, phase)
 	t.Disturbed = m.recoveries.observe(t.Second, m.timeline.Faults())
+	m.recovering.Store(m.recoveries.pending())
+	if end := time.Duration(m.end.Swap(0)); end > 0 {
+		for _, w := range m.trackers {
+			if w.final {
+				w.setEnd(m.schedule, end)
+			}
+		}
+	}
 	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
 		m.CPU.Seconds++
 		if t.GenCPU/m.limits.Cores > m.limits.CPUFraction {
@@ -153,6 +165,22 @@ func (m *Monitor) recordTransitions(t measure.Sample, phase string) {
 		m.timeline.Add(report.Event{TNs: t.TNs, Kind: "phase", Name: phase})
 	}
 }
+
+// Recovering reports whether, as of the last sample, the load has yet to recover from a fault or an incident.
+func (m *Monitor) Recovering() bool { return m.recovering.Load() }
+
+// EarliestEnd returns the first whole second that EndAt accepts at the given time. The last window of each threshold
+// must still lie ahead.
+func (m *Monitor) EarliestEnd(now time.Duration) time.Duration {
+	var window time.Duration
+	for _, t := range m.schedule.Plan.Thresholds {
+		window = max(window, t.Window)
+	}
+	return (now + window).Truncate(time.Second) + 2*time.Second
+}
+
+// EndAt announces the end of an open-ended last stage.
+func (m *Monitor) EndAt(end time.Duration) { m.end.Store(int64(end)) }
 
 // Series returns the rows observed so far, downsampled in a long run.
 func (m *Monitor) Series() []report.Second {

@@ -25,6 +25,8 @@ import (
 //
 // A fault is tracked until the next one begins; later stalls belong to the next fault. Overlapping faults cannot be
 // told apart, so they share their effects, and recovery time counts from the end of the later one.
+//
+// An incident is tracked like a fault. It is noticed only after it began, and may resume after it has ended.
 const (
 	baselineRows    = 30   // seconds before the fault
 	minBaselineRows = 3    // with fewer there is no baseline
@@ -117,6 +119,7 @@ func (r *faultTracker) observe(row report.Second) {
 func (r *faultTracker) result(others []report.Event, stalls []report.Silence) report.Recovery {
 	out := report.Recovery{
 		Fault: r.event.Name, Target: r.event.Target, BeginNs: r.event.TNs, EndNs: r.event.EndNs, RecoveryNs: -1, Detail: r.baseline.String(),
+		Incident: r.event.Kind == report.KindIncident,
 	}
 	until := int64(math.MaxInt64)
 	switch {
@@ -157,6 +160,9 @@ func nextFault(e report.Event, others []report.Event) (next *report.Event) {
 type recoveries struct {
 	undisturbed []report.Second       // the latest undisturbed rows
 	faults      map[int]*faultTracker // by index in the timeline
+	// scripted is set if the scenario has faults. An incident is then a failure that the script did not ask for, and
+	// exempts no row from a threshold.
+	scripted bool
 }
 
 // observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
@@ -165,10 +171,16 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 	for i, e := range faults {
 		r := rs.faults[i]
 		if r == nil && e.Error == "" {
+			if e.Kind == report.KindIncident {
+				rs.undisturbed = slices.DeleteFunc(rs.undisturbed, func(row report.Second) bool { return row.TNs > e.TNs })
+			}
 			r = &faultTracker{baseline: newBaseline(rs.undisturbed)}
 			rs.faults[i] = r
 		}
 		if r != nil { // the fault was applied
+			if e.EndNs != r.event.EndNs {
+				*r = faultTracker{baseline: r.baseline}
+			}
 			r.event = e
 		}
 	}
@@ -180,7 +192,7 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 		}
 		recovering = true
 		if e := r.event; e.EndNs == 0 || row.TNs-e.EndNs <= max(int64(maxAftermath), e.EndNs-e.TNs) {
-			disturbed = true
+			disturbed = disturbed || !rs.scripted || e.Kind != report.KindIncident
 		}
 		if began == nil {
 			began = rs.events(row.TNs)
@@ -196,6 +208,16 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 		rs.undisturbed = append(rs.undisturbed, row)
 	}
 	return disturbed
+}
+
+// pending reports whether a recovery can still be confirmed.
+func (rs *recoveries) pending() bool {
+	for _, r := range rs.faults {
+		if !r.recovered && r.next == nil && r.baseline.known {
+			return true
+		}
+	}
+	return false
 }
 
 // events returns the applied faults that began before the given time.

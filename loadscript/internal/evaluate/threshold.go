@@ -216,7 +216,7 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 		list, bounds = append(list, time.Duration(took)), append(bounds, recoveredWithin(r.Recoveries, i))
 	}
 	if len(r.Recoveries) == 0 {
-		return "no fault was applied"
+		return "no fault was applied, and no incident was observed"
 	}
 	longest(out, t.Stat, list)
 	if bound > 0 {

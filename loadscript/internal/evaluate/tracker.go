@@ -55,7 +55,7 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 		}
 	}
 	w.final = w.w.To == c.Plan.Duration()
-	w.planned = plan.CumulativeRecords(c.Plan.Stages, w.w.To) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
+	w.setEnd(c, w.w.To)
 	if t.Window > 0 {
 		w.current = workload.Window{From: w.w.From, To: w.w.From + t.Window}
 		w.open = w.newAggregate()
@@ -64,17 +64,25 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 		w.whole = w.newAggregate()
 	}
 	if byTime(t) && (t.Metric == "errors.rate" || t.Metric == "dropped") {
-		w.rest, w.restWindow = w.newAggregate(), workload.Window{From: w.w.To, To: w.w.To}
-		if t.Window > 0 && w.w.To > w.w.From {
-			w.restWindow.From -= (w.w.To - w.w.From) % t.Window
-		}
-		if w.final {
-			w.restWindow.To = math.MaxInt64
-		} else if !t.OutsideFaults || len(c.Plan.Faults) == 0 {
+		w.rest = w.newAggregate()
+		if !w.final && (!t.OutsideFaults || len(c.Plan.Faults) == 0) {
 			w.within = w.newAggregate()
 		}
 	}
 	return w
+}
+
+// setEnd sets the end of the tracker's period, and what depends on it.
+func (w *tracker) setEnd(c *workload.Schedule, end time.Duration) {
+	w.w.To = end
+	w.planned = plan.CumulativeRecords(c.Plan.Stages, end) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
+	w.restWindow = workload.Window{From: end, To: end}
+	if w.plan.Window > 0 && end > w.w.From {
+		w.restWindow.From -= (end - w.w.From) % w.plan.Window
+	}
+	if w.final {
+		w.restWindow.To = math.MaxInt64
+	}
 }
 
 func (w *tracker) newAggregate() *aggregate {

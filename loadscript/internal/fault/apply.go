@@ -21,9 +21,10 @@ type activeFault struct {
 	fault   *plan.Fault
 	targets Targets
 
-	down     []string // brokers to restart or resume
-	heals    []heal   // one per affected disk or clock
-	undo     []func() // removes the proxy rules
+	down     []string       // brokers to restart or resume
+	starts   []func() error // start the brokers that hooks have stopped
+	heals    []heal         // one per affected disk or clock
+	undo     []func()       // removes the proxy rules
 	affected []*proxy.Link
 	before   proxy.Traffic // traffic on the affected links when the fault began
 	members  bool          // group membership was changed
@@ -42,6 +43,9 @@ var errNoEffect = errors.New("no operation was affected")
 func (s *activeFault) begin(ctx context.Context) error {
 	switch s.fault.Kind {
 	case "kill", "pause", "restart":
+		if s.engine.Hooks != nil {
+			return s.runHooks()
+		}
 		return s.processes(ctx)
 	case "partition", "latency", "packet_loss", "bandwidth":
 		return s.links(ctx)
@@ -72,6 +76,7 @@ func (s *activeFault) end(ctx context.Context) (detail string, err error) {
 		}
 		return s.engine.Control.Launch(ctx, addr)
 	})
+	err = errors.Join(err, each(s.starts, func(start func() error) error { return start() }))
 	if s.members && s.fault.RejoinAfter > 0 {
 		err = errors.Join(err, s.engine.Members(ctx, s.fault.Group, s.fault.Leave, s.fault.Join))
 	}
@@ -102,7 +107,7 @@ func (s *activeFault) end(ctx context.Context) (detail string, err error) {
 }
 
 // each calls do concurrently for all items and joins the errors.
-func each(list []string, do func(string) error) error {
+func each[T any](list []T, do func(T) error) error {
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	for i, item := range list {
@@ -110,6 +115,21 @@ func each(list []string, do func(string) error) error {
 	}
 	wg.Wait()
 	return errors.Join(errs...)
+}
+
+func (s *activeFault) runHooks() error {
+	var mu sync.Mutex
+	err := each(s.targets.Brokers, func(b Broker) error {
+		start, err := s.engine.Hooks.Stop(s.fault.Kind, b.ID)
+		mu.Lock()
+		defer mu.Unlock()
+		s.starts = append(s.starts, start)
+		return err
+	})
+	if err == nil {
+		s.evidence = "its connection was confirmed lost"
+	}
+	return err
 }
 
 func (s *activeFault) processes(ctx context.Context) error {

@@ -1,8 +1,8 @@
 // Package fault injects a plan's faults into a cluster. It expands them into timed injections. When one is due, it
 // resolves the targets, applies the fault, confirms its effect, and later heals it.
 //
-// The mechanisms live elsewhere: processes, disks and clocks in package cluster, links in proxy, and group members in
-// drive. The package measures nothing; it reports events.
+// The mechanisms live elsewhere: processes, disks and clocks in package cluster, hooks in drill, links in proxy, and
+// group members in drive. The package measures nothing; it reports events.
 //
 //	plan.Fault --Schedule--> injections --when due--> View.Resolve --> apply --> confirm --> … --> heal
 //	  (pure)                 one goroutine per fault    (pure)         Control, proxy.Net

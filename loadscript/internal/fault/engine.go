@@ -34,6 +34,14 @@ type Control interface {
 	Snapshot(ctx context.Context, addr string) (rollBack func(context.Context) error, err error)
 }
 
+// Hooks stops and starts brokers that the run does not own.
+type Hooks interface {
+	// Acquire waits until it is safe to stop brokers. The caller calls release when it has started them again.
+	Acquire(ctx context.Context) (release func(), err error)
+	// Stop applies a "kill" or "restart" fault and confirms it. The caller calls start, also after an error.
+	Stop(kind string, id int32) (start func() error, err error)
+}
+
 // Engine injects faults. Clock, Inspect and Event are required.
 type Engine struct {
 	Clock pace.Clock
@@ -43,6 +51,7 @@ type Engine struct {
 	// records the start of an event; over records its end
 	Event   func(e report.Event) (over func(detail string))
 	Control Control // nil if the run does not own the processes
+	Hooks   Hooks   // replaces Control for kill and restart; may be nil
 	// client and inter-broker links; empty disables network faults
 	Nets    []*proxy.Net
 	Members func(ctx context.Context, group string, join, leave int) error // adds and removes consumers; may be nil
@@ -74,7 +83,7 @@ func (e *Engine) Run(ctx context.Context, faults []plan.Fault, end time.Duration
 		wg.Go(func() {
 			last := int32(-1)
 			for _, b := range injections {
-				if e.Clock.Sleep(ctx, b.At-e.Clock.Now()) != nil {
+				if e.Clock.Sleep(ctx, b.At-e.Clock.Now()) != nil && !e.overdue(ctx, b) {
 					return
 				}
 				b.After = last
@@ -85,6 +94,11 @@ func (e *Engine) Run(ctx context.Context, faults []plan.Fault, end time.Duration
 	wg.Wait()
 }
 
+// overdue reports whether slow hooks have delayed an injection beyond the end of the load, which inject must report (F3).
+func (e *Engine) overdue(ctx context.Context, b Injection) bool {
+	return e.Hooks != nil && stopsProcesses(b.Fault) && errors.Is(context.Cause(ctx), ErrEnd) && b.At < e.Clock.Now()
+}
+
 // inject runs one injection from start to healing. It returns the broker that target.rolling() selected last.
 func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 	event := report.Event{Kind: "fault", Name: Name(b.Fault), Detail: parameters(b.Fault)}
@@ -92,6 +106,16 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 		failed := event
 		failed.Error = what + ": " + err.Error()
 		e.Event(failed)("")
+	}
+	if e.Hooks != nil && stopsProcesses(b.Fault) {
+		release, err := e.Hooks.Acquire(ctx)
+		if err != nil {
+			if ctx.Err() == nil || errors.Is(context.Cause(ctx), ErrEnd) {
+				fail("it could not begin", err)
+			}
+			return b.After
+		}
+		defer release()
 	}
 	targets, err := e.resolve(ctx, b)
 	if err == nil {
@@ -131,7 +155,7 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 	}
 	over(detail)
 	switch {
-	case err != nil && ctx.Err() == nil:
+	case err != nil && (ctx.Err() == nil || len(s.starts) > 0): // the end of the load does not interrupt a hook
 		fail("it could not be applied", errors.Join(err, healErr))
 	case errors.Is(healErr, errNoEffect):
 		fail("it had no effect", healErr)

@@ -109,15 +109,15 @@ func (m *Metrics) Second(name string, row report.Second, latencies map[string]*h
 	}
 }
 
-// Event tracks the active faults. Each fault is reported at its start and again at its end.
+// Event tracks the active faults and incidents. Each is reported at its start and again at its end.
 func (m *Metrics) Event(name string, e report.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.running(name)
-	if s == nil || e.Kind != "fault" {
+	if s == nil || !e.Disrupts() {
 		return
 	}
-	s.faults = slices.DeleteFunc(s.faults, func(f report.Event) bool { return f.Name == e.Name && f.TNs == e.TNs })
+	s.faults = slices.DeleteFunc(s.faults, e.Replaces)
 	if e.EndNs == 0 && e.Error == "" {
 		s.faults = append(s.faults, e)
 	}
@@ -208,7 +208,7 @@ func (s *scenario) gauges(send func(*prometheus.Desc, prometheus.ValueType, floa
 		gauge(lagDesc, float64(row.Lag), "")
 	}
 	if s.planned != nil {
-		gauge(stageDesc, 1, report.PlannedStage(s.planned, time.Duration(row.TNs)))
+		gauge(stageDesc, 1, report.PlannedStage(s.planned, *row, time.Duration(row.TNs)))
 	}
 	// Concurrent faults with the same name and target form one series.
 	in := map[[2]string]bool{}

@@ -18,7 +18,7 @@ const maxEvents = 10_000
 type Timeline struct {
 	sink    report.Sink // may be nil
 	clocks  *Clocks
-	onFault func(report.Event) // called at the start and the end of each fault
+	onFault func(report.Event) // called at the start and the end of each fault and incident
 
 	mu     sync.Mutex
 	name   string         // the scenario's name in the sink; guarded by mu
@@ -86,6 +86,17 @@ func (t *Timeline) End(i int, e report.Event) {
 	}
 }
 
+// Put records the latest state of an incident, which has its own times. i is -1 at first, and then what Put returned.
+func (t *Timeline) Put(i int, e report.Event) int {
+	if i < 0 {
+		i = t.Add(e)
+	} else {
+		t.End(i, e)
+	}
+	t.notify(e)
+	return i
+}
+
 // Len returns the number of events.
 func (t *Timeline) Len() int {
 	t.mu.Lock()
@@ -109,13 +120,13 @@ func (t *Timeline) Events() []report.Event {
 	return events
 }
 
-// Faults returns the fault events by index.
+// Faults returns the faults and incidents by index.
 func (t *Timeline) Faults() map[int]report.Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var faults map[int]report.Event
 	for i, e := range t.events {
-		if e.Kind == "fault" {
+		if e.Disrupts() {
 			if faults == nil {
 				faults = map[int]report.Event{}
 			}
@@ -125,13 +136,13 @@ func (t *Timeline) Faults() map[int]report.Event {
 	return faults
 }
 
-// ActiveFaults names the faults in progress.
+// ActiveFaults names the faults and incidents in progress.
 func (t *Timeline) ActiveFaults() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var names []string
 	for _, e := range t.events {
-		if e.Kind == "fault" && e.EndNs == 0 && e.Error == "" {
+		if e.Disrupts() && e.EndNs == 0 && e.Error == "" {
 			names = append(names, e.Name)
 		}
 	}
@@ -164,7 +175,7 @@ func (t *Timeline) Start(e report.Event) (over func(detail string)) {
 }
 
 func (t *Timeline) notify(e report.Event) {
-	if e.Kind == "fault" && t.onFault != nil {
+	if e.Disrupts() && t.onFault != nil {
 		t.onFault(e)
 	}
 }

@@ -2,6 +2,7 @@ package pace
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,6 +34,7 @@ type Pacer struct {
 	Slice     time.Duration // shortest sleep; default half a millisecond
 	LateLimit time.Duration // a record later than this is dropped; default 10 s
 	Deadline  time.Duration // records unsent at this time are dropped; default none
+	End       *atomic.Int64 // once positive, the time at which the schedule ends early; may be nil
 }
 
 // Defaults of Pacer.
@@ -67,6 +69,11 @@ func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {
 			return c
 		}
 		due += p.Begin
+		if p.End != nil {
+			if end := time.Duration(p.End.Load()); end > 0 && due >= end {
+				return c
+			}
+		}
 		now := p.Clock.Now()
 		if due > now {
 			backpressured = false

@@ -64,10 +64,6 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric,
 			c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
 	}
-	if m.Faults && len(c.s.Faults) == 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a fault, and scenario %q has none", t.Metric, c.s.Name),
-			`faults = [fault.kill(target.random(), at = "30s", restart_after = "10s")]`)
-	}
 	if t.Group != "" {
 		if !m.Groups {
 			c.add(t.Pos, "", fmt.Sprintf("%s is not measured per group", t.Metric), `"consume.lag.max{group=billing} < 50k"`)

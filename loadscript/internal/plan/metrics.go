@@ -24,7 +24,6 @@ type Metric struct {
 	Groups       bool     // accepts a group label: "consume.lag.max{group=ledger}"
 	Topics       bool     // accepts a topic label: "produce.latency.p99{topic=payments}"
 	ConsumerOnly bool     // needs a consumer-only scenario
-	Faults       bool     // needs a fault in the scenario
 	Writes       bool     // needs a process(…) flow
 	Replies      bool     // needs a replies(…) flow
 	Shares       bool     // needs a share_consume(…) flow
@@ -91,8 +90,8 @@ var metrics = []Metric{
 		Doc: "records never sent because backpressure from the broker or max_in_flight delayed them too long; the default threshold is \"dropped <= 0\""},
 	{Name: "produce.unavailable", Unit: UnitDuration, Stats: longestStats, Bare: true,
 		Doc: "time during which a partition had records pending and acknowledged none; without a statistic, the longest"},
-	{Name: "recovery.time", Unit: UnitDuration, Stats: longestStats, Bare: true, Faults: true,
-		Doc: "from the end of a fault until rate and p99 return to their pre-fault range; without a statistic, the longest"},
+	{Name: "recovery.time", Unit: UnitDuration, Stats: longestStats, Bare: true,
+		Doc: "from the end of a fault or an observed incident until rate and p99 return to their earlier range; without a statistic, the longest; fails if there was neither"},
 	{Name: "rebalance.duration", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true,
 		Doc: "from a group's first revoked partition until all partitions are assigned again; without a statistic, the longest"},
 	{Name: "broker.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, PerSecond: true,

@@ -151,7 +151,7 @@ type Scenario struct {
 	Parts       []Part                `json:"parts,omitempty"`      // by topic, then by group; empty if there is only one of each
 	Peaks       map[string]float64    `json:"peaks,omitempty"`      // "in_flight", "lag", "unavailable_ns"
 	Events      []Event               `json:"events,omitempty"`     // in time order: faults, rebalances, leader changes
-	Recoveries  []Recovery            `json:"recoveries,omitempty"` // one for each fault that was applied
+	Recoveries  []Recovery            `json:"recoveries,omitempty"` // one for each applied fault and each incident
 	Silences    []Silence             `json:"silences,omitempty"`   // intervals without acknowledgements, by partition
 	Heat        *Heat                 `json:"heat,omitempty"`       // produce.latency over time
 	Trends      []Trend               `json:"trends,omitempty"`
@@ -303,19 +303,31 @@ func (t *Threshold) Failed() bool { return !t.Pass && !t.Skipped }
 type Event struct {
 	TNs    int64  `json:"t_ns"`             // since the first record was due
 	EndNs  int64  `json:"end_ns,omitempty"` // 0: instantaneous, or still active
-	Kind   string `json:"kind"`             // "stage", "fault", "rebalance", "leader", "phase", "abort", "violation"
+	Kind   string `json:"kind"`             // "stage", "fault", "incident", "rebalance", "phase", "abort", "violation"
 	Name   string `json:"name"`             // "kill leader(payments/0)", a stage, a group
 	Target string `json:"target,omitempty"` // the resolved target: "broker 2 (127.0.0.1:9092)"
 	Detail string `json:"detail,omitempty"`
 	Error  string `json:"error,omitempty"` // why a fault could not be applied
 }
 
-// Recovery describes how the cluster recovered from a fault.
+// KindIncident is the Kind of an event that the run observed in the cluster, rather than injected as a fault.
+const KindIncident = "incident"
+
+// Disrupts reports whether the event is a fault or an incident.
+func (e Event) Disrupts() bool { return e.Kind == "fault" || e.Kind == KindIncident }
+
+// Replaces reports whether e is a later state of the fault or incident o. An incident's name may change while it lasts.
+func (e Event) Replaces(o Event) bool {
+	return e.Kind == o.Kind && e.TNs == o.TNs && (e.Kind == KindIncident || e.Name == o.Name && e.Target == o.Target)
+}
+
+// Recovery describes how the cluster recovered from a fault or an incident.
 type Recovery struct {
+	Incident      bool   `json:"incident,omitempty"`
 	Fault         string `json:"fault"`
 	Target        string `json:"target"`
 	BeginNs       int64  `json:"begin_ns"`
-	EndNs         int64  `json:"end_ns"`         // when the fault was healed
+	EndNs         int64  `json:"end_ns"`         // when the fault was healed; 0 if it has not ended
 	UnavailableNs int64  `json:"unavailable_ns"` // longest partition unavailability between BeginNs and the next fault
 	// from EndNs until rate and p99 returned to their pre-fault range; -1: never, or see Next
 	RecoveryNs int64 `json:"recovery_ns"`

@@ -127,7 +127,7 @@ func timeOfDay(t time.Time) float64 {
 func (d *plotData) events(s *Scenario) {
 	for _, e := range s.Events {
 		switch {
-		case e.Kind == "fault" && e.Error == "":
+		case e.Disrupts() && e.Error == "":
 			to := e.EndNs
 			if to == 0 {
 				to = max(e.TNs, int64(d.End*1e9))

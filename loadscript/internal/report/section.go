@@ -274,6 +274,23 @@ func dedupeUnverified(list []Invariant) []Invariant {
 	return list
 }
 
+// disruption returns the noun for the causes of the scenario's recoveries.
+func (s *Scenario) disruption() string {
+	incidents := 0
+	for _, r := range s.Recoveries {
+		if r.Incident {
+			incidents++
+		}
+	}
+	switch incidents {
+	case 0:
+		return "fault"
+	case len(s.Recoveries):
+		return "incident"
+	}
+	return "disruption"
+}
+
 // recoveryCard is the slowest recovery.
 func recoveryCard(s *Scenario) (card, bool) {
 	if len(s.Recoveries) == 0 {
@@ -291,9 +308,9 @@ func recoveryCard(s *Scenario) (card, bool) {
 		worst = max(worst, took)
 	}
 	c := card{"Slowest recovery", formatRecovery(worst),
-		"of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(cmp.Or(silent, int64(MinSilence))), ""}
+		"of " + text.Plural(len(s.Recoveries), s.disruption()) + ", unavailable for up to " + FormatLatency(cmp.Or(silent, int64(MinSilence))), ""}
 	if unknown > 0 {
-		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
+		c.Note += fmt.Sprintf("; %d not recovered before the next %s", unknown, s.disruption())
 	}
 	switch {
 	case never && s.Partial:
@@ -329,9 +346,12 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 			Fault: r.Fault, Target: r.Target, At: clock(time.Duration(r.BeginNs)), Lasted: FormatLatency(r.EndNs - r.BeginNs),
 			Unavailable: formatUnavailable(r.UnavailableNs), Recovery: formatRecovery(r.RecoveryNs), Detail: r.Detail, Class: "ok",
 		}
+		if r.EndNs == 0 {
+			row.Lasted = "not over"
+		}
 		switch took, known := r.Took(); {
 		case !known:
-			row.Recovery, row.Class = "not recovered before the next fault, "+FormatLatency(took)+" later", "warn"
+			row.Recovery, row.Class = "not recovered before the next "+s.disruption()+", "+FormatLatency(took)+" later", "warn"
 		case took < 0 && s.Partial:
 			row.Recovery, row.Class = "not yet", "warn"
 		case took < 0:

@@ -98,7 +98,7 @@ func (r *Recorder) Second(scenario string, row Second, latencies map[string]*his
 	r.rows++
 	stage := ""
 	if c.planned != nil {
-		stage = PlannedStage(c.planned, time.Duration(row.TNs-row.WidthNs))
+		stage = PlannedStage(c.planned, row, time.Duration(row.TNs-row.WidthNs))
 	}
 	r.series.do(func(w io.Writer) error { return writeCSVRow(w, csvRow(scenario, stage, row)) })
 	for metric, h := range latencies {
@@ -155,10 +155,14 @@ func Planned(p *plan.Plan, name string) *plan.Scenario {
 	return nil
 }
 
-// PlannedStage returns the name of the stage at the given time, or "drain" after the last stage.
-func PlannedStage(s *plan.Scenario, at time.Duration) string {
+// PlannedStage returns the name of the stage at the given time within a row, or "drain" after the last stage. The last
+// stage may last longer than planned, as during a drill.
+func PlannedStage(s *plan.Scenario, row Second, at time.Duration) string {
 	if s.Executor != nil {
 		return s.Executor.Kind
+	}
+	if n := len(s.Stages); n > 0 && row.Offered > 0 && time.Duration(row.TNs-row.WidthNs) >= s.Duration() {
+		return s.Stages[n-1].Name
 	}
 	if at >= s.Duration() {
 		return "drain"

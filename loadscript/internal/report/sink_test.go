@@ -64,7 +64,7 @@ func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 	for _, r := range rows[1:] {
 		stages = append(stages, r[2])
 	}
-	if got := strings.Join(stages, " "); got != "before before peak drain" {
+	if got := strings.Join(stages, " "); got != "before before peak peak" { // load is still offered in the last row
 		t.Errorf("stages %q", got)
 	}
 	log := lines(t, filepath.Join(dir, LatencyFile))
@@ -94,7 +94,7 @@ func TestPlannedStages(t *testing.T) {
 		at       time.Duration
 		want     string
 	}{{"spike", 2500 * time.Millisecond, "peak"}, {"spike", 3 * time.Second, "drain"}, {"cap at 10k/s", time.Second, "find_max_rate"}} {
-		if s := Planned(p, c.scenario); s == nil || PlannedStage(s, c.at) != c.want {
+		if s := Planned(p, c.scenario); s == nil || PlannedStage(s, Second{}, c.at) != c.want {
 			t.Errorf("%s at %v: %+v, want stage %s", c.scenario, c.at, s, c.want)
 		}
 	}

@@ -316,7 +316,7 @@ func (t *textWriter) recoveries(s *Scenario) {
 	if len(s.Recoveries) == 0 {
 		return
 	}
-	rows := [][]string{{"fault", "at", "duration", "unavailable", "recovered after"}}
+	rows := [][]string{{s.disruption(), "at", "duration", "unavailable", "recovered after"}}
 	for _, r := range recoveries(s) {
 		rows = append(rows, []string{r.Fault + ", " + r.Target, r.At, r.Lasted, r.Unavailable, r.Recovery})
 	}

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/drill"
+	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// drillFlags hold the commands with which a run disrupts the user's own cluster.
+type drillFlags struct {
+	args    []string
+	while   string
+	timeout time.Duration
+
+	hooks drill.Hooks // set by check
+	rolls bool        // the hooks restart every broker, rather than apply the script's faults
+}
+
+func (f *drillFlags) add(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.args, "hook", nil,
+		"shell command that controls one of your brokers, as `name=command`: restart, or stop or kill with start; "+
+			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK")
+	flags.StringVar(&f.while, "while", "", "hold the load while this shell `command` runs, such as your rolling upgrade")
+	flags.DurationVar(&f.timeout, "hook-timeout", drill.DefaultTimeout, "give up if a hook, or the return to full ISRs, takes this `time`")
+}
+
+// check parses the flags, and refuses a plan that would not use them.
+func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string) (err error) {
+	if f.hooks, err = drill.ParseHooks(f.args); err != nil {
+		return usagef("--hook: %v", err)
+	}
+	flag := "--hook"
+	switch {
+	case flags.Changed("while") && strings.TrimSpace(f.while) == "":
+		return usagef("--while needs a command")
+	case f.while == "" && len(f.hooks) == 0 && flags.Changed("hook-timeout"):
+		return usagef("--hook-timeout needs --hook or --while")
+	case f.while == "" && len(f.hooks) == 0:
+		return nil
+	case f.timeout <= 0:
+		return usagef("--hook-timeout %s: must be above 0s", f.timeout)
+	case f.while != "" && len(f.hooks) > 0:
+		return usagef("--hook and --while are mutually exclusive: either loadscript restarts the brokers, or your command does")
+	case f.while != "":
+		flag = "--while"
+	case len(brokers) == 0:
+		return usagef("--hook needs --brokers or --command-config: loadscript controls a cluster that it starts without hooks")
+	}
+	if flags.Changed("segment") {
+		return usagef("%s cannot be combined with --segment: disrupt the cluster from another shell, and the segments report the incidents", flag)
+	}
+	if len(f.hooks) > 0 && slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return stopsBrokers(s.Faults) }) {
+		return nil
+	}
+	if err := drive.CheckOperation(p); err != nil {
+		return usagef("%s cannot hold the load: %v", flag, err)
+	}
+	f.rolls = len(f.hooks) > 0
+	return nil
+}
+
+func stopsBrokers(faults []plan.Fault) bool {
+	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
+		return f.Kind == "kill" || f.Kind == "restart" || stopsBrokers(f.Choices)
+	})
+}
+
+// extend adds the faults that the hooks can apply to the capabilities of the user's cluster.
+func (f *drillFlags) extend(a plan.Capabilities) plan.Capabilities {
+	if len(f.hooks) > 0 {
+		a.Name, a.Faults = "the brokers of --brokers with these hooks", slices.Concat(a.Faults, f.hooks.Faults())
+		a.Hint = "fault.kill needs --hook kill=… --hook start=…, and fault.restart needs --hook restart=…, or stop and start"
+	}
+	return a
+}
+
+// describe prints what a run would do with the commands.
+func (f *drillFlags) describe(w io.Writer) {
+	switch {
+	case f.while != "":
+		fmt.Fprintf(w, "\nthe last stage lasts until this command has exited and the cluster has recovered\n  %s\n", f.while)
+	case f.rolls:
+		fmt.Fprintf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
+	case len(f.hooks) > 0:
+		fmt.Fprintf(w, "\nhooks apply the kill and restart faults\n")
+	}
+	for _, name := range drill.Names {
+		if command := f.hooks[name]; command != "" {
+			fmt.Fprintf(w, "  %-8s %s\n", name, command)
+		}
+	}
+}
+
+// use gives the engine the commands. Their output goes to a file in dir, which done closes.
+func (f *drillFlags) use(o *drive.Options, dir string) (done func(), err error) {
+	if f.while == "" && len(f.hooks) == 0 {
+		return func() {}, nil
+	}
+	log, err := os.OpenFile(filepath.Join(dir, drill.LogFile), os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	operator := &drill.Operator{
+		Hooks: f.hooks, Client: kclient.Config{Brokers: o.Brokers, Security: o.Security}, Timeout: f.timeout, Log: log, Note: o.Note,
+	}
+	switch {
+	case f.while != "":
+		o.Operation = &drive.Operation{Name: "--while", Timeout: f.timeout,
+			Run: func(ctx context.Context, _ func(context.Context)) (string, error) {
+				return "exit code 0", operator.Run(ctx, f.while)
+			}}
+	case f.rolls:
+		o.Operation = &drive.Operation{Name: "rolling restart", Timeout: f.timeout,
+			Run: func(ctx context.Context, settle func(context.Context)) (string, error) {
+				n, err := operator.Roll(ctx, settle)
+				return text.Plural(n, "broker") + " restarted", err
+			}}
+	default:
+		o.Hooks = operator
+	}
+	return func() { _ = log.Close() }, nil
+}

@@ -1,0 +1,137 @@
+package drill
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// LogFile is the file in the results directory that receives the output of the commands.
+const LogFile = "hooks.log"
+
+// The shell programs that run a user's command, which is their first argument.
+const (
+	// runNow holds descriptor 3, if any, until the command has exited, and keeps it from the command's children.
+	runNow = `/bin/sh -c "$1" 3>&-; exit $?`
+	// runLater waits for a line on its standard input, or for its end.
+	runLater = `read -r _; exec /bin/sh -c "$1" </dev/null`
+)
+
+// command is a user's command that has been started.
+type command struct {
+	name   string // for messages: "the stop hook"
+	cmd    *exec.Cmd
+	log    *os.File
+	offset int64         // of its output in the log
+	exited chan struct{} // closed once err is set
+	err    error
+}
+
+// newCommand prepares a command in a session of its own (H5). It writes to a file, because a daemon that it starts would
+// keep a pipe open, and then die of SIGPIPE when loadscript exits.
+func newCommand(name, program, text string, log *os.File, env []string) *command {
+	cmd := exec.Command("/bin/sh", "-c", program, "loadscript", text)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return &command{name: name, cmd: cmd, log: log, exited: make(chan struct{})}
+}
+
+// environment returns the variables that identify a broker to a hook (H1).
+func (b broker) environment() []string {
+	return []string{
+		"BROKER_ID=" + strconv.Itoa(int(b.id)), "BROKER_HOST=" + b.host, "BROKER_PORT=" + strconv.Itoa(int(b.port)),
+		"BROKER_RACK=" + b.rack,
+	}
+}
+
+// announce marks the beginning of the command's output in the log.
+func (c *command) announce() {
+	fmt.Fprintf(c.log, "== %s %s\n", time.Now().Format(time.RFC3339), c.name)
+	if st, err := c.log.Stat(); err == nil {
+		c.offset = st.Size()
+	}
+}
+
+func (c *command) start() error {
+	if err := c.cmd.Start(); err != nil {
+		return fmt.Errorf("%s could not be run: %w", c.name, err)
+	}
+	go func() {
+		c.err = c.cmd.Wait()
+		close(c.exited)
+	}()
+	return nil
+}
+
+// wait returns the command's error, or a timeout. It leaves the command running.
+func (c *command) wait(limit time.Duration) error {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	select {
+	case <-c.exited:
+		return c.result()
+	case <-timer.C:
+		return fmt.Errorf("%s did not exit within %s (--hook-timeout)", c.name, limit)
+	}
+}
+
+// result returns the error of a command that has exited, with the last line of its output.
+func (c *command) result() error {
+	if c.err == nil {
+		return nil
+	}
+	const tail = 300
+	line := ""
+	if st, err := c.log.Stat(); err == nil {
+		text, _ := io.ReadAll(io.NewSectionReader(c.log, max(c.offset, st.Size()-tail), tail)) // the line is optional
+		line = strings.TrimSpace(string(text))
+		line = line[strings.LastIndexByte(line, '\n')+1:]
+	}
+	if line == "" {
+		return fmt.Errorf("%s failed: %w", c.name, c.err)
+	}
+	return fmt.Errorf("%s failed: %w: %q; see %s", c.name, c.err, line, LogFile)
+}
+
+// signal sends a signal to the command and its children, unless it has exited.
+func (c *command) signal(s syscall.Signal) {
+	select {
+	case <-c.exited:
+	default:
+		_ = syscall.Kill(-c.cmd.Process.Pid, s) // it may have exited just now
+	}
+}
+
+// deferred is a command that waits on a pipe. It runs when it is released, or when every holder of the pipe has exited,
+// so it runs even if loadscript is killed (H4).
+type deferred struct {
+	*command
+	pipe *os.File
+}
+
+func startDeferred(name, text string, log *os.File, env []string) (*deferred, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	c := newCommand(name, runLater, text, log, env)
+	c.cmd.Stdin = r
+	if err := c.start(); err != nil {
+		_ = w.Close()
+		return nil, err
+	}
+	return &deferred{c, w}, nil
+}
+
+// release lets the command run.
+func (d *deferred) release() {
+	d.announce()
+	_, _ = d.pipe.WriteString("\n") // if the process is gone, wait reports it
+	_ = d.pipe.Close()
+}

@@ -1,0 +1,17 @@
+// Package drill disrupts a cluster that loadscript did not start, through commands from the command line. Hooks stop
+// and start single brokers, and the command of --while does anything, such as a rolling upgrade. Scripts can name none
+// of them.
+//
+//	hooks.go      the hooks, and which of them a fault needs
+//	command.go    running a command
+//	operator.go   stopping and starting brokers, with confirmation
+//	cluster.go    what the cluster shows: lost connections and full ISRs
+//
+// Invariants:
+//
+//	H1  Names from the cluster reach a hook in its environment, and never as part of its text.
+//	H2  A hook has succeeded only once the cluster shows its effect.
+//	H3  No broker is stopped while an ISR is incomplete, or after a hook has failed.
+//	H4  The start hook runs after every stop or kill hook, even if that fails or loadscript is killed.
+//	H5  Signals from the terminal do not reach hooks, and loadscript never ends a start or restart hook.
+package drill
