@@ -10,6 +10,9 @@ import (
 var loginModules = map[string]string{"PLAIN": "PlainLoginModule", "SCRAM-SHA-256": "ScramLoginModule",
 	"SCRAM-SHA-512": "ScramLoginModule", OAuthBearer: "OAuthBearerLoginModule", MSKIAM: "IAMLoginModule"}
 
+// kerberos is Java's default mechanism, which files also name when they do not use SASL.
+const kerberos = "GSSAPI"
+
 // Credentials returns the file's SASL configuration, in which each of the flags overrides its property. The result has
 // no TLS. It makes no request: tokens and AWS credentials are fetched when a connection authenticates.
 func (p *Properties) Credentials(flags Credentials) (s Security, err error) {
@@ -19,7 +22,9 @@ func (p *Properties) Credentials(flags Credentials) (s Security, err error) {
 	}
 	mechanism := strings.ToUpper(flags.Mechanism)
 	if mechanism == "" && flags.TokenFile == "" {
-		mechanism = p.Take("sasl.mechanism")
+		if mechanism = p.Take("sasl.mechanism"); mechanism == kerberos {
+			return s, p.refuse("sasl.mechanism", "Kerberos is not supported: use one of %s, %s", strings.Join(Mechanisms, ", "), MSKIAM)
+		}
 	}
 	byPassword := mechanism != OAuthBearer && mechanism != MSKIAM
 	if flags.Mechanism == "" && !byPassword && flags.User != "" {
@@ -74,7 +79,7 @@ func (p *Properties) login(mechanism string) (login, error) {
 	if want := loginModules[mechanism]; interchangeable.Replace(l.module) != interchangeable.Replace(want) {
 		return l, p.refuse("sasl.jaas.config", "%s needs the login module %s", mechanism, want)
 	}
-	l.take("serviceName") // only Kerberos uses it, but many files carry it along
+	l.take("serviceName", "debug") // only Kerberos uses them, but many files carry them along
 	return l, nil
 }
 

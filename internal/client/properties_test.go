@@ -59,6 +59,9 @@ func TestPasswords(t *testing.T) {
 		{alice, Credentials{User: "bob", Password: "b-secret"}, "SCRAM-SHA-256 bob b-secret"},
 		{useOAuth, Credentials{User: "bob", Password: "b-secret"}, "SCRAM-SHA-512 bob b-secret"},
 		{scramLogin + `username="alice" password="a-secret";`, Credentials{}, "  "},
+		// Java ignores these.
+		{"security.protocol=SSL\nsasl.mechanism=GSSAPI\nssl.client.auth=required\nsasl.kerberos.kinit.cmd=kinit", Credentials{}, "  "},
+		{usePlain + plainLogin + `debug=true username=alice password="a-secret";`, Credentials{}, "PLAIN alice a-secret"},
 	} {
 		if _, s, err := secure(t, c.flags, c.file); err != nil || s.Mechanism+" "+s.User+" "+s.Password != c.want {
 			t.Errorf("%s: got %+v, %v; want %s", c.file, s, err, c.want)
@@ -70,7 +73,8 @@ func TestRefusals(t *testing.T) {
 	const ssl = "security.protocol=SSL\n"
 	for file, want := range map[string]string{
 		"security.protocol=SASL_SSL":                          "sasl.mechanism: is required",
-		"sasl.mechanism=GSSAPI":                               ":1: sasl.mechanism: must be one of",
+		"sasl.mechanism=DIGEST-MD5":                           ":1: sasl.mechanism: must be one of",
+		"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI":   ":2: sasl.mechanism: Kerberos is not supported",
 		"\nssl.trustore.location=a-secret":                    ":2: ssl.trustore.location: is not a supported security property",
 		"acks=all a-secret\nlinger.ms=-1":                     ":2: linger.ms: must be a whole number",
 		"bootstrap.servers=u:a-secret@host:1":                 "without credentials",

@@ -81,7 +81,7 @@ var table = slices.Concat(
 	each(definition{group: TLS, refused: "revocation lists are not supported: remove it to connect without that check"},
 		"ssl.crl.location"),
 
-	setting(SASL, "sasl.mechanism sasl.mechanisms", oneOf(append(slices.Clone(Mechanisms), MSKIAM)...)),
+	setting(SASL, "sasl.mechanism sasl.mechanisms", oneOf(append(slices.Clone(Mechanisms), MSKIAM, kerberos+"="+kerberos)...)),
 	setting(SASL, "sasl.oauthbearer.method", oneOf("oidc")),
 	setting(SASL, "sasl.login.callback.handler.class", javaClass("OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler")),
 	setting(SASL, "sasl.client.callback.handler.class", javaClass("IAMClientCallbackHandler")),
@@ -98,7 +98,11 @@ var table = slices.Concat(
 		"sasl.oauthbearer.header.urlencode"),
 	each(definition{group: SASL, noEffect: "only the broker inspects the token"},
 		"sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name"),
-	each(definition{group: SASL, noEffect: "Kerberos is not supported"}, "sasl.kerberos.service.name"),
+	each(definition{group: SASL, noEffect: "Kerberos is not supported"},
+		`sasl.kerberos.service.name sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin
+		sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor`),
+	each(definition{noEffect: "it is a setting of brokers"},
+		"ssl.client.auth sasl.enabled.mechanisms sasl.mechanism.inter.broker.protocol security.inter.broker.protocol"),
 
 	setting(Producer, "acks request.required.acks", oneOf("all", "1", "0", "-1=all")),
 	setting(Producer, "enable.idempotence", boolean),
