@@ -15,6 +15,45 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// The old brokers' retention outlasts tools that reset the cluster-wide settings, until the operator unsets it.
+func TestRestoredSettingsSurviveReset(t *testing.T) {
+	t.Parallel()
+	const key = "log.retention.ms"
+	store, ctx := faultyDir(t), within(t, testTimeout)
+	old := startTiered(t, memDir(t), store, append(slices.Clone(eagerBackups), key+"=-1", "offsets.retention.minutes=99999")...)
+	must(t, connect(t, old.addr).AwaitBackup(ctx, nil))
+	old.stop()
+	b, _ := restored(t, store, func(*restore.Options) {}, key+"=3600000")
+	createWith(t, b.adm, "t", 1)
+	operator := connect(t, b.addr)
+	want := func(when, value, source string) {
+		t.Helper()
+		got, err := operator.Settings(ctx, admin.Resource{Topic: "t"}, false, "retention.ms")
+		if err != nil || got[0].Value != value || got[0].Source != source {
+			t.Errorf("%s: %v, %v", when, got, err)
+		}
+	}
+	if listed, err := operator.Settings(ctx, admin.Resource{}, true); err != nil || len(listed) > 0 {
+		t.Errorf("a tool would find %v, %v", listed, err)
+	}
+	replace := func(settings ...kadm.AlterConfig) {
+		t.Helper()
+		results, err := b.adm.AlterBrokerConfigsState(ctx, settings)
+		must(t, errors.Join(err, results[0].Err))
+	}
+	replace(kadm.AlterConfig{Name: "offsets.retention.minutes", Value: new("99999")})
+	want("after AlterConfigs", "-1", "STATIC_BROKER_CONFIG")
+	if listed, err := operator.Settings(ctx, admin.Resource{}, true); err != nil || len(listed) != 1 {
+		t.Errorf("a tool that has declared one setting finds %v, %v", listed, err)
+	}
+	results, err := b.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: key}})
+	must(t, errors.Join(err, results[0].Err))
+	want("after IncrementalAlterConfigs", "-1", "STATIC_BROKER_CONFIG")
+	_, err = operator.AlterSettings(ctx, admin.Resource{}, nil, []string{key}, false)
+	must(t, err)
+	want("after config unset", "3600000", "STATIC_BROKER_CONFIG")
+}
+
 // The first broker of a restored cluster serves reads, but acknowledges one copy only if the operator chooses that.
 func TestRestoredClusterHonoursMinISR(t *testing.T) {
 	t.Parallel()
@@ -54,6 +93,8 @@ func TestRestoredClusterHonoursMinISR(t *testing.T) {
 			if got, err := manager.Settings(ctx, topic, false, factor); err != nil || got[0].Value != "3" || got[0].Source != "DEFAULT_CONFIG" {
 				t.Errorf("the former replication factor: %v, %v", got, err)
 			}
+			_, err = c.brokers[0].admin().AlterBrokerConfigsState(ctx, nil) // nor does one that resets the cluster-wide settings
+			must(t, err)
 			once := c.brokers[0].client(kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
 			write := func() error { return once.ProduceSync(ctx, kgo.StringRecord("new")).FirstErr() }
 			if err := write(); !errors.Is(err, kerr.NotEnoughReplicas) {

@@ -148,6 +148,10 @@ func (c *Client) AlterSettings(ctx context.Context, of Resource, set map[string]
 	}
 	for _, k := range unset {
 		add(k, kmsg.IncrementalAlterConfigOpDelete, nil, "unset")
+		if of == (Resource{}) { // a setting that a restore has written goes only with its marker; brokers ignore an absent one
+			one.Configs = append(one.Configs,
+				kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "restored." + k, Op: kmsg.IncrementalAlterConfigOpDelete})
+		}
 	}
 	req.Resources = append(req.Resources, one)
 	what := "change settings of " + of.String()

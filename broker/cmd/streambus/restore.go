@@ -98,7 +98,7 @@ func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where buc
 		fmt.Fprintf(w, "Lowered %s to the end of a partition.\n", text.Plural(r.Lowered, "committed offset"))
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Pinned)) {
-		fmt.Fprintf(w, "%s=%s was in the old brokers' configuration, and is now a dynamic setting.\n", key, r.Pinned[key])
+		fmt.Fprintf(w, "%s=%s was in the old brokers' configuration, and now overrides that of the new ones.\n", key, r.Pinned[key])
 	}
 	if o.ReadOnly {
 		fmt.Fprintln(w, "The broker will be detached: it reads the bucket, and changes nothing in it.")

@@ -89,9 +89,11 @@ func (v *View) describePerListener(names []string) []Entry {
 	})
 }
 
-// DescribeCluster lists the cluster-wide dynamic settings.
+// DescribeCluster lists the cluster-wide dynamic settings; the restored ones only if they are named.
 func (v *View) DescribeCluster(names []string) []Entry {
-	return describeDynamic(v.cluster, FromCluster, names)
+	return slices.DeleteFunc(describeDynamic(v.cluster, FromCluster, names), func(e Entry) bool {
+		return e.Origin != FromCluster && len(names) == 0
+	})
 }
 
 // DescribeOther lists the dynamic settings of another broker, whose static configuration is unknown here.
@@ -106,7 +108,7 @@ func describeDynamic(set map[string]Value, from Origin, names []string) []Entry 
 		if !ok {
 			return Entry{}
 		}
-		return entryOf(d, []Synonym{{d.Name, d.wireValue(x.Raw), from}}, false)
+		return entryOf(d, []Synonym{d.dynamicSynonym(x, from)}, false)
 	})
 	return slices.DeleteFunc(out, func(e Entry) bool { return e.Def == nil })
 }
@@ -143,12 +145,19 @@ func (v *View) chain(d *Def) (out []Synonym) {
 		out = append(out, Synonym{d.Name, d.wireValue(x.Raw), FromBroker})
 	}
 	if x, ok := v.cluster[d.Name]; ok {
-		out = append(out, Synonym{d.Name, d.wireValue(x.Raw), FromCluster})
+		out = append(out, d.dynamicSynonym(x, FromCluster))
 	}
 	if x := v.static.Value(d.Name); x.Source != Default {
 		out = append(out, Synonym{d.Name, d.wireValue(x.Raw), FromStatic})
 	}
 	return append(out, Synonym{d.Name, d.wireValue(d.under(v.static.tiered).Default), FromDefault})
+}
+
+func (d *Def) dynamicSynonym(x Value, from Origin) Synonym {
+	if x.Source == restoredCluster {
+		return Synonym{RestoredPrefix + d.Name, d.wireValue(x.Raw), FromStatic}
+	}
+	return Synonym{d.Name, d.wireValue(x.Raw), from}
 }
 
 func entryOf(d *Def, chain []Synonym, readOnly bool) Entry {

@@ -105,6 +105,8 @@ func parseAll(given map[string]string, source string, ignored []string) (map[str
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		d := Find(name)
 		switch {
+		case strings.HasPrefix(name, RestoredPrefix):
+			continue
 		case d == nil || !d.Dynamic:
 			ignored = append(ignored, name+": it cannot be changed dynamically"+staticOnlyHint(d))
 			continue
@@ -116,6 +118,9 @@ func parseAll(given map[string]string, source string, ignored []string) (map[str
 		if problem != "" {
 			ignored = append(ignored, fmt.Sprintf("%s = %q: %s", name, d.shown(given[name]), problem))
 			continue
+		}
+		if _, restored := given[RestoredPrefix+name]; restored {
+			v.Source = restoredCluster
 		}
 		out[name] = v
 	}

@@ -65,7 +65,7 @@ func (p Plan) Commit(r Policy, i *meta.Image) (changes []meta.Change, started []
 		}
 	}
 	if p.FinishesRestore {
-		changes = append(changes, meta.SetClusterSettings(withoutKey(i.BrokerSettings[meta.EveryBroker], RestoredBrokersKey)))
+		changes = append(changes, forgetRestoredBrokers(i))
 	}
 	return changes, started
 }

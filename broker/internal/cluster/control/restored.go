@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
@@ -87,8 +88,9 @@ func restoreAwaitsBalance(i *meta.Image, brokers []placement.Broker) bool {
 	return true
 }
 
-func withoutKey(settings map[string]string, key string) map[string]string {
-	settings = maps.Clone(settings)
-	delete(settings, key)
-	return settings
+// forgetRestoredBrokers deletes RestoredBrokersKey, and the marker that says that a restore has written it.
+func forgetRestoredBrokers(i *meta.Image) meta.Change {
+	settings := maps.Clone(i.BrokerSettings[meta.EveryBroker])
+	maps.DeleteFunc(settings, func(key, _ string) bool { return strings.HasSuffix(key, RestoredBrokersKey) })
+	return meta.SetClusterSettings(settings)
 }

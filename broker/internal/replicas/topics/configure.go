@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine"
@@ -168,6 +169,13 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	case int32(self):
 	case meta.EveryBroker:
 		t.describe = v.DescribeCluster
+		t.apply = func(base map[string]string, changes []config.Change) (map[string]string, error) {
+			next, err := config.Apply(config.Defs, base, v.Value, changes)
+			if err == nil {
+				config.KeepRestored(t.overrides, next, changes, control.RestoredBrokersKey)
+			}
+			return next, err
+		}
 	default:
 		t.describe = func(names []string) []config.Entry { return v.DescribeOther(i.BrokerSettings[node], names) }
 	}

@@ -68,7 +68,7 @@ func (o *Options) progress(step string) func(done, total int64) {
 type Plan struct {
 	Backup *backup.Backup
 	Image  *meta.Image
-	// Pinned are settings from the lost brokers' configuration files, which become cluster-wide dynamic settings.
+	// Pinned are settings from the lost brokers' configuration files, which become restored settings (config.RestoredPrefix).
 	Pinned  map[string]string
 	Static  []string         // those that cannot, as key=value; none of them expires anything that is restored
 	Missing []*backup.Defect // only with AllowMissing
@@ -139,7 +139,7 @@ func formerFactor(t *meta.Topic) int {
 // keepShape records the size of the old cluster and its replication factors, for the controller to return to.
 func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 	if n := p.Brokers(); n > 1 {
-		cluster[control.RestoredBrokersKey] = strconv.Itoa(n)
+		config.SetRestored(cluster, control.RestoredBrokersKey, strconv.Itoa(n))
 	}
 	for t := range p.Backup.Image.Topics.Values() {
 		if factor := formerFactor(t); factor > 1 && t.Name != topics.TransactionsTopic {
@@ -162,7 +162,8 @@ func (p *Plan) pinSettings() (map[string]string, error) {
 			case d != nil && !d.Dynamic: // in this release, which may not have written the backup
 				p.Static = append(p.Static, key+"="+value)
 			case !set:
-				cluster[key], p.Pinned[key] = value, value
+				config.SetRestored(cluster, key, value)
+				p.Pinned[key] = value
 			}
 		}
 	}
