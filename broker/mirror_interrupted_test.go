@@ -2,9 +2,13 @@ package broker_test
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -70,6 +74,73 @@ func TestStandbyReverseInterrupted(t *testing.T) {
 	})
 	a.takeOver(b)
 	a.want("t", "one two")
+}
+
+// A cutover that comes just before the request with which a reversal or a rebuild deletes a topic keeps that topic.
+func TestMirrorDeletionLosesToCutover(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t), startSite(t)
+	a.create(nil, "t")
+	a.write("t", "one")
+	b.takeOver(a)
+	a.write("t", "unmirrored")
+	b.write("t", "two")
+	deleting, opened := make(chan struct{}), make(chan struct{})
+	hold := sync.OnceFunc(func() { close(deleting); <-opened })
+	held, err := admin.Connect(admin.Options{Brokers: a.addrs, Timeout: testTimeout, Dial: func(ctx context.Context) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", a.addrs[0])
+		return beforeDeletion{conn, hold}, err
+	}})
+	a.must(err)
+	defer held.Close()
+	result, dir := make(chan error, 1), t.TempDir()
+	go func() {
+		_, err := held.ReverseMirror(a.ctx, b.Client, standbyOptions, admin.ReverseOptions{Save: dir})
+		result <- err
+	}()
+	select {
+	case <-deleting:
+	case err := <-result:
+		t.Fatalf("the reversal deleted nothing: %v", err)
+	}
+	_, err = a.AlterSettings(a.ctx, admin.Resource{Topic: "t"}, map[string]string{"mirror.enable": "false"}, nil, false)
+	a.must(err)
+	a.write("t", "acknowledged")
+	close(opened)
+	wantError(t, <-result, "topic t has been cut over")
+	a.want("t", "one unmirrored acknowledged")
+}
+
+// beforeDeletion is a connection that calls a function before it sends a DeleteTopics request.
+type beforeDeletion struct {
+	net.Conn
+	call func()
+}
+
+func (c beforeDeletion) Write(request []byte) (int, error) {
+	if wire.Key(binary.BigEndian.Uint16(request[4:])) == wire.KeyDeleteTopics {
+		c.call()
+	}
+	return c.Conn.Write(request)
+}
+
+// The condition of a deletion reaches the controller through any broker.
+func TestMirrorConditionalDeletion(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	s := newSite(t, c.brokers[0].addr)
+	for i, b := range c.brokers {
+		for mirrored, want := range map[string]wire.ErrorCode{"true": wire.CodeNone, "false": wire.CodePolicyViolation} {
+			created, err := s.adm.CreateTopic(s.ctx, 1, 3, map[string]*string{"mirror.enable": &mirrored}, fmt.Sprint(mirrored, i))
+			s.must(err)
+			var resp wire.DeleteTopicsResponse
+			dial(t, b.addr).call(6, &wire.DeleteTopicsRequest{TimeoutMs: int32(testTimeout.Milliseconds()),
+				Topics: []wire.DeleteTopicsRequestTopic{{Name: new(api.OnlyIfMirror), TopicID: wire.UUID(created.ID)}}}, &resp)
+			if resp.Topics[0].ErrorCode != want {
+				t.Errorf("broker %d, mirror.enable=%s: %+v", i, mirrored, resp)
+			}
+		}
+	}
 }
 
 // Wherever a rebuild stops, the target has a complete copy, old or new, and verification passes only with the new one.

@@ -237,20 +237,24 @@ func (c *Cluster) describe(ctx context.Context, name string) (t *side, err error
 	return t, err
 }
 
+// onlyIfMirror, as the name beside a topic ID, makes the controller delete the topic only if it is a mirror topic.
+const onlyIfMirror = mirrorEnable + "=true"
+
 // deleteUnchanged deletes a mirror topic unless it has been cut over or has grown since it was described. It names the
-// topic by its ID, and so never deletes a successor.
+// topic by its ID, and so never deletes a successor. The controller checks for a cutover, which may come at any time.
 func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) error {
+	cutOver := permanentf("topic %s has been cut over", name)
 	now, err := c.describe(ctx, name)
 	switch {
 	case err != nil || now == nil || now.id != was.id:
 		return err
 	case !now.settings.mirrored():
-		return permanentf("topic %s has been cut over", name)
+		return cutOver
 	case !slices.EqualFunc(now.logs, was.logs, func(a, b partitionLog) bool { return a.end == b.end }):
 		return fmt.Errorf("topic %s has received records meanwhile", name)
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{TopicID: was.id}}
+	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{Topic: new(onlyIfMirror), TopicID: was.id}}
 	resp, err := send[*kmsg.DeleteTopicsResponse](ctx, c, c.Client, req)
 	if err == nil {
 		err = errNoResponse
@@ -258,8 +262,14 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 			err = codeError(t.ErrorCode, t.ErrorMessage)
 		}
 	}
-	if errors.Is(err, kerr.UnknownTopicID) { // another process was faster
+	switch {
+	case errors.Is(err, kerr.UnknownTopicID): // another process was faster
 		return nil
+	case errors.Is(err, kerr.PolicyViolation):
+		return cutOver
+	case errors.Is(err, kerr.InvalidRequest):
+		return permanentf("%s: its release cannot exclude a cutover during the deletion of topic %[2]s; upgrade it, or check "+
+			"that nobody cuts the topic over and run `streambus topic delete %[2]s`", c.Name, name)
 	}
 	return c.wrap(err, "delete topic "+name, "DELETE on topic "+name)
 }

@@ -102,9 +102,30 @@ func (m *mirror) open(ctx context.Context, s *snapshot, schemasVerified, adopt b
 			o.topics = append(o.topics, name)
 		}
 	}
+	errs = append(errs, m.checkNotReplaced(ctx, s, o.topics))
 	o.aborted = slices.DeleteFunc(open, func(x orphan) bool { return failures[x.topic] != nil })
 	o.err = errors.Join(append(errs, m.target.endOrphans(ctx, slices.Concat(o.topics, namesOf(s.with(statusCutOver)))))...)
 	return o
+}
+
+// checkNotReplaced returns an error if a rebuild has replaced one of the opened topics since the snapshot. Settings are
+// changed by name, so the cutover may then have opened the new, incomplete copy.
+func (m *mirror) checkNotReplaced(ctx context.Context, s *snapshot, opened []string) error {
+	var now metadata
+	if err := retry(ctx, m.target.Timeout, func() (err error) {
+		now, err = m.target.metadata(ctx)
+		return err
+	}); err != nil {
+		return err
+	}
+	var errs []error
+	for _, t := range s.topics {
+		if current := now.topics[t.name]; slices.Contains(opened, t.name) && current != nil && current.err == nil && current.id != t.target.id {
+			errs = append(errs, fmt.Errorf("%w: topic %s was replaced during the cutover, and may lack records; a rebuild keeps "+
+				"its earlier copy in topic %s", ErrDifferent, t.name, siblingName(t.name, t.target.id)))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // endsOf returns the end offset of each partition, or -1 where it is unknown.

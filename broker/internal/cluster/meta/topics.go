@@ -60,10 +60,19 @@ func (t Topics) alter(ctx context.Context, r record) error {
 
 // Delete persists a topic's deletion. The caller drops its logs and then calls Dropped. Errors: ErrNoTopic, the
 // journal's.
-func (t Topics) Delete(ctx context.Context, id UUID) error {
+func (t Topics) Delete(ctx context.Context, id UUID) error { return t.DeleteIf(ctx, id, nil) }
+
+// DeleteIf is Delete unless a condition returns an error. No other change comes between the two. A nil condition holds.
+func (t Topics) DeleteIf(ctx context.Context, id UUID, condition func(*Topic) error) error {
 	return t.writer.change(ctx, func(i *Image) (record, error) {
-		if i.ByID.Get(id) == nil {
+		topic := i.ByID.Get(id)
+		if topic == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, id)
+		}
+		if condition != nil {
+			if err := condition(topic); err != nil {
+				return record{}, err
+			}
 		}
 		return record{kind: topicDeleted, id: id}, nil
 	})

@@ -91,8 +91,8 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 	return nil, fmt.Errorf("%w: %q", ErrNoTopic, old.Name)
 }
 
-func (b *clusterBackend) delete(ctx context.Context, id meta.UUID) error {
-	if err := b.store.Topics().Delete(ctx, id); err != nil {
+func (b *clusterBackend) delete(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error {
+	if err := b.store.Topics().DeleteIf(ctx, id, condition); err != nil {
 		return err
 	}
 	return b.catalog.awaitApplied(ctx, b.store.Image().Index())

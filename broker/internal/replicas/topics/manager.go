@@ -33,7 +33,7 @@ type Manager struct {
 type backend interface {
 	create(ctx context.Context, s Spec) (*Topic, error)
 	grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error)
-	delete(ctx context.Context, id meta.UUID) error
+	delete(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error
 	checkAssignments(first int, assignments [][]int32) error
 	replicas(s Spec) (int, error) // the replication factor that the topic would get
 	newFeed() Feed
@@ -165,7 +165,19 @@ func (m *Manager) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
 }
 
 // Delete durably deletes a topic and fails the waiters on its partitions. Errors: ErrNoTopic and the disk's.
-func (m *Manager) Delete(ctx context.Context, id meta.UUID) error {
+func (m *Manager) Delete(ctx context.Context, id meta.UUID) error { return m.deleteIf(ctx, id, nil) }
+
+// DeleteMirror is Delete for a topic that is a mirror topic at the moment of its deletion. Errors: also ErrPolicy.
+func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID) error {
+	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
+		if !m.live.View().Topic(t.Settings, mirrorKey).On {
+			return fmt.Errorf("%w: %s is not a mirror topic", ErrPolicy, t.Name)
+		}
+		return nil
+	})
+}
+
+func (m *Manager) deleteIf(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error {
 	topic := m.ByID(id)
 	if topic == nil {
 		return fmt.Errorf("%w: %v", ErrNoTopic, id)
@@ -175,7 +187,7 @@ func (m *Manager) Delete(ctx context.Context, id meta.UUID) error {
 		return err
 	}
 	defer release()
-	return m.backend.delete(ctx, id)
+	return m.backend.delete(ctx, id, condition)
 }
 
 // Mirrors reports whether a topic is a mirror topic in the newest metadata, which Topic.Mirror may lag. That metadata is

@@ -139,8 +139,8 @@ func (b *standaloneBackend) undoCreate(t *meta.Topic) error {
 	return b.drop(ctx, t)
 }
 
-func (b *standaloneBackend) delete(ctx context.Context, id meta.UUID) error {
-	topic, err := b.unpublish(ctx, id)
+func (b *standaloneBackend) delete(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error {
+	topic, err := b.unpublish(ctx, id, condition)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (b *standaloneBackend) delete(ctx context.Context, id meta.UUID) error {
 }
 
 // unpublish records a topic's deletion, removes it from the view and closes its partitions. Its logs remain.
-func (b *standaloneBackend) unpublish(ctx context.Context, id meta.UUID) (*Topic, error) {
+func (b *standaloneBackend) unpublish(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) (*Topic, error) {
 	if err := b.catalog.lock(ctx); err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (b *standaloneBackend) unpublish(ctx context.Context, id meta.UUID) (*Topic
 	if topic == nil {
 		return nil, fmt.Errorf("%w: %v", ErrNoTopic, id)
 	}
-	if err := b.store.Topics().Delete(ctx, id); err != nil {
+	if err := b.store.Topics().DeleteIf(ctx, id, condition); err != nil {
 		return nil, err
 	}
 	b.catalog.remove(topic)

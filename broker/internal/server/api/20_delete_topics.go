@@ -16,6 +16,10 @@ var (
 	errDeletionDisabled = errors.New("topic deletion is disabled; `streambus config set --all-brokers delete.topic.enable=true` enables it")
 )
 
+// OnlyIfMirror, as the name beside a topic ID, deletes the topic only if it is a mirror topic. No topic has this name.
+// Kafka and earlier releases refuse a name beside an ID, so no broker ignores the condition.
+const OnlyIfMirror = "mirror.enable=true"
+
 // refusesDeletion reports whether the request deletes topics and this broker's settings forbid that. The broker then
 // does not forward it, since the controller may have other settings, or a release that ignores this one.
 func refusesDeletion(r *request) bool {
@@ -40,11 +44,15 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	}
 	resp := new(wire.DeleteTopicsResponse)
 	for _, in := range distinct(requested, toDelete) {
+		key, remove := toDelete(in), r.s.Topics.Delete
+		if key.name == OnlyIfMirror && key.id != (wire.UUID{}) {
+			in.Name, remove = nil, r.s.Topics.DeleteMirror
+		}
 		t, err := findToDelete(r.s, in)
 		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}
 		denied := authorizeDelete(r, in, t)
 		switch {
-		case times[toDelete(in)] > 1: // no duplicate is deleted
+		case times[key] > 1: // no duplicate is deleted
 			t, err = nil, errTopicTwice
 		case denied != nil:
 			if t != nil && in.Name == nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
@@ -59,7 +67,7 @@ func deleteTopics(r *request) (listen.Pending, error) {
 		if t != nil {
 			out.Name, out.TopicID = &t.Name, wire.UUID(t.ID)
 			if err = r.chargeMutations(t.Partitions, 5); err == nil {
-				err = r.s.Topics.Delete(r.ctx, t.ID)
+				err = remove(r.ctx, t.ID)
 			}
 		}
 		if err == nil {
