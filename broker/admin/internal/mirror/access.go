@@ -182,11 +182,11 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	case len(unusable) > 0 && restricted:
 		return row("allowed", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or "))
 	case len(unusable) > 0:
-		return row("no ACL", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or ")+
+		return row("acls=0", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or ")+
 			"; the source may allow that by "+allowEveryone+", IAM policies, roles or having no authorizer. "+
 			"Create ACLs with `streambus acl create`, or waive this check if only superusers need it")
 	case !restricted:
-		return row("no ACL", "restricted", Note, "only the principals in the target's ACLs may use it; the source may allow others")
+		return row("acls=0", "restricted", Note, "only the principals in the target's ACLs may use it; the source may allow others")
 	}
 	return row("", "", OK, "")
 }

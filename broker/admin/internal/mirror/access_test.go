@@ -81,6 +81,11 @@ func TestCompareBrokers(t *testing.T) {
 	if got := compareBrokers(of("3600", "true"), of("900", "false"), nil); len(got) != 2 || got[0].Result != Differs || got[1].Result != Differs {
 		t.Errorf("a stricter target: %v", got)
 	}
+	for timeout, differs := range map[string]bool{"900000": false, "60000": true} {
+		if got := compareBrokers(nil, of(timeout, "true"), permanentf("refused")); got[0].Result != Note || (verdict(got) != nil) != differs {
+			t.Errorf("a source that refuses, and a timeout of %s: %v", timeout, got)
+		}
+	}
 }
 
 func TestWaivers(t *testing.T) {

@@ -63,7 +63,7 @@ func compareTopic(t *topic, e evidence, failback bool) (checks []Check) {
 	case statusMissing:
 		return []Check{{"topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; " + runMirror}}
 	case statusCutOver:
-		return []Check{compareCutOver(t, e)}
+		return append([]Check{compareCutOver(t, e)}, pinnedOverrides(t)...)
 	}
 	for i := range t.source.logs {
 		source := &t.source.logs[i]
@@ -178,26 +178,49 @@ func compareOverrides(t *topic, result string) (checks []Check) {
 	return checks
 }
 
-// brokerLimits are the broker settings for which a stricter value breaks clients, with the sign of a stricter change.
-var brokerLimits = []struct {
-	key      string
-	stricter int
-	effect   string
-}{
-	{"auto.create.topics.enable", -1, "clients that rely on it cannot use new topics"},
-	{"group.max.session.timeout.ms", -1, "consumers with a longer session.timeout.ms cannot join"},
-	{"group.min.session.timeout.ms", +1, "consumers with a shorter session.timeout.ms cannot join"},
-	{"offsets.retention.minutes", -1, "idle groups lose their offsets sooner"},
-	{"transaction.max.timeout.ms", -1, "producers with a longer transaction.timeout.ms cannot start"},
+// pinnedOverrides returns a note for each override of a cut-over topic that a mirror has evidently set in place of a topic
+// default. The state lists only the overrides that the source had, so the evidence is the source's inherited value or, once
+// the source has deleted the topic, the absence from that list.
+func pinnedOverrides(t *topic) (checks []Check) {
+	for _, key := range visibleSettings {
+		have := t.target.settings[key]
+		if _, safe := t.target.settings[defaultPrefix+key]; safe || !have.override {
+			continue
+		}
+		pinned := t.record != nil && t.record.CutoverEnds == nil && !slices.Contains(t.record.Overrides, key)
+		if want, ok := cmp.Or(t.source, &side{}).settings[key]; ok {
+			pinned = !want.override && sameValue(want.value, have.value)
+		}
+		if pinned {
+			checks = append(checks, Check{"override", t.name + "/" + key, "inherited", have.value, Note, fmt.Sprintf("a topic manager "+
+				"would delete this override; keep its value with `streambus config set --topic %s %s%s=%s`", t.name, defaultPrefix, key, have.value)})
+		}
+	}
+	return checks
 }
 
-// compareBrokers returns a row for each of brokerLimits that is stricter on the target, or one row for all. err is why a
-// broker could not be described, which managed services often refuse.
-func compareBrokers(source, target settings, err error) (checks []Check) {
-	if err != nil && permanent(err) {
-		return []Check{{"broker", "*", "?", "?", Note, "the brokers' settings are not compared: " + err.Error()}}
-	} else if err != nil {
-		return []Check{unknown("broker", "*", err)}
+// brokerLimits are the broker settings for which a stricter value breaks clients, with Kafka's default and the sign of a
+// stricter change.
+var brokerLimits = []struct {
+	key, usual string
+	stricter   int
+	effect     string
+}{
+	{"auto.create.topics.enable", "true", -1, "clients that rely on it cannot use new topics"},
+	{"group.max.session.timeout.ms", "1800000", -1, "consumers with a longer session.timeout.ms cannot join"},
+	{"group.min.session.timeout.ms", "6000", +1, "consumers with a shorter session.timeout.ms cannot join"},
+	{"offsets.retention.minutes", "10080", -1, "idle groups lose their offsets sooner"},
+	{"transaction.max.timeout.ms", "900000", -1, "producers with a longer transaction.timeout.ms cannot start"},
+}
+
+// compareBrokers returns a row for each of brokerLimits that is stricter on the target, or one row for all. Kafka's
+// default stands for a value that the source does not tell. sourceErr is why it tells none: managed services often refuse.
+func compareBrokers(source, target settings, sourceErr error) (checks []Check) {
+	if sourceErr != nil && !permanent(sourceErr) {
+		return []Check{unknown("broker", "*", sourceErr)}
+	} else if sourceErr != nil {
+		checks = append(checks, Check{"broker", "*", "?", "", Note,
+			"the target's settings are compared with Kafka's defaults instead of the source's: " + sourceErr.Error()})
 	}
 	level := func(s setting) int64 {
 		if s.value == "true" {
@@ -207,10 +230,13 @@ func compareBrokers(source, target settings, err error) (checks []Check) {
 	}
 	compared := 0
 	for _, limit := range brokerLimits {
-		want, ok := source[limit.key]
 		have, known := target[limit.key]
-		if !ok || !known {
+		if !known {
 			continue
+		}
+		want, ok := source[limit.key]
+		if !ok {
+			want.value = limit.usual
 		}
 		if compared++; cmp.Compare(level(have), level(want)) == limit.stricter {
 			checks = append(checks, Check{"broker", limit.key, want.value, have.value, Differs,

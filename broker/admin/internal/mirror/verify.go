@@ -58,17 +58,13 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	}
 	v := &verification{snapshot: s}
 	e := m.gatherEvidence(ctx, s)
-	undeclared := Note // retention does not apply before the cutover
-	if m.cutover {
-		undeclared = Differs
-	}
 	for _, t := range s.topics {
 		if err := m.streams.errorOf(t); t.status == statusMirrored && permanent(err) {
 			t.fail(err) // it says why the target is behind
 		}
 		v.checks = append(v.checks, compareTopic(t, e, m.failback)...)
 		if t.status == statusMirrored && !m.failback {
-			v.checks = append(v.checks, compareOverrides(t, undeclared)...)
+			v.checks = append(v.checks, compareOverrides(t, m.cutoverOnly())...)
 		}
 	}
 	v.checks = append(v.checks, m.checkSelection(ctx, s)...)
@@ -90,6 +86,15 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	}
 	waive(v.checks, m.Waivers)
 	return v, ctx.Err()
+}
+
+// cutoverOnly returns the result of a check that matters only once the clients move: a difference for a cutover, and
+// otherwise a note.
+func (m *mirror) cutoverOnly() string {
+	if m.cutover {
+		return Differs
+	}
+	return Note
 }
 
 func (m *mirror) gatherEvidence(ctx context.Context, s *snapshot) evidence {

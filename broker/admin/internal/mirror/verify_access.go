@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -17,15 +16,14 @@ import (
 func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, groups []*group, revoked []acl) []Check {
 	source, err := m.source.brokerSettings(ctx)
 	target, targetErr := m.target.brokerSettings(ctx)
-	checks := compareBrokers(source, target, cmp.Or(err, targetErr))
+	checks := compareBrokers(source, target, err)
+	if targetErr != nil {
+		checks = []Check{m.unreadable("broker", targetErr)}
+	}
 
 	c := accessComparison{samePrincipals: m.ACLs}
 	if c.target, err = m.target.policy(ctx, target, nil); err != nil {
-		row := unknown("access", "*", err)
-		if !m.ACLs && denied(err) { // the operator has left ACLs out, which needs no permission for them
-			row.Result = Note
-		}
-		return append(checks, row)
+		return append(checks, m.unreadable("access", err))
 	}
 	if !c.target.enforced {
 		return append(checks, c.compare(nil)...)
@@ -36,7 +34,11 @@ func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, groups []*g
 		return append(checks, unknown("access", "*", err))
 	}
 	if m.ACLs {
-		c.missingUsers, _ = m.missingUsers(ctx) // a cluster need not list its users
+		if c.missingUsers, err = m.missingUsers(ctx); permanent(err) { // a cluster need not list its users
+			checks = append(checks, Check{"access", "user/*", "?", "?", Note, "the SCRAM users are not compared: " + err.Error()})
+		} else if err != nil {
+			checks = append(checks, unknown("access", "user/*", err))
+		}
 	}
 	var resources []resource
 	for _, t := range s.with(statusMirrored) {
@@ -53,6 +55,15 @@ func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, groups []*g
 		}
 	}
 	return append(checks, c.compare(resources)...)
+}
+
+// unreadable is the row of a part of the target's installation that could not be read. Mirroring needs no permission for that.
+func (m *mirror) unreadable(kind string, err error) Check {
+	row := unknown(kind, "*", err)
+	if denied(err) {
+		row.Result, row.Detail = m.cutoverOnly(), row.Detail+"; a cutover needs that permission, or --waive "+kind
+	}
+	return row
 }
 
 // policy reads how a cluster with some broker settings authorizes clients, leaving some of its ACLs out.

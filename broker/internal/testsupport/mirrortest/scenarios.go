@@ -432,12 +432,16 @@ func missingPermissions(e *env) {
 	e.target = e.restrictedTarget()
 	o := e.options()
 	o.Waive = []string{"access"} // only the mirror has permissions there
+	e.wantDifference(e.cutover(o), "broker *", "needs DESCRIBE_CONFIGS on the cluster")
+	describe := e.allow("", "DESCRIBE_CONFIGS", "CLUSTER", "kafka-cluster")
+	describe.Principal = "User:ANONYMOUS"
+	e.target.grant(describe)
 	e.must(e.cutover(o))
 	e.target.wantCommitted("g", open, 5)
 }
 
-// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists, and no
-// others.
+// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists for
+// mirroring, and no others.
 func (e *env) restrictedTarget() *cluster {
 	c := e.newTarget(withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
 	var acls []admin.ACL
