@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	sbadmin "github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/config"
 )
 
 // mirroredTopics are the source cluster's topics. If the target rejected one of a topic's settings, the topic would
@@ -28,11 +29,8 @@ var mirroredTopics = map[string]map[string]string{
 	"kept": {"cleanup.policy": "", "retention.bytes": "-2", "compression.gzip.level": "9", "local.retention.ms": "1000"},
 }
 
-// unmirroredSettings are the settings that only one cluster has or that MirrorMaker 2 excludes.
+// unmirroredSettings are the settings that MirrorMaker 2 excludes.
 var unmirroredSettings = []string{
-	"compressed.records.check", "mirror.enable", "schema.registry.managed", // StreamBus only
-	"confluent.key.schema.validation", "confluent.key.subject.name.strategy",
-	"confluent.value.schema.validation", "confluent.value.subject.name.strategy",
 	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
 	"min.insync.replicas", "unclean.leader.election.enable",
 }
@@ -146,13 +144,13 @@ func TestMirrorMakerBack(t *testing.T) {
 func startMirrorMaker(ctx context.Context, t *testing.T, heading string, kafka, streambus *peer) (
 	wait func(what string, done func() bool), log func() string) {
 	t.Helper()
-	config := filepath.Join(t.TempDir(), "mm2.properties")
+	path := filepath.Join(t.TempDir(), "mm2.properties")
 	text := strings.NewReplacer("kafka1:9092", kafka.addr, "streambus1:9092", streambus.addr).Replace(codeBlock(t,
 		"../../docs/migrate-from-kafka.md", heading, "properties"))
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mirror := spawn(t, exec.Command("java", jvm(requireJars(t, "mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", config)...))
+	mirror := spawn(t, exec.Command("java", jvm(requireJars(t, "mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", path)...))
 	return func(what string, done func() bool) {
 		t.Helper()
 		for !done() {
@@ -224,7 +222,7 @@ func offset(listed kadm.ListedOffsets, err error) (at int64) {
 	return at
 }
 
-// settingsOf returns a topic's effective settings, except unmirroredSettings.
+// settingsOf returns a topic's effective settings, except unmirroredSettings and those that only StreamBus has.
 func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string) map[string]string {
 	t.Helper()
 	all, err := c.DescribeTopicConfigs(ctx, topic)
@@ -237,6 +235,11 @@ func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string)
 	}
 	for _, key := range unmirroredSettings {
 		delete(out, key)
+	}
+	for _, d := range config.TopicDefs {
+		if d.Own {
+			delete(out, d.Name)
+		}
 	}
 	return out
 }

@@ -54,3 +54,19 @@ func TestTopicValuesMatchKafka(t *testing.T) {
 		t.Errorf("%d settings were compared; Kafka 4.4.0 has 37", settings)
 	}
 }
+
+// Kafka refuses a topic with a setting that it does not know, so the guide's MirrorMaker configuration must exclude them all.
+func TestReturnToKafkaExcludesOwnSettings(t *testing.T) {
+	guide, err := os.ReadFile("../../../docs/migrate-from-kafka.md")
+	list := regexp.MustCompile(`(?s)new->old.config.properties.exclude = (.*?)\n\n`).FindSubmatch(guide)
+	if list == nil {
+		t.Fatalf("the guide has no such list: %v", err)
+	}
+	patterns := strings.NewReplacer(`\\`, `\`, "\\\n", "", " ", "", ",", "|").Replace(string(list[1]))
+	excluded := regexp.MustCompile("^(" + patterns + ")$")
+	for _, d := range TopicDefs {
+		if d.Own && !excluded.MatchString(d.Name) {
+			t.Errorf("the guide does not exclude %s", d.Name)
+		}
+	}
+}
