@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -87,6 +88,7 @@ type Core struct {
 	self         Member
 	machine      Machine
 	send         func(Member, []byte)
+	log          *slog.Logger
 	node         *raft.RawNode
 	store        *storage
 	pending      *raft.Ready // a Ready that could not be stored yet
@@ -99,6 +101,7 @@ type Core struct {
 	waiting       map[uint64]proposal // by seq
 	onStateChange func()              // called when the State may have changed and Work is about to block on the disk
 	unusable      error               // ErrLostEntries, ErrDiverged or nil
+	refusedIn     uint64              // the term of the last vote that reportRefusedVote has logged
 	campaignIn    int                 // ticks until it campaigns after losing the leader; 0: not scheduled
 	leaderless    int                 // ticks without a leader
 }
@@ -138,6 +141,7 @@ const retainedEntries = 1000
 // NewCore restores a member from its stored records. Errors: errRecord.
 func NewCore(o Options) (*Core, error) {
 	c := &Core{self: o.Self, machine: o.Machine, send: o.Send, seq: rand.Uint64(), waiting: map[uint64]proposal{}, onStateChange: func() {}}
+	c.log = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c.store = &storage{MemoryStorage: raft.NewMemoryStorage(), c: c}
 	if err := c.store.load(o.Stored); err != nil {
 		return nil, err
@@ -226,6 +230,8 @@ func (c *Core) Step(message []byte) {
 		c.unusable = ErrLostEntries
 	case ok && c.contradicts(m):
 		c.unusable = ErrDiverged
+	case ok && c.lacksCommitOfVoter(m):
+		c.reportRefusedVote(m)
 	case ok:
 		_ = c.node.Step(m) // an unknown peer or a missing leader; raft recovers by itself
 	default:
@@ -494,6 +500,9 @@ func (c *Core) changesMembers(r *raft.Ready) bool {
 // sendAll sends messages, and returns the recipients of snapshots.
 func (c *Core) sendAll(messages []*raftpb.Message) (snapshots []Member) {
 	for _, m := range messages {
+		if grantsVote(m) {
+			m.Context = c.lastCommit()
+		}
 		c.send(Member(m.GetTo()), encode(m))
 		if m.GetType() == raftpb.MsgSnap {
 			snapshots = append(snapshots, Member(m.GetTo()))
