@@ -178,7 +178,7 @@ var plantedReads = []bug{
 // plantedLayout are bugs that show when brokers are cordoned and drained.
 var plantedLayout = []bug{
 	{"a cordoned broker gets new replicas", []edit{{reassign, "case i.HasCordon(b) &&", "case false &&"}}},
-	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.Cordoned(b.ID),", ""}}},
+	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.HasCordon(b.ID),", ""}}},
 }
 
 // plantedAutopilot break A1 to A6, in that order.

@@ -141,7 +141,7 @@ func (s *Sessions) VoterSet(i *meta.Image, progress []quorum.Progress, leader qu
 		member := memberOf(b.Directory)
 		since, fenced := s.fencedSince[b.ID]
 		e.Brokers = append(e.Brokers, Candidate{
-			ID: b.ID, Member: member, Rack: b.Rack, Cordoned: i.Cordoned(b.ID),
+			ID: b.ID, Member: member, Rack: b.Rack, Cordoned: i.HasCordon(b.ID), Slow: i.Demoted(b.ID),
 			Down: b.Fenced || b.ShuttingDown, Dead: fenced && now.Sub(since) > s.DeadAfter,
 		})
 		for n, p := range progress {

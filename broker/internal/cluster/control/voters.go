@@ -34,6 +34,7 @@ type Candidate struct {
 	Dead   bool // down for longer than a restart takes
 
 	Cordoned bool // it is about to leave, so it votes only if no other broker can
+	Slow     bool // it is demoted, so it votes only if no other broker can without the loss of a rack
 }
 
 // VoterSet is what the choice of voters depends on.
@@ -73,7 +74,8 @@ func (e VoterSet) Voters() []quorum.Member {
 	return want
 }
 
-// improve makes at most one swap: of a dead voter, or else of a cordoned one, or else of one whose rack has another voter.
+// improve makes at most one swap: of a dead voter, or else of a cordoned one, a slow one, or one whose rack has another
+// voter.
 func (e VoterSet) improve(voters []quorum.Member) []quorum.Member {
 	if at := slices.IndexFunc(voters, func(m quorum.Member) bool { return e.broker(m).Dead && m != e.Leader }); at >= 0 {
 		rest := withoutMember(voters, voters[at])
@@ -88,6 +90,13 @@ func (e VoterSet) improve(voters []quorum.Member) []quorum.Member {
 			return append(rest, m)
 		}
 		return voters
+	}
+	for _, slow := range slices.DeleteFunc(slices.Clone(voters), func(m quorum.Member) bool { return !e.broker(m).Slow }) {
+		rest := withoutMember(voters, slow)
+		if m := e.bestLearner(rest, 0, true); m != 0 && !e.broker(m).Cordoned && !e.broker(m).Slow &&
+			e.racks(append(slices.Clone(rest), m)) >= e.racks(voters) {
+			return append(rest, m)
+		}
 	}
 	if m := e.bestLearner(voters, 0, true); m != 0 && !e.broker(m).Cordoned {
 		grown := append(slices.Clone(voters), m)
@@ -201,8 +210,9 @@ func (e VoterSet) racks(members []quorum.Member) int {
 	return len(racks)
 }
 
-// bestLearner returns the caught-up broker that adds most racks to the voters, a cordoned one last, or 0. With upOnly it
-// skips fenced brokers; without, a new cluster gets its three voters while they are still starting.
+// bestLearner returns the caught-up broker that adds most racks to the voters, or 0. A slow one comes last among equals,
+// and a cordoned one last of all. With upOnly it skips fenced brokers; without, a new cluster gets its three voters while
+// they are still starting.
 func (e VoterSet) bestLearner(voters []quorum.Member, preferred quorum.Member, upOnly bool) (best quorum.Member) {
 	most := 0
 	for _, b := range e.Brokers {
@@ -211,7 +221,10 @@ func (e VoterSet) bestLearner(voters []quorum.Member, preferred quorum.Member, u
 		}
 		n := 1
 		if !b.Cordoned {
-			n += e.racks(append(slices.Clone(voters), b.Member))
+			n += 2 * e.racks(append(slices.Clone(voters), b.Member))
+		}
+		if !b.Slow {
+			n++
 		}
 		if n > most || n == most && b.Member == preferred {
 			best, most = b.Member, n

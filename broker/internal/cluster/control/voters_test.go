@@ -11,13 +11,13 @@ import (
 )
 
 // parseVoterSet parses brokers such as "1a* 2b 3c-". The number is the ID and the Raft member, and a letter the rack. Flags:
-// * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet, # is cordoned. The first
-// one leads.
+// * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet, # is cordoned, % is slow.
+// The first one leads.
 func parseVoterSet(text string) (e VoterSet) {
 	for _, word := range strings.Fields(text) {
 		has := func(flags string) bool { return strings.ContainsAny(word, flags) }
-		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+#"), Down: has("-x"), Dead: has("x"),
-			Cordoned: has("#")}
+		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+#%"), Down: has("-x"), Dead: has("x"),
+			Cordoned: has("#"), Slow: has("%")}
 		b.Member = quorum.Member(b.ID)
 		p := quorum.Progress{Member: b.Member, Learner: !has("*"), Match: 500, Active: !has("-x?")}
 		if has("~") {
@@ -62,6 +62,10 @@ func TestVoters(t *testing.T) {
 		{"and does not get the vote back", "1a* 2b* 3c# 4a*", "[1 2 4] [3]"},
 		{"unless a voter is dead", "1* 2* 3# 4*x", "[1 2 3] [4]"},
 		{"or no other broker is left", "1* 2* 3*# 4#", "[1 2 3] [4]"},
+		{"a slow voter is replaced", "1a* 2b* 3c*% 4c", "[1 2 4] [3]"},
+		{"but not at the cost of a rack", "1a* 2b* 3c*% 4a", "[1 2 3] [4]"},
+		{"nor by another slow broker", "1* 2* 3% 4*%", "[1 2 4] [3]"},
+		{"a slow broker replaces a dead voter last", "1* 2* 3% 4*x 5", "[1 2 5] [3 4]"},
 		{"two racks cannot do better", "1a* 2a* 3b* 4b", "[1 2 3] [4]"},
 	} {
 		e := parseVoterSet(c.brokers)
