@@ -91,7 +91,7 @@ func (o *membership) member() topics.Cluster {
 	return topics.Cluster{
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
 		ProposeISR: o.cluster.Lifecycle.ProposeISR, Exhausted: o.cluster.Controller.Exhausted,
-		Overflow: o.cluster.Controller.Overflow,
+		NearlyFull: o.cluster.Controller.NearlyFull, Overflow: o.cluster.Controller.Overflow,
 		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
 			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},

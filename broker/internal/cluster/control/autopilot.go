@@ -59,6 +59,11 @@ type Disk struct {
 	Sizes                       map[Partition]int64 // of its replicas; only Plan needs them
 }
 
+// NearlyFull reports whether a disk is above the limit of the placement rules.
+func (d Disk) NearlyFull() bool {
+	return d.Total > 0 && d.Used > placement.Broker{Total: d.Total, Reserve: d.Reserve, Other: d.Other}.Limit(0)
+}
+
 // agenda is what is due, by the latest Observation.
 type agenda struct {
 	disabled string // why the autopilot may not act
@@ -187,22 +192,19 @@ func (a *Autopilot) trackBrokers(o Observation, s AutopilotSettings, brokers []p
 
 // trackTriggers sets the goals of balancing.
 func (a *Autopilot) trackTriggers(o Observation, s AutopilotSettings, brokers []placement.Broker) {
-	open := slices.DeleteFunc(slices.Clone(brokers), func(b placement.Broker) bool {
-		return b.Down || b.Cordoned || s.Mode == AutopilotHeal
+	// A demoted broker gets no replicas, but its disk still fills.
+	writing := slices.DeleteFunc(slices.Clone(brokers), func(b placement.Broker) bool {
+		return b.Down || o.Image.HasCordon(b.ID) || s.Mode == AutopilotHeal
 	})
-	gone := func(id int32) bool {
-		return !slices.ContainsFunc(open, func(b placement.Broker) bool { return b.ID == id })
-	}
-	for _, m := range []onsets{a.full, a.light} {
-		maps.DeleteFunc(m, func(id int32, _ time.Time) bool { return gone(id) })
-	}
-	for _, m := range []map[int32]bool{a.relieving, a.filling} {
-		maps.DeleteFunc(m, func(id int32, _ bool) bool { return gone(id) })
-	}
+	open := slices.DeleteFunc(slices.Clone(writing), func(b placement.Broker) bool { return b.Cordoned })
+	keepOnly(writing, a.full, a.relieving)
+	keepOnly(open, a.light, a.filling)
 	replicas := 0
 	for _, b := range open {
 		replicas += o.Image.ReplicasOn(b.ID)
-		a.full.update(b.ID, b.Total > 0 && b.Used > b.Limit(0) && o.Image.ReplicasOn(b.ID) > 0, o.Now)
+	}
+	for _, b := range writing {
+		a.full.update(b.ID, o.Disks[b.ID].NearlyFull() && o.Image.ReplicasOn(b.ID) > 0, o.Now)
 		if since := a.full[b.ID]; a.relieving[b.ID] || lasted(since, s.Delay/10, o.Now) {
 			a.relieving[b.ID], a.agenda.goals.Relieve = true, append(a.agenda.goals.Relieve, b.ID)
 		} else if !since.IsZero() {
@@ -237,6 +239,15 @@ func (a *Autopilot) trackTriggers(o Observation, s AutopilotSettings, brokers []
 		a.narrow = time.Time{}
 	}
 	a.agenda.goals.Racks = due(a.narrow, "partitions could use more racks")
+}
+
+// keepOnly forgets a trigger and its episodes for all but some brokers.
+func keepOnly(brokers []placement.Broker, trigger onsets, episodes map[int32]bool) {
+	gone := func(id int32) bool {
+		return !slices.ContainsFunc(brokers, func(b placement.Broker) bool { return b.ID == id })
+	}
+	maps.DeleteFunc(trigger, func(id int32, _ time.Time) bool { return gone(id) })
+	maps.DeleteFunc(episodes, func(id int32, _ bool) bool { return gone(id) })
 }
 
 // anyNarrow reports whether a partition that may be balanced could use more of the racks that have a live broker.

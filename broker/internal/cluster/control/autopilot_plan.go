@@ -74,7 +74,8 @@ func (p Plan) Commit(r Policy, i *meta.Image) (changes []meta.Change, started []
 type draft struct {
 	Observation
 	brokers  []placement.Broker
-	complete bool // all live brokers have reported their disks
+	complete bool    // all live brokers have reported their disks
+	demoted  []int32 // among those that have
 
 	parts   []placement.Partition
 	sources []source
@@ -90,8 +91,10 @@ type source struct {
 	reason string // why the draft changes it
 }
 
-// behind returns the replicas outside the ISR.
-func (s source) behind() []int32 { return minus(s.at.Brokers, s.at.ISR) }
+// behind returns the replicas outside the ISR, except the demoted ones, which join it for a reassignment (AwaitsDemoted).
+func (d *draft) behind(n int) []int32 {
+	return minus(minus(d.sources[n].at.Brokers, d.sources[n].at.ISR), d.demoted)
+}
 
 // Plan returns the moves to start now. It may take seconds, so the controller must not wait for it.
 func (a *Autopilot) Plan(r Policy, o Observation) Plan {
@@ -144,6 +147,9 @@ func newDraft(r Policy, o Observation) *draft {
 		b := &d.brokers[n]
 		disk, reported := o.Disks[b.ID]
 		b.Cordoned, d.complete = b.Cordoned || !reported, d.complete && (reported || b.Down)
+		if reported && !b.Down && o.Image.Demoted(b.ID) {
+			d.demoted = append(d.demoted, b.ID)
+		}
 		for p, size := range disk.Sizes {
 			// The planner counts a replica that is being added as incoming, and one that was removed is about to be deleted.
 			t := o.Image.ByID.Get(p.Topic)
@@ -193,7 +199,7 @@ func (a *Autopilot) heal(d *draft) (healed []int) {
 				why = "there is no leader to copy from; restart the broker, or see `streambus cluster elect --unclean`"
 			} else if !s.sized {
 				why = "no in-sync replica has reported its size"
-			} else if err := p.Replace(&d.parts[n], id); err != nil {
+			} else if err := d.replace(p, n, id); err != nil {
 				why = err.Error()
 			} else {
 				s.reason = fmt.Sprintf("broker %d is dead", id)
@@ -210,6 +216,21 @@ func (a *Autopilot) heal(d *draft) (healed []int) {
 	return healed
 }
 
+// replace replaces a partition's replica on a dead broker. A copy on a slow disk is better than none, so a demoted broker
+// takes it if there are too few others.
+func (d *draft) replace(p *placement.Planner, n int, dead int32) error {
+	part := &d.parts[n]
+	spare := slices.DeleteFunc(minus(d.demoted, part.Replicas), d.Image.HasCordon)
+	if needsDemoted(d.Image, len(part.Replicas)) {
+		return p.Replace(part, dead, spare...)
+	}
+	err := p.Replace(part, dead)
+	if err != nil && len(spare) > 0 {
+		return fmt.Errorf("%w; broker %d gets none while it is demoted", err, spare[0])
+	}
+	return err
+}
+
 // balance pursues the goals with the partitions that are at rest, and returns those that it has changed. It ends the
 // episodes that have no moves left.
 func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
@@ -222,7 +243,7 @@ func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
 		case d.changes(n) || m != nil:
 			settled = settled && m != nil && m.stuck
 		case s.pinned && !a.agenda.restore:
-		case !s.sized || len(minus(s.behind(), goals.Relieve)) > 0: // a full disk may have left the ISR
+		case !s.sized || len(minus(d.behind(n), goals.Relieve)) > 0: // a full disk may have left the ISR
 			a.lagging = true
 		default:
 			free, parts = append(free, n), append(parts, d.parts[n])
@@ -235,7 +256,7 @@ func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
 		p.BalanceLeaders(parts)
 	}
 	for k, n := range free {
-		if behind := d.sources[n].behind(); len(minus(behind, parts[k].Replicas)) < len(behind) {
+		if behind := d.behind(n); len(minus(behind, parts[k].Replicas)) < len(behind) {
 			continue // the reassignment would wait for that replica
 		}
 		if d.parts[n] = parts[k]; d.changes(n) {

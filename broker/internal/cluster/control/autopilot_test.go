@@ -75,7 +75,7 @@ func (c *piloted) observation() Observation {
 		d := Disk{Total: c.disks[id], Sizes: map[Partition]int64{}}
 		for t := range c.image.Topics.Values() {
 			for n, at := range t.Replicas {
-				if slices.Contains(at.ISR, id) {
+				if slices.Contains(at.ISR, id) || c.image.Demoted(id) && slices.Contains(at.Brokers, id) {
 					d.Sizes[Partition{t.ID, int32(n)}], d.Used = c.size, d.Used+c.size
 				}
 			}
@@ -115,7 +115,10 @@ func (c *piloted) catchUp() {
 			if at.Leader == meta.NoBroker {
 				continue
 			}
-			if at.ISR = slices.Clone(at.Brokers); slices.Contains(at.Removing, at.Leader) {
+			if at.ISR = slices.Clone(at.Brokers); !moving(at) { // the demoted brokers stay out
+				at.ISR = minus(at.ISR, minus(c.image.DemotedBrokers(), t.Replicas[n].ISR))
+			}
+			if slices.Contains(at.Removing, at.Leader) {
 				at.Leader = at.Brokers[0]
 			}
 			if slices.ContainsFunc(minus(at.ISR, t.Replicas[n].ISR), all.alive) || moving(at) {
@@ -354,6 +357,41 @@ func TestAutopilot(t *testing.T) {
 			if len(moves) != 5 || slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.To, 1) }) {
 				t.Fatalf("%+v", moves)
 			}
+		},
+		"a full disk is relieved while a broker is demoted, also the demoted one's": func(t *testing.T) {
+			for _, full := range []int32{1, 3} {
+				c := newPiloted(t, "aaaaa").topic("t", 18, 1, 2, 3)
+				c.fence(3)
+				c.demote(3)
+				c.ready(3)
+				c.disks[full] = 20 * gib
+				c.run(testDelay / 2)
+				c.wantReplicas(full, 14, 15)
+			}
+		},
+		"a new broker is filled while another is demoted": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)
+			c.fence(3)
+			c.demote(3)
+			c.ready(3)
+			c.run(past)
+			c.wantReplicas(4, 8, 8)
+			c.wantStatus(Idle, "")
+		},
+		"a demoted broker replaces a dead one only if no other can": func(t *testing.T) {
+			for racks, want := range map[string]int{"aaaa": 6, "aaaaa": 0} {
+				c := newPiloted(t, racks).topic("t", 6, 1, 2, 4)
+				c.demote(3)
+				c.fence(4)
+				c.run(past)
+				c.wantReplicas(4, 0, 0)
+				c.wantReplicas(3, want, want)
+			}
+			c := newPiloted(t, "abcca").topic("t", 6, 1, 2, 4)
+			c.demote(3)
+			c.fence(4)
+			c.wantNoMoves(past)
+			c.wantStatus(Blocked, "broker 3 gets none while it is demoted")
 		},
 		"a new broker is filled once the replicas are in sync": func(t *testing.T) {
 			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)

@@ -21,12 +21,11 @@ func (c *change) fitness(broker int32) fitness {
 	return healthy
 }
 
-// needsDemoted reports whether a partition can get its replicas only with the help of a demoted broker. Creating a topic
-// must not fail because of a slow broker, when it would succeed with a dead one.
+// needsDemoted reports whether a partition can get its replicas on live brokers only with the help of a demoted one.
 func needsDemoted(i *meta.Image, factor int) bool {
 	others := 0
-	for id := range i.Registered {
-		if !i.Cordoned(id) {
+	for id, b := range i.Registered {
+		if !i.Cordoned(id) && !b.Fenced {
 			others++
 		}
 	}

@@ -95,3 +95,25 @@ func TestLeaderDamper(t *testing.T) {
 		t.Errorf("a loss long after the last hold is held for %v", hold)
 	}
 }
+
+// New partitions avoid a demoted broker and a nearly full disk, but not at the cost of a rack or of a live replica.
+func TestPlacementAvoids(t *testing.T) {
+	for _, x := range []struct {
+		racks string
+		dead  int32
+		used  bool
+	}{{"aaaa", 0, false}, {"aabc", 0, true}, {"abcc", 0, false}, {"aaaa", 1, true}, {"aaaaa", 1, false}} {
+		for _, demoted := range []bool{true, false} {
+			c := newPiloted(t, x.racks)
+			if x.dead > 0 {
+				c.fence(x.dead)
+			}
+			if c.policy.NearlyFull = func(id int32) bool { return id == 4 && !demoted }; demoted {
+				c.demote(4)
+			}
+			if n := c.topic("t", 12).image.ReplicasOn(4); x.used && n != 12 || !x.used && n != 0 {
+				t.Errorf("%+v, demoted %v: broker 4 has %d replicas", x, demoted, n)
+			}
+		}
+	}
+}

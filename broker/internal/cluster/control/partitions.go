@@ -18,6 +18,9 @@ type Policy struct {
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
 
+	// NearlyFull says that a broker's disk is above the limit of the placement rules. nil: none is.
+	NearlyFull func(broker int32) bool
+
 	// Flapping says that a broker keeps losing its leadership (LeaderDamper). nil: none does.
 	Flapping func(*meta.Broker) bool
 

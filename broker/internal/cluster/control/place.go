@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,11 +19,7 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 		return nil, fmt.Errorf("%w: %d replicas requested, but the limit is %d and the cluster has %d brokers",
 			ErrFactor, factor, meta.MaxReplicas, len(i.Registered))
 	}
-	basis := i
-	if needsDemoted(i, factor) {
-		basis = i.WithoutDemotions()
-	}
-	p, minISR, out := r.planner(basis, seed, of), r.MinISR(of), make([]meta.Placement, partitions)
+	p, minISR, out := planner(i, r.candidates(i, factor), seed, of), r.MinISR(of), make([]meta.Placement, partitions)
 	for n := range out {
 		brokers, err := p.Place(of.Name, 0, factor, minISR)
 		if err != nil {
@@ -33,8 +30,43 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 	return out, nil
 }
 
-// Brokers describes the registered brokers for package placement, in no order. The controller knows no disk sizes, and
-// needs none: new partitions are empty.
+// candidates is Brokers for new partitions. It cordons the demoted brokers, and then those with a nearly full disk, as far
+// as the others can give a partition its live replicas and its racks. Such a broker must not cost more than a dead one.
+func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
+	all := r.Brokers(i)
+	slices.SortFunc(all, func(a, b placement.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	for n, b := range all {
+		all[n].Cordoned = i.HasCordon(b.ID)
+	}
+	reach := func() [2]int {
+		live, racks := 0, map[string]bool{}
+		for _, b := range all {
+			if b.Cordoned {
+				continue
+			}
+			if racks[b.Rack] = true; !b.Down && !b.Exhausted {
+				live++
+			}
+		}
+		return [2]int{min(live, factor), min(len(racks), factor)}
+	}
+	best, usable := reach(), len(Usable(i))
+	for _, avoid := range []func(int32) bool{i.Demoted, r.NearlyFull} {
+		for n, b := range all {
+			if avoid == nil || !avoid(b.ID) || b.Cordoned || usable <= factor {
+				continue
+			}
+			if all[n].Cordoned = true; reach() == best {
+				usable--
+			} else {
+				all[n].Cordoned = false
+			}
+		}
+	}
+	return all
+}
+
+// Brokers describes the registered brokers for package placement, in no order, and without their disks.
 func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 	for id, b := range i.Registered {
 		most, _ := b.Capacity().Replicas(r.Overflow.Of(id))
@@ -47,8 +79,8 @@ func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 }
 
 // planner returns a planner that can change these topics.
-func (r Policy) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *placement.Planner {
-	p := placement.New(r.Brokers(i), placement.Options{Seed: seed})
+func planner(i *meta.Image, brokers []placement.Broker, seed uint64, topics ...*meta.Topic) *placement.Planner {
+	p := placement.New(brokers, placement.Options{Seed: seed})
 	for _, t := range topics {
 		for _, at := range t.Replicas {
 			p.Add(placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers})
@@ -96,7 +128,7 @@ func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic)
 			growing = append(growing, t)
 		}
 	}
-	c, p := r.on(i), r.planner(i, 0, growing...)
+	c, p := r.on(i), planner(i, r.Brokers(i), 0, growing...)
 	for _, t := range growing {
 		factor := want(t)
 		for n, at := range t.Replicas {

@@ -18,6 +18,20 @@ type autopilot struct {
 	mu        sync.Mutex
 	status    control.Status // the zero value on a broker that is not the controller
 	cancelled time.Time
+	disks     map[int32]control.Disk // the last reports; empty on a broker that is not the controller
+}
+
+// NearlyFull is control.Policy.NearlyFull.
+func (c *Controller) NearlyFull(broker int32) bool {
+	c.autopilot.mu.Lock()
+	defer c.autopilot.mu.Unlock()
+	return c.autopilot.disks[broker].NearlyFull()
+}
+
+func (a *autopilot) setDisks(disks map[int32]control.Disk) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.disks = disks
 }
 
 // Autopilot returns what the autopilot is doing. The State is empty unless this broker is the controller.
@@ -50,6 +64,7 @@ func (c *Controller) runAutopilot(ctx context.Context) {
 	for peers.Sleep(ctx, interval) {
 		if state := c.peers.Quorum().State(); state.Leads {
 			c.runAutopilotTerm(ctx, state.Term, interval)
+			c.autopilot.setDisks(nil)
 			c.setAutopilotStatus(control.Status{})
 		}
 	}
@@ -78,6 +93,7 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 				c.commitPlan(ctx, plan, o.Cancelled)
 			}
 		}
+		c.autopilot.setDisks(disks)
 		c.setAutopilotStatus(core.Status())
 	}
 }

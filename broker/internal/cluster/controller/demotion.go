@@ -75,10 +75,11 @@ func (c *Controller) updateDemotions(ctx context.Context) {
 		return
 	}
 	for _, id := range v.Promote {
-		c.o.Logger.Info("promoted broker", "broker", id, "reason", v.Reason)
+		c.o.Audit("broker promoted by the autopilot", "broker", id, "reason", v.Reason)
 	}
 	if v.Demotes() {
 		c.o.Logger.Warn("demoted broker: its disk is slow; check dmesg and iostat -x 1 there", findingArgs(v.Slow)...)
+		c.o.Audit("broker demoted by the autopilot", findingArgs(v.Slow)...)
 	}
 }
 

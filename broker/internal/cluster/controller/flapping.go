@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,20 @@ func (f *flapping) lost(b *meta.Broker) (hold time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.core.Lost(b, time.Now())
+}
+
+// FlappingLeaders returns the live brokers that the automatic rebalance skips, sorted; none unless this is the controller.
+func (c *Controller) FlappingLeaders() (ids []int32) {
+	if q := c.peers.Quorum(); q == nil || !q.State().Leads {
+		return nil
+	}
+	for id, b := range c.o.Store.Image().Registered {
+		if !b.Fenced && c.flapping.has(b) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // failOver is maintain for a decision that takes leadership from silent or unreachable brokers. It counts that against

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"maps"
 	"slices"
 	"strings"
 )
@@ -50,15 +49,4 @@ func (i *Image) SetDemotion(id int32, d Demotion) []Change {
 	settings := cloneSettings(i.BrokerSettings[id])
 	settings[DemotionSetting] = string(d)
 	return []Change{SetBrokerSettings(id, settings)}
-}
-
-// WithoutDemotions returns a copy of the image in which no broker is demoted, to plan with.
-func (i *Image) WithoutDemotions() *Image {
-	c := *i
-	c.BrokerSettings = maps.Clone(i.BrokerSettings)
-	for _, id := range i.DemotedBrokers() {
-		c.BrokerSettings[id] = maps.Clone(i.BrokerSettings[id])
-		delete(c.BrokerSettings[id], DemotionSetting)
-	}
-	return &c
 }

@@ -70,12 +70,12 @@ func (p *Planner) moveReplica(part *Partition, goals *Goals, lacking map[int32]b
 		})
 	}
 	for _, from := range sources {
-		if !from.movable() {
-			continue
-		}
 		rest := without(part.Replicas, from.ID)
 		here, overfull := p.inRack(rest, from.Rack), from.Total > 0 && from.after > from.limit && part.Bytes > 0
 		overfull = overfull && (goals == nil || slices.Contains(goals.Relieve, from.ID))
+		if !from.movable() && (from.Down || goals == nil || !overfull) { // a goal may name a cordoned broker
+			continue
+		}
 		to := cheapest(p.brokers, func(b *broker) (cost, bool) {
 			if !b.movable() || slices.Contains(part.Replicas, b.ID) {
 				return cost{}, false

@@ -18,8 +18,9 @@ type clusterBackend struct {
 	live    *config.Live
 	notices *notices
 
-	exhausted func(broker int32) bool // as in control.Policy
-	overflow  meta.Overflow           // likewise
+	exhausted  func(broker int32) bool // as in control.Policy
+	nearlyFull func(broker int32) bool // likewise
+	overflow   meta.Overflow           // likewise
 }
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
@@ -46,7 +47,7 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
 	policy := control.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
-		Exhausted: b.exhausted, Overflow: b.overflow}
+		Exhausted: b.exhausted, NearlyFull: b.nearlyFull, Overflow: b.overflow}
 	return policy.Place(i, of, partitions, factor, rand.Uint64())
 }
 
