@@ -63,7 +63,8 @@ func TestAutopilotReplacesDeadBroker(t *testing.T) {
 
 	set(map[string]string{"autopilot.delay.ms": "1000", "autopilot.rate": "50000000"})
 	await("the replica is replaced", func(o admin.Overview) bool {
-		return o.Autopilot.State == "idle" && o.Brokers[0].Copies == 0 && o.Brokers[3].Copies == 1 && o.Brokers[3].Behind == 0
+		return o.Autopilot.State == "idle" && o.Brokers[0].Copies == 0 && o.Brokers[3].Copies == 1 && o.Brokers[3].Behind == 0 &&
+			strings.Contains(strings.Join(o.Remarks, " "), "Broker 1 is down, and has no replicas")
 	})
 	if logs := c.brokers[1].logs.String() + c.brokers[2].logs.String(); !strings.Contains(logs, "partition reassigned by the autopilot") {
 		t.Error("the audit log lacks the move")

@@ -351,6 +351,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			return max(lagging-stuckReplicas(b.topics.Conflicts(), b.topics.Blocked(), time.Since(started)), 0)
 		}
 		b.health.outOfSync.Store(&missing)
+		b.health.membership.Store(b.membership)
 	} else {
 		disk := stallMonitor{log: b.o.Logger}
 		b.tasks.every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })

@@ -1,8 +1,6 @@
 package broker_test
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -59,11 +57,11 @@ func TestDemoteAndPromote(t *testing.T) {
 	await("the broker is spared", spared)
 	testenv.Eventually(t, "another broker is the controller", func() bool { return awaitController(t, cl) != id })
 	createReplicated(t, adm, 1, "needs-all-brokers")
-	testenv.Eventually(t, "the overview and can-stop name the demotion", func() bool {
+	testenv.Eventually(t, "the overview names the demotion, and can-stop counts on the broker", func() bool {
 		o, err := operator.Overview(ctx)
 		remarks, unsafe := strings.Join(o.Remarks, "\n"), operator.CanStop(ctx, other, admin.StopOptions{})
 		return err == nil && o.Brokers[id-1].Demoted && strings.Contains(remarks, "an operator has demoted") && !strings.Contains(remarks, "cordon") &&
-			errors.Is(unsafe, admin.ErrUnsafeToStop) && strings.Contains(unsafe.Error(), fmt.Sprintf("Broker %d is demoted", id))
+			unsafe == nil
 	})
 
 	c.brokers[id-1].stop()
@@ -117,7 +115,8 @@ func TestSlowDiskIsDemoted(t *testing.T) {
 	disks[id-1].send("delay=150ms full=false skew=0s")
 	underLoad("the slow broker is demoted", func(leads, inSync int) bool {
 		return leads == 0 && inSync == 0 && slices.ContainsFunc(c.brokers, func(b *inProcess) bool {
-			return strings.Contains(b.logs.String(), "demoted broker: its disk is slow")
+			return strings.Contains(b.logs.String(), "demoted broker: its disk is slow") &&
+				strings.Contains(b.logs.String(), "broker demoted by the autopilot")
 		})
 	})
 	if !testenv.Nightly() { // the promotion takes 20 session timeouts

@@ -33,6 +33,7 @@ type health struct {
 	backups    atomic.Pointer[backups]         // nil without tiered storage
 	verifier   atomic.Pointer[verify.Verifier] // nil for a standalone broker
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
+	membership atomic.Pointer[membership]      // nil for a standalone broker, and until it has started
 
 	certificates []*certificate                // set before the HTTP listener opens
 	signingKeys  atomic.Pointer[[]signingKeys] // nil until the listeners are set up
@@ -147,7 +148,7 @@ func (h *health) problems() (all []problem.Problem) {
 	}
 	all = append(all, divergence(h.verifier.Load())...)
 	all = append(all, replicaProblems(h.replicas.Load())...)
-	all = append(all, demotionProblems(h.cluster.Load(), h.replicas.Load())...)
+	all = append(all, h.demotionProblems()...)
 	return append(all, h.backups.Load().problems()...)
 }
 

@@ -49,11 +49,19 @@ func (b brokerProblems) demoted(id int32) bool {
 	return slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted })
 }
 
-// demotionAdvice tells how to get the demoted ones among some brokers back into the ISRs.
+// standbys returns the demoted ones among some brokers that can join an ISR as soon as it needs them.
+func (b brokerProblems) standbys(ids []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
+		return !slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted && p.CaughtUp })
+	})
+}
+
+// demotionAdvice explains why the demoted ones among some brokers are no standbys.
 func (b brokerProblems) demotionAdvice(ids []int32) (advice string) {
 	for _, id := range ids {
-		if b.demoted(id) {
-			advice += fmt.Sprintf(" Broker %d is demoted: `streambus cluster promote %[1]d` lets it rejoin the ISRs.", id)
+		if b.demoted(id) && len(b.standbys([]int32{id})) == 0 {
+			advice += fmt.Sprintf(" Broker %d is demoted, and can stand in only once it has caught up; "+
+				"if it cannot keep up, repair it or reduce the load.", id)
 		}
 	}
 	return advice

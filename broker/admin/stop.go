@@ -130,13 +130,16 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 			if slices.Contains(p.Replicas, id) {
 				held = append(held, name)
 			}
-			if !slices.Contains(p.ISR, id) {
+			settled, inSync := except(p.Replicas, s.running[partitionKey{topic, p.Partition}].adding), p.ISR
+			if len(except(p.ISR, []int32{id})) > 0 { // a standby needs a leader to join
+				inSync = slices.Concat(p.ISR, s.problems.standbys(except(settled, p.ISR)))
+			}
+			if !slices.Contains(inSync, id) {
 				continue
 			}
-			settled := except(p.Replicas, s.running[partitionKey{topic, p.Partition}].adding)
-			switch others := len(p.ISR) - 1; {
+			switch others := len(inSync) - 1; {
 			case others < min(least, len(except(settled, []int32{id}))):
-				short, missing = append(short, name), append(missing, except(settled, p.ISR)...)
+				short, missing = append(short, name), append(missing, except(settled, inSync)...)
 			case others < min(least, len(settled)):
 				fragile = append(fragile, topic)
 			}

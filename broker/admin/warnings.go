@@ -132,6 +132,13 @@ func (f findings) warnings(o *Overview) []string {
 		warn(true, "%s below min ISR: %s. Bring the missing replicas back, or accept less durability with `streambus config set --topic %s %s=1`.",
 			upperFirst(f.internal[topic].are("internal partition")), internalOutages[topic], topic, minISR)
 	}
+	for _, b := range o.Brokers { // as after the autopilot has replaced its replicas
+		if id := fmt.Sprint(b.ID); b.Copies == 0 && slices.Contains(f.fenced, id) {
+			warn(true, "Broker %s is down, and has no replicas. Restart it. If it is permanently lost, "+
+				"start a replacement with its configuration and an empty data directory, or run `streambus cluster unregister %[1]s`.", id)
+			f.fenced = slices.DeleteFunc(slices.Clone(f.fenced), func(other string) bool { return other == id })
+		}
+	}
 	warn(len(f.fenced) == 1, "Broker %s is down. Restart it, or check its log if it is running. If it is permanently lost, start a replacement with its configuration and an empty data directory; or add another broker, and run `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s`.",
 		strings.Join(f.fenced, ""))
 	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, start a replacement with its configuration and an empty data directory; or add other brokers, and run `streambus cluster drain ID...` and then `streambus cluster unregister ID...`.",

@@ -18,6 +18,8 @@ type Problem struct {
 	Rejects  Peers  `json:"rejects,omitempty"` // whom the listener cannot authenticate; empty if nobody
 	// WorseAfterRestart says that the broker relies on a certificate or keys that it could not load again.
 	WorseAfterRestart bool `json:"worse_after_restart,omitempty"`
+	// CaughtUp says that a demoted broker has the committed records of all its replicas, and so can join their ISRs at once.
+	CaughtUp bool `json:"caught_up,omitempty"`
 }
 
 // Peers are those who connect to a listener.
