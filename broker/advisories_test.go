@@ -22,7 +22,7 @@ func TestConfigValuesReadNoFiles(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a thousand sequential requests give the race detector nothing to find")
 	}
-	t.Parallel()
+	// Not parallel: each request would wait for the time slices of the tests that are busy.
 	b := start(t, memDir(t))
 	adm, ctx := b.admin(), within(t, testTimeout)
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
