@@ -111,7 +111,7 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 		release, err := e.Hooks.Acquire(ctx)
 		if err != nil {
 			if ctx.Err() == nil || errors.Is(context.Cause(ctx), ErrEnd) {
-				fail("it could not begin", err)
+				fail("it could not begin", withAdvice(err))
 			}
 			return b.After
 		}
@@ -139,6 +139,9 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 	s := &activeFault{engine: e, fault: b.Fault, targets: targets}
 	over := e.Event(event)
 	err = s.begin(ctx)
+	if err == nil && len(s.starts) > 0 && errors.Is(context.Cause(ctx), ErrEnd) { // the broker may have stopped without load
+		err = withAdvice(fmt.Errorf("waiting for the hook: %w", ErrEnd))
+	}
 	if err == nil {
 		_ = e.Clock.Sleep(ctx, until-e.Clock.Now()) // ends early with the run
 	}
@@ -163,6 +166,14 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 		fail("it could not be healed", healErr)
 	}
 	return targets.Rolled
+}
+
+// withAdvice says what to do if hooks have taken longer than the load.
+func withAdvice(err error) error {
+	if errors.Is(err, ErrEnd) {
+		return fmt.Errorf("%w; lengthen the run, or use drill.star, which lasts as long as the hooks take", err)
+	}
+	return err
 }
 
 // stopsProcesses reports whether a fault terminates broker processes.

@@ -424,3 +424,36 @@ func TestFailures(t *testing.T) {
 		t.Errorf("a broker that was never killed is launched:\n%s", got)
 	}
 }
+
+// slowHooks take ten seconds to stop a broker.
+type slowHooks struct{ turn chan struct{} }
+
+func (h slowHooks) Acquire(ctx context.Context) (func(), error) {
+	select {
+	case h.turn <- struct{}{}:
+		return func() { <-h.turn }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (slowHooks) Stop(string, int32) (func() error, error) {
+	time.Sleep(10 * s)
+	return func() error { return nil }, nil
+}
+
+// A broker that stops after the load has ended pauses no writes, which must not pass as a quick recovery (F3).
+func TestHooksOutlastTheLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &recorder{clock: pace.NewWall()}
+		ctx, cancel := context.WithCancelCause(t.Context())
+		defer time.AfterFunc(15*s, func() { cancel(ErrEnd) }).Stop()
+		e := Engine{Clock: h.clock, Seed: 1, Inspect: h.look, Event: h.event, Hooks: slowHooks{make(chan struct{}, 1)}}
+		e.Run(ctx, []plan.Fault{{Kind: "restart", Targets: leader, At: 10 * s}, {Kind: "restart", Targets: leader, At: 12 * s}}, 15*s)
+		for _, want := range []string{"could not begin: the load has ended; lengthen", "waiting for the hook: the load has ended; lengthen"} {
+			if got := strings.Join(h.lines, "\n"); !strings.Contains(got, want) {
+				t.Errorf("no %q in\n%s", want, got)
+			}
+		}
+	})
+}
