@@ -233,7 +233,11 @@ func identify(ctx context.Context, p *plan.Plan, opts runOptions) (any, error) {
 	s := opts.Security
 	identity := []any{programVersion(), host, opts.Sources, opts.Properties, opts.RegistryFlags.url, opts.Brokers, s.TLS != nil, s.Mechanism, s.User}
 	if len(opts.Brokers) > 0 {
-		id, err := drive.Identify(ctx, drive.Options{Brokers: opts.Brokers, Security: s, Prepare: opts.Prepare})
+		var topics []string
+		for _, t := range p.Scenarios[0].Topics() {
+			topics = append(topics, t.Name)
+		}
+		id, err := drive.Identify(ctx, drive.Options{Brokers: opts.Brokers, Security: s, Prepare: opts.Prepare}, topics...)
 		if ctx.Err() != nil {
 			return nil, &exit{code: plan.ExitSignal, msg: context.Cause(ctx).Error()}
 		} else if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
 )
@@ -18,10 +19,11 @@ type Identity struct {
 	Brokers []int32
 	Config  []report.BrokerSetting // nil if the cluster does not disclose it
 	APIs    []string               // "broker key version"; most upgrades change them
+	Topics  []string               // the layout and settings of the given topics that exist, unless a run has created them
 }
 
 // Identify asks a cluster for its identity, without changing the cluster.
-func Identify(ctx context.Context, opts Options) (Identity, error) {
+func Identify(ctx context.Context, opts Options, topics ...string) (Identity, error) {
 	opts.defaults()
 	client, err := kgo.NewClient(append(opts.client().Opts("admin"), kgo.RequestRetries(4))...)
 	if err != nil {
@@ -46,5 +48,27 @@ func Identify(ctx context.Context, opts Options) (Identity, error) {
 			broker.EachKeySorted(func(key, _, newest int16) { id.APIs = append(id.APIs, fmt.Sprint(broker.NodeID, key, newest)) })
 		}
 	}
+	if id.Topics, err = describeTopics(ctx, admin, topics); err != nil {
+		return Identity{}, opts.client().Explain(opts.Prepare, err)
+	}
 	return id, nil
+}
+
+// describeTopics omits the topics that a killed run has left behind, so that they do not keep its sweep from resuming.
+func describeTopics(ctx context.Context, admin *kadm.Client, names []string) (list []string, err error) {
+	if len(names) == 0 {
+		return nil, nil // an empty list would request all topics
+	}
+	details, err := admin.ListTopics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	runs, _ := discovery.New(admin, 0).Others(ctx) // without access to the run list, no run has an entry either
+	settings := setup.TopicSettings(ctx, admin, names...)
+	for _, t := range details.Sorted() {
+		if t.Err == nil && !slices.ContainsFunc(runs, func(r discovery.Peer) bool { return r.Topics[t.Topic].Created }) {
+			list = append(list, fmt.Sprint(t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), settings[t.Topic]))
+		}
+	}
+	return list, nil
 }

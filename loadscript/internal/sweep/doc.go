@@ -10,7 +10,7 @@
 //
 // Invariants:
 //
-//	S1  A run is reused only if it finished with a valid measurement and has the variant's fingerprint.
+//	S1  A run is reused only if it finished with a valid measurement, saw no incident, and has the variant's fingerprint.
 //	S2  A point has the worst status of its runs, and only a point whose runs all passed can be the highest rate.
 //	S3  A violated invariant is never measured again: it stays in the verdict of every sweep that resumes.
 package sweep

@@ -40,6 +40,7 @@ type run struct {
 	detail   string
 	started  time.Time
 	reused   bool
+	incident bool                      // a broker or a leader changed during the run
 	achieved float64                   // acknowledged records per second
 	latency  map[string]report.Latency // by metric; only those with samples
 	shared   bool                      // the brokers and the generator shared a machine
@@ -70,6 +71,15 @@ func classify(res *report.Results) run {
 		r.code = plan.Worse(r.code, plan.ExitSignal)
 	case r.code == plan.ExitPass || r.code == plan.ExitThreshold || r.code == plan.ExitInvalid:
 		r.status, r.code, r.detail = classifyMeasured(s)
+	}
+	var incidents []string
+	for _, rec := range s.Recoveries {
+		if rec.Incident && !slices.Contains(incidents, rec.Fault) {
+			incidents = append(incidents, rec.Fault)
+		}
+	}
+	if r.incident = len(incidents) > 0; r.incident {
+		r.detail = strings.TrimPrefix(r.detail+"; incident during the run: "+strings.Join(incidents, ", "), "; ")
 	}
 	return r
 }
@@ -105,9 +115,9 @@ func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
 	return Missed, plan.ExitPass, strings.Join(missed, "; ")
 }
 
-// reusable reports whether a sweep that resumes keeps the run (S1, S3).
+// reusable reports whether a sweep that resumes keeps a run that has violated no invariant (S1).
 func (r *run) reusable() bool {
-	return r.status == Passed || r.status == Missed || r.status == Violated || r.status == Errors && r.code == plan.ExitThreshold
+	return !r.incident && (r.status == Passed || r.status == Missed || r.status == Errors && r.code == plan.ExitThreshold)
 }
 
 // point is the runs of one variant at one rate. It has at least one.

@@ -40,9 +40,10 @@ type Sweep struct {
 func New(variants []Variant, o Options) *Sweep {
 	s := &Sweep{opts: o, saved: map[string]run{}, metric: chooseMetric(variants)}
 	for i := range variants {
-		l := &line{Variant: &variants[i], dir: path.Join("runs", variants[i].directory())}
+		prefix, whole := variants[i].directory()
+		l := &line{Variant: &variants[i], dir: path.Join("runs", whole)}
 		s.lines = append(s.lines, l)
-		dirs, _ := fs.Glob(os.DirFS(o.Dir), l.dir+"/*/*") // the pattern is well formed
+		dirs, _ := fs.Glob(os.DirFS(o.Dir), "runs/"+prefix+"*/*/*") // the pattern is well formed
 		for _, dir := range dirs {
 			res, err := report.ReadResults(filepath.Join(o.Dir, dir))
 			rate, notRate := strconv.ParseFloat(path.Base(path.Dir(dir)), 64)
@@ -52,7 +53,7 @@ func New(variants []Variant, o Options) *Sweep {
 			r := classify(res)
 			r.dir, r.reused = dir, true
 			if r.status == Violated {
-				l.add(rate, r) // even if this sweep would not try that rate (S3)
+				l.add(rate, r) // even at a rate that this sweep would not try, or if the cluster has changed since (S3)
 			} else if r.reusable() {
 				s.saved[dir] = r
 			}

@@ -222,6 +222,10 @@ func TestOutcomes(t *testing.T) {
 		"not verified":     {1000, failing(plan.ExitUnreachable, func(*report.Scenario) {}), "none", plan.ExitUnreachable, false},
 		"checkpoint":       {1000, func(r *report.Results) { r.Partial = true }, "none", plan.ExitSignal, false},
 		"interrupted":      {1000, func(r *report.Results) { rejected(r); r.Interrupted = true }, "none", plan.ExitThreshold, false},
+		"incident": {1000, func(r *report.Results) {
+			slow(r)
+			r.Scenarios[0].Recoveries = []report.Recovery{{Incident: true, Fault: "broker 2 down"}}
+		}, "1,000/s", plan.ExitPass, false},
 		"full disk": {1000, func(r *report.Results) {
 			busy(r)
 			r.Scenarios[0].Validity.Findings = append(r.Scenarios[0].Validity.Findings, report.Finding{Name: "free space"})
@@ -236,6 +240,9 @@ func TestOutcomes(t *testing.T) {
 			}
 			if got := markers(t, s); (got[len(got)-1] == "passed") != (c.spoil == nil) {
 				t.Errorf("%s: markers %v", name, got)
+			}
+			if strings.Contains(read(t, s, PageFile), "broker 2 down") != (name == "incident") {
+				t.Errorf("%s: the page is wrong about incidents", name)
 			}
 			if strings.Contains(read(t, s, PageFile), ">PASS<") != (c.code == plan.ExitPass) {
 				t.Errorf("%s: the page contradicts exit code %d", name, c.code)
@@ -298,6 +305,18 @@ func TestResumeKeepsLossAtAnotherRate(t *testing.T) {
 	m, dir := &model{limit: 1000, spoil: lost}, t.TempDir()
 	sweepOf(t, t.Context(), Options{Dir: dir, Rates: []float64{2000}}, m.variant())
 	if s := sweepOf(t, t.Context(), Options{Dir: dir, Rates: []float64{1000}}, m.variant()); s.ExitCode() != plan.ExitInvariant {
+		t.Errorf("exit code %d", s.ExitCode())
+	}
+}
+
+// The failure that lost the records may also have changed the cluster's list of brokers.
+func TestResumeKeepsLossOnAChangedCluster(t *testing.T) {
+	t.Parallel()
+	m, o := &model{spoil: lost}, Options{Dir: t.TempDir(), Rates: []float64{1000}}
+	sweepOf(t, t.Context(), o, m.variant())
+	v := m.variant()
+	m.limit, v.Identity = 9000, drive.Identity{Brokers: []int32{1}}
+	if s := sweepOf(t, t.Context(), o, v); s.ExitCode() != plan.ExitInvariant {
 		t.Errorf("exit code %d", s.ExitCode())
 	}
 }

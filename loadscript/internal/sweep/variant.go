@@ -76,12 +76,15 @@ func (v *Variant) thresholds() []plan.Threshold {
 
 var notInFileName = regexp.MustCompile(`[^A-Za-z0-9_=]+`)
 
-// directory returns the name of the directory of the variant's runs, which ends with its fingerprint (S1).
-func (v *Variant) directory() string {
+// directory returns the name of the directory of the variant's runs, which ends with its fingerprint (S1). The prefix
+// depends only on the variant's name and load.
+func (v *Variant) directory() (prefix, whole string) {
 	h := sha256.New()
-	digest(h, reflect.ValueOf([]any{v.Name, v.Plan, v.SLO, v.Identity}))
+	digest(h, reflect.ValueOf([]any{v.Name, v.Plan}))
 	name := strings.Trim(notInFileName.ReplaceAllString(v.Name, "-"), "-")
-	return strings.TrimPrefix(fmt.Sprintf("%.60s-%x", name, h.Sum(nil)[:8]), "-")
+	prefix = strings.TrimPrefix(fmt.Sprintf("%.60s-%x", name, h.Sum(nil)[:4]), "-")
+	digest(h, reflect.ValueOf([]any{v.SLO, v.Identity}))
+	return prefix, fmt.Sprintf("%s%x", prefix, h.Sum(nil)[:4])
 }
 
 // digest writes everything that is reachable from v. JSON would omit the records that a plan has read from files.
