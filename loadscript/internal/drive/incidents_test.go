@@ -180,3 +180,72 @@ func TestOperationHoldsTheLoad(t *testing.T) {
 		})
 	}
 }
+
+// Applications with the Java client's defaults outlast this restart, so a drill does too.
+func TestDrillOutlastsALongRestart(t *testing.T) {
+	t.Parallel()
+	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
+		o := newOutage(&opts)
+		time.AfterFunc(6*time.Second, func() { o.begin(40 * time.Second) })
+		res := Run(t.Context(), lightLoad(55*time.Second, recoversSoon), opts)
+		if total := res.Scenarios[0].Totals; total.Acked != total.Offered {
+			t.Errorf("%+v", total)
+		}
+	})
+}
+
+func TestVerifiesWithoutTheBootstrapBroker(t *testing.T) {
+	t.Parallel()
+	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
+		const seed = "bootstrap:9092"
+		dial, broker, began := opts.Dial, opts.Brokers[0], time.Now()
+		opts.Brokers = []string{seed}
+		opts.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == seed && time.Since(began) > 3*time.Second {
+				return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+			}
+			return dial(ctx, network, broker)
+		}
+		o := newOutage(&opts)
+		time.AfterFunc(4*time.Second, func() { o.begin(0) })
+		if res := Run(t.Context(), lightLoad(6*time.Second), opts); !res.Verdict.Pass || len(res.Scenarios[0].Recoveries) != 1 {
+			t.Errorf("verdict %+v, recoveries %+v", res.Verdict, res.Scenarios[0].Recoveries)
+		}
+	})
+}
+
+func TestMergeHasIncidents(t *testing.T) {
+	t.Parallel()
+	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
+		o := newOutage(&opts)
+		time.AfterFunc(9*time.Second, func() { o.begin(3 * time.Second) })
+		sc := mergeOne(t, onlySegment(t, fakeBroker{b.Cluster, opts.Dial}, lightLoad(20*time.Second, recoversSoon)))
+		if r := sc.Recoveries; len(r) != 1 || r[0].Fault != "broker 0 down" || r[0].UnavailableNs < 2e9 || sc.ExitCode != 0 {
+			t.Errorf("recoveries %+v, reasons %q", r, sc.Reasons)
+		}
+	})
+}
+
+// A load balancer or Docker's port mapping accepts connections for a broker that is down, and then closes them.
+func TestRestartBehindAProxy(t *testing.T) {
+	t.Parallel()
+	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
+		o, began := newOutage(&opts), time.Now()
+		dial := opts.Dial
+		opts.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if since := time.Since(began); since < 4*time.Second || since > 8*time.Second {
+				return dial(ctx, network, addr)
+			}
+			client, proxy := net.Pipe()
+			go func() {
+				_, _ = proxy.Read(make([]byte, 4096))
+				_ = proxy.Close()
+			}()
+			return client, nil
+		}
+		time.AfterFunc(4100*time.Millisecond, func() { o.begin(0) })
+		if res := Run(t.Context(), lightLoad(12*time.Second), opts); !res.Verdict.Pass {
+			t.Errorf("verdict %+v, notes %q", res.Verdict, res.Scenarios[0].Notes)
+		}
+	})
+}

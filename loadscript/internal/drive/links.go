@@ -65,7 +65,9 @@ func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
 	if front := l.fronts[flowName(flow...)]; front != nil {
 		opts.Brokers, opts.Dial, opts.Security.TLS = front.Seeds(), nil, nil
 	}
-	list := opts.client().Opts(client)
+	// A proxy in front of a stopped broker accepts connections and closes them. By default the client takes that for wrong
+	// security settings, which the run has ruled out by now, and fails its records. Kafka's Java client retries.
+	list := append(opts.client().Opts(client), kgo.AlwaysRetryEOF())
 	if len(l.plan.Faults) > 0 {
 		// By default the client waits 10 to 20 s (Kafka's Java client: 30 s) for a paused or partitioned broker, long
 		// after failover. With frequent metadata refreshes and a short timeout it moves to the new leader quickly, so

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -171,7 +172,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		kgo.ProducerBatchCompression(codec(flow.Compression)),
 		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
 		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
-		kgo.RecordDeliveryTimeout(cmp.Or(flow.DeliveryTimeout, 30*time.Second+flow.Linger)),
+		kgo.RecordDeliveryTimeout(cmp.Or(flow.DeliveryTimeout, run.deliveryTimeout()+flow.Linger)),
 		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
 	opts = append(opts, clientID(flow.ClientID)...)
@@ -191,6 +192,17 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(cmp.Or(flow.InFlight, 5)))
 	}
 	return opts
+}
+
+// deliveryTimeout returns the default delivery timeout. A drill predicts what applications will see while their brokers
+// restart, so it has the Java client's. A run is a drill if it has commands, or limits the recovery from incidents.
+func (x *execution) deliveryTimeout() time.Duration {
+	awaitsIncidents := len(x.plan.Faults) == 0 &&
+		slices.ContainsFunc(x.plan.Thresholds, func(t plan.Threshold) bool { return t.Metric == "recovery.time" })
+	if x.opts.Hooks != nil || x.opts.Operation != nil || awaitsIncidents {
+		return 2 * time.Minute
+	}
+	return 30 * time.Second
 }
 
 func codec(name string) kgo.CompressionCodec {

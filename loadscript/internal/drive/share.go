@@ -122,7 +122,7 @@ func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
 	if left == 0 {
 		return nil
 	}
-	client, err := kgo.NewClient(append(a.opts.client().Opts("verify"), kgo.KeepControlRecords(),
+	client, err := kgo.NewClient(append(a.reading.Opts("verify"), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {
 		return err

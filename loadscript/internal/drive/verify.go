@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +40,7 @@ type verifier struct {
 	outcome   *evaluate.Outcome
 	// disrupted is set if brokers may have lost records that consumers had already received.
 	disrupted bool
+	reading   kclient.Config // of the clients that read back
 
 	idle          *setup.IdleContext
 	done, offsets atomic.Int64 // read back, and to read back, in the topics begun so far
@@ -54,8 +57,22 @@ func (a *verifier) advance(offsets int64) {
 	a.idle.Progress(int(a.done.Add(offsets)), int(a.offsets.Load()), "offsets are read back")
 }
 
+// addBrokers lets the clients that read back bootstrap from any broker, because the given ones may be down by now.
+func (a *verifier) addBrokers(ctx context.Context) {
+	a.reading = a.opts.client()
+	if died(a.opts.Dead) || !a.disrupted && len(a.plan.Faults) == 0 {
+		return
+	}
+	meta, _ := a.admin.BrokerMetadata(ctx) // the next request reports an unreachable cluster
+	a.reading.Brokers = slices.Clone(a.reading.Brokers)
+	for _, b := range meta.Brokers {
+		a.reading.Brokers = append(a.reading.Brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+}
+
 // run verifies all topics and stores their verdicts in the outcome.
 func (a *verifier) run(work context.Context) error {
+	a.addBrokers(work)
 	settings := setup.TopicSettings(work, a.admin, slices.Collect(maps.Keys(a.topics))...)
 	list := a.plan.Topics()
 	a.outcome.Verdicts = make([]ledger.Verdict, len(list))
@@ -239,7 +256,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 	for p := range next {
 		a.offsets.Add(ends[p] - position[p])
 	}
-	client, err := kgo.NewClient(append(a.opts.client().Opts("verify"),
+	client, err := kgo.NewClient(append(a.reading.Opts("verify"),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.plan.Name: next}),
 		kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.KeepRetryableFetchErrors(),

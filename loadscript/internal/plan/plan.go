@@ -104,7 +104,7 @@ type Produce struct {
 	Partition   int           `json:"partition,omitempty"`
 
 	InFlight        int           `json:"in_flight,omitempty"`           // requests per broker without idempotence; 0: five
-	DeliveryTimeout time.Duration `json:"delivery_timeout_ns,omitempty"` // 0: 30 s after Linger
+	DeliveryTimeout time.Duration `json:"delivery_timeout_ns,omitempty"` // 0: 30 s after Linger, or 2 min in a drill
 }
 
 // Header is one record header.
