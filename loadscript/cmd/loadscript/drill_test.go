@@ -95,20 +95,26 @@ func TestHooks(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for name, c := range map[string]struct {
+		nightly     bool // it mostly sleeps, for up to 12 s
+		single      bool // one broker instead of two
 		args        []string
 		script      string
 		signal      syscall.Signal // sent to the process group once a command is blocked
 		code        plan.ExitCode
 		calls, text string
 	}{
-		"a rolling restart": {args: hooks("restart=" + down + ";" + up), calls: "down0 up0 down1 up1", text: "broker 1 d"},
+		"a rolling restart": {nightly: true, args: hooks("restart=" + down + ";" + up), calls: "down0 up0 down1 up1", text: "broker 1 d"},
+		"one broker":        {single: true, args: hooks("restart=" + down + ";" + up), calls: "down0 up0", text: "1 broker restarted"},
 		"a scripted fault": {args: hooks("kill="+down, "start="+up), script: fault, calls: "down1 up1",
 			text: "kill broker(1)"},
 		"a hook does nothing": {args: append(hooks("restart=true"), "--hook-timeout", "3s"), code: plan.ExitInvalid,
 			text: "had no effect"},
-		"the stop hook fails": {args: hooks("stop="+down+"; echo no quorum; exit 3", "start="+up), code: plan.ExitInvalid,
-			calls: "down0 up0", text: `exit status 3: "no quorum"`},
-		"the stop hook hangs": {args: append(hooks("stop=sleep 600", "start="+up), "--hook-timeout", "3s"), code: plan.ExitInvalid,
+		"the stop hook fails": {args: hooks("stop="+down+"; echo hunter2; exit 3", "start="+up), code: plan.ExitInvalid,
+			calls: "down0 up0", text: `exit status 3; see hooks.log; its last output was "hunter2"`},
+		"the first start comes too early": {nightly: true,
+			args:   append(hooks("kill="+down, "start=[ -e tried ] || exec touch tried; "+up), "--hook-timeout", "6s"),
+			script: fault, calls: "down1 up1", text: "broker 1 is still down"},
+		"the stop hook hangs": {nightly: true, args: append(hooks("stop=sleep 600", "start="+up), "--hook-timeout", "3s"), code: plan.ExitInvalid,
 			calls: "up0", text: "did not exit within 3s"},
 		"Ctrl-C in the start hook": {args: hooks("stop="+down, "start="+blocked+";"+up), signal: syscall.SIGINT,
 			code: plan.ExitSignal, calls: "down0 up0"},
@@ -122,9 +128,15 @@ func TestHooks(t *testing.T) {
 	} {
 		wg.Go(func() { // the cases mostly sleep, so they are not subject to -parallel
 			t.Run(name, func(t *testing.T) {
-				dir := t.TempDir()
+				if c.nightly && !testenv.Nightly() {
+					t.Skip("it takes up to 12 s; set TEST_NIGHTLY=1")
+				}
+				dir, brokers := t.TempDir(), 2
+				if c.single {
+					brokers = 1
+				}
 				cmd := exec.CommandContext(t.Context(), "loadscript", append([]string{"run", "-", "--quiet", "--out", "out",
-					"--prepare-limit", "3m", "--brokers", switchedCluster(t, dir, 2)}, c.args...)...)
+					"--prepare-limit", "3m", "--brokers", switchedCluster(t, dir, brokers)}, c.args...)...)
 				var out bytes.Buffer
 				cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = dir, &out, &out, &syscall.SysProcAttr{Setpgid: true}
 				duration := "1s"
@@ -150,6 +162,11 @@ func TestHooks(t *testing.T) {
 					strings.Count(text, "measurement invalid: generator")
 				if code != c.code && !busy || !strings.Contains(text, c.text) {
 					t.Fatalf("exit code %d, want %d and %q:\n%s", code, c.code, c.text, &out)
+				}
+				for _, file := range []string{"results.json", "report.html", "junit.xml", "events.jsonl"} { // H6
+					if text, _ := os.ReadFile(filepath.Join(dir, "out", file)); bytes.Contains(text, []byte("hunter2")) {
+						t.Errorf("%s holds a hook's text or output", file)
+					}
 				}
 				calls := func() string {
 					text, _ := os.ReadFile(filepath.Join(dir, "calls")) // missing if no hook ran

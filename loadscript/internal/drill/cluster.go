@@ -70,15 +70,34 @@ func ping(ctx context.Context, b *kgo.Broker) error {
 	return kclient.Ping(ctx, b)
 }
 
-// awaitFullISRs waits until every known broker responds and the ISRs of all visible topics are full. If id is not
-// negative, that broker's own metadata must agree. It adds the brokers that it finds to the known ones.
-func (o *Operator) awaitFullISRs(ctx context.Context, id int32) error {
-	client, err := kgo.NewClient(append(o.Client.Opts("drill"), kgo.RequestRetries(2))...)
+// responds reports whether a known broker responds at its latest address.
+func (o *Operator) responds(id int32) bool {
+	o.mu.Lock()
+	b := o.brokers[id]
+	o.mu.Unlock()
+	_, stop, err := watchConnection(o.Client, b)
+	if err == nil {
+		stop()
+	}
+	return err == nil
+}
+
+// awaitFullISRs waits up to limit until every known broker responds and the ISRs of all visible topics are full. If id
+// is not negative, that broker's own metadata must agree. It adds the brokers that it finds to the known ones.
+func (o *Operator) awaitFullISRs(ctx context.Context, id int32, limit time.Duration) error {
+	config := o.Client
+	config.Brokers = slices.Clone(config.Brokers)
+	o.mu.Lock()
+	for _, b := range o.brokers { // the bootstrap broker may be the one that is down
+		config.Brokers = append(config.Brokers, b.addr())
+	}
+	o.mu.Unlock()
+	client, err := kgo.NewClient(append(config.Opts("drill"), kgo.RequestRetries(2))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	deadline := time.Now().Add(o.Timeout)
+	deadline := time.Now().Add(limit)
 	for good := 0; ; {
 		if err := o.checkISRs(ctx, client, id); err == nil {
 			if good++; good == 2 {

@@ -80,29 +80,38 @@ func (c *command) wait(limit time.Duration) error {
 	}
 }
 
-// result returns the error of a command that has exited, with the last line of its output.
+// result returns the error of a command that has exited. It goes into the results, so it quotes no output (H6).
 func (c *command) result() error {
 	if c.err == nil {
 		return nil
 	}
+	return fmt.Errorf("%s failed: %w; see %s", c.name, c.err, LogFile)
+}
+
+// lastLine returns the last line of the command's output, or "".
+func (c *command) lastLine() string {
 	const tail = 300
-	line := ""
-	if st, err := c.log.Stat(); err == nil {
-		text, _ := io.ReadAll(io.NewSectionReader(c.log, max(c.offset, st.Size()-tail), tail)) // the line is optional
-		line = strings.TrimSpace(string(text))
-		line = line[strings.LastIndexByte(line, '\n')+1:]
+	st, err := c.log.Stat()
+	if err != nil {
+		return ""
 	}
-	if line == "" {
-		return fmt.Errorf("%s failed: %w", c.name, c.err)
+	text, _ := io.ReadAll(io.NewSectionReader(c.log, max(c.offset, st.Size()-tail), tail)) // the line is optional
+	line := strings.TrimSpace(string(text))
+	return line[strings.LastIndexByte(line, '\n')+1:]
+}
+
+func (c *command) hasExited() bool {
+	select {
+	case <-c.exited:
+		return true
+	default:
+		return false
 	}
-	return fmt.Errorf("%s failed: %w: %q; see %s", c.name, c.err, line, LogFile)
 }
 
 // signal sends a signal to the command and its children, unless it has exited.
 func (c *command) signal(s syscall.Signal) {
-	select {
-	case <-c.exited:
-	default:
+	if !c.hasExited() {
 		_ = syscall.Kill(-c.cmd.Process.Pid, s) // it may have exited just now
 	}
 }

@@ -14,4 +14,5 @@
 //	H3  No broker is stopped while an ISR is incomplete, or after a hook has failed.
 //	H4  The start hook runs after every stop or kill hook, even if that fails or loadscript is killed.
 //	H5  Signals from the terminal do not reach hooks, and loadscript never ends a start or restart hook.
+//	H6  The results hold neither the text of a command nor its output, because both may contain secrets.
 package drill

@@ -23,6 +23,10 @@ const DefaultTimeout = 5 * time.Minute
 // effectTimeout is how long a broker may keep its connections after the hook that stops it has exited.
 const effectTimeout = 30 * time.Second
 
+// secondStartDelay is how long a broker may stay down after its start hook before that runs a second time. If a stop
+// hook returns early, as kafka-server-stop.sh does, the first start finds the old process or its lock.
+const secondStartDelay = time.Minute
+
 // Operator runs commands against a cluster. All exported fields but Hooks are required. It is safe for concurrent use.
 type Operator struct {
 	Hooks   Hooks
@@ -57,7 +61,7 @@ func (o *Operator) Acquire(ctx context.Context) (release func(), err error) {
 	if failed {
 		err = errors.New("no further broker is stopped after a failure")
 	} else {
-		err = o.check(o.awaitFullISRs(ctx, -1))
+		err = o.check(o.awaitFullISRs(ctx, -1, o.Timeout))
 	}
 	if err != nil {
 		release()
@@ -119,7 +123,7 @@ func (o *Operator) Stop(kind string, id int32) (start func() error, err error) {
 	o.Note("running %s", hook.name)
 	hook.announce()
 	if err = hook.start(); err == nil {
-		if err = hook.wait(o.Timeout); err != nil && starter != nil {
+		if err = o.explain(hook, hook.wait(o.Timeout)); err != nil && starter != nil {
 			hook.signal(syscall.SIGKILL) // after a timeout, it must not stop the broker once that has been started
 		}
 	}
@@ -128,6 +132,19 @@ func (o *Operator) Stop(kind string, id int32) (start func() error, err error) {
 	}
 	failed := o.check(err) != nil
 	return func() error { return o.check(o.start(b, starter, failed)) }, err
+}
+
+// explain shows the user the last output of a command that has failed, and returns err.
+func (o *Operator) explain(c *command, err error) error {
+	if err == nil {
+		return nil
+	}
+	if line := c.lastLine(); line != "" {
+		o.Note("%v; its last output was %q", err, line)
+	} else {
+		o.Note("%v", err)
+	}
+	return err
 }
 
 func hookName(name string, b broker) string {
@@ -148,23 +165,38 @@ func (o *Operator) awaitEffect(hook *command, lost <-chan struct{}) error {
 
 // start runs the start hook if the broker needs it, and waits for the broker. starter is nil after a restart hook, which
 // needs the start hook only if it failed.
-func (o *Operator) start(b broker, starter *deferred, failed bool) (err error) {
-	if starter == nil && failed && o.Hooks["start"] != "" {
-		starter, err = startDeferred(hookName("start", b), o.Hooks["start"], o.Log, b.environment())
+func (o *Operator) start(b broker, starter *deferred, failed bool) error {
+	var hookErr error
+	if starter != nil || failed && o.Hooks["start"] != "" {
+		hookErr = o.runStart(b, starter)
 	}
-	if starter != nil {
-		o.Note("running %s", starter.name)
-		starter.release()
-		err = starter.wait(o.Timeout)
+	o.Note("waiting until broker %d is back and all ISRs are full", b.id)
+	began := time.Now()
+	err := o.awaitFullISRs(context.Background(), b.id, min(secondStartDelay, o.Timeout/2))
+	if err != nil && starter != nil && starter.hasExited() && !o.responds(b.id) {
+		o.Note("broker %d is still down; does the hook that stops it wait until it has exited?", b.id)
+		hookErr = cmp.Or(hookErr, o.runStart(b, nil))
+		began = time.Now()
 	}
-	if err == nil {
-		o.Note("waiting until broker %d is back and all ISRs are full", b.id)
-		err = o.awaitFullISRs(context.Background(), b.id)
+	if err != nil {
+		err = o.awaitFullISRs(context.Background(), b.id, o.Timeout-time.Since(began))
 	}
 	if err != nil {
 		o.Note("warning: broker %d (%s) may still be down: %v", b.id, b.addr(), err)
 	}
-	return err
+	return cmp.Or(hookErr, err)
+}
+
+// runStart runs the start hook, and waits for it. starter is the prepared hook, or nil.
+func (o *Operator) runStart(b broker, starter *deferred) (err error) {
+	if starter == nil {
+		if starter, err = startDeferred(hookName("start", b), o.Hooks["start"], o.Log, b.environment()); err != nil {
+			return err
+		}
+	}
+	o.Note("running %s", starter.name)
+	starter.release()
+	return o.explain(starter.command, starter.wait(o.Timeout))
 }
 
 // Roll restarts every broker once, in the order of their IDs, and calls pause between two. If ctx ends, it finishes the
@@ -205,7 +237,7 @@ func (o *Operator) Run(ctx context.Context, text string) error {
 	}
 	select {
 	case <-c.exited:
-		return c.result()
+		return o.explain(c, c.result())
 	case <-ctx.Done():
 	}
 	o.Note("interrupting %s, and waiting for it to exit", c.name)
