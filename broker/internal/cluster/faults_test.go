@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -78,7 +79,8 @@ func TestFlappingBrokerStaysFenced(t *testing.T) {
 	})
 }
 
-// TestCutLinkMovesLeadership makes one follower of the controller unable to dial the other.
+// TestCutLinkMovesLeadership makes one follower of the controller unable to dial the other. A broker that keeps losing
+// its leadership in that way is reported as flapping.
 func TestCutLinkMovesLeadership(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
@@ -100,11 +102,16 @@ func TestCutLinkMovesLeadership(t *testing.T) {
 	nodes[0].start()
 	startAll(nodes[1:]...)
 	defer stopAll(nodes...)
-	topic := meta.NewUUID()
-	if err := nodes[0].store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
-		return meta.NewTopic(topic, "t", nil, control.Assigned(i, 0, []int32{3, 2, 1})), nil
-	}); err != nil {
-		t.Fatal(err)
+	for n := 0; !slices.Equal(nodes[0].c.Controller.FlappingLeaders(), []int32{3}); n++ {
+		topic := meta.NewUUID()
+		if err := nodes[0].store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
+			return meta.NewTopic(topic, fmt.Sprint("t", n), nil, control.Assigned(i, 0, []int32{3, 2, 1})), nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].until("the broker that both reach leads", func(i *meta.Image) bool { return i.ByID.Get(topic).Replicas[0].Leader == 1 })
+		if n == 0 && len(nodes[0].c.Controller.FlappingLeaders()) > 0 {
+			t.Fatal("one loss of leadership counts as flapping")
+		}
 	}
-	nodes[0].until("the broker that both reach leads", func(i *meta.Image) bool { return i.ByID.Get(topic).Replicas[0].Leader == 1 })
 }
