@@ -3,12 +3,17 @@ GO        ?= go
 TAGS      := iouring
 LDFLAGS   := -checklinkname=0
 PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
+MODULE     = $(shell $(GO) list -m)
 TOOL       = $(GO) tool -modfile=tools/dev/go.mod
 .DEFAULT_GOAL := help
 
+# A line "##@ Heading" starts or continues a group of targets. The groups are listed in the order of their first line.
+##@ Everyday
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / {g = substr($$0, 5); if (!(g in list)) order[n++] = g} \
+		/^[a-z0-9-]+:.*## / {list[g] = list[g] sprintf("  %-20s %s\n", $$1, $$2)} \
+		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
@@ -44,6 +49,7 @@ E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./... STRICT=1
 	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
 
+##@ More tests
 .PHONY: test-programs
 test-programs: build
 	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(STANDINS)
@@ -73,7 +79,7 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
-CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
+CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...)))
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
@@ -123,6 +129,7 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 RESULTS ?= bin/benchmarks
 KEPT := $(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record)
 
+##@ Benchmarks
 .PHONY: benchmark
 benchmark: ## the storage, protocol, client, load and peers suites and a report, about an hour; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
@@ -275,6 +282,7 @@ PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync
 PROFILE = mkdir -p bin/profiles && rm -f $(1) && $(GO) test -run '^$$' -bench '$(or $(value BENCH),$(PROFILED))' -benchtime 1x -timeout 10m ./bench -args -profile=$(CURDIR)/$(1) -profile.kind=$(2) -profile.seconds=$(or $(BENCHTIME),10) && \
 	{ test -s $(1) || { echo 'no benchmark was profiled: list them with go test ./bench -list .; each / in BENCH starts a sub-benchmark pattern'; exit 1; }; }
 
+##@ Profiles
 .PHONY: profile-cpu
 profile-cpu: build ## CPU profile of a broker under produce load: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
 	@echo '== the CPU profile of a broker under load'
@@ -292,6 +300,7 @@ flamegraph: profile-cpu ## the CPU profile as an interactive flame graph: bin/pr
 	$(GO) run ./tools/flamegraph bin/profiles/cpu.pprof >bin/profiles/cpu.svg
 	@echo 'open bin/profiles/cpu.svg in a browser'
 
+##@ More tests
 .PHONY: test-docs
 test-docs: build ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=deploy.md runs one guide
 	GUIDES=all GUIDE=$(GUIDE) $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
@@ -362,6 +371,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 		done; \
 	done
 
+##@ Everyday
 .PHONY: docs
 docs: ## regenerate docs/reference and the package map from the source and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/server/metrics ./broker/internal/server/api -run '^Test(Docs|Served)$$' -rewrite
@@ -370,6 +380,7 @@ docs: ## regenerate docs/reference and the package map from the source and bench
 	$(GO) test -count=1 ./docs -run '^TestPackageMap$$' -rewrite
 	$(GO) run ./tools/benchreport docs
 
+##@ More checks and generated files
 .PHONY: manifest
 manifest: ## render deploy/kubernetes.yaml from the Helm chart; installs Helm
 	.ci/install helm
@@ -379,6 +390,7 @@ manifest: ## render deploy/kubernetes.yaml from the Helm chart; installs Helm
 layers: ## check the import policy (tools/layers/policy.txt)
 	$(GO) test -count=1 ./tools/layers
 
+##@ Everyday
 .PHONY: clean
 clean: ## remove build output and demo results
 	rm -rf bin demo-results
@@ -392,6 +404,7 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed
 	$(GO) vet -tags= ./engine/internal/uring
 	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients,platforms ./...
 
+##@ More checks and generated files
 # Each directory is checked by itself, because their files share names.
 .PHONY: lint-python
 lint-python: ## type-check the Python programs with mypy; needs .ci/install clients mypy
@@ -408,3 +421,13 @@ lint-js: ## type-check the JavaScript against its JSDoc types with tsc; needs .c
 .PHONY: lint-workflows
 lint-workflows: ## check .github/workflows with actionlint
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+# apidiff exits 0 whatever it finds. It skips internal packages.
+.PHONY: lint-api
+lint-api: RELEASE ?= b95aee68
+lint-api: ## check that the Go API is compatible with that of the last release; RELEASE=commit
+	rm -rf bin/api && mkdir -p bin/api/release && git archive $(RELEASE) | tar -x -C bin/api/release
+	$(GO) build -modfile=tools/dev/go.mod -o bin/api/ golang.org/x/exp/cmd/apidiff
+	cd bin/api/release && ../apidiff -m -w ../release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
+	bin/api/apidiff -m -incompatible bin/api/release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
+	rm -rf bin/api
