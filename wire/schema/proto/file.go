@@ -21,12 +21,12 @@ import (
 	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
 
-// File is a compiled .proto file. It is immutable.
+// File is a compiled .proto file. It is immutable, and comparable.
 type File struct {
 	text       string
 	descriptor protoreflect.FileDescriptor
 	types      *dynamicpb.Types // of the file and its imports
-	imports    []*linkedImport  // direct and indirect; a source shares them only while a File holds them
+	imports    *[]*linkedImport // direct and indirect; a source shares them only while a File holds them
 	source     *source
 	widest     int   // see checkTree
 	invalid    error // why protoc would refuse the text, if ParseStoredFile has repaired it

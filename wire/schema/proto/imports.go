@@ -150,7 +150,7 @@ func (l *fileLinker) file(text string, d *descriptorpb.FileDescriptorProto) (*Fi
 	if err != nil {
 		return nil, located(err)
 	}
-	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry), imports: l.imports,
+	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry), imports: new(l.imports),
 		source: newSource(text, descriptor)}
 	_, err = f.resolved()
 	return f, err

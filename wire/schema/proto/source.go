@@ -90,8 +90,11 @@ func (f *File) AsImport() *File { return &File{source: f.source, widest: f.wides
 // ImportCost that those files have in common. An import under several paths is one reference, and is yielded once.
 func (f *File) Shared() iter.Seq2[any, int64] {
 	return func(yield func(any, int64) bool) {
-		seen := make(map[*source]bool, len(f.imports))
-		for _, l := range f.imports {
+		if f.imports == nil { // a built-in file, or the result of AsImport
+			return
+		}
+		seen := make(map[*source]bool, len(*f.imports))
+		for _, l := range *f.imports {
 			if !seen[l.source] && !yield(l, l.source.sharedBytes) {
 				return
 			}
