@@ -6,13 +6,15 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
-	"golang.org/x/sys/unix"
 )
 
 // brokenLog returns a pipe on which the first write fails, or blocks forever.
@@ -37,6 +39,14 @@ func brokenLog(t *testing.T, stalled bool) *os.File {
 	return w
 }
 
+// tiedToTest returns child.Attr, and keeps the test on its thread: the kernel kills the child when that thread exits,
+// which another test's goroutine could otherwise cause.
+func tiedToTest(t *testing.T) *syscall.SysProcAttr {
+	runtime.LockOSThread()
+	t.Cleanup(runtime.UnlockOSThread)
+	return child.Attr()
+}
+
 // A broker starts, serves and exits with the right code, whatever the reader of its log does.
 func TestLogReaderCannotStopBroker(t *testing.T) {
 	t.Parallel()
@@ -55,7 +65,7 @@ func TestLogReaderCannotStopBroker(t *testing.T) {
 			t.Parallel()
 			cmd := exec.CommandContext(t.Context(), testenv.Program(t, "streambus"), strings.Fields("broker --dev --port 0 "+c.args)...)
 			cmd.Env = append(os.Environ(), "TMPDIR="+testenv.MemDir(t))
-			cmd.Stderr, cmd.SysProcAttr = brokenLog(t, c.stalled), child.Attr()
+			cmd.Stderr, cmd.SysProcAttr = brokenLog(t, c.stalled), tiedToTest(t)
 			stdout, err := cmd.StdoutPipe()
 			if err == nil {
 				err = cmd.Start()
@@ -78,7 +88,7 @@ func TestLogReaderCannotStopBroker(t *testing.T) {
 func TestHangupBeforeStartup(t *testing.T) {
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), testenv.Program(t, "streambus"), "broker", "--wait-for-config", "--config", t.TempDir()+"/later.yaml")
-	cmd.SysProcAttr = child.Attr()
+	cmd.SysProcAttr = tiedToTest(t)
 	log, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()
