@@ -76,8 +76,16 @@ func TestStandbyReverseInterrupted(t *testing.T) {
 	a.want("t", "one two")
 }
 
-// A cutover that comes just before the request with which a reversal or a rebuild deletes a topic keeps that topic.
+// A cutover that comes just before the request with which a reversal or a rebuild deletes a topic keeps that topic, even if
+// another reversal has fenced it again.
 func TestMirrorDeletionLosesToCutover(t *testing.T) {
+	t.Parallel()
+	for _, fenced := range []string{"false", "true"} {
+		t.Run("mirror.enable="+fenced, func(t *testing.T) { testDeletionLosesToCutover(t, fenced) })
+	}
+}
+
+func testDeletionLosesToCutover(t *testing.T, fenced string) {
 	t.Parallel()
 	a, b := startSite(t), startSite(t)
 	a.create(nil, "t")
@@ -106,6 +114,8 @@ func TestMirrorDeletionLosesToCutover(t *testing.T) {
 	_, err = a.AlterSettings(a.ctx, admin.Resource{Topic: "t"}, map[string]string{"mirror.enable": "false"}, nil, false)
 	a.must(err)
 	a.write("t", "acknowledged")
+	_, err = a.AlterSettings(a.ctx, admin.Resource{Topic: "t"}, map[string]string{"mirror.enable": fenced}, nil, false)
+	a.must(err)
 	close(opened)
 	wantError(t, <-result, "topic t has been cut over")
 	a.want("t", "one unmirrored acknowledged")
@@ -135,7 +145,7 @@ func TestMirrorConditionalDeletion(t *testing.T) {
 			s.must(err)
 			var resp wire.DeleteTopicsResponse
 			dial(t, b.addr).call(6, &wire.DeleteTopicsRequest{TimeoutMs: int32(testTimeout.Milliseconds()),
-				Topics: []wire.DeleteTopicsRequestTopic{{Name: new(api.OnlyIfMirror), TopicID: wire.UUID(created.ID)}}}, &resp)
+				Topics: []wire.DeleteTopicsRequestTopic{{Name: new(api.OnlyIfMirror + "0"), TopicID: wire.UUID(created.ID)}}}, &resp)
 			if resp.Topics[0].ErrorCode != want {
 				t.Errorf("broker %d, mirror.enable=%s: %+v", i, mirrored, resp)
 			}

@@ -65,6 +65,8 @@ var TopicDefs = []Def{
 		Doc: "The minimum age of a record before it can be compacted."},
 	{Name: "min.insync.replicas", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "min.insync.replicas",
 		Doc: "The minimum ISR size for a write with acks=all, capped at the topic's replication factor."},
+	{Name: "mirror.cutovers", Kind: Int, Default: "0", Lo: 0, Hi: maxInt32, Own: true,
+		Doc: "Shown only for mirror topics: how often the topic has been cut over. The broker raises it. A mirror that replaces a topic names the count that it has seen, so a delayed request cannot delete what producers wrote after a cutover."},
 	{Name: "mirror.enable", Kind: Bool, Default: "false", Own: true,
 		Doc: "The topic is a mirror topic, which `streambus mirror` fills at the offsets of another cluster. Until the cutover, producers are refused, and the source's log start offset applies instead of retention.ms and retention.bytes. Deleting the setting keeps its value."},
 	{Name: "preallocate", Kind: Bool, Broker: "log.preallocate",

@@ -237,8 +237,9 @@ func (c *Cluster) describe(ctx context.Context, name string) (t *side, err error
 	return t, err
 }
 
-// onlyIfMirror, as the name beside a topic ID, makes the controller delete the topic only if it is a mirror topic.
-const onlyIfMirror = mirrorEnable + "=true"
+// onlyIfMirror returns the name which, beside a topic ID, makes the controller delete the topic only if it is a mirror topic
+// and has not been cut over since it had these settings.
+func onlyIfMirror(s settings) string { return mirrorCutovers + "=" + s[mirrorCutovers].value }
 
 // deleteUnchanged deletes a mirror topic unless it has been cut over or has grown since it was described. It names the
 // topic by its ID, and so never deletes a successor. The controller checks for a cutover, which may come at any time.
@@ -254,7 +255,7 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 		return fmt.Errorf("topic %s has received records meanwhile", name)
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{Topic: new(onlyIfMirror), TopicID: was.id}}
+	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{Topic: new(onlyIfMirror(was.settings)), TopicID: was.id}}
 	resp, err := send[*kmsg.DeleteTopicsResponse](ctx, c, c.Client, req)
 	if err == nil {
 		err = errNoResponse
@@ -268,7 +269,7 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 	case errors.Is(err, kerr.PolicyViolation):
 		return cutOver
 	case errors.Is(err, kerr.InvalidRequest):
-		return permanentf("%s: its release cannot exclude a cutover during the deletion of topic %[2]s; upgrade it, or check "+
+		return permanentf("%s: a broker's release cannot exclude a cutover during the deletion of topic %[2]s; upgrade it, or check "+
 			"that nobody cuts the topic over and run `streambus topic delete %[2]s`", c.Name, name)
 	}
 	return c.wrap(err, "delete topic "+name, "DELETE on topic "+name)

@@ -11,6 +11,7 @@ import (
 
 const (
 	mirrorEnable      = "mirror.enable" // marks a mirror topic; the broker refuses producers until it is false
+	mirrorCutovers    = "mirror.cutovers"
 	registryManaged   = "schema.registry.managed"
 	registryTakeovers = "schema.registry.takeovers"
 )
@@ -57,7 +58,7 @@ const timestampDifference = "message.timestamp.difference.max.ms"
 
 // clusterSpecific reports whether a setting refers to the brokers or the storage of its own cluster.
 func clusterSpecific(key string) bool {
-	return key == mirrorEnable || strings.HasPrefix(key, "schema.registry.") || strings.HasSuffix(key, ".throttled.replicas") ||
+	return key == mirrorEnable || key == mirrorCutovers || strings.HasPrefix(key, "schema.registry.") || strings.HasSuffix(key, ".throttled.replicas") ||
 		strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 

@@ -10,11 +10,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-const mirrorKey = "mirror.enable"
-
 // stateKeys are the settings that hold a topic's state rather than a preference. Declarative tools delete the overrides
 // that they do not know, so only setting another value changes these.
-var stateKeys = []string{mirrorKey, managedKey, takeoversKey, control.RestoredFactorKey}
+var stateKeys = []string{mirrorKey, cutoversKey, managedKey, takeoversKey, control.RestoredFactorKey}
 
 // declarable are the names that clients may change: each topic setting, and its topic default.
 var declarable = func() []config.Def {
@@ -52,6 +50,9 @@ func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []con
 		}
 	}
 	stored := meta.StoredSettings(next)
+	if supported {
+		stored = countCutover(v, t, stored)
+	}
 	if supported && !sets(takeoversKey) && !sets(meta.DefaultPrefix+takeoversKey) { // a verified cutover sets the count
 		stored = countTakeover(v, t, stored)
 	}

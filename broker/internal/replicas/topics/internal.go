@@ -54,7 +54,9 @@ func withDefaults(v *config.View, t *meta.Topic) map[string]string {
 func describeSettings(v *config.View, t *meta.Topic, names []string) []config.Entry {
 	settings := withDefaults(v, t)
 	entries := showDefaults(v.DescribeTopic(settings, names), t.Settings, names)
-	entries = slices.DeleteFunc(entries, func(e config.Entry) bool { return e.Name == takeoversKey && t.Name != SchemasTopic })
+	entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
+		return e.Name == takeoversKey && t.Name != SchemasTopic || e.Name == cutoversKey && !v.Topic(t.Settings, mirrorKey).On
+	})
 	for i, e := range entries {
 		if e.Name == minISRKey && len(settings) > len(t.Settings) {
 			entries[i].Origin = config.FromDefault

@@ -167,16 +167,6 @@ func (m *Manager) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
 // Delete durably deletes a topic and fails the waiters on its partitions. Errors: ErrNoTopic and the disk's.
 func (m *Manager) Delete(ctx context.Context, id meta.UUID) error { return m.deleteIf(ctx, id, nil) }
 
-// DeleteMirror is Delete for a topic that is a mirror topic at the moment of its deletion. Errors: also ErrPolicy.
-func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID) error {
-	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
-		if !m.live.View().Topic(t.Settings, mirrorKey).On {
-			return fmt.Errorf("%w: %s is not a mirror topic", ErrPolicy, t.Name)
-		}
-		return nil
-	})
-}
-
 func (m *Manager) deleteIf(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error {
 	topic := m.ByID(id)
 	if topic == nil {
@@ -188,13 +178,6 @@ func (m *Manager) deleteIf(ctx context.Context, id meta.UUID, condition func(*me
 	}
 	defer release()
 	return m.backend.delete(ctx, id, condition)
-}
-
-// Mirrors reports whether a topic is a mirror topic in the newest metadata, which Topic.Mirror may lag. That metadata is
-// never older than the roles of the topic's partitions.
-func (m *Manager) Mirrors(id meta.UUID) bool {
-	t := m.store.Image().ByID.Get(id)
-	return t != nil && m.live.View().Topic(t.Settings, mirrorKey).On
 }
 
 // Close stops following the metadata and fails the waiters on all partitions.

@@ -1,8 +1,11 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -16,9 +19,16 @@ var (
 	errDeletionDisabled = errors.New("topic deletion is disabled; `streambus config set --all-brokers delete.topic.enable=true` enables it")
 )
 
-// OnlyIfMirror, as the name beside a topic ID, deletes the topic only if it is a mirror topic. No topic has this name.
-// Kafka and earlier releases refuse a name beside an ID, so no broker ignores the condition.
-const OnlyIfMirror = "mirror.enable=true"
+// OnlyIfMirror and a number, as the name beside a topic ID, delete the topic only if it is a mirror topic with that many
+// cutovers. No topic has such a name. Kafka and earlier releases refuse a name beside an ID, so no broker ignores the condition.
+const OnlyIfMirror = "mirror.cutovers="
+
+// mirrorCondition parses such a name.
+func mirrorCondition(name string) (cutovers int64, ok bool) {
+	number, ok := strings.CutPrefix(name, OnlyIfMirror)
+	cutovers, err := strconv.ParseInt(number, 10, 64)
+	return cutovers, ok && err == nil
+}
 
 // refusesDeletion reports whether the request deletes topics and this broker's settings forbid that. The broker then
 // does not forward it, since the controller may have other settings, or a release that ignores this one.
@@ -45,8 +55,8 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	resp := new(wire.DeleteTopicsResponse)
 	for _, in := range distinct(requested, toDelete) {
 		key, remove := toDelete(in), r.s.Topics.Delete
-		if key.name == OnlyIfMirror && key.id != (wire.UUID{}) {
-			in.Name, remove = nil, r.s.Topics.DeleteMirror
+		if cutovers, ok := mirrorCondition(key.name); ok && key.id != (wire.UUID{}) {
+			in.Name, remove = nil, func(ctx context.Context, id meta.UUID) error { return r.s.Topics.DeleteMirror(ctx, id, cutovers) }
 		}
 		t, err := findToDelete(r.s, in)
 		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}

@@ -1,0 +1,48 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/config"
+)
+
+const (
+	mirrorKey   = "mirror.enable"
+	cutoversKey = "mirror.cutovers"
+)
+
+// ErrCutoversUncounted reports that DeleteMirror cannot check its condition.
+var ErrCutoversUncounted = errors.New("a broker runs a release that does not count cutovers")
+
+// Mirrors reports whether a topic is a mirror topic in the newest metadata, which Topic.Mirror may lag. That metadata is
+// never older than the roles of the topic's partitions.
+func (m *Manager) Mirrors(id meta.UUID) bool {
+	t := m.store.Image().ByID.Get(id)
+	return t != nil && m.live.View().Topic(t.Settings, mirrorKey).On
+}
+
+// countCutover returns a topic's next stored settings, with one more cutover if they end its mirroring.
+func countCutover(v *config.View, t *meta.Topic, next map[string]string) map[string]string {
+	if !v.Topic(t.Settings, mirrorKey).On || v.Topic(next, mirrorKey).On {
+		return next
+	}
+	return meta.WithDefault(next, cutoversKey, strconv.FormatInt(v.Topic(t.Settings, cutoversKey).Num+1, 10))
+}
+
+// DeleteMirror is Delete for a topic that has been a mirror topic ever since the caller read its number of cutovers. The
+// flag alone would not do, because a reversal sets it again. Errors: also ErrPolicy and ErrCutoversUncounted.
+func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID, cutovers int64) error {
+	if !hasTopicDefaults(m.store.Image()) {
+		return ErrCutoversUncounted
+	}
+	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
+		if v := m.live.View(); !v.Topic(t.Settings, mirrorKey).On || v.Topic(t.Settings, cutoversKey).Num != cutovers {
+			return fmt.Errorf("%w: %s has been cut over", ErrPolicy, t.Name)
+		}
+		return nil
+	})
+}
