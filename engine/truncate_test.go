@@ -238,6 +238,7 @@ func TestCloseInterruptsCompaction(t *testing.T) {
 			appendAll(t, l, w, keyed(string(rune('a'+i%3)), strings.Repeat("x", 100), int64(i)))
 		}
 		must(t, l.writeOut())
+		time.Sleep(time.Second) // compaction first awaits a paced checkpoint, which Close would finish
 		synctest.Wait()
 		if ends := l.ends(); !ends.Held(core.MaintenanceLock) {
 			t.Fatal("compaction did not start")
