@@ -111,7 +111,7 @@ func TestDriverFileErrors(t *testing.T) {
 		"replicationFactor: x":                          "driver.yaml:1:1: replicationFactor: must be a whole number from 1 to 100",
 		"producerConfig: |\n  acks=2\n":                 `driver.yaml:2:3: acks: must be one of all, 1, 0`,
 		"\nproducerConfig: |\n\n  acks=1\n  lingr.ms=2": "driver.yaml:5:3: lingr.ms: this Java client property is not supported",
-		"commonConfig: |\n  sasl.mechanism=GSSAPI":      "sasl.mechanism: must be one of",
+		"commonConfig: |\n  sasl.mechanism=DIGEST":      "sasl.mechanism: must be one of",
 		"producerConfig: |\n  transactional.id=x":       "write a script for transactions",
 		"producerConfig: |\n  acks":                     "acks: must be key=value",
 		"pooledConfig: x":                               "pooledConfig: is not a setting of the Kafka driver",
