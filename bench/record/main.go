@@ -21,6 +21,8 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -89,7 +91,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	}
 	c := describe(ctx, tmp)
 	c.set("durability", q.durability)
-	c.set("command", strings.ReplaceAll(strings.Join(q.command, " "), checkout+"/", "$PWD/")) // so that it runs in any checkout
+	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
 	if q.brief && isTerminal(out) {
 		out = &namesOnly{w: out}
@@ -101,6 +103,17 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	}
 	failure := execute(ctx, q.command, tmp, both, errs)
 	return q.save(kept.Bytes(), c.value("commit"), failure, errs)
+}
+
+// commandLine joins a command's arguments, and quotes those that contain spaces.
+func commandLine(command []string) string {
+	words := slices.Clone(command)
+	for i, w := range words {
+		if strings.Contains(w, " ") {
+			words[i] = strconv.Quote(w)
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // resultLine matches a line with a benchmark's name and iteration count.

@@ -40,7 +40,7 @@ func TestLatestOutputIsSaved(t *testing.T) {
 	}
 	text, err := os.ReadFile(filepath.Join(last, "x.txt"))
 	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") ||
-		!strings.Contains(out.String(), "\n# command: echo BenchmarkX") {
+		!strings.Contains(out.String(), "\n# command: echo \"BenchmarkX") {
 		t.Errorf("%v: kept %q, printed %q", err, text, out.String())
 	}
 }
@@ -63,7 +63,7 @@ func TestCommandOmitsTheCheckoutsPath(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-exec", "--", "echo", "BenchmarkX 1", "-kafka=" + jars}, &out, &errs)
-	if err != nil || !strings.Contains(out.String(), "\n# command: echo BenchmarkX 1 -kafka=$PWD/bin/jars\n") {
+	if err != nil || !strings.Contains(out.String(), "\n# command: echo \"BenchmarkX 1\" -kafka=$PWD/bin/jars\n") {
 		t.Errorf("%v: printed %q", err, out.String())
 	}
 }
