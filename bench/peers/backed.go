@@ -12,7 +12,7 @@ import (
 
 const hugePage = 2 << 20
 
-// backedBytes returns how much memory to back: enough for the page cache of two brokers' bulk loads and for their
+// backedBytes returns how much memory to back: enough for the page cache of the brokers' bulk loads and for their
 // heaps, or what is free.
 func (p *plan) backedBytes() int64 {
 	if !p.fill {
@@ -21,7 +21,11 @@ func (p *plan) backedBytes() int64 {
 	var info unix.Sysinfo_t
 	_ = unix.Sysinfo(&info) // cannot fail with a valid pointer
 	free := int64(info.Freeram)*int64(info.Unit) - bare.LeaveFree
-	return max(min(2*p.bytes+4<<30, free), 0) / hugePage * hugePage
+	want := 2*p.bytes + 4<<30
+	if p.only(replicatedLoad) {
+		want = replicas * (p.bytes + 2<<30)
+	}
+	return max(min(want, free), 0) / hugePage * hugePage
 }
 
 // keepBacked makes a virtual machine's host back that much free memory until release is called.

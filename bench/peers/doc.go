@@ -16,6 +16,7 @@
 //	history.go     changing loads on one broker, against a new broker for each
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	sweep.go       latency against throughput, drawn by `loadscript sweep`; it runs only if -loads names it
+//	replicated.go  three brokers against three Kafka nodes; it runs only as -loads replicated
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
 //	bareserver.go  the baseline that adds the network to the device

@@ -94,9 +94,12 @@ func age(begin time.Time, value []byte) time.Duration {
 }
 
 // kafkaDriver is the driver for Kafka-compatible brokers.
-type kafkaDriver struct{ addr string }
+type kafkaDriver struct {
+	addr        string
+	firstOffset int64 // where consumers start in each partition
+}
 
-func openKafka(addr string) driver { return &kafkaDriver{addr} }
+func openKafka(addr string) driver { return &kafkaDriver{addr: addr} }
 
 func (d *kafkaDriver) close() {}
 
@@ -129,6 +132,11 @@ func (d *kafkaDriver) remove(_ context.Context, topic string) error {
 }
 
 func (d *kafkaDriver) produce(ctx context.Context, topic string, values [][]byte) (int, error) {
+	return d.produceWhile(context.WithoutCancel(ctx), topic, values, window, func(int) bool { return ctx.Err() == nil })
+}
+
+// produceWhile sends values at full speed while more returns true, with at most window of them unacknowledged.
+func (d *kafkaDriver) produceWhile(ctx context.Context, topic string, values [][]byte, window int, more func(sent int) bool) (int, error) {
 	client, err := d.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(window))
 	if err != nil {
 		return 0, err
@@ -136,15 +144,15 @@ func (d *kafkaDriver) produce(ctx context.Context, topic string, values [][]byte
 	defer client.Close()
 	var failed firstError
 	n := 0
-	for ; ctx.Err() == nil; n++ {
-		client.Produce(context.Background(), &kgo.Record{Value: values[n%len(values)]}, func(_ *kgo.Record, err error) { failed.set(err) })
+	for ; more(n); n++ {
+		client.Produce(ctx, &kgo.Record{Value: values[n%len(values)]}, func(_ *kgo.Record, err error) { failed.set(err) })
 	}
-	err = client.Flush(context.Background())
+	err = client.Flush(ctx)
 	return n, errors.Join(err, failed.get())
 }
 
 func (d *kafkaDriver) consume(ctx context.Context, topic string, want int) error {
-	client, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)))
 	if err != nil {
 		return err
 	}
@@ -173,7 +181,7 @@ func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks,
 	}
 	defer producer.Close()
 	// A partition that joins the fetch session late is not read until the fetch in flight returns.
-	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)),
 		kgo.FetchMaxWait(50*time.Millisecond))
 	if err != nil {
 		return nil, nil, err

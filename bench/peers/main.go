@@ -49,7 +49,11 @@ type plan struct {
 	fill          bool
 	settleTime    time.Duration
 	sweepFlags    string // for loadscript sweep, separated by spaces
+	sweepDir      string
 }
+
+// only reports whether the run consists of one load.
+func (p *plan) only(load string) bool { return slices.Equal(p.loads, []string{load}) }
 
 // shortLoads names the loads of short.go in -loads.
 const shortLoads = "short"
@@ -65,8 +69,10 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
-	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+codecsLoad+" and "+sweepLoad)
-	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --out and --rates")
+	optional := []string{codecsLoad, sweepLoad, replicatedLoad}
+	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+strings.Join(optional, ", "))
+	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
+	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
 	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {
@@ -77,9 +83,12 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
 	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
-		if !slices.Contains(all, name) && name != codecsLoad && name != sweepLoad {
-			return nil, fmt.Errorf("%s: no such load; want one of %s, %s, %s", name, strings.Join(all, ", "), codecsLoad, sweepLoad)
+		if known := slices.Concat(all, optional); !slices.Contains(known, name) {
+			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(known, ", "))
 		}
+	}
+	if slices.Contains(p.loads, replicatedLoad) && (len(p.loads) > 1 || p.baseline != "") {
+		return nil, errors.New("the load replicated starts clusters of its own: run it without other loads and without -baseline")
 	}
 	if slices.Contains(p.baselineLoads, historyLoad) || slices.Contains(p.baselineLoads, codecsLoad) {
 		return nil, errors.New("the loads history and codecs have no baseline: select the other build with -bin")
@@ -154,7 +163,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 			return err
 		}
 	}
-	if err := s.sustained(ctx); err != nil {
+	measure := s.sustained
+	if p.only(replicatedLoad) {
+		measure = s.replicated
+	}
+	if err := measure(ctx); err != nil {
 		return err
 	}
 	return reportSustained(out, s.got)
@@ -162,7 +175,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 
 // chosen returns the sides for the selected peers and loads.
 func (p *plan) chosen() []side {
-	return slices.DeleteFunc(p.sides(), func(s side) bool {
+	sides := p.sides()
+	if p.only(replicatedLoad) {
+		sides = p.clusters()
+	}
+	return slices.DeleteFunc(sides, func(s side) bool {
 		family, _, _ := strings.Cut(s.name, "-")
 		switch {
 		case s.name == baseline:
@@ -202,11 +219,18 @@ func (p *paths) kafkaMissing() error {
 
 // describe prints settings and versions as comments, which do not keep benchstat from comparing two runs.
 func (p *plan) describe(out io.Writer, sides []side, backed int64) {
-	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", settings)
+	loads, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured", p.warmBytes()>>20)
+	switch {
+	case p.only(replicatedLoad):
+		loads, warmUp = replicatedSettings, fmt.Sprintf("%d rounds, in which replicated-rate is twice as long", replicatedWarmUps)
+	case p.only(sweepLoad):
+		loads = sweepSettings
+	}
+	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", loads)
 	if p.fill {
 		fmt.Fprintf(out, "# memory-before: %d MiB of free memory are touched first and stay backed by the host\n", backed>>20)
 	}
-	fmt.Fprintf(out, "# warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)
+	fmt.Fprintf(out, "# warm-up: %s\n", warmUp)
 	fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
 	for _, s := range sides {
 		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)

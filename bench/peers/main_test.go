@@ -174,12 +174,16 @@ func TestSetupErrors(t *testing.T) {
 	if _, err := parse([]string{"-loads", "1MB,2MB"}, io.Discard); err == nil || !strings.Contains(err.Error(), "2MB: no such load") {
 		t.Errorf("an unknown load: %v", err)
 	}
+	if _, err := parse([]string{"-loads", "1MB,replicated"}, io.Discard); err == nil || !strings.Contains(err.Error(), "without other loads") {
+		t.Errorf("clusters beside single brokers: %v", err)
+	}
 }
 
 func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 	for args, want := range map[string]string{
 		"nats":                              "streambus-fsync streambus-page-cache nats nats-sync",
 		"-loads 1MB kafka nats":             "streambus-fsync kafka",
+		"-loads replicated kafka":           "streambus-fsync kafka",
 		"-loads codecs none":                "streambus-fsync streambus-page-cache",
 		"-loads mixed -baseline older none": "streambus-fsync baseline",
 	} {
@@ -240,6 +244,20 @@ func TestCodecResultNames(t *testing.T) {
 	const want = "\t2.000 streambus-CPU-s/GB\t4.000 kafka-CPU-s/GB\t0.50 x-kafka\t0.25 x-kafka:min\t0.75 x-kafka:max"
 	if got := compareCodec([]codecSide{{name: "streambus"}, {name: "kafka"}}, all, "lz4"); got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSweepPointsBecomeResults(t *testing.T) {
+	points := "variant,offered_rate,achieved_rate,p50_ms,p99_ms,runs,status\n" +
+		sweepNames[streambus] + ",5000,4990.5,1.2,8,3,pass\n" +
+		sweepNames["kafka"] + ",90000,81000.0,30,400,3,missed SLO\n" +
+		sweepNames["kafka"] + ",100000,,,,1,failed\n"
+	want := "# outcome: passed\nBenchmarkSweep/broker=streambus-fsync/rate=5000\t3\t4990.5 records/s\t1.2 p50-ms\t8 p99-ms\n" +
+		"# outcome: missed SLO\nBenchmarkSweep/broker=kafka/rate=90000\t3\t81000.0 records/s\t30 p50-ms\t400 p99-ms\n" +
+		"# " + sweepNames["kafka"] + " at 100000 records/s has no figures (failed)\n"
+	var out strings.Builder
+	if err := reportSweep(&out, points); err != nil || out.String() != want {
+		t.Errorf("got %v and\n%s", err, out.String())
 	}
 }
 

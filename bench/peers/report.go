@@ -57,7 +57,7 @@ var sustainedMeasures = []measure{
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
 	{"e2e-p99w", "us", "less"}, {"e2e-p99.9", "us", "less"}, {"over-floor", "ratio", "less"},
-	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"},
+	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"}, {"ISR", "replicas", "more"},
 }
 
 // reportShort prints a line for each measure of each pair, or with peer=none if no peer has the measure.
@@ -83,7 +83,7 @@ func reportShort(out io.Writer, all results) error {
 func reportSustained(out io.Writer, all results) error {
 	all.derive()
 	var text strings.Builder
-	for _, l := range slices.Concat(loads, historyLoads) {
+	for _, l := range slices.Concat(loads, historyLoads, replicatedLoads) {
 		for _, m := range sustainedMeasures {
 			for _, c := range compareAll(all, streambus, []string{"kafka", device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",

@@ -124,7 +124,7 @@ func (m *meter) throughput(ctx context.Context) error {
 		return err
 	}
 	values, n := payloads(recordBytes), 0
-	elapsed, cpu, err := m.b.Timed(func() (err error) {
+	elapsed, cpu, err := m.b.timed(func() (err error) {
 		until, cancel := context.WithTimeout(ctx, m.round)
 		defer cancel()
 		n, err = m.b.d.produce(until, topic, values)
@@ -134,7 +134,7 @@ func (m *meter) throughput(ctx context.Context) error {
 		return err
 	}
 	m.note("produce", n, elapsed, cpu)
-	elapsed, cpu, err = m.b.Timed(func() error { return m.b.d.consume(ctx, topic, n) })
+	elapsed, cpu, err = m.b.timed(func() error { return m.b.d.consume(ctx, topic, n) })
 	m.note("consume", n, elapsed, cpu)
 	return err
 }

@@ -6,14 +6,23 @@ import (
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-// side is a broker with one durability setting.
+// side is a broker or a cluster with one durability setting.
 type side struct {
 	name      string // streambus-fsync, kafka, …
 	settings  string // description of the non-default settings
 	command   harness.Command
+	cluster   func() ([]harness.Command, error) // replaces command
 	open      func(addr string) driver
 	kafka     bool // Kafka-compatible, so Kafka's tools and loadscript can drive it
 	sustained bool // takes part in the sustained loads
+}
+
+// commands returns the command of each of the side's processes.
+func (x *side) commands() ([]harness.Command, error) {
+	if x.cluster != nil {
+		return x.cluster()
+	}
+	return []harness.Command{x.command}, nil
 }
 
 // Names of special sides. The device and the bare server have no process, and newBroker has a process for each load.
@@ -32,18 +41,23 @@ type paths struct{ streambus, baseline, loadscript, jars, self string }
 // retentionCheck lets the segments of the steady load expire while it runs. The default is five minutes.
 const retentionCheck = "log.retention.check.interval.ms=1000"
 
+// kafkaSettings describes what harness.Kafka sets.
+const kafkaSettings = harness.KafkaNoDelays + "; JVM " + harness.KafkaHeap + " " + harness.KafkaJVM
+
 func (p *paths) sides() []side {
 	return []side{
-		{streambus, "defaults, " + retentionCheck, harness.StreamBus(p.streambus, retentionCheck), openKafka, true, true},
-		{pageCache, harness.PageCache + " " + retentionCheck, harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), openKafka, true, false},
-		{"kafka", "defaults, one node (KRaft), " + retentionCheck + " " + harness.KafkaNoDelays + "; JVM " +
-			harness.KafkaHeap + " " + harness.KafkaJVM,
-			harness.Kafka(p.jars, retentionCheck), openKafka, true, true},
-		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
-			harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), openKafka, true, false},
-		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false, false},
-		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false, false},
-		{baseline, "another streambus program, defaults, " + retentionCheck, harness.StreamBus(p.baseline, retentionCheck), openKafka, true, true},
+		{name: streambus, settings: "defaults, " + retentionCheck,
+			command: harness.StreamBus(p.streambus, retentionCheck), open: openKafka, kafka: true, sustained: true},
+		{name: pageCache, settings: harness.PageCache + " " + retentionCheck,
+			command: harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), open: openKafka, kafka: true},
+		{name: "kafka", settings: "defaults, one node (KRaft), " + retentionCheck + " " + kafkaSettings,
+			command: harness.Kafka(p.jars, retentionCheck), open: openKafka, kafka: true, sustained: true},
+		{name: "kafka-flush", settings: "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
+			command: harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), open: openKafka, kafka: true},
+		{name: "nats", settings: "JetStream, file storage, defaults (a flush every 2 minutes)", command: p.nats(), open: openNATS},
+		{name: "nats-sync", settings: "JetStream, file storage, sync_interval: always", command: p.nats("always"), open: openNATS},
+		{name: baseline, settings: "another streambus program, defaults, " + retentionCheck,
+			command: harness.StreamBus(p.baseline, retentionCheck), open: openKafka, kafka: true, sustained: true},
 	}
 }
 

@@ -27,11 +27,12 @@ type suite struct {
 // broker is a running side with its client.
 type broker struct {
 	*side
-	*harness.Process
-	d      driver
-	topics []string // created and not yet deleted
-	serial int      // of the last topic
-	warm   bool
+	*harness.Process // the first of nodes
+	nodes            []*harness.Process
+	d                driver
+	topics           []string // created and not yet deleted
+	serial           int      // of the last topic
+	warm             bool
 }
 
 // start starts a side for the whole run, and records its startup time.
@@ -47,13 +48,21 @@ func (s *suite) start(ctx context.Context, x *side) error {
 
 // launch starts a side, and returns it with the time until it has acknowledged its first record.
 func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, error) {
-	proc, err := harness.Start(s.root, x.command)
+	commands, err := x.commands()
 	if err != nil {
 		return nil, 0, err
 	}
+	b := &broker{side: x}
+	for _, command := range commands {
+		node, err := harness.Start(s.root, command)
+		if err != nil {
+			return nil, 0, errors.Join(err, b.kill())
+		}
+		b.nodes = append(b.nodes, node)
+	}
 	begin := time.Now() // excludes formatting Kafka's directory
-	b := &broker{side: x, Process: proc, d: x.open(proc.Addr)}
-	if err = proc.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
+	b.Process, b.d = b.nodes[0], x.open(b.nodes[0].Addr)
+	if err = b.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		_, _, err = b.d.offer(ctx, "first", offered{rate, recordBytes, 1})
@@ -67,7 +76,36 @@ func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, er
 // close kills the broker and removes its data.
 func (b *broker) close() error {
 	b.d.close()
-	return b.Stop()
+	return b.kill()
+}
+
+func (b *broker) kill() (err error) {
+	for _, node := range b.nodes {
+		err = errors.Join(err, node.Stop())
+	}
+	return err
+}
+
+// timed runs work, and returns its duration and the CPU time of all nodes during it.
+func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error) {
+	total := func() (sum time.Duration, err error) {
+		for _, node := range b.nodes {
+			used, e := node.CPU()
+			sum, err = sum+used, errors.Join(err, e)
+		}
+		return sum, err
+	}
+	before, err := total()
+	if err != nil {
+		return 0, 0, err
+	}
+	begin := time.Now()
+	if err := work(); err != nil {
+		return 0, 0, err
+	}
+	elapsed = time.Since(begin)
+	after, err := total()
+	return elapsed, after - before, err
 }
 
 // stop closes the matching brokers.
@@ -131,11 +169,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 // note records a round's figures and prints them as progress.
 func (s *suite) note(round int, side string, got figures) {
 	s.got.add(round, side, got)
+	s.progress(fmt.Sprintf("round %d of %d", round+1, s.count), side, got)
+}
+
+func (s *suite) progress(stage, side string, got figures) {
 	var line strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(got)) {
 		fmt.Fprintf(&line, " %s=%.4g", key, got[key])
 	}
-	fmt.Fprintf(s.errs, "%4.0f s, round %d of %d, %s:%s\n", time.Since(s.began).Seconds(), round+1, s.count, side, line.String())
+	fmt.Fprintf(s.errs, "%4.0f s, %s, %s:%s\n", time.Since(s.began).Seconds(), stage, side, line.String())
 }
 
 // topicName returns a name that was not used before, for a topic that deleteTopics will delete.
@@ -163,8 +205,10 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 	b.topics = nil
 	return b.Await(ctx, func() error {
 		const internalTopics = 32 << 20
-		if left := segmentBytes(b.Dir); left > internalTopics {
-			return fmt.Errorf("%d MiB of segments are left after their topics were deleted", left>>20)
+		for _, node := range b.nodes {
+			if left := segmentBytes(node.Dir); left > internalTopics {
+				return fmt.Errorf("%d MiB of segments are left after their topics were deleted", left>>20)
+			}
 		}
 		return nil
 	})
@@ -177,7 +221,7 @@ func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, r
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	elapsed, cpu, err := b.Timed(func() (err error) {
+	elapsed, cpu, err := b.timed(func() (err error) {
 		acks, received, err = b.d.offer(ctx, topic, o)
 		return err
 	})

@@ -36,3 +36,20 @@ func TestSustainedLoads(t *testing.T) {
 		}
 	}
 }
+
+// TestReplicatedLoads runs the replicated loads on three StreamBus brokers at a tiny size.
+func TestReplicatedLoads(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	var out, errs bytes.Buffer
+	args := []string{"-bin", testenv.Bin(t), "-loads", replicatedLoad, "-mib", "16", "-round", "5ms", "-count", "1",
+		"-fill=false", "-settle", "0", "none"}
+	if err := run(t.Context(), args, &out, &errs); err != nil {
+		t.Fatalf("%v\n%s", err, errs.String())
+	}
+	for _, want := range []string{"rate/measure=e2e-p99-us/", "bulk/measure=synced-MB_s/",
+		"bulk/measure=ISR-replicas/better=more/peer=none\t1\t3 streambus"} {
+		if !strings.Contains(out.String(), "\nBenchmarkSustained/load=replicated-"+want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+}

@@ -204,7 +204,7 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		case l.records > 0:
 			got, err = s.bulk(ctx, b, l, bytes)
 		default:
-			got, err = s.fixedRate(ctx, b, l, d)
+			got, err = b.fixedRate(ctx, ratePartitions, sustainedRate, l.bytes, d)
 		}
 		return err
 	})
@@ -223,8 +223,8 @@ func (got figures) of(l load) figures {
 	return named
 }
 
-func (s *suite) fixedRate(ctx context.Context, b *broker, l load, d time.Duration) (figures, error) {
-	_, received, cores, err := b.atRate(ctx, ratePartitions, offeredFor(d, sustainedRate, l.bytes))
+func (b *broker) fixedRate(ctx context.Context, partitions, rate, bytes int, d time.Duration) (figures, error) {
+	_, received, cores, err := b.atRate(ctx, partitions, offeredFor(d, rate, bytes))
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +244,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	cost := s.startWriting()
-	_, cpu, err := b.Timed(func() error { return f.run(ctx) })
+	_, cpu, err := b.timed(func() error { return f.run(ctx) })
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +277,7 @@ func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, erro
 	}
 	var result perfResult
 	records, cost := int(bytes/valueBytes), s.startWriting()
-	_, cpu, err := b.Timed(func() (err error) {
+	_, cpu, err := b.timed(func() (err error) {
 		result, err = s.producerPerf(ctx, b.Addr, topic, records, "--payload-file", payloads)
 		return err
 	})

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -41,6 +42,53 @@ func Kafka(jars string, settings ...string) Command {
 			Listeners: []launch.Listener{{Name: "PLAINTEXT", Addr: addr}},
 			Settings:  append(strings.Fields(KafkaNoDelays), settings...)}.Command()
 	}
+}
+
+// StreamBusCluster returns the commands of n brokers that bootstrap a cluster.
+func StreamBusCluster(program string, n int, settings ...string) (commands []Command, err error) {
+	peers, err := freeAddrs(n)
+	for i, peer := range peers {
+		commands = append(commands, func(dir, addr string) (*exec.Cmd, error) {
+			own := launch.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...)
+			return StreamBus(program, append(own, settings...)...)(dir, addr)
+		})
+	}
+	return commands, err
+}
+
+// KafkaCluster returns the commands of n Apache Kafka nodes, each of them broker and controller. Replication has a
+// listener of its own, and so its own network threads.
+func KafkaCluster(jars string, n int, settings ...string) (commands []Command, err error) {
+	addrs, err := freeAddrs(2 * n)
+	if err != nil {
+		return nil, err
+	}
+	peers, controllers, voters := addrs[:n], addrs[n:], make([]string, n)
+	for i := range n {
+		voters[i] = fmt.Sprintf("%d@%s", i+1, controllers[i])
+		commands = append(commands, func(dir, addr string) (*exec.Cmd, error) {
+			advertised := launch.Member{Client: addr, Peer: peers[i]}.Listeners()
+			own := []string{ // these override the settings of a single node
+				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
+				"listeners=" + advertised + ",CONTROLLER://" + controllers[i], "advertised.listeners=" + advertised,
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+				"inter.broker.listener.name=BROKERS",
+				"initial.broker.registration.timeout.ms=600000", // the first node waits while the others start
+			}
+			return Kafka(jars, append(own, settings...)...)(dir, addr)
+		})
+	}
+	return commands, nil
+}
+
+func freeAddrs(n int) (addrs []string, err error) {
+	addrs = make([]string, n)
+	for i := range addrs {
+		if addrs[i], err = FreeAddr(); err != nil {
+			return nil, err
+		}
+	}
+	return addrs, nil
 }
 
 // FreeAddr returns a loopback address for a server to listen at.

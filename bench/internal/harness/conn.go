@@ -108,12 +108,14 @@ type Topic struct {
 	Name       string
 	Partitions int
 	Settings   []string // as name=value
-	Replicas   []int32  // the brokers of each partition, leader first; if nil, there is one replica
+	Replicas   []int32  // the brokers of each partition, leader first; if nil, the cluster chooses them
+
+	ReplicationFactor int16 // without Replicas; 0 means 1
 }
 
 // CreateTopic creates a topic. Kafka responds before the partitions have leaders: see CheckLeader.
 func CreateTopic(addr string, t Topic) error {
-	topic := wire.CreateTopicsRequestTopic{Name: t.Name, NumPartitions: int32(t.Partitions), ReplicationFactor: 1}
+	topic := wire.CreateTopicsRequestTopic{Name: t.Name, NumPartitions: int32(t.Partitions), ReplicationFactor: max(t.ReplicationFactor, 1)}
 	if t.Replicas != nil {
 		topic.NumPartitions, topic.ReplicationFactor = -1, -1
 		for p := range int32(t.Partitions) {

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
+)
+
+// replicatedLoad stands for replicatedLoads in -loads.
+const replicatedLoad = "replicated"
+
+const (
+	replicas             = 3
+	replicatedPartitions = 12
+	replicatedWindow     = 32 << 20 / recordBytes // unacknowledged records: buffer.memory of the Java producer
+
+	// replicatedWarmUps is the number of rounds that are not measured. Their fixed-rate load is twice as long, because
+	// three JVMs compile their code on the same cores.
+	replicatedWarmUps = 2
+)
+
+// replicatedSettings is printed above the results.
+const replicatedSettings = "three brokers, replication factor 3, min.insync.replicas=2, 12 partitions; kgo: idempotent, " +
+	"acks=all, no compression, records of 1 KiB; replicated-rate: 2,000 records/s, linger 0, one consumer; " +
+	"replicated-bulk: full speed, linger 5 ms, 32 MiB unacknowledged"
+
+var replicatedLoads = []load{{name: "replicated-rate", bytes: recordBytes, rounds: 10}, {name: "replicated-bulk"}}
+
+// clusters returns the sides of the replicated loads.
+func (p *paths) clusters() []side {
+	const minISR = "min.insync.replicas=2"
+	return []side{
+		{name: streambus, settings: "defaults, " + minISR, open: openCluster, kafka: true, sustained: true,
+			cluster: func() ([]harness.Command, error) { return harness.StreamBusCluster(p.streambus, replicas, minISR) }},
+		{name: "kafka", open: openCluster, kafka: true, sustained: true,
+			settings: "defaults, three nodes (KRaft, combined mode) with an inter-broker listener, " + minISR + " " + kafkaSettings,
+			cluster:  func() ([]harness.Command, error) { return harness.KafkaCluster(p.jars, replicas, minISR) }},
+	}
+}
+
+// replicated warms up the clusters, and runs the replicated loads on them.
+func (s *suite) replicated(ctx context.Context) error {
+	for round := -replicatedWarmUps; round < s.count; round++ {
+		for _, l := range replicatedLoads {
+			for _, b := range interleaved(s.brokers, max(round, 0)) {
+				got, err := s.measureCluster(ctx, b, l, round < 0)
+				if err != nil {
+					return fmt.Errorf("load %s: %w", l.name, err)
+				}
+				if round < 0 {
+					s.progress("warm-up", b.name, got)
+				} else {
+					s.note(round, b.name, got)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// measureCluster runs a replicated load on a new topic. It also reports the smallest ISR at the end, because a cluster
+// that has dropped a follower does less work.
+func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bool) (got figures, err error) {
+	d := b.d.(*clusterDriver)
+	err = s.isolated(ctx, b, func(ctx context.Context) (err error) {
+		duration := l.rounds * s.round
+		if warmUp {
+			duration *= 2
+		} else if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
+			return err
+		}
+		if l.bytes > 0 {
+			got, err = b.fixedRate(ctx, replicatedPartitions, rate, l.bytes, duration)
+		} else {
+			got, err = s.fullSpeed(ctx, b, d)
+		}
+		if err == nil {
+			got["ISR"], err = d.smallestISR(ctx, b.topics[0])
+		}
+		return err
+	})
+	return got.of(l), err
+}
+
+// fullSpeed produces -mib, and then syncs the file system. Each byte counts once, although three brokers store it.
+func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver) (figures, error) {
+	topic, err := b.topic(ctx, replicatedPartitions)
+	if err != nil {
+		return nil, err
+	}
+	values, records, cost := payloads(recordBytes), int(s.bytes/recordBytes), s.startWriting()
+	elapsed, cpu, err := b.timed(func() error {
+		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool { return sent < records })
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	mb := float64(s.bytes) / 1e6
+	got := figures{"produce": mb / elapsed.Seconds()}
+	err = cost.finish(got, mb, cpu)
+	got["synced"] = mb / time.Since(cost.begin).Seconds()
+	return got, err
+}
+
+// clusterDriver is the driver for topics with three replicas.
+type clusterDriver struct{ kafkaDriver }
+
+func openCluster(addr string) driver { return &clusterDriver{kafkaDriver{addr: addr, firstOffset: 1}} }
+
+// create returns when each partition has replicated one record, which consumers skip. Kafka's followers can take a
+// second to start fetching, and no measurement may include that.
+func (d *clusterDriver) create(ctx context.Context, topic string, partitions int) error {
+	if err := harness.CreateTopic(d.addr, harness.Topic{Name: topic, Partitions: partitions, ReplicationFactor: replicas}); err != nil {
+		return err
+	}
+	client, err := d.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	records := make([]*kgo.Record, partitions)
+	for p := range records {
+		records[p] = &kgo.Record{Topic: topic, Partition: int32(p)}
+	}
+	return client.ProduceSync(ctx, records...).FirstErr()
+}
+
+// smallestISR returns the size of the smallest ISR among a topic's partitions.
+func (d *clusterDriver) smallestISR(ctx context.Context, topic string) (float64, error) {
+	client, err := d.client()
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return 0, err
+	}
+	var sizes []int
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			sizes = append(sizes, len(p.ISR))
+		}
+	}
+	if len(sizes) == 0 {
+		return 0, fmt.Errorf("the metadata has no partitions of topic %s", topic)
+	}
+	return float64(slices.Min(sizes)), nil
+}
