@@ -180,10 +180,10 @@ benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 record
 benchmark-failover: FAULTS ?= 100
 benchmark-failover: PEER_FAULTS ?= 10
 benchmark-failover: PARTITIONS ?= 1000
-benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 RECORD=1
+benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; EVENTS=leader,silent FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 KAFKA_JARS=dir RECORD=1
 	@echo '== failover: three StreamBus brokers, then Apache Kafka (skipped without its jars: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(KEPT) -name failover -- \
-		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
+	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(abspath $(or $(KAFKA_JARS),bin/clients/kafka-4))" $(KEPT) -name failover -- \
+		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
 
 .PHONY: benchmark-degraded
 benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, about 2 minutes; OTHER=path/streambus RECORD=1
@@ -219,6 +219,15 @@ benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NAT
 	sh bench/peers/install.sh
 	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
+.PHONY: benchmark-replicated
+benchmark-replicated: BENCHTIME ?= 1s
+benchmark-replicated: COUNT ?= 3
+benchmark-replicated: MIB ?= 1024
+benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 5 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds; settings are printed'
+	sh bench/peers/install.sh
+	$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
+
 .PHONY: benchmark-share
 benchmark-share: COUNT ?= 5
 benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
@@ -237,10 +246,11 @@ benchmark-codecs: build ## CPU cost of validating compressed batches, against Ap
 .PHONY: benchmark-sweep
 benchmark-sweep: BENCHTIME ?= 20s
 benchmark-sweep: OUT ?= bin/benchmarks/sweep
-benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir
+benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir RECORD=1 (also writes docs/sweep.svg)
 	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs; settings are printed'
 	sh bench/peers/install.sh
-	bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -sweep '--out $(OUT) $(SWEEP)' kafka
+	$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
+	$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
 
 .PHONY: benchmark-rules
 benchmark-rules: BENCHTIME ?= 300ms
@@ -250,9 +260,9 @@ benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,
 	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
 
 .PHONY: benchmark-report
-benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; RECORD=1 writes docs/reference/benchmarks.md too
+benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; FROM=bench/results shows the recorded runs; RECORD=1 writes docs/reference/benchmarks.md too
 	@echo '== a report of the last run of each suite'
-	$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(RESULTS)/*.txt)
+	$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
 # BASELINE is the directory with the older build and its results. A run has COUNT passes; fewer than 7 cannot detect a change.

@@ -69,6 +69,15 @@ const (
 //
 // The client refreshes metadata as soon as a connection breaks, so the result reflects the cluster alone.
 func BenchmarkFailover(b *testing.B) {
+	known := []string{"throughput"}
+	for _, t := range events {
+		known = append(known, t.name)
+	}
+	for name := range strings.SplitSeq(*failoverOnly, ",") {
+		if name != "" && !slices.Contains(known, name) {
+			b.Fatalf("%s: no such event; want one of %s", name, strings.Join(known, ", "))
+		}
+	}
 	found := map[string]map[string][]float64{}
 	for _, kind := range []string{StreamBus, Kafka} {
 		count := map[string]int{StreamBus: *failoverFaults, Kafka: *failoverPeer}[kind]
