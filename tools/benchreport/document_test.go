@@ -16,32 +16,50 @@ import (
 
 // The generated page must match the recorded results.
 func TestDocumentIsCurrent(t *testing.T) {
-	files, err := documents("../../bench/results")
+	s, err := published("../../bench/results")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range files {
-		got, err := os.ReadFile(filepath.Join("../../docs/reference", name))
-		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("docs/reference/%s does not match bench/results (%v): run make docs", name, err)
+	want := document(s)
+	if got, err := os.ReadFile("../../docs/reference/benchmarks.md"); err != nil || string(got) != want {
+		t.Errorf("docs/reference/benchmarks.md does not match bench/results (%v): run make docs", err)
+	}
+	runs, _ := filepath.Glob("../../bench/results/*.txt") // the pattern is valid
+	for _, name := range runs {
+		if !slices.ContainsFunc(s, func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
+			t.Errorf("%s is superseded by newer runs: remove it", name)
 		}
 	}
-	runs, err := filepath.Glob("../../bench/results/*.txt")
+}
+
+// pageOf returns benchmarks.md for the results in dir.
+func pageOf(t *testing.T, dir string) string {
+	t.Helper()
+	s, err := published(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range runs {
-		if !bytes.Contains(files["benchmarks.md"], []byte("results/"+filepath.Base(r))) && !strings.Contains(r, "-baseline-") {
-			t.Errorf("%s is superseded by newer runs: remove it", r)
-		}
-	}
-	plots, err := filepath.Glob("../../docs/reference/benchmarks-*.svg")
+	return document(s)
+}
+
+// reportOf returns the full report of a results file, in Markdown.
+func reportOf(t *testing.T, file string) string {
+	t.Helper()
+	s, err := readFiles([]string{file})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range plots {
-		if files[filepath.Base(p)] == nil {
-			t.Errorf("%s is no longer generated: remove it", p)
+	var b strings.Builder
+	v := newView(s.newest())
+	v.markdown(&b)
+	return b.String()
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, want := range parts {
+		if !strings.Contains(text, want) {
+			t.Errorf("missing %q:\n%s", want, text)
 		}
 	}
 }
@@ -64,23 +82,9 @@ func TestTargetsUseNewestRun(t *testing.T) {
 	record(t, dir, "a-new.txt", "2026-01-02T00:00:00Z", bench+"5000 p50-us 7000 p95-us 8000 p99-us 0.5 cores",
 		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
 		"BenchmarkFailover/event=throughput-2 1 90000 p50-records/s")
-	files, err := documents(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(files["benchmarks.md"])
-	for _, want := range []string{
-		"| end-to-end latency p50 < 5 ms | **6.00, missed** | not measured | not measured |",
-		"| end-to-end latency p95 < 20 ms | 7.00 | not measured | not measured |",
-		"| end-to-end latency p99.9 < 100 ms | not measured |",
-		"| broker CPU at 10,000 msgs/s < 1 cores | 0.50 |",
-		"| three brokers, three replicas > 100000 msgs/s | **90.0k, missed** | not measured | not measured |",
-		"c-a-new.txt",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("missing %q:\n%s", want, text)
-		}
-	}
+	text := pageOf(t, dir)
+	wantAll(t, text, "meets 3 of its 5 performance targets", "| end-to-end p50 is 6 ms (5 ms) |",
+		"is 90,000 records/s (100,000 records/s) |", "results/a-new.txt")
 	if strings.Contains(text, "b-old") {
 		t.Error("the older run is still shown")
 	}
@@ -104,53 +108,68 @@ func TestRecordedResultsCanBeCompared(t *testing.T) {
 }
 
 func TestFailedOutcomeIsShown(t *testing.T) {
-	dir := t.TempDir()
-	record(t, dir, "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed",
+	file := record(t, t.TempDir(), "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed",
 		"BenchmarkLoad/scenario=a/stage=all 5 2000000 p50-ns", "outcome: passed", "BenchmarkLoad/scenario=b/stage=all 5 7 records/s")
-	files, err := documents(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(files["benchmarks.md"])
-	if !strings.Contains(text, "| scenario=a/stage=all (a threshold failed) | | 2000 |") ||
-		!strings.Contains(text, "| scenario=b/stage=all | 7.00 | |") {
-		t.Errorf("unexpected table:\n%s", text)
-	}
+	wantAll(t, reportOf(t, file), "| | records/s | p50 |", "| scenario=a/stage=all (a threshold failed) |  | 2 ms |",
+		"| scenario=b/stage=all | 7 |  |")
 }
 
-func TestPeersThatWinAreBold(t *testing.T) {
+func TestPartialFailoverRunNamesEachRowsBuild(t *testing.T) {
 	dir := t.TempDir()
-	record(t, dir, "p.txt", "2026-01-01T00:00:00Z",
-		"BenchmarkPeer/measure=produce-MB_s/driver=x/better=more/peer=kafka/streambus=fsync-2 3 50 streambus 100 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
-		"BenchmarkPeer/measure=p99-us/driver=x/better=less/peer=kafka/streambus=fsync-2 3 50 streambus 100 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max")
-	files, err := documents(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(files["benchmarks.md"])
-	if !strings.Contains(text, "| produce throughput, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") ||
-		!strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
-		t.Errorf("unexpected table:\n%s", text)
+	const event = "BenchmarkFailover/event="
+	record(t, dir, "a.txt", "2026-01-01T00:00:00Z", event+"leader 1 50 p50-ms 7 times", event+"shutdown 1 45 p50-ms 7 times")
+	wantAll(t, pageOf(t, dir), "| Controlled shutdown | 45 ms | not measured | 7 and 0 |\n\nRun: [c-a.txt](")
+	record(t, dir, "b.txt", "2026-01-02T00:00:00Z", event+"leader 1 37 p50-ms 10128 kafka-p50-ms 5 times 3 kafka-times")
+	wantAll(t, pageOf(t, dir), "| 37 ms | 10.1 s | 5 and 3 | [c-b.txt](", "| 45 ms | not measured | 7 and 0 | [c-a.txt](")
+}
+
+func TestOtherBuildsAreNotPublished(t *testing.T) {
+	dir := t.TempDir()
+	record(t, dir, "a.txt", "2026-01-01T00:00:00Z", "BenchmarkDegraded_CatchUp/release=other 1 4462 p50-ms",
+		"BenchmarkDegraded_CatchUp/release=this 1 43 p50-ms",
+		"BenchmarkSustained/load=mixed/measure=small-p99-us/better=less/peer=baseline 3 2 streambus 1 peer 2 x-peer")
+	if s, err := published(dir); err != nil || len(s) != 1 || s[0].name != "Degraded_CatchUp/release=this" {
+		t.Errorf("got %v, %v", s, err)
 	}
 }
 
-func TestLikeForLike(t *testing.T) {
-	values := map[string]float64{"x-peer": 0.5, "x-peer:min": 0.25, "x-peer:max": 1}
-	for name, want := range map[string]bar{
-		"Peer/measure=start-s/driver=all/better=less/peer=kafka-flush/streambus=fsync": {label: "startup time, kafka-flush",
-			value: 2, lo: 1, hi: 4},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats/streambus=page-cache": {label: "produce throughput, nats",
-			value: 0.5, lo: 0.25, hi: 1},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync":          {},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats-sync/streambus=page-cache": {},
-		"Peer/measure=ack-p50-us/driver=loadscript/better=less/peer=kafka/streambus=page-cache":   {},
-		"Peer/measure=produce-MiB_s/driver=kafka-x/better=more/peer=kafka/streambus=page-cache": {label: "produce throughput, kafka, Kafka's tool",
-			value: 0.5, lo: 0.25, hi: 1},
-		"Peer/measure=rate-CPU-s_Mrecord/driver=client/better=more/peer=nats/streambus=page-cache": {label: "CPU at 2,000 records/s, nats",
-			value: 0.5, lo: 0.25, hi: 1},
+func TestChartIsShownOnlyWithItsPoints(t *testing.T) {
+	dir := t.TempDir()
+	if strings.Contains(pageOf(t, dir), "sweep.svg") {
+		t.Error("the page has a chart without a run")
+	}
+	record(t, dir, "s.txt", "2026-01-01T00:00:00Z", "BenchmarkSweep/broker=kafka/rate=5000 3 4990 records/s 1 p50-ms 8 p99-ms")
+	wantAll(t, pageOf(t, dir), "](../sweep.svg)", "results/s.txt")
+}
+
+// A renamed benchmark or unit must not make a line disappear from the page.
+func TestEachSentenceHasItsFigures(t *testing.T) {
+	s, err := published("../../bench/results")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, one := range slices.Concat(degraded, features) {
+		r, _ := s.find(one.bench)
+		for _, ref := range figureReference.FindAllString(one.text, -1) {
+			if _, ok := r.values[strings.Trim(ref, "{}")]; !ok {
+				t.Errorf("%s has no recorded %s", one.bench, ref)
+			}
+		}
+	}
+}
+
+func TestUnitsThatPeopleUse(t *testing.T) {
+	for _, c := range []struct {
+		v          float64
+		unit, want string
+	}{
+		{299_200, "p99-us", "299 ms"}, {10_128, "kafka-p50-ms", "10.1 s"}, {999.7, "p50-us", "1 ms"}, {0.25, "s/start", "250 ms"},
+		{39.59, "ns/op", "39.6 ns"}, {1_469_702, "p50-records/s", "1,470,000 records/s"}, {1277, "RSS-MB", "1,277 MB"},
+		{-123_456, "MB/s", "-123,000 MB/s"}, {82.79, "%-of-ideal", "82.8%"}, {0.0036, "x-peer", "0.0036"}, {7, "ratio", "7"},
+		{1.5, "CPU-s/GB", "1.5 s/GB"},
 	} {
-		if got, ok := likeForLike(result{name: name, values: values}); got != want || ok != (want != bar{}) {
-			t.Errorf("%s: %+v, %v", name, got, ok)
+		if got := withUnit(c.v, c.unit); got != c.want {
+			t.Errorf("%v %s: got %s, want %s", c.v, c.unit, got, c.want)
 		}
 	}
 }
@@ -193,7 +212,7 @@ func TestReportIsSelfContained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"12.5", "333", "0.70", "2000", "<svg", "c-r.txt"} {
+	for _, want := range []string{"12.5", "333 µs", "0.7", "2,000", "<svg", "c-r.txt"} {
 		if !bytes.Contains(html, []byte(want)) || !bytes.Contains(md, []byte(want)) {
 			t.Errorf("%q is missing", want)
 		}
@@ -206,7 +225,7 @@ func TestReportIsSelfContained(t *testing.T) {
 
 func TestPlotsAreWellFormed(t *testing.T) {
 	for _, p := range []plot{
-		{title: "a < b & c", unit: "ms", bars: []bar{{label: "<x>", value: 3, lo: 1, hi: 5, mark: 10}, {label: "0", value: 0}}},
+		{title: "a < b & c", unit: "ms", bars: []bar{{label: "<x>", value: 3, lo: 1, hi: 5}, {label: "0", value: 0}}},
 		{title: "wide", unit: "s", line: 1, bars: []bar{{label: "a", value: 0.001}, {label: "b", value: 1000}}},
 	} {
 		d := xml.NewDecoder(strings.NewReader(p.svg()))

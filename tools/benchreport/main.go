@@ -2,7 +2,7 @@
 //
 //	benchreport report -o DIR FILE…           a self-contained DIR/benchmarks.html, and DIR/benchmarks.md
 //	benchreport storage FILE…                 the storage suite's main figures, for a terminal
-//	benchreport docs                          docs/reference/benchmarks.md and its plots, from bench/results
+//	benchreport docs                          docs/reference/benchmarks.md, from bench/results
 //	benchreport compare -margin 0.05 BASE NEW significant changes, and the smallest detectable ones
 //
 // It does not run benchmarks; bench/record and bench/versus do. benchstat reads the same files.
@@ -16,8 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strings"
 )
 
 const help = `benchreport turns results in the Go benchmark format into tables, plots and comparisons.
@@ -29,7 +27,7 @@ Usage:
   benchreport storage FILE...
       Print the main figures of the storage suite beside their baselines.
   benchreport docs [-results DIR] [-o DIR]
-      Write the manual's benchmarks.md and its plots. Default: -results bench/results -o docs/reference.
+      Write the manual's benchmarks.md. Default: -results bench/results -o docs/reference.
   benchreport compare [-margin 0.05] [-alpha 0.05] [-detect 0.5] [-removed REGEXP] BASE NEW
       Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
       -alpha is the probability of any false positive over all comparisons. The samples must be good enough to
@@ -92,20 +90,19 @@ func run(args []string, out, errs io.Writer) error {
 		return writeStorage(s.newest(), out)
 	case "docs":
 		results := f.String("results", "bench/results", "directory of results")
-		dir := f.String("o", "docs/reference", "output directory for benchmarks.md and its plots")
+		dir := f.String("o", "docs/reference", "output directory for benchmarks.md")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		files, err := documents(*results)
+		s, err := published(*results)
 		if err != nil {
 			return err
 		}
-		for name, text := range files {
-			if err := os.WriteFile(filepath.Join(*dir, name), text, 0o644); err != nil {
-				return err
-			}
+		name := filepath.Join(*dir, "benchmarks.md")
+		if err := os.WriteFile(name, []byte(document(s)), 0o644); err != nil {
+			return err
 		}
-		fmt.Fprintf(errs, "written: %s and %d plots\n", filepath.Join(*dir, "benchmarks.md"), len(files)-1)
+		fmt.Fprintln(errs, "written:", name)
 		return nil
 	case "compare":
 		var g gate
@@ -125,20 +122,4 @@ func run(args []string, out, errs io.Writer) error {
 		return compareFiles(f.Arg(0), f.Arg(1), g, out)
 	}
 	return fmt.Errorf("unknown command %q: want report, storage, docs or compare (see --help)", args[0])
-}
-
-// documents returns benchmarks.md and its plots for the results in dir.
-func documents(dir string) (map[string][]byte, error) {
-	names, err := filepath.Glob(filepath.Join(dir, "*.txt"))
-	if err != nil {
-		return nil, err
-	}
-	// single rounds, used only by compare
-	names = slices.DeleteFunc(names, func(n string) bool { return strings.Contains(n, "-baseline-") })
-	slices.Sort(names)
-	s, err := readFiles(names)
-	if err != nil {
-		return nil, err
-	}
-	return document(s.newest()), nil
 }

@@ -12,7 +12,6 @@ type bar struct {
 	label  string
 	value  float64
 	lo, hi float64 // minimum and maximum, drawn as a whisker if both are positive
-	mark   float64 // a target, drawn as a tick if positive
 }
 
 // plot is a horizontal bar chart. Its axis is linear from 0, or logarithmic if the values span more than two orders of
@@ -33,8 +32,8 @@ const (
 )
 
 // style supports light and dark themes. The colours also differ in lightness, for colour-blind readers.
-const style = `<style>text{font:12px system-ui,sans-serif;fill:#24292f}.t{font-weight:600;font-size:13px}.v{fill:#57606a}.b{fill:#3b7dd8}.l{fill:#d9822b}.w{stroke:#24292f;stroke-width:1.2}.m{stroke:#c4432b;stroke-width:2}.g{stroke:#8c959f;stroke-dasharray:3 3}` +
-	`@media(prefers-color-scheme:dark){text{fill:#e6edf3}.v{fill:#9da7b1}.b{fill:#5b9bf0}.l{fill:#f0a04b}.w{stroke:#e6edf3}.m{stroke:#ff8a70}.g{stroke:#768390}}</style>`
+const style = `<style>text{font:12px system-ui,sans-serif;fill:#24292f}.t{font-weight:600;font-size:13px}.v{fill:#57606a}.b{fill:#3b7dd8}.l{fill:#d9822b}.w{stroke:#24292f;stroke-width:1.2}.g{stroke:#8c959f;stroke-dasharray:3 3}` +
+	`@media(prefers-color-scheme:dark){text{fill:#e6edf3}.v{fill:#9da7b1}.b{fill:#5b9bf0}.l{fill:#f0a04b}.w{stroke:#e6edf3}.g{stroke:#768390}}</style>`
 
 // svg renders the plot. It returns "" if there are no bars.
 func (p *plot) svg() string {
@@ -47,7 +46,7 @@ func (p *plot) svg() string {
 		plotWidth, height, plotWidth, height, html.EscapeString(p.title))
 	b.WriteString(style)
 	x, scale := p.axis()
-	what := p.unit + scale
+	what := heading(p.unit) + scale
 	if p.line > 0 {
 		what += fmt.Sprintf("; dashed: %g", p.line)
 	}
@@ -77,14 +76,7 @@ func (p *plot) svg() string {
 		if at := x(p.line); p.line > 0 && at > end && at-end < valueWidth/2 { // the line would cross the value
 			end = at
 		}
-		if one.mark > 0 {
-			at := x(one.mark)
-			fmt.Fprintf(&b, `<line class="m" x1="%.1f" x2="%.1f" y1="%d" y2="%d"/>`, at, at, y, y+barHeight-2)
-			if at > end && at-end < valueWidth {
-				end = at
-			}
-		}
-		fmt.Fprintf(&b, `<text class="v" x="%.1f" y="%d">%s</text>`, end+6, y+13, number(one.value))
+		fmt.Fprintf(&b, `<text class="v" x="%.1f" y="%d">%s</text>`, end+6, y+13, cell(one.value, p.unit))
 	}
 	b.WriteString("</svg>\n")
 	return b.String()
@@ -94,7 +86,7 @@ func (p *plot) svg() string {
 func (p *plot) axis() (place func(float64) float64, scale string) {
 	lo, hi := math.Inf(1), p.line
 	for _, b := range p.bars {
-		for _, v := range []float64{b.value, b.lo, b.hi, b.mark} {
+		for _, v := range []float64{b.value, b.lo, b.hi} {
 			if v > 0 {
 				lo, hi = min(lo, v), max(hi, v)
 			}
@@ -108,23 +100,4 @@ func (p *plot) axis() (place func(float64) float64, scale string) {
 	return func(v float64) float64 {
 		return labelWidth + width*max(0, (math.Log10(max(v, 1e-300))-from)/(math.Log10(hi)-from))
 	}, ", logarithmic"
-}
-
-// number formats a value with about three significant digits.
-func number(v float64) string {
-	switch a := math.Abs(v); {
-	case v == 0:
-		return "0"
-	case a >= 1e6:
-		return fmt.Sprintf("%.2fM", v/1e6)
-	case a >= 1e4:
-		return fmt.Sprintf("%.1fk", v/1e3)
-	case a >= 100:
-		return fmt.Sprintf("%.0f", v)
-	case a >= 10:
-		return fmt.Sprintf("%.1f", v)
-	case a >= 0.01:
-		return fmt.Sprintf("%.2f", v)
-	}
-	return fmt.Sprintf("%.2g", v)
 }

@@ -207,6 +207,16 @@ func (s set) families() (out []string) {
 	return out
 }
 
+// part returns the value of key=value in a benchmark name.
+func part(name, key string) string {
+	for p := range strings.SplitSeq(name, "/") {
+		if v, ok := strings.CutPrefix(p, key+"="); ok {
+			return v
+		}
+	}
+	return ""
+}
+
 // title returns the name without its family, plus the outcome if the run did not pass.
 func (r *result) title() string {
 	if r.outcome != "" && r.outcome != "passed" {

@@ -98,11 +98,11 @@ func targetRows(s set) (out []targetRow) {
 	for _, t := range targets {
 		one := targetRow{What: t.what + t.bound()}
 		for _, z := range sizes {
-			cell := targetCell{Text: "not measured"}
+			c := targetCell{Text: "not measured"}
 			if v, ok := t.measured(s, z); ok {
-				cell, measured = targetCell{Text: number(v), Missed: !t.met(v)}, true
+				c, measured = targetCell{Text: t.format(v), Missed: !t.met(v)}, true
 			}
-			one.Cells = append(one.Cells, cell)
+			one.Cells = append(one.Cells, c)
 		}
 		out = append(out, one)
 	}
@@ -140,15 +140,45 @@ func newFamily(name string, rows set) family {
 	for _, r := range rows {
 		one := row{Name: r.title()}
 		for _, u := range f.Units {
-			cell := ""
-			if value, ok := r.values[u]; ok {
-				cell = number(value)
+			text := ""
+			if value, ok := r.values[u]; ok && r.unitOf(u) != u {
+				text = r.format(u)
+			} else if ok {
+				text = cell(value, u)
 			}
-			one.Cells = append(one.Cells, cell)
+			one.Cells = append(one.Cells, text)
+		}
+		if name == "Sustained" {
+			one.Cells = append(one.Cells, sustainedTargetCell(r))
 		}
 		f.Rows = append(f.Rows, one)
 	}
+	for i, u := range f.Units {
+		f.Units[i] = heading(u)
+	}
+	if name == "Sustained" {
+		f.Units = append(f.Units, "target")
+	}
 	return f
+}
+
+func sustainedTargetCell(r result) string {
+	switch c, ok := checkSustained(r); {
+	case !ok:
+		return ""
+	case c.met:
+		return c.limit + ", met"
+	default:
+		return c.limit + ", missed"
+	}
+}
+
+// shortLabel removes the parts that all labels have in common.
+func shortLabel(family, tail string) string {
+	_, family, _ = strings.Cut(family, "_")
+	tail = strings.NewReplacer("durability=fsync/", "", "durability=", "", "codec=none/", "", "partitions=", "p=",
+		"client=", "").Replace(tail)
+	return family + " " + tail
 }
 
 // supersedesTime reports whether unit makes ns/op meaningless: an op is then a round of fixed duration.

@@ -15,7 +15,7 @@ func TestStorageTableShowsTheDevice(t *testing.T) {
 	if err := run([]string{"storage", in}, &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	const want = "records/s p50 ms p99 ms MB/s device MB/s ratio (range) fsync 1KiB p=4 190.0k 1.50 - 200 800 0.25 (0.20 to 0.30) Figures"
+	const want = "records/s p50 ms p99 ms MB/s device MB/s ratio (range) fsync 1KiB p=4 190,000 1.5 - 200 800 0.25 (0.2 to 0.3) Figures"
 	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 		t.Errorf("got\n%s", out.String())
 	}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// number formats a value with three significant digits, and with thousands separators. A value with four digits keeps
+// them all, and one below 1 gets two.
+func number(v float64) string {
+	digits := 3
+	if a := math.Abs(v); a < 1 {
+		digits = 2
+	} else if a >= 1000 && a < 10_000 {
+		digits = 4
+	}
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64) // parses what was just formatted
+	text := strconv.FormatFloat(rounded, 'f', -1, 64)
+	if math.Abs(rounded) >= 1000 {
+		for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+			text = text[:i] + "," + text[i:]
+		}
+	}
+	return text
+}
+
+// duration formats nanoseconds in the largest unit that leaves a value of at least 1.
+func duration(ns float64) string {
+	for _, unit := range []string{"ns", "µs", "ms"} {
+		if math.Abs(ns) < 999.5 {
+			return number(ns) + " " + unit
+		}
+		ns /= 1000
+	}
+	return number(ns) + " s"
+}
+
+// timeUnit matches the units of durations, such as ms, p99-us, clean-s:max and cpu-ns/op.
+var timeUnit = regexp.MustCompile(`^(?:(.*)-)?(ns|us|ms|s)(/op|/start)?(:min|:max)?$`)
+
+var nanoseconds = map[string]float64{"ns": 1, "us": 1e3, "ms": 1e6, "s": 1e9}
+
+// cell formats a value for a column that is titled heading(unit). Only a duration repeats its unit.
+func cell(v float64, unit string) string {
+	if m := timeUnit.FindStringSubmatch(unit); m != nil {
+		return duration(v * nanoseconds[m[2]])
+	}
+	return number(v)
+}
+
+// heading returns the title of a unit's column. It omits the unit of a duration, which each cell chooses.
+func heading(unit string) string {
+	m := timeUnit.FindStringSubmatch(unit)
+	switch {
+	case m == nil:
+		return strings.Replace(unit, "times", "trials", 1)
+	case m[1] == "":
+		return "time" + m[3] + m[4]
+	}
+	return m[1] + m[3] + m[4]
+}
+
+// withUnit formats a value with its unit. It drops what the unit says about the measured thing: device-MB/s is MB/s.
+func withUnit(v float64, unit string) string {
+	switch {
+	case timeUnit.MatchString(unit) || strings.HasPrefix(unit, "x-"):
+		return cell(v, unit)
+	case strings.Contains(unit, "%") || unit == "pct":
+		return number(v) + "%"
+	}
+	if unit = unit[strings.LastIndex(unit, "-")+1:]; unit == "ratio" || unit == "B/B" {
+		return number(v)
+	}
+	return number(v) + " " + unit
+}
+
+// unitOf returns the unit of one of a result's values. For the two sides of a comparison of bench/peers, it ends the
+// name of the measure.
+func (r *result) unitOf(key string) string {
+	if measure := part(r.name, "measure"); measure != "" && (key == "streambus" || key == "peer") {
+		return strings.ReplaceAll(measure[strings.LastIndex(measure, "-")+1:], "_", "/")
+	}
+	return key
+}
+
+// format formats one of a result's values with its unit, or returns "not measured".
+func (r *result) format(key string) string {
+	if v, ok := r.values[key]; ok {
+		return withUnit(v, r.unitOf(key))
+	}
+	return "not measured"
+}

@@ -1,0 +1,36 @@
+package main
+
+import "testing"
+
+const sustainedBench = "BenchmarkSustained/load="
+
+func TestComparisonShowsWinsAndLosses(t *testing.T) {
+	dir := t.TempDir()
+	const bench, less, more = sustainedBench, "/better=less/peer=kafka 3 ", "/better=more/peer=kafka 3 "
+	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "sustained: 1024 MiB", "memory-before: backed",
+		bench+"steady/measure=e2e-p50-us"+less+"2000 streambus 1000 peer 2 x-peer 1.5 x-peer:min 3 x-peer:max",
+		bench+"steady/measure=e2e-p99-us"+less+"20000 streambus 150000 peer 0.1 x-peer 0.08 x-peer:min 1.2 x-peer:max",
+		bench+"1MB/measure=synced-MB_s/better=more/peer=device 3 400 streambus 450 peer 0.89 x-peer",
+		bench+"1MB/measure=synced-MB_s"+more+"400 streambus 320 peer 1.25 x-peer 1.1 x-peer:min 1.3 x-peer:max",
+		bench+"replicated-bulk/measure=produce-MB_s"+more+"100 streambus 200 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
+		bench+"replicated-bulk/measure=ISR-replicas"+more+"2 streambus 3 peer 0.67 x-peer",
+		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats-sync/streambus=fsync 3 4 streambus 1 peer 4 x-peer",
+		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats/streambus=fsync 3 4 streambus 1 peer 4 x-peer")
+	wantAll(t, pageOf(t, dir), ": p50 | 2 ms | **1 ms** | 1.5–3 |\n| … p99 | 20 ms | 150 ms | 0.08–1.2 |\n"+
+		"| … on disk | **400 MB/s** | 320 MB/s | 1.1–1.3 |\n\nRun: [c-p.txt](../../bench/results/p.txt).",
+		"Kafka is better in 1 of 3 metrics", "NATS JetStream is better in 1 of 1",
+		"| 1024 MiB at full speed: acknowledged | 100 MB/s | **200 MB/s** | 0.4–0.6 |",
+		"smallest ISR had 2 replicas in StreamBus and 3 in Kafka")
+}
+
+func TestPartialRunKeepsOtherLoadsAndNamesItsMethod(t *testing.T) {
+	dir := t.TempDir()
+	const bench, kafka = sustainedBench, "/better=less/peer=kafka 3 "
+	const ratios = " peer 0.25 x-peer 0.2 x-peer:min 0.3 x-peer:max"
+	record(t, dir, "old.txt", "2026-01-01T00:00:00Z", bench+"steady/measure=e2e-p99-us"+kafka+"1000 streambus 4000"+ratios,
+		bench+"memory/measure=RSS-loaded-MB"+kafka+"300 streambus 1200"+ratios)
+	record(t, dir, "new.txt", "2026-01-02T00:00:00Z", "memory-before: backed",
+		bench+"steady/measure=e2e-p99-us"+kafka+"6000 streambus 24000"+ratios)
+	wantAll(t, pageOf(t, dir), "| **6 ms** | 24 ms | 0.2–0.3 | [c-new.tx](", "| **300 MB** | 1,200 MB | 0.2–0.3 | [c-old.tx](",
+		"old.txt) did not touch the memory")
+}
