@@ -68,7 +68,7 @@ func (r dirs) logDirAlone(dir string) error {
 	}
 	parent := path.Dir(dir)
 	checkpoint := path.Join(parent, checkpointName)
-	return r.rechecked(r.stampOf(checkpoint, dir), func(r *run) error {
+	return r.rechecked(nil, func(r *run) error { // no stamp, because the plan also depends on the commit log
 		entries, err := r.d.ReadDir(dir)
 		if err != nil {
 			return err
