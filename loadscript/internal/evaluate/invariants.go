@@ -64,18 +64,9 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	if sum.Unknown > 0 {
 		lost += fmt.Sprintf(", %d with an unknown outcome (%d of them are in the log)", sum.Unknown, sum.UnknownSeen)
 	}
-	unverified := ""
-	switch {
-	case verifyErr != nil:
+	unverified := unconfirmed(sum)
+	if verifyErr != nil {
 		unverified = verifyErr.Error()
-	case sum.Unseen > 0:
-		unverified = fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", sum.Unseen)
-	case sum.ExpiredUnread > 0:
-		unverified = expiredUnread(sum.ExpiredUnread)
-	case sum.ExpiredSkipped > 0:
-		unverified = fmt.Sprintf("a consumer never received %s, which retention has since deleted: either it fell behind, or the "+
-			"broker skipped them; let it keep up, raise the topic's retention, or set verify = []",
-			text.Plural(int(sum.ExpiredSkipped), "acknowledged record"))
 	}
 	add := func(name string, evaluated bool, count int64, detail string, kinds ...ledger.Kind) {
 		v := report.Invariant{Name: name, Judged: evaluated, Pass: count == 0, Count: count, Detail: detail}
@@ -143,20 +134,30 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 	for _, f := range ev.outcome.Consumers {
 		left += f.Unprocessed
 	}
-	switch {
+	switch why := unconfirmed(out); {
 	case once.Count > 0:
 	case left > 0:
 		once.Detail = fmt.Sprintf("%s processed; %d were unprocessed or unread at the end", plan.FormatCount(out.Acked), left)
-	case out.ExpiredUnread > 0:
-		once.Detail = expiredUnread(out.ExpiredUnread)
+	case why != "":
+		once.Detail = why
 	default:
 		once.Pass = true
 	}
 	return sum, examples, once
 }
 
-// expiredUnread explains why records that retention deleted are not verified, and what to do.
-func expiredUnread(n int64) string {
-	return fmt.Sprintf("retention deleted %s that no consumer had read, which may hide a loss; "+
-		"add a consume(…) that keeps up, raise the topic's retention, or set verify = []", text.Plural(int(n), "acknowledged record"))
+// unconfirmed explains why a verdict cannot rule out a loss, and what to do. It returns "" if it can.
+func unconfirmed(v ledger.Verdict) string {
+	switch {
+	case v.Unseen > 0:
+		return fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", v.Unseen)
+	case v.ExpiredUnread > 0:
+		return fmt.Sprintf("retention deleted %s that no consumer had read, which may hide a loss; add a consume(…) that keeps up, "+
+			"raise the topic's retention, or set verify = []", text.Plural(int(v.ExpiredUnread), "acknowledged record"))
+	case v.ExpiredSkipped > 0:
+		return fmt.Sprintf("a consumer never received %s, which retention has since deleted: either it fell behind, or the "+
+			"broker skipped them; let it keep up, raise the topic's retention, or set verify = []",
+			text.Plural(int(v.ExpiredSkipped), "acknowledged record"))
+	}
+	return ""
 }

@@ -361,6 +361,24 @@ func TestVerdictNeedsEvidence(t *testing.T) {
 	}
 }
 
+// The output of a processing flow needs the same evidence as a topic that the scenario produces.
+func TestProcessedOutputNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	flow := plan.Consume{Process: &plan.Process{To: plan.Topic{Name: "orders"}}}
+	ev := Evaluator{plan: &plan.Scenario{Consume: []plan.Consume{flow}}, outcome: &Outcome{}}
+	for want, run := range map[string]simRun{
+		"0 of them missing":                        {expired: true},
+		"3 of them missing":                        {lost: 3},
+		"retention deleted 3 acknowledged records": {lost: 3, expired: true},
+		"never received 3 acknowledged records":    {lost: 3, expired: true, otherGroup: true},
+	} {
+		_, _, once := ev.verdictTotals([]ledger.Verdict{run.verdict()})
+		if once.Pass != (run.lost == 0) || !strings.Contains(once.Detail, want) {
+			t.Errorf("exactly_once is %+v, want %q", once, want)
+		}
+	}
+}
+
 // A record counts toward the period in which it was due, even if it completes in the next stage or in the drain.
 func TestStallAtTheEndIsSeen(t *testing.T) {
 	t.Parallel()
