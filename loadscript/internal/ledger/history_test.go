@@ -436,7 +436,7 @@ func (s *model) evicted() bool {
 func (s *model) compare(o *modelReader, r *Reader, starts []int64, evicted bool) error {
 	want, lost := s.expect(o, starts)
 	found := examples{limit: 20}
-	view, c, _, _ := r.verify(starts, &found)
+	view, c, _ := r.verify(starts, &found)
 	got := expectation{view.Lost, view.Expired, view.Unseen, c.duplicates, c.phantom, c.abortedRead, r.torn(starts, &found), c.reordered > 0}
 	full := got
 	if !view.Complete { // not everything near the reader's position can be decided

@@ -203,7 +203,7 @@ type readerPart struct {
 }
 
 type counts struct {
-	duplicates, reordered, corrupt, phantom, inconsistent, abortedRead, foreign, redelivered, expiredSkipped int64
+	duplicates, reordered, corrupt, phantom, inconsistent, abortedRead, foreign, redelivered int64
 }
 
 func (c *counts) add(d counts) {

@@ -395,7 +395,7 @@ func (g *ShareGroup) newExample(kind Kind, partition int32, offset int64, text s
 // verifyContent adds what a share group's reader found wrong with the records that it did receive.
 func (r *Reader) verifyContent(v *Verdict, found *examples) {
 	own := examples{limit: found.limit}
-	_, c, _, _ := r.verify(nil, &own)
+	_, c, _ := r.verify(nil, &own)
 	v.Corrupt, v.Phantom = max(v.Corrupt, c.corrupt), max(v.Phantom, c.phantom)
 	v.Duplicates, v.Reordered = max(v.Duplicates, c.duplicates), max(v.Reordered, c.reordered)
 	v.AbortedRead, v.Inconsistent = max(v.AbortedRead, c.abortedRead), max(v.Inconsistent, c.inconsistent)

@@ -165,8 +165,8 @@ func (t *Topic) expiredUnread(logStart []int64) (most int64) {
 			continue
 		}
 		n := int64(0)
-		_, _, expired, _ := r.verify(logStart, &examples{})
-		for stream, runs := range expired {
+		_, _, gone := r.verify(logStart, &examples{})
+		for stream, runs := range gone.expired {
 			unionOf(runs).minus(t.union(int(stream.partition), stream.producer), func(lo, hi int64) { n += hi - lo })
 		}
 		most = max(most, n)
@@ -201,13 +201,13 @@ func (t *Topic) Violations(logStart []int64) Verdict {
 			r.verifyContent(&v, &found)
 			continue
 		}
-		view, c, _, compacted := r.verify(logStart, &found)
+		view, c, gone := r.verify(logStart, &found)
 		if r.log {
 			v.Gone = max(v.Gone, view.Lost)
 		} else {
-			v.Undelivered, v.ExpiredSkipped = max(v.Undelivered, view.Lost), max(v.ExpiredSkipped, c.expiredSkipped)
+			v.Undelivered, v.ExpiredSkipped = max(v.Undelivered, view.Lost), max(v.ExpiredSkipped, gone.skipped)
 		}
-		v.Compacted = max(v.Compacted, compacted)
+		v.Compacted = max(v.Compacted, gone.compacted)
 		v.Views = append(v.Views, view)
 		v.Lost = max(v.Lost, view.Lost)
 		v.Duplicates = max(v.Duplicates, c.duplicates)
@@ -280,10 +280,16 @@ func (t *Topic) union(partition int, producer uint32) *spans {
 	return unionOf(runs)
 }
 
-// verify finds what the reader missed and what it should not have seen. expired holds the sequences that
-// view.Expired counts.
-func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts, expired map[*Stream][]span, compacted int64) {
-	view, expired = View{Name: r.name, Seen: r.seen.Load(), Complete: true}, map[*Stream][]span{}
+// removed is the acknowledged records that a reader missed because the broker was allowed to remove them.
+type removed struct {
+	expired   map[*Stream][]span // the sequences that View.Expired counts
+	skipped   int64              // the part of expired that the reader moved past
+	compacted int64
+}
+
+// verify finds what the reader missed and what it should not have seen.
+func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts, gone removed) {
+	view, gone.expired = View{Name: r.name, Seen: r.seen.Load(), Complete: true}, map[*Stream][]span{}
 	for partition, streams := range r.topic.streams {
 		p := r.parts[partition]
 		start := int64(0)
@@ -313,9 +319,9 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			lost += g.lost
 			view.Unseen += g.unseen
 			if len(g.expired.runs) > 0 {
-				expired[stream], view.Expired = g.expired.runs, view.Expired+g.expired.count()
+				gone.expired[stream], view.Expired = g.expired.runs, view.Expired+g.expired.count()
 			}
-			c.expiredSkipped += g.expiredSkipped
+			gone.skipped += g.expiredSkipped
 			c.phantom += g.phantom
 			c.abortedRead += g.abortedReads
 		}
@@ -326,7 +332,7 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			if p.complete {
 				lost = min(r.missingKeys(int32(partition), p, &gaps), missing)
 			}
-			compacted += missing - lost
+			gone.compacted += missing - lost
 		}
 		// An unidentifiable corrupt record is one of the missing ones, and is already reported as corrupt.
 		lost = max(lost-p.unidentified, 0)
@@ -345,7 +351,7 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 		}
 		p.mu.Unlock()
 	}
-	return view, c, expired, compacted
+	return view, c, gone
 }
 
 func sortedKeys(streams map[uint32]*Stream) []uint32 {
