@@ -90,9 +90,8 @@ func (l *LogPlan) Doubt() string {
 		return fmt.Sprintf("offsets [%d, %d) are intact and are kept, but the commit log does not list them: "+
 			"either a crash interrupted their write, or the commit log has lost its end, possibly with records of other logs",
 			l.tail.known.End, l.State.End)
-	case l.Verdict == SetAside && l.Facts.Mode == Truncating:
-		return fmt.Sprintf("%d bytes after offset %d move to %s: either a crash interrupted their truncation, "+
-			"or they were appended after it and the commit log has lost its end", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir)
+	case l.doubt != "":
+		return fmt.Sprintf("%d bytes after offset %d move to %s: %s", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir, l.doubt)
 	case l.Verdict == SetAside:
 		return fmt.Sprintf("%d bytes after offset %d do not continue the log, and move to %s: "+
 			"either a crash interrupted their write, or acknowledged records are corrupt", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir)
@@ -102,7 +101,7 @@ func (l *LogPlan) Doubt() string {
 
 // Damaged reports whether recovery sets bytes aside that no crash leaves.
 func (l *LogPlan) Damaged() bool {
-	return l.Verdict == SetAside && l.Facts.Mode != Placing && l.Facts.Mode != Truncating
+	return l.Verdict == SetAside && l.doubt == "" && l.Facts.Mode != Placing
 }
 
 // NeedsSalvage reports whether Salvage.CommitLog would lift the refusal, or bring a log back.

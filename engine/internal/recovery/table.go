@@ -100,6 +100,8 @@ type Rule struct {
 
 	adopts  bool // the intact batches after the known end become part of the log
 	suspect bool // the log may have lost acknowledged records
+	// doubt, for a rule that sets bytes aside although a crash can leave them, names both possible causes.
+	doubt   string
 	remedy  remedy
 	applies func(Facts) bool
 }
@@ -126,6 +128,7 @@ var Table = []Rule{
 	{Case: "E", Verdict: Offline, When: "A frame does not continue the log, or nothing accounts for its directory",
 		applies: func(f Facts) bool { return f.Defect != NoDefect && !f.Accepted }},
 	{Case: "F", Verdict: SetAside, When: "A truncation was interrupted",
+		doubt:   "either a crash interrupted their truncation, or they were appended after it and the commit log has lost its end",
 		applies: func(f Facts) bool { return f.Mode == Truncating && f.excess() }},
 	{Case: "G", Verdict: Salvaged, When: "`log repair` salvages the log, and it has damaged bytes or has lost frames",
 		adopts: true, suspect: true,
