@@ -23,13 +23,8 @@ func (c *Client) Promote(ctx context.Context, ids ...int32) ([]Result, error) {
 }
 
 func (c *Client) setDemotion(ctx context.Context, ids []int32, set map[string]string, unset []string, result string) (rows []Result, err error) {
-	describe, done := c.withTimeout(ctx)
-	defer done()
-	nodes, _, err := c.nodes(describe)
+	nodes, err := c.nodesIncluding(ctx, ids)
 	if err != nil {
-		return nil, err
-	}
-	if err := checkKnown(nodes, ids...); err != nil {
 		return nil, err
 	}
 	if len(set) > 0 && !slices.ContainsFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }) {
@@ -49,17 +44,17 @@ func (b brokerProblems) demoted(id int32) bool {
 	return slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted })
 }
 
-// standbys returns the demoted ones among some brokers that can join an ISR as soon as it needs them.
-func (b brokerProblems) standbys(ids []int32) []int32 {
+// caughtUpDemoted returns the demoted ones among some brokers that can join an ISR as soon as it needs them.
+func (b brokerProblems) caughtUpDemoted(ids []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
 		return !slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted && p.CaughtUp })
 	})
 }
 
-// demotionAdvice explains why the demoted ones among some brokers are no standbys.
+// demotionAdvice explains why the demoted ones among some brokers cannot join an ISR yet.
 func (b brokerProblems) demotionAdvice(ids []int32) (advice string) {
 	for _, id := range ids {
-		if b.demoted(id) && len(b.standbys([]int32{id})) == 0 {
+		if b.demoted(id) && len(b.caughtUpDemoted([]int32{id})) == 0 {
 			advice += fmt.Sprintf(" Broker %d is demoted, and can stand in only once it has caught up; "+
 				"if it cannot keep up, repair it or reduce the load.", id)
 		}

@@ -174,13 +174,8 @@ func (c *Client) moveVotes(ctx context.Context, p *plan, ids []int32, await bool
 
 // Cordon keeps new replicas off brokers, or lets them take replicas again.
 func (c *Client) Cordon(ctx context.Context, cordoned bool, ids ...int32) (rows []Result, err error) {
-	describe, done := c.withTimeout(ctx)
-	defer done()
-	nodes, _, err := c.nodes(describe)
+	nodes, err := c.nodesIncluding(ctx, ids)
 	if err != nil {
-		return nil, err
-	}
-	if err := checkKnown(nodes, ids...); err != nil {
 		return nil, err
 	}
 	set, unset, result := map[string]string{cordonKey: "*"}, []string(nil), "cordoned"
@@ -200,6 +195,17 @@ func (c *Client) Cordon(ctx context.Context, cordoned bool, ids ...int32) (rows 
 		rows = append(rows, Result{"broker", fmt.Sprint(id), result})
 	}
 	return rows, nil
+}
+
+// nodesIncluding returns all brokers, or an error if one of ids is not among them.
+func (c *Client) nodesIncluding(ctx context.Context, ids []int32) ([]Node, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, err := c.nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return nodes, checkKnown(nodes, ids...)
 }
 
 const staticSource = "STATIC_BROKER_CONFIG"

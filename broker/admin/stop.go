@@ -132,7 +132,7 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 			}
 			settled, inSync := except(p.Replicas, s.running[partitionKey{topic, p.Partition}].adding), p.ISR
 			if len(except(p.ISR, []int32{id})) > 0 { // a standby needs a leader to join
-				inSync = slices.Concat(p.ISR, s.problems.standbys(except(settled, p.ISR)))
+				inSync = slices.Concat(p.ISR, s.problems.caughtUpDemoted(except(settled, p.ISR)))
 			}
 			if !slices.Contains(inSync, id) {
 				continue
