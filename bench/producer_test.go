@@ -17,7 +17,7 @@ import (
 
 const topic = "t"
 
-// pump is a producer of prebuilt requests. It connects anew for each round.
+// pump is a producer of prebuilt requests. It reconnects for each round.
 type pump struct {
 	harness.Producer
 	records, bytes int64 // per request

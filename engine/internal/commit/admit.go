@@ -7,7 +7,7 @@ package commit
 // waiters are the calls of Admit that wait for space. Committer.mu guards it.
 type waiters struct {
 	tickets uint64
-	oldest  *waiter // may be nil; each waiter claims it anew whenever it wakes
+	oldest  *waiter // may be nil; each waiter claims it again whenever it wakes
 	freed   int64   // by flushes since the last reservation, while there was a waiter
 }
 

@@ -1,4 +1,4 @@
-// Package incident observes what happens to a cluster during a run, whoever causes it. It needs no control over the
+// Package incident observes what happens to a cluster during a run, whatever the cause. It needs no control over the
 // cluster, and no permission beyond describing the run's topics.
 //
 //	cluster --Watcher--> State --Tracker--> report.Event

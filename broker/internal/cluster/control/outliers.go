@@ -65,7 +65,7 @@ type Finding struct {
 	Latency, Others time.Duration
 }
 
-// record returns a broker's record. It starts afresh when the image shows a demotion or a promotion, whoever made it.
+// record returns a broker's record. It is reset when the image shows a demotion or a promotion, automatic or not.
 func (o *Outliers) record(i *meta.Image, id int32, now time.Time) *diskRecord {
 	if o.disks[id] == nil {
 		if o.disks == nil {

@@ -21,7 +21,7 @@ func TestOnlyLastingStorageErrorsBlockAFollower(t *testing.T) {
 		{unreadableAfter - 1, wire.CodeKafkaStorageError, false},
 		{unreadableAfter, wire.CodeKafkaStorageError, true},
 		{unreadableAfter, wire.CodeNone, false},
-		{2 * unreadableAfter, wire.CodeKafkaStorageError, false}, // the time counts anew
+		{2 * unreadableAfter, wire.CodeKafkaStorageError, false}, // the timer restarts
 		{3 * unreadableAfter, wire.CodeKafkaStorageError, true},
 	} {
 		in := response(0, 5, 0)
