@@ -63,7 +63,7 @@ func TestClockJumps(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b, br := startWithClock(t, dir)
-	br.topic("sent", "retention.ms=7200000", "message.timestamp.after.max.ms=9223372036854775807")
+	br.topic("sent", "retention.ms=1800000", "message.timestamp.after.max.ms=9223372036854775807")
 	br.topic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
 	br.topic("aside", "message.timestamp.after.max.ms=9223372036854775807")
 	ctx := within(t, testTimeout)
@@ -96,7 +96,8 @@ func TestClockJumps(t *testing.T) {
 	if member.PollFetches(ctx).NumRecords() == 0 {
 		t.Fatal("the member reads nothing")
 	}
-	for _, skew := range []time.Duration{5 * time.Second, -5 * time.Second, 3 * time.Hour, -3 * time.Hour, year, -year} {
+	skews := []time.Duration{5 * time.Second, -5 * time.Second, 50 * time.Minute, 3 * time.Hour, -3 * time.Hour, year, -year}
+	for _, skew := range skews {
 		if err := writer.BeginTransaction(); err != nil {
 			t.Fatal(err)
 		}
@@ -121,11 +122,13 @@ func TestClockJumps(t *testing.T) {
 			t.Errorf("after the clock was %v ahead: committed offsets are %+v, %v", skew, o, err)
 		}
 	}
+	br.wantLog("the wall clock has jumped", "by=50m0s")
+	br.wantLog("retention follows the wall clock again")
 	if n := lost.Load(); n > 0 {
 		t.Errorf("the member lost its partitions %d times", n)
 	}
-	if got := readAll(t, br, "aside", kgo.ReadCommitted()); len(got) != 12 {
-		t.Errorf("%d records are committed, want 12", len(got))
+	if got := readAll(t, br, "aside", kgo.ReadCommitted()); len(got) != 2*len(skews) {
+		t.Errorf("%d records are committed, want %d", len(got), 2*len(skews))
 	}
 
 	seen := map[string]int{}

@@ -122,7 +122,7 @@ func TestWrongClockExpiresNothingEarly(t *testing.T) {
 	c.verify()
 }
 
-// A running leader's clock jumps by less than the hour that the engine notices by itself.
+// A running leader's clock jumps by less than an hour.
 func TestSmallClockJumpExpiresNothing(t *testing.T) {
 	t.Parallel()
 	c := startOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "log.retention.ms=1800000")

@@ -33,6 +33,7 @@ type Options struct {
 	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	LargeCacheBytes     int64
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
+	MaxClockJump        time.Duration    // the largest jump of Now that retention follows at once; default 1 h
 	TidyInterval        time.Duration    // between retention checks; default 30 s
 	WatermarkInterval   time.Duration    // between checkpoints of the high watermarks of replicated logs; default 5 s
 	ScrubInterval       time.Duration    // between scrubber passes; default 24 h; -1 = none

@@ -17,7 +17,7 @@ type times struct {
 	limit   time.Time // the latest possible start time, by other clocks; zero if unknown
 }
 
-// SteadyTime returns the time used for retention. It follows the wall clock until that jumps by more than an hour.
+// SteadyTime returns the time used for retention. It follows the wall clock until that jumps by more than Options.MaxJump.
 // Then, for a day or until the clock returns, it is the earlier of the wall time and the time without the jump, so data
 // that is recent by either is kept.
 func (t *times) SteadyTime() time.Time {
@@ -29,6 +29,13 @@ func (t *times) SteadyTime() time.Time {
 		return limit
 	}
 	return now
+}
+
+// Jump returns the size of the jump that SteadyTime does not follow yet, or 0.
+func (t *times) Jump() time.Duration {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	return t.clock.by
 }
 
 // LimitTime keeps SteadyTime and WallTime from passing a time that advances with the monotonic clock. The zero time says
@@ -59,18 +66,16 @@ func (t *times) WallTime(elapsed time.Duration) time.Time {
 // steadyClock keeps a jump of the wall clock from deleting all data. It accepts a jump only after it has persisted for
 // a day. It cannot detect a jump between two runs of the program.
 type steadyClock struct {
-	mu     lock.Mutex
-	wall   time.Time     // the last trusted wall time
-	mono   time.Duration // the monotonic time at that moment
-	jumped bool
-	by     time.Duration // size of the jump
-	since  time.Duration // monotonic time of the jump
+	maxJump time.Duration // a smaller one is trusted
+
+	mu    lock.Mutex
+	wall  time.Time     // the last trusted wall time
+	mono  time.Duration // the monotonic time at that moment
+	by    time.Duration // size of the jump; 0 without one
+	since time.Duration // monotonic time of the jump
 }
 
-const (
-	maxDrift        = time.Hour
-	acceptJumpAfter = 24 * time.Hour
-)
+const acceptJumpAfter = 24 * time.Hour
 
 // trust returns the wall time or, during a suspect jump, the earlier of the two times. wall must have no monotonic
 // reading; mono is any monotonic clock.
@@ -80,11 +85,11 @@ func (c *steadyClock) trust(wall time.Time, mono time.Duration) time.Time {
 	}
 	steady := c.wall.Add(mono - c.mono)
 	by := wall.Sub(steady)
-	if by.Abs() > maxDrift && (!c.jumped || (by-c.by).Abs() > maxDrift) {
-		c.jumped, c.by, c.since = true, by, mono
+	if by.Abs() > c.maxJump && (by-c.by).Abs() > c.maxJump {
+		c.by, c.since = by, mono
 	}
-	if by.Abs() <= maxDrift || mono-c.since >= acceptJumpAfter {
-		c.wall, c.mono, c.jumped = wall, mono, false
+	if by.Abs() <= c.maxJump || mono-c.since >= acceptJumpAfter {
+		c.wall, c.mono, c.by = wall, mono, 0
 		return wall
 	}
 	if wall.Before(steady) {

@@ -7,7 +7,7 @@ import (
 
 func TestSteadyClock(t *testing.T) {
 	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
-	var c steadyClock
+	c := steadyClock{maxJump: time.Hour}
 	wall, mono := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), time.Duration(0)
 	// advance lets time pass, then moves the wall clock. It returns the steady time's offset from the wall clock.
 	advance := func(passes, jump time.Duration) (off time.Duration) {
@@ -37,10 +37,10 @@ func TestSteadyClock(t *testing.T) {
 	if off := advance(time.Minute, -year); off != 0 {
 		t.Errorf("after a backward jump: offset %v", off)
 	}
-	if off := advance(time.Hour, year); off != 0 || c.jumped {
-		t.Errorf("after the clock returned: offset %v, jumped %v", off, c.jumped)
+	if off := advance(time.Hour, year); off != 0 || c.by != 0 {
+		t.Errorf("after the clock returned: offset %v, jump %v", off, c.by)
 	}
-	if off := advance(time.Minute, -3*time.Hour); off != 0 || advance(day, 0) != 0 || c.jumped {
+	if off := advance(time.Minute, -3*time.Hour); off != 0 || advance(day, 0) != 0 || c.by != 0 {
 		t.Errorf("a backward jump is not accepted after a day: offset %v", off)
 	}
 }
