@@ -41,7 +41,7 @@ func (m *mirror) failOver(ctx context.Context, cause error) ([]string, error) {
 	}
 	for key, old := range m.store.oldCopies {
 		if old.SourceCluster == s.sourceCluster && (len(m.selection) == 0 || m.selection.includes(old.Topic)) {
-			incomplete = append(incomplete, fmt.Errorf("%w: topic %s was being mirrored afresh, and may lack records; "+
+			incomplete = append(incomplete, fmt.Errorf("%w: topic %s was being mirrored again, and may lack records; "+
 				"its earlier copy is in topic %s", ErrDifferent, old.Topic, key.Name))
 		}
 	}

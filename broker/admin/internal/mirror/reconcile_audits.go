@@ -33,7 +33,7 @@ type staleError struct {
 }
 
 func (e staleError) Error() string {
-	remedy := "`streambus mirror` copies the topic afresh, or says why it cannot"
+	remedy := "`streambus mirror` copies the topic again, or says why it cannot"
 	if e.cutOver {
 		remedy = "compare its records with the source's, and write the missing tombstones"
 	}

@@ -92,7 +92,7 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic, sourceCluster strin
 		end(err)
 		return run
 	}
-	m.progress.noteTopic(name, "mirroring it afresh; topic "+sibling+" keeps the old copy until the new one is verified")
+	m.progress.noteTopic(name, "mirroring it again; topic "+sibling+" keeps the old copy until the new one is verified")
 	m.streams.wg.Go(func() {
 		if end(m.setAside(ctx, name, id, sibling)); run.err == nil {
 			m.streams.requestRound()

@@ -52,7 +52,7 @@ type reverseTopic struct {
 
 // Reverse makes a former primary a valid target for a mirror of the cluster that took over from it. It fences the topics
 // that were cut over, and keeps those that are a prefix of the source's. It deletes the others, so that a mirror copies them
-// afresh, after it has saved every record that the source lacks. A topic that fails does not stop the others, and each step
+// again, after it has saved every record that the source lacks. A topic that fails does not stop the others, and each step
 // can be repeated.
 func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]Reversed, error) {
 	r := &reverser{mirror: newMirror(source, target, o.Options), save: o.Save, dryRun: o.DryRun,
