@@ -249,7 +249,7 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 	switch {
 	case err != nil || now == nil || now.id != was.id:
 		return err
-	case !now.settings.mirrored():
+	case !was.settings.mirrored() || !now.settings.mirrored():
 		return cutOver
 	case !slices.EqualFunc(now.logs, was.logs, func(a, b partitionLog) bool { return a.end == b.end }):
 		return fmt.Errorf("topic %s has received records meanwhile", name)

@@ -40,19 +40,28 @@ func (t Topics) Create(ctx context.Context, name string, partitions int, setting
 
 // Change replaces a topic's overrides. Errors: ErrNoTopic, ErrTooLong, the journal's.
 func (t Topics) Change(ctx context.Context, id UUID, settings map[string]string) error {
-	return t.alter(ctx, record{kind: topicChanged, id: id, settings: cloneSettings(settings)})
+	return t.ChangeIf(ctx, id, settings, nil)
+}
+
+// ChangeIf is Change with a condition, as for DeleteIf.
+func (t Topics) ChangeIf(ctx context.Context, id UUID, settings map[string]string, condition func(*Topic) error) error {
+	return t.alter(ctx, record{kind: topicChanged, id: id, settings: cloneSettings(settings)}, condition)
 }
 
 // SetPartitions sets a topic's partition count. Lowering it is only for rolling back partitions that could not be
 // opened. Errors: ErrNoTopic, the journal's.
 func (t Topics) SetPartitions(ctx context.Context, id UUID, n int) error {
-	return t.alter(ctx, record{kind: partitionsSet, id: id, partitions: uint32(n)})
+	return t.alter(ctx, record{kind: partitionsSet, id: id, partitions: uint32(n)}, nil)
 }
 
-func (t Topics) alter(ctx context.Context, r record) error {
+func (t Topics) alter(ctx context.Context, r record, condition func(*Topic) error) error {
 	return t.writer.change(ctx, func(i *Image) (record, error) {
-		if i.ByID.Get(r.id) == nil {
+		topic := i.ByID.Get(r.id)
+		if topic == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, r.id)
+		}
+		if condition != nil {
+			return r, condition(topic)
 		}
 		return r, nil
 	})
@@ -64,18 +73,7 @@ func (t Topics) Delete(ctx context.Context, id UUID) error { return t.DeleteIf(c
 
 // DeleteIf is Delete unless a condition returns an error. No other change comes between the two. A nil condition holds.
 func (t Topics) DeleteIf(ctx context.Context, id UUID, condition func(*Topic) error) error {
-	return t.writer.change(ctx, func(i *Image) (record, error) {
-		topic := i.ByID.Get(id)
-		if topic == nil {
-			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, id)
-		}
-		if condition != nil {
-			if err := condition(topic); err != nil {
-				return record{}, err
-			}
-		}
-		return record{kind: topicDeleted, id: id}, nil
-	})
+	return t.alter(ctx, record{kind: topicDeleted, id: id}, condition)
 }
 
 // Dropped records that the logs of a deleted topic are gone.

@@ -125,7 +125,9 @@ func (c *Configs) findTopic(name string) (*target, error) {
 			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next),
 				v.CheckLocalRetention(latest.Settings, next), c.checkTierChange(v, c.store.Image(), t, next))
 		},
-		set:      func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
+		set: func(ctx context.Context, next map[string]string) error {
+			return c.changeTopic(ctx, t, latest.Settings, next)
+		},
 		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
 	}, nil
 }
@@ -257,7 +259,11 @@ func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[st
 }
 
 func (c *Configs) alter(ctx context.Context, r Resource, validateOnly bool, decide func(*target) (map[string]string, error)) error {
-	if err := c.alterOne(ctx, r, validateOnly, decide); err != nil {
+	err := c.alterOne(ctx, r, validateOnly, decide)
+	for errors.Is(err, errOutdated) {
+		err = c.alterOne(ctx, r, validateOnly, decide)
+	}
+	if err != nil {
 		return err
 	}
 	return c.catalog.awaitApplied(ctx, c.store.Image().Index())
@@ -324,9 +330,18 @@ func (c *Configs) setLive() {
 	}
 }
 
-// changeTopic persists and applies a topic's new settings. The caller holds the catalog lock.
-func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]string) error {
-	if err := c.store.Topics().Change(ctx, t.ID, next); err != nil {
+// errOutdated reports that a topic's settings have changed since a change to them was computed. The catalog lock excludes
+// neither the previous controller's changes nor one whose caller has timed out, and overwriting them could undo a cutover.
+var errOutdated = errors.New("the settings have changed")
+
+// changeTopic persists and applies a topic's new settings, which were computed from before. The caller holds the catalog lock.
+func (c *Configs) changeTopic(ctx context.Context, t *Topic, before, next map[string]string) error {
+	if err := c.store.Topics().ChangeIf(ctx, t.ID, next, func(now *meta.Topic) error {
+		if !maps.Equal(now.Settings, before) {
+			return errOutdated
+		}
+		return nil
+	}); err != nil {
 		return err
 	}
 	for name, why := range fixedForInternal {

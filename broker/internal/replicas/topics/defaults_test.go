@@ -3,10 +3,12 @@ package topics
 import (
 	"maps"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 func pairs(text string) map[string]string {
@@ -16,6 +18,18 @@ func pairs(text string) map[string]string {
 		all[key] = value
 	}
 	return all
+}
+
+// changesOf parses KEY=VALUE changes; a bare KEY deletes.
+func changesOf(text string) (changes []config.Change) {
+	for key, value := range pairs(text) {
+		change := config.Change{Name: key, Value: &value}
+		if value == "" {
+			change.Op = config.OpDelete
+		}
+		changes = append(changes, change)
+	}
+	return changes
 }
 
 func TestAlteredSettings(t *testing.T) {
@@ -55,16 +69,8 @@ func TestAlteredSettings(t *testing.T) {
 		if c.oldBroker {
 			image.Registered = map[int32]*meta.Broker{1: {}}
 		}
-		var changes []config.Change
-		for key, value := range pairs(c.changes) {
-			change := config.Change{Name: key, Value: &value}
-			if value == "" {
-				change.Op = config.OpDelete
-			}
-			changes = append(changes, change)
-		}
 		before := meta.StoredSettings(pairs(c.before))
-		next, err := alteredSettings(v, image, &meta.Topic{Name: c.topic, Settings: before}, changes, c.replace)
+		next, err := alteredSettings(v, image, &meta.Topic{Name: c.topic, Settings: before}, changesOf(c.changes), c.replace)
 		got, fault := meta.DeclaredSettings(next), checkSettings(v, image, before, next)
 		if fault != "" {
 			got = pairs("refused")
@@ -72,5 +78,25 @@ func TestAlteredSettings(t *testing.T) {
 		if err != nil || !maps.Equal(got, pairs(c.want)) {
 			t.Errorf("%s: got %v (%v, %s), want %s", name, got, err, fault, c.want)
 		}
+	}
+}
+
+// A cutover whose caller has timed out, or that the previous controller made, commits while another change is computed.
+func TestChangeDoesNotUndoLateCutover(t *testing.T) {
+	r := open(t, disk.NewMem())
+	topic, res := r.create("t", 1), Resource{TopicResource, "t"}
+	r.mustSet(res, "default.mirror.enable=true")
+	cutOver := sync.OnceValue(func() error {
+		return r.store.Topics().Change(t.Context(), topic.ID, meta.StoredSettings(pairs("default.mirror.enable=false default.mirror.cutovers=1")))
+	})
+	err := r.Configs.alter(t.Context(), res, false, func(to *target) (map[string]string, error) {
+		if err := cutOver(); err != nil {
+			return nil, err
+		}
+		return to.apply(to.overrides, changesOf("segment.ms=5000"))
+	})
+	got := meta.DeclaredSettings(r.store.Image().ByID.Get(topic.ID).Settings)
+	if err != nil || !maps.Equal(got, pairs("default.mirror.enable=false default.mirror.cutovers=1 segment.ms=5000")) {
+		t.Errorf("got %v, %v", got, err)
 	}
 }

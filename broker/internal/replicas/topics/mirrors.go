@@ -36,10 +36,10 @@ func countCutover(v *config.View, t *meta.Topic, next map[string]string) map[str
 // DeleteMirror is Delete for a topic that has been a mirror topic ever since the caller read its number of cutovers. The
 // flag alone would not do, because a reversal sets it again. Errors: also ErrPolicy and ErrCutoversUncounted.
 func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID, cutovers int64) error {
-	if !hasTopicDefaults(m.store.Image()) {
-		return ErrCutoversUncounted
-	}
 	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
+		if !hasTopicDefaults(m.store.Image()) { // here, because only the controller's locked image is current
+			return ErrCutoversUncounted
+		}
 		if v := m.live.View(); !v.Topic(t.Settings, mirrorKey).On || v.Topic(t.Settings, cutoversKey).Num != cutovers {
 			return fmt.Errorf("%w: %s has been cut over", ErrPolicy, t.Name)
 		}
