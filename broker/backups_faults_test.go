@@ -193,6 +193,24 @@ func TestRestoreIsANewGeneration(t *testing.T) {
 	b.registry().want("POST /subjects/f/versions", `{"schema":"\"float\""}`, 0, `"id":20002`)
 }
 
+// A restored registry skips IDs only at its next registration, so even a verified copy does not show them.
+func TestCutoverFromRestoredClusterSkipsIDs(t *testing.T) {
+	t.Parallel()
+	store := new(buckettest.Memory)
+	old := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, withRegistry, "offsets.topic.num.partitions=1")...)
+	old.registry().want("POST /subjects/a/versions", avroBody("A"), 0, `"id":1,`)
+	old.remoteTopic("t", 10)
+	awaitBackup(t, store, map[string]int64{"t": 10})
+	old.stop()
+	primary, _ := restored(t, store, func(*restore.Options) {}, withRegistry)
+	standby := start(t, memDir(t), withRegistry)
+	b := newSite(t, standby.addr)
+	_, err := b.Cutover(b.ctx, newSite(t, primary.addr).Client, admin.MirrorOptions{Topics: []string{"_schemas"}})
+	must(t, err)
+	must(t, alterWith(t, b.adm, "_schemas", "schema.registry.managed=true"))
+	standby.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":1000002,`)
+}
+
 func TestLagCountsWhatNoBackupHas(t *testing.T) {
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), within(t, testTimeout)

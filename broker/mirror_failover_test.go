@@ -78,8 +78,8 @@ func TestMirrorFailover(t *testing.T) {
 			if got := values(t, consumer, 2); !slices.Equal(got, []string{"old", "new"}) {
 				t.Errorf("a consumer reads %q", got)
 			}
-			standby.registry().want("POST /subjects/c/versions", avroBody("C"), 0, `"id":10002,`)
-			standby.registry().want("POST /subjects/d/versions", avroBody("D"), 0, `"id":10003,`)
+			standby.registry().want("POST /subjects/c/versions", avroBody("C"), 0, `"id":1000002,`)
+			standby.registry().want("POST /subjects/d/versions", avroBody("D"), 0, `"id":1000003,`)
 		})
 	}
 }

@@ -452,7 +452,7 @@ func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 	primary.registry().want("POST /subjects/lost/versions", avroBody("Lost"), 0, `"id":2,`)
 	primary.stop()
 	b.forceTakeOver(a)
-	standby.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":10002,`)
+	standby.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":1000002,`)
 
 	primary = start(t, data, withRegistry)
 	a = newSite(t, primary.addr)

@@ -90,7 +90,7 @@ var TopicDefs = []Def{
 	{Name: "schema.registry.managed", Kind: Bool, Default: "false", Own: true,
 		Doc: "Only for _schemas: the built-in schema registry is the topic's only writer, and the broker protects the topic. The registry sets it when it creates the topic; `streambus schema adopt` sets it on an existing one. Deleting the setting keeps its value."},
 	{Name: "schema.registry.takeovers", Kind: Int, Default: "0", Lo: 0, Hi: maxInt32, Own: true,
-		Doc: "Only for _schemas: how often the topic has been cut over from a mirror without verification. The broker raises it, and the built-in schema registry skips 10,000 IDs each time, because the source may have assigned them."},
+		Doc: "Only for _schemas: how often the topic has been cut over from a mirror without verification, or from a restored cluster. The broker raises it, and the built-in schema registry skips 1,000,000 IDs each time, because the source may have assigned them."},
 	{Name: "segment.bytes", Kind: Int, Lo: 14, Hi: maxInt32, Broker: "log.segment.bytes",
 		Doc: "The broker rolls a segment before it would exceed this size. Values below 65536 act as 65536."},
 	{Name: "segment.index.bytes", Kind: Int, Lo: 4, Hi: maxInt32, Broker: "log.index.size.max.bytes",

@@ -49,7 +49,7 @@ const maxRepairs = 1000
 func (s *state) withRepairs(records []record) []record {
 	var c change
 	if s.unmarked || slices.ContainsFunc(records, func(r record) bool { return r.value == nil }) {
-		c.records = append(c.records, record{[]byte(marksKey), mustJSON(storedMarks{s.highest, s.lost})})
+		c.records = append(c.records, record{[]byte(marksKey), mustJSON(storedMarks{s.highest, s.lost, s.seen})})
 	}
 	for k := range s.orphans {
 		if c.erase(s, k); len(c.records) > maxRepairs {

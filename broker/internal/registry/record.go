@@ -73,8 +73,9 @@ type (
 		Version int32  `json:"version"`
 	}
 	storedMarks struct {
-		Highest map[string]int32 `json:"highestIds"`
-		losses                   // whose IDs they include
+		Highest map[string]int32  `json:"highestIds"`
+		losses                    // whose IDs they include
+		Seen    map[string]losses `json:"seen,omitempty"` // as in state
 	}
 )
 

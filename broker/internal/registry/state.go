@@ -17,10 +17,11 @@ type state struct {
 	configs   map[string]Config
 	modes     map[string]Mode
 
-	highest  map[string]int32 // the highest ID that each context ever had
-	marked   map[string]int32 // what the log has under marksKey
-	unmarked bool             // compaction may remove the last trace of an ID above marked
-	lost     losses           // for which IDs were skipped
+	highest  map[string]int32  // the highest ID that each context ever had
+	marked   map[string]int32  // what the log has under marksKey
+	unmarked bool              // compaction may remove the last trace of an ID above marked
+	lost     losses            // for which IDs were skipped, in all clusters that have had the log
+	seen     map[string]losses // by topic ID: what its cluster counted at its last skip
 
 	spellings map[key][]string // of a key, whose last record is not a tombstone (R5)
 	orphans   map[key]struct{} // deleted keys that still have such spellings; compaction would bring them back
@@ -86,6 +87,9 @@ func (s *state) apply(e event) {
 	if e.key.kind == kindNoop {
 		s.mark(e.marks.Highest)
 		s.lost = s.lost.union(e.marks.losses)
+		if e.spelling == marksKey {
+			s.seen = e.marks.Seen
+		}
 		return
 	}
 	s.spell(e)

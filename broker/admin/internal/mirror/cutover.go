@@ -36,7 +36,7 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 
 	// From here on an interrupt would only leave the work half done.
 	ctx = context.WithoutCancel(ctx)
-	opened := m.open(ctx, v.snapshot, v.matches(schemasTopic), false)
+	opened := m.open(ctx, v.snapshot, v.matches(schemasTopic) && !schemasRestored(v.snapshot), false)
 	for _, x := range opened.aborted {
 		m.progress.noteTopic(x.topic, "aborted a transaction that a producer of the source had left open")
 	}
@@ -59,6 +59,17 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 		m.Show(m.progress.rows(m.streams), m.progress.takeNotes())
 	}
 	return opened.topics, errors.Join(errs...)
+}
+
+// restoredEpoch is the least leader epoch that a restore gives a partition (meta.GenerationEpochs).
+const restoredEpoch = 100_000
+
+// schemasRestored reports whether the source's schemasTopic has been restored from a backup. Even a complete copy may then
+// lack IDs that were assigned, because the source skips them only at its next registration.
+func schemasRestored(s *snapshot) bool {
+	return slices.ContainsFunc(s.topics, func(t *topic) bool {
+		return t.name == schemasTopic && t.source != nil && len(t.source.logs) > 0 && t.source.logs[0].epoch >= restoredEpoch
+	})
 }
 
 // opening is the result of mirror.open.
