@@ -114,28 +114,3 @@ func TestMirrorCutoverNeedsEvidence(t *testing.T) {
 	_, err = target.VerifyMirror(target.ctx, source.Client, admin.MirrorOptions{})
 	target.must(err)
 }
-
-// Earlier releases cut a topic over with the source's inherited values as overrides.
-func TestMirrorNamesPinnedOverrides(t *testing.T) {
-	t.Parallel()
-	source, target := startSite(t, "log.retention.ms=-1"), startSite(t)
-	source.create(map[string]string{"retention.bytes": "1000000"}, "t")
-	target.create(map[string]string{"mirror.enable": "false", "retention.ms": "-1", "retention.bytes": "1000000", "max.message.bytes": "500"}, "t")
-	notes := func() (all []string) {
-		checks, err := target.VerifyMirror(target.ctx, source.Client, admin.MirrorOptions{})
-		target.must(err)
-		for _, c := range checks {
-			if c.Kind == "override" {
-				all = append(all, c.Detail)
-			}
-		}
-		return all
-	}
-	if got := notes(); len(got) != 1 || !strings.Contains(got[0], "`streambus config set --topic t default.retention.ms=-1`") {
-		t.Errorf("notes: %q", got)
-	}
-	_, err := target.AlterSettings(target.ctx, admin.Resource{Topic: "t"}, map[string]string{"default.retention.ms": "-1"}, nil, false)
-	if target.must(err); len(notes()) > 0 {
-		t.Errorf("notes after that command: %q", notes())
-	}
-}

@@ -10,6 +10,10 @@ import (
 // a tool that resets the dynamic settings. Setting it, or deleting the marker, makes it an ordinary one.
 const RestoredPrefix = "restored."
 
+// RestoredComplete is a key among the cluster-wide settings which says that all that restores have written are marked.
+// Earlier releases marked none.
+const RestoredComplete = RestoredPrefix + "complete"
+
 // restoredCluster is the source of a restored value.
 const restoredCluster = "set by a restore"
 
@@ -23,7 +27,10 @@ func SetRestored(cluster map[string]string, name, value string) {
 func KeepRestored(before, next map[string]string, changes []Change, deletable ...string) {
 	for marker := range before {
 		name, marks := strings.CutPrefix(marker, RestoredPrefix)
-		if !marks {
+		if marker == RestoredComplete {
+			next[marker] = ""
+		}
+		if !marks || marker == RestoredComplete {
 			continue
 		}
 		value, present := before[name]

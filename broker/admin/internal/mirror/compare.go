@@ -63,7 +63,7 @@ func compareTopic(t *topic, e evidence, failback bool) (checks []Check) {
 	case statusMissing:
 		return []Check{{"topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; " + runMirror}}
 	case statusCutOver:
-		return append([]Check{compareCutOver(t, e)}, pinnedOverrides(t)...)
+		return []Check{compareCutOver(t, e)}
 	}
 	for i := range t.source.logs {
 		source := &t.source.logs[i]
@@ -173,27 +173,6 @@ func compareOverrides(t *topic, result string) (checks []Check) {
 			checks = append(checks, Check{"override", t.name + "/" + key, "inherited", t.target.settings[key].value, result,
 				"a topic manager would delete this override, and retention might then delete records; upgrade the target, so that " +
 					"`streambus mirror` can make it a topic default, or declare it and waive this check"})
-		}
-	}
-	return checks
-}
-
-// pinnedOverrides returns a note for each override of a cut-over topic that a mirror has evidently set in place of a topic
-// default. The state lists only the overrides that the source had, so the evidence is the source's inherited value or, once
-// the source has deleted the topic, the absence from that list.
-func pinnedOverrides(t *topic) (checks []Check) {
-	for _, key := range visibleSettings {
-		have := t.target.settings[key]
-		if _, safe := t.target.settings[defaultPrefix+key]; safe || !have.override {
-			continue
-		}
-		pinned := t.record != nil && t.record.CutoverEnds == nil && !slices.Contains(t.record.Overrides, key)
-		if want, ok := cmp.Or(t.source, &side{}).settings[key]; ok {
-			pinned = !want.override && sameValue(want.value, have.value)
-		}
-		if pinned {
-			checks = append(checks, Check{"override", t.name + "/" + key, "inherited", have.value, Note, fmt.Sprintf("a topic manager "+
-				"would delete this override; keep its value with `streambus config set --topic %s %s%s=%s`", t.name, defaultPrefix, key, have.value)})
 		}
 	}
 	return checks

@@ -174,7 +174,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 		t.apply = func(base map[string]string, changes []config.Change) (map[string]string, error) {
 			next, err := config.Apply(config.Defs, base, v.Value, changes)
 			if err == nil {
-				config.KeepRestored(t.overrides, next, changes, control.RestoredBrokersKey)
+				config.KeepRestored(markPinned(v, i, next), next, changes, control.RestoredBrokersKey)
 			}
 			return next, err
 		}
@@ -344,6 +344,7 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, before, next map[st
 	}); err != nil {
 		return err
 	}
+	c.logKept(meta.DeclaredSettings(before), meta.DeclaredSettings(next), meta.DefaultPrefix, "topic", t.Name)
 	for name, why := range fixedForInternal {
 		if value, set := next[name]; (t.Internal || t.Managed) && set && value != t.Settings[name] {
 			c.log.Warn("setting has no effect on an internal topic", "topic", t.Name, "setting", name, "why", why)
@@ -358,8 +359,13 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, before, next map[st
 // changeBroker persists a broker's new settings and applies them, also to all topics. The caller holds the catalog
 // lock.
 func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]string) error {
-	if err := c.store.SetBroker(ctx, node, next); err != nil || c.catalog.clustered {
+	before := c.store.Image().BrokerSettings[node]
+	if err := c.store.SetBroker(ctx, node, next); err != nil {
 		return err
+	}
+	c.logKept(before, next, config.RestoredPrefix)
+	if c.catalog.clustered {
+		return nil
 	}
 	c.setLive()
 	return c.refresh(c.catalog.All())

@@ -38,6 +38,7 @@ func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []con
 	if err != nil {
 		return nil, err
 	}
+	keepPinned(v, t.Settings, next, changes)
 	supported := hasTopicDefaults(i)
 	sets := func(name string) bool {
 		return slices.ContainsFunc(changes, func(c config.Change) bool { return c.Name == name && c.Op == config.OpSet })

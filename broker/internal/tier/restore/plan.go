@@ -155,6 +155,9 @@ func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 func (p *Plan) pinSettings() (map[string]string, error) {
 	cluster := map[string]string{}
 	maps.Copy(cluster, p.Backup.Image.BrokerSettings[meta.EveryBroker])
+	if p.Backup.Image.Generation() == 1 { // otherwise an earlier restore may have left unmarked settings
+		cluster[config.RestoredComplete] = ""
+	}
 	for _, carried := range []map[string]string{p.Backup.Defaults, p.Backup.Static} {
 		for key, value := range carried {
 			_, set := cluster[key]
