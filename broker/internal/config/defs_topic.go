@@ -68,7 +68,7 @@ var TopicDefs = []Def{
 	{Name: "mirror.cutovers", Kind: Int, Default: "0", Lo: 0, Hi: maxInt32, Own: true,
 		Doc: "Shown only for mirror topics: how often the topic has been cut over. The broker raises it. A mirror that replaces a topic names the count that it has seen, so a delayed request cannot delete what producers wrote after a cutover."},
 	{Name: "mirror.enable", Kind: Bool, Default: "false", Own: true,
-		Doc: "The topic is a mirror topic, which `streambus mirror` fills at the offsets of another cluster. Until the cutover, producers are refused, and the source's log start offset applies instead of retention.ms and retention.bytes. Deleting the setting keeps its value. Earlier releases set it as an override, beside the values that the source inherited: on such a topic, deleting the override of a retention setting or a limit keeps its value as a topic default, unless the broker's is higher."},
+		Doc: "The topic is a mirror topic, which `streambus mirror` fills at the offsets of another cluster. Until the cutover, producers are refused, and the source's log start offset applies instead of retention.ms and retention.bytes. Deleting the setting keeps its value. While it is an override, deleting the override of a retention setting or a limit keeps that value too, unless the broker's is higher."},
 	{Name: "preallocate", Kind: Bool, Broker: "log.preallocate",
 		Doc: "Preallocate a whole segment when it is created, instead of in steps."},
 	{Name: "remote.copy.lag.bytes", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.bytes", NoEffect: uploadInterval,
