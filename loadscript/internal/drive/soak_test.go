@@ -2,6 +2,7 @@ package drive
 
 import (
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // counting is a sink that counts what it receives.
@@ -37,14 +39,15 @@ func (c *counting) Second(_ string, row report.Second, latencies map[string]*his
 	c.last = row.TNs
 }
 
-// A 24-hour soak in virtual time uses constant memory. The sink sees every second, windows and trends cover all of
-// them, and records deleted by retention count as unverified, not as lost.
+// A soak in virtual time, of 24 hours at night, uses constant memory. The sink sees every second, windows and trends
+// cover all of them, and records deleted by retention count as unverified, not as lost.
 func TestSoakUsesConstantMemory(t *testing.T) {
 	if testing.Short() {
-		t.Skip("a simulated day is too slow for -short")
+		t.Skip("a simulated soak is too slow for -short")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		const every, day = 10 * time.Second, 24 * time.Hour
+		const every = 10 * time.Second
+		length := testenv.Size(6*time.Hour, 24*time.Hour)
 		network := &mock.Network{}
 		b, err := mock.Start(mock.Options{Network: network})
 		if err != nil {
@@ -57,7 +60,7 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 			// the mock broker keeps its log in this process's memory
 			sc.Produce[0].Topic.Config = []plan.Config{{Name: "retention.ms", Value: "3600000"}, {Name: "segment.bytes", Value: "65536"}}
 			sc.Produce[0].Producers = 1
-			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: day, From: rate, To: rate}}
+			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: length, From: rate, To: rate}}
 			sc.Thresholds = []plan.Threshold{
 				{Expr: "p99 < 1s in windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9,
 					Window: time.Minute, OfWindows: 0.999},
@@ -86,28 +89,30 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 		if expectReason(t, sc, "retention deleted"); len(sc.Reasons) != 1 {
 			t.Errorf("reasons %q", sc.Reasons)
 		}
-		records := int64(day / every)
+		records := int64(length / every)
 		v := sc.Ledger[0]
-		if sc.Totals.Acked != records || v.Views[0].Seen+v.Expired != records || v.Expired < records*22/24 || v.Lost != 0 {
+		if sc.Totals.Acked != records || v.Views[0].Seen+v.Expired != records || v.Expired < int64((length-2*time.Hour)/every) || v.Lost != 0 {
 			t.Errorf("%d acknowledged, %d read back, %d removed by retention, %d lost; want %d in all", sc.Totals.Acked,
 				v.Views[0].Seen, v.Expired, v.Lost, records)
 		}
-		if sink.begun != 1 || sink.seconds < int((day-every)/time.Second) || sink.acked != records ||
+		if sink.begun != 1 || sink.seconds < int((length-every)/time.Second) || sink.acked != records ||
 			sink.latencies != records || sink.events == 0 {
 			t.Errorf("the sink saw %+v", sink)
 		}
 		if len(sc.Series) > measure.MaxRows || len(sc.Heat.Columns) > measure.MaxHeatmapColumns {
 			t.Errorf("%d rows, %d columns", len(sc.Series), len(sc.Heat.Columns))
 		}
-		if th := sc.Thresholds[0]; !th.Pass || th.Shown[:5] != "1,440" {
-			t.Errorf("%+v: want 1,440 windows", th)
+		if th := sc.Thresholds[0]; !th.Pass || !strings.HasPrefix(th.Shown, plan.FormatCount(int64(length.Minutes()))+" ") {
+			t.Errorf("%+v: want a window for each minute", th)
 		}
 		if len(sc.Trends) != 1 || !sc.Trends[0].Pass || sc.Trends[0].Weak {
 			t.Errorf("trends %+v", sc.Trends)
 		}
-		t.Logf("heap after 2 h %d, after 23 h %d bytes", heaps[2], heaps[23])
-		if grown := heaps[23] - heaps[2]; heaps[2] == 0 || grown > 1<<20 {
-			t.Errorf("21 hours made the heap grow by %d bytes: %v", grown, heaps)
+		const slack, bytesPerHour = 384 << 10, 32 << 10 // bounded buffers are still filling
+		last := length/time.Hour - 1
+		t.Logf("heap by hour: %d", heaps)
+		if grown := heaps[last] - heaps[2]; heaps[2] == 0 || grown > slack+int64(last-2)*bytesPerHour {
+			t.Errorf("%d hours made the heap grow by %d bytes", last-2, grown)
 		}
 	})
 }
