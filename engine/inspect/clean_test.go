@@ -258,7 +258,7 @@ func TestBusyEngine(t *testing.T) {
 	}()
 	for i := range 60 {
 		if g := inspectPath(t, mem, []string{"/d", "/d/commit", "/d/trimmed-0"}[i%3],
-			inspect.Options{Verify: true, Online: true}); len(g.corruption()) > 0 {
+			inspect.Options{Verify: true, Online: i%2 == 0}); len(g.corruption()) > 0 {
 			t.Errorf("pass %d: %+v", i, g.corruption())
 		}
 	}
