@@ -31,6 +31,11 @@ if duration > every:
 if not brokers and duration > 6 * every:
     faults.append(fault.restart(target.rolling(), every = 6 * every))  # an upgrade; only an embedded broker can be restarted
 
+# A client that moves a connection to another broker adds a few descriptors and goroutines there, once. A run of an hour or
+# two must not extrapolate that step.
+connections = "%d/h" % int(60 / min(max(duration / dur("1h"), 1), 6))
+leaks = no_leaks() if duration >= dur("6h") else no_leaks(descriptors = connections, goroutines = connections)
+
 scenario(
     "soak",
     produce(
@@ -56,5 +61,5 @@ scenario(
         trend("generator.memory.rss", slope = "< 1MiB/h"),
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
-    ] + ([] if brokers else no_leaks()),  # a remote cluster's processes cannot be inspected
+    ] + ([] if brokers else leaks),  # a remote cluster's processes cannot be inspected
 )
