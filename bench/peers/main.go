@@ -222,7 +222,7 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	loads, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured", p.warmBytes()>>20)
 	switch {
 	case p.only(replicatedLoad):
-		loads, warmUp = replicatedSettings, fmt.Sprintf("%d rounds, in which replicated-rate is twice as long", replicatedWarmUps)
+		loads, warmUp = replicatedSettings, replicatedWarmUp
 	case p.only(sweepLoad):
 		loads = sweepSettings
 	}

@@ -21,14 +21,21 @@ const (
 	replicatedPartitions = 12
 	replicatedWindow     = 32 << 20 / recordBytes // unacknowledged records: buffer.memory of the Java producer
 
-	// replicatedWarmUps is the number of rounds that are not measured. Their fixed-rate load is twice as long, because
-	// three JVMs compile their code on the same cores.
-	replicatedWarmUps = 2
+	// replicatedRate is low enough for three Kafka nodes on two cores: without linger, each record causes a Produce
+	// request and about five Fetch requests. A higher rate would measure the wait for a core.
+	replicatedRate = 500 // records/s
 )
+
+// replicatedWarmUps is each side's number of unmeasured rounds. Three JVMs have to compile their code on the same cores,
+// whereas StreamBus only has to create its commit log.
+var replicatedWarmUps = map[string]int{streambus: 1, "kafka": 4}
+
+// replicatedWarmUp is printed above the results.
+const replicatedWarmUp = "1 round for StreamBus and 4 for Kafka, with replicated-rate at four times the rate for twice as long"
 
 // replicatedSettings is printed above the results.
 const replicatedSettings = "three brokers, replication factor 3, min.insync.replicas=2, 12 partitions; kgo: idempotent, " +
-	"acks=all, no compression, records of 1 KiB; replicated-rate: 2,000 records/s, linger 0, one consumer; " +
+	"acks=all, no compression, records of 1 KiB; replicated-rate: 500 records/s, linger 0, one consumer; " +
 	"replicated-bulk: full speed, linger 5 ms, 32 MiB unacknowledged"
 
 var replicatedLoads = []load{{name: "replicated-rate", bytes: recordBytes, rounds: 10}, {name: "replicated-bulk"}}
@@ -47,18 +54,23 @@ func (p *paths) clusters() []side {
 
 // replicated warms up the clusters, and runs the replicated loads on them.
 func (s *suite) replicated(ctx context.Context) error {
-	for round := -replicatedWarmUps; round < s.count; round++ {
+	for _, b := range s.brokers {
+		for _, l := range slices.Repeat(replicatedLoads, replicatedWarmUps[b.name]) {
+			got, err := s.measureCluster(ctx, b, l, true)
+			if err != nil {
+				return err
+			}
+			s.progress("warm-up", b.name, got)
+		}
+	}
+	for round := range s.count {
 		for _, l := range replicatedLoads {
-			for _, b := range interleaved(s.brokers, max(round, 0)) {
-				got, err := s.measureCluster(ctx, b, l, round < 0)
+			for _, b := range interleaved(s.brokers, round) {
+				got, err := s.measureCluster(ctx, b, l, false)
 				if err != nil {
-					return fmt.Errorf("load %s: %w", l.name, err)
+					return err
 				}
-				if round < 0 {
-					s.progress("warm-up", b.name, got)
-				} else {
-					s.note(round, b.name, got)
-				}
+				s.note(round, b.name, got)
 			}
 		}
 	}
@@ -70,9 +82,9 @@ func (s *suite) replicated(ctx context.Context) error {
 func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bool) (got figures, err error) {
 	d := b.d.(*clusterDriver)
 	err = s.isolated(ctx, b, func(ctx context.Context) (err error) {
-		duration := l.rounds * s.round
+		rate, duration := replicatedRate, l.rounds*s.round
 		if warmUp {
-			duration *= 2
+			rate, duration = 4*rate, 2*duration
 		} else if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
 			return err
 		}
@@ -86,7 +98,10 @@ func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bo
 		}
 		return err
 	})
-	return got.of(l), err
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", l.name, err)
+	}
+	return got.of(l), nil
 }
 
 // fullSpeed produces -mib, and then syncs the file system. Each byte counts once, although three brokers store it.

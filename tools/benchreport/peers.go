@@ -25,7 +25,7 @@ var oneReplica = []headline{
 }
 
 var threeReplicas = []headline{
-	{"2,000 records/s of 1 KiB: p50", "replicated-rate", "e2e-p50-us"},
+	{"500 records/s of 1 KiB: p50", "replicated-rate", "e2e-p50-us"},
 	{"… p99", "replicated-rate", "e2e-p99-us"},
 	{"… CPU of all brokers", "replicated-rate", "cores-cores"},
 	{"SIZE at full speed: acknowledged", "replicated-bulk", "produce-MB_s"},
