@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
@@ -318,7 +319,7 @@ func TestBackupOfACluster(t *testing.T) {
 	old, err := config.Load(config.Sources{DataDir: survivor, Set: slices.Concat(small, c.sets[2])})
 	must(t, err)
 	o := broker.Options{Config: old, FS: diskOf(survivor), Logger: slog.New(slog.DiscardHandler)}
-	if _, err := broker.New(ctx, o.WithBucket(store)); !errors.Is(err, peers.ErrSuperseded) {
+	if _, err := broker.New(override.With(ctx, override.Parts{Bucket: store}), o); !errors.Is(err, peers.ErrSuperseded) {
 		t.Fatalf("a broker of the old cluster: %v", err)
 	}
 	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 0, 30) // from the one replica

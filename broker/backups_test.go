@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
@@ -312,7 +313,8 @@ func TestBackupOfCompactedTopic(t *testing.T) {
 			crashes++
 		} else if !incomplete && len(entries) > 0 {
 			// The new broker lacks log.cleanup.policy, which the restore must supply.
-			b := &tieredBroker{inProcess: startWith(t, broker.Options{FS: o.FS}.WithBucket(new(buckettest.Memory)), o.Dir, eagerTiering[0])}
+			empty := override.Parts{Bucket: new(buckettest.Memory)}
+			b := &tieredBroker{inProcess: startOverridden(t, empty, broker.Options{FS: o.FS}, o.Dir, eagerTiering[0])}
 			var last string
 			for _, record := range b.readCommitted("table", "last") {
 				if strings.HasPrefix(record, "deleted=") {

@@ -26,8 +26,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/server/quota"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -58,8 +58,7 @@ type Options struct {
 	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
 
-	bucket   bucket.Store   // for tests: replaces the configured one
-	capacity *meta.Capacity // for tests: replaces the limits of the process
+	override override.Parts // for tests; New takes it from its context
 }
 
 // Broker is a running broker.
@@ -109,6 +108,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	o.override = override.From(ctx)
 	level := new(logLevel)
 	o.Logger = level.wrap(o.Logger)
 	level.set(o.Config.Value("log.level"), o.Logger)

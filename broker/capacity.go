@@ -10,8 +10,8 @@ import (
 
 // capacityOf returns what this process may use. A file system other than the real one needs no descriptors.
 func capacityOf(o Options, memoryLimit int64) (c meta.Capacity) {
-	if o.capacity != nil {
-		return *o.capacity
+	if o.override.Capacity != nil {
+		return *o.override.Capacity
 	}
 	if memoryLimit != math.MaxInt64 {
 		c.MemoryBytes = memoryLimit

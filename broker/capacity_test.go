@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +18,10 @@ import (
 
 // tiny allows 19 replicas.
 var tiny = meta.Capacity{Descriptors: 40}
+
+func startTiny(t *testing.T) *inProcess {
+	return startOverridden(t, override.Parts{Capacity: &tiny}, broker.Options{}, memDir(t))
+}
 
 // wantTinyCapacity checks that topics and partitions beyond 19 replicas for each broker are refused, with the limit. It
 // leaves 17.
@@ -44,7 +49,7 @@ func wantTinyCapacity(t *testing.T, adm *kadm.Client, factor int16) {
 
 func TestStandaloneAdmitsByCapacity(t *testing.T) {
 	t.Parallel()
-	adm := startWith(t, broker.Options{}.WithCapacity(tiny), memDir(t)).admin()
+	adm := startTiny(t).admin()
 	wantTinyCapacity(t, adm, 1)
 	var offsets kadm.Offsets
 	offsets.AddOffset("big", 0, 1, -1)
@@ -57,7 +62,7 @@ func TestStandaloneAdmitsByCapacity(t *testing.T) {
 func TestSegmentsInTheReserve(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *inProcess{
-		"standalone": func(t *testing.T) *inProcess { return startWith(t, broker.Options{}.WithCapacity(tiny), memDir(t)) },
+		"standalone": startTiny,
 		"cluster": func(t *testing.T) *inProcess {
 			testenv.SkipSlowRace(t)
 			c := newCluster(t, memDir)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/engine/batch"
@@ -99,11 +100,12 @@ func (c *testCluster) start(indexes ...int) {
 	c.t.Helper()
 	err := launch.Together(c.t.Context(), len(indexes), func(ctx context.Context, n int) error {
 		i := indexes[n]
-		o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket)
+		o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}
+		parts := override.Parts{Bucket: c.bucket}
 		if capacity, ok := c.capacities[i]; ok {
-			o = o.WithCapacity(capacity)
+			parts.Capacity = &capacity
 		}
-		b, err := tryStart(ctx, c.t, o, c.dirs[i], c.sets[i]...)
+		b, err := tryStart(override.With(ctx, parts), c.t, o, c.dirs[i], c.sets[i]...)
 		if err != nil {
 			return fmt.Errorf("start broker %d: %w", i+1, err)
 		}

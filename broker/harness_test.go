@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/internal/launch"
@@ -41,7 +42,7 @@ var small = []string{"commit.log.file.bytes=1179648", "commit.log.files=2", "gro
 const largeBatches = "commit.log.file.bytes=2097152"
 
 // inProcess is a broker in the test process. Unlike brokertest's, it has production's defaults instead of those of
-// --dev, and the test can reach its disk, its failpoints and the options of export_test.go.
+// --dev, and the test can reach its disk, its failpoints and the parts of package override.
 type inProcess struct {
 	*broker.Broker
 	t    *testing.T
@@ -58,7 +59,13 @@ func start(t *testing.T, dir string, set ...string) *inProcess {
 
 func startWith(t *testing.T, o broker.Options, dir string, set ...string) *inProcess {
 	t.Helper()
-	b, err := tryStart(t.Context(), t, o, dir, set...)
+	return startOverridden(t, override.Parts{}, o, dir, set...)
+}
+
+// startOverridden is startWith with parts of the broker replaced.
+func startOverridden(t *testing.T, parts override.Parts, o broker.Options, dir string, set ...string) *inProcess {
+	t.Helper()
+	b, err := tryStart(override.With(t.Context(), parts), t, o, dir, set...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
@@ -295,7 +296,7 @@ func TestFailedBucketCheckShowsInHealth(t *testing.T) {
 	t.Parallel()
 	store := buckettest.Wrap(new(buckettest.Memory))
 	repair := store.Inject(buckettest.Fault{Ops: buckettest.Put, Fail: true})
-	b := startWith(t, broker.Options{}.WithBucket(store), memDir(t), withProbes, "remote.storage.url=file://"+t.TempDir())
+	b := startOverridden(t, override.Parts{Bucket: store}, broker.Options{}, memDir(t), withProbes, "remote.storage.url=file://"+t.TempDir())
 	b.awaitReason(200, "bucket_check_failed", true)
 	b.awaitRemark(buckettest.ErrInjected.Error(), true)
 	if got := b.metric("streambus_bucket_check_failed"); got != "1" {

@@ -56,7 +56,7 @@ func (b *Broker) openTiering() (err error) {
 	if !on {
 		return nil
 	}
-	if b.tiering.bucket = b.o.bucket; b.o.bucket == nil {
+	if b.tiering.bucket = b.o.override.Bucket; b.tiering.bucket == nil {
 		if b.tiering.bucket, err = bucket.Open(at, bucket.Options{Credentials: credentials}); err != nil {
 			return fmt.Errorf("remote.storage.url: %w", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/brokertest"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -78,7 +79,8 @@ func benchBroker(b *testing.B, store bucket.Store) benchClient {
 	if err != nil {
 		b.Fatal(err)
 	}
-	started, err := broker.New(b.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}.WithBucket(store))
+	ctx := override.With(b.Context(), override.Parts{Bucket: store})
+	started, err := broker.New(ctx, broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/tools/testenv"
@@ -151,7 +152,7 @@ type tieredBroker struct {
 }
 
 func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...string) *tieredBroker {
-	b := startWith(t, broker.Options{}.WithBucket(store), dir, append(slices.Clone(eagerTiering), set...)...)
+	b := startOverridden(t, override.Parts{Bucket: store}, broker.Options{}, dir, append(slices.Clone(eagerTiering), set...)...)
 	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
 }
 
