@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -14,9 +15,9 @@ import (
 func TestACLsSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	list := func(b *process) int {
+	list := func(b *harness.Process) int {
 		filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations().Allow().Deny().AllowHosts().DenyHosts()
-		found, err := kadm.NewClient(client(t, b.addr)).DescribeACLs(within(t, testTimeout), filter)
+		found, err := kadm.NewClient(harness.Client(t, b.Endpoint)).DescribeACLs(harness.Context(t), filter)
 		if err != nil || len(found) == 0 {
 			t.Fatal(found, err)
 		}
@@ -26,8 +27,8 @@ func TestACLsSurviveKill9(t *testing.T) {
 		}
 		return n
 	}
-	b := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", enforceACLs, "super.users=User:ANONYMOUS")
-	b.waitReady()
+	b := harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", harness.EnforceACLs, "super.users=User:ANONYMOUS")
+	b.WaitReady()
 	req := kmsg.NewPtrCreateACLsRequest()
 	for i := range 10_000 {
 		one := kmsg.NewCreateACLsRequestCreation()
@@ -37,13 +38,13 @@ func TestACLsSurviveKill9(t *testing.T) {
 			kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
 		req.Creations = append(req.Creations, one)
 	}
-	if resp, err := req.RequestWith(within(t, testTimeout), client(t, b.addr)); err != nil ||
+	if resp, err := req.RequestWith(harness.Context(t), harness.Client(t, b.Endpoint)); err != nil ||
 		len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
 		t.Fatal(err)
 	}
 	b.Kill()
-	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", enforceACLs, "super.users=User:ANONYMOUS")
-	b.waitReady()
+	b = harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", harness.EnforceACLs, "super.users=User:ANONYMOUS")
+	b.WaitReady()
 	if n := list(b); n != len(req.Creations) {
 		t.Errorf("%d ACLs are left", n)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -11,17 +12,17 @@ import (
 // TestAdminAPIs exercises the admin APIs with an independent codec, franz-go's.
 func TestAdminAPIs(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	adm, ctx := b.admin(), within(t, testTimeout)
+	b := harness.Start(t, harness.MemDir(t))
+	adm, ctx := b.Admin(), harness.Context(t)
 	if _, err := adm.CreateTopic(ctx, 2, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: ptr("u")}},
+	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("u")}},
 		Ops: []kadm.AlterClientQuotaOp{{Key: "request_percentage", Value: 1e6}}}}
 	if set, err := adm.AlterClientQuotas(ctx, quotas); err != nil || set[0].Err != nil {
 		t.Error(err, set)
 	}
-	got, err := adm.DescribeClientQuotas(ctx, true, []kadm.DescribeClientQuotaComponent{{Type: "user", MatchName: ptr("u")}})
+	got, err := adm.DescribeClientQuotas(ctx, true, []kadm.DescribeClientQuotaComponent{{Type: "user", MatchName: new("u")}})
 	if err != nil || len(got) != 1 || got[0].Values[0].Value != 1e6 {
 		t.Errorf("%+v, %v", got, err)
 	}
@@ -35,7 +36,7 @@ func TestAdminAPIs(t *testing.T) {
 		t.Errorf("%+v, %v", described, err)
 	}
 	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
-	if err != nil || len(dirs[1][b.dir].Topics["t"]) != 2 {
+	if err != nil || len(dirs[1][b.Dir].Topics["t"]) != 2 {
 		t.Errorf("%+v, %v", dirs, err)
 	}
 	var moves kadm.AlterPartitionAssignmentsReq

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,8 +24,8 @@ func TestConfigValuesReadNoFiles(t *testing.T) {
 		t.Skip("a thousand sequential requests give the race detector nothing to find")
 	}
 	// Not parallel: each request would wait for the time slices of the tests that are busy.
-	b := start(t, memDir(t))
-	adm, ctx := b.admin(), within(t, testTimeout)
+	b := harness.Start(t, harness.MemDir(t))
+	adm, ctx := b.Admin(), harness.Context(t)
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +73,7 @@ func TestConfigValuesReadNoFiles(t *testing.T) {
 		}
 	}
 	t.Logf("%d values were kept as text", kept)
-	if strings.Contains(b.logs.String(), "hunter2") {
+	if strings.Contains(b.Logs.String(), "hunter2") {
 		t.Error("the log exposes a file's contents")
 	}
 }
@@ -81,28 +82,28 @@ func TestConfigValuesReadNoFiles(t *testing.T) {
 // NATS).
 func TestClientSuppliedNamesGrantNothing(t *testing.T) {
 	t.Parallel()
-	b := startSASL(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
-	b.user("mallory", "secret")
+	b := harness.StartSASL(t, harness.MemDir(t), "super.users=User:ANONYMOUS;User:admin")
+	b.CreateUser("mallory", "secret")
 	const wantText = "User:admin"
-	c := client(t, b.saslAddr, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(wantText),
+	c := harness.Client(t, b.SASLEndpoint, kgo.SASL(harness.Mechanisms("", "mallory", "secret")[0]), kgo.ClientID(wantText),
 		kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))
-	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+	if _, err := b.Admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	record := &kgo.Record{Key: []byte(wantText), Value: []byte(wantText),
 		Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(wantText)}}}
-	if err := c.ProduceSync(within(t, testTimeout), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err := c.ProduceSync(harness.Context(t), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("produce: %v", err)
 	}
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.MemberID, join.InstanceID, join.ProtocolType = "g", wantText, kmsg.StringPtr(wantText), "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: wantText}}
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000, 10_000
-	resp, err := join.RequestWith(within(t, testTimeout), c.Broker(1))
+	resp, err := join.RequestWith(harness.Context(t), c.Broker(1))
 	if err != nil || !errors.Is(kerr.ErrorForCode(resp.ErrorCode), kerr.GroupAuthorizationFailed) {
 		t.Errorf("join: %+v, %v", resp, err)
 	}
 	for _, what := range []string{"Metadata", "JoinGroup"} {
-		b.wantLog("access denied", "audit.principal=User:mallory", "audit.request="+what, fmt.Sprintf("audit.client=%s", wantText))
+		b.WantLog("access denied", "audit.principal=User:mallory", "audit.request="+what, fmt.Sprintf("audit.client=%s", wantText))
 	}
 }

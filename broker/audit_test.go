@@ -4,14 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestDestructiveRequestsAreAudited(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	ctx, client := within(t, testTimeout), b.client(kgo.ClientID("tool"), kgo.DefaultProduceTopic("orders"))
+	b := harness.Start(t, harness.MemDir(t))
+	ctx, client := harness.Context(t), b.Client(kgo.ClientID("tool"), kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(client)
 	must := func(_ any, err error) {
 		t.Helper()
@@ -21,7 +22,7 @@ func TestDestructiveRequestsAreAudited(t *testing.T) {
 	}
 	audited := func(message, details string) {
 		t.Helper()
-		b.wantLog(`msg="`+message+`"`, "audit.principal=User:ANONYMOUS", "audit.address=127.0.0.1", "audit.client=tool", details)
+		b.WantLog(`msg="`+message+`"`, "audit.principal=User:ANONYMOUS", "audit.address=127.0.0.1", "audit.client=tool", details)
 	}
 	at := func(offset int64) kadm.Offsets { return kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}} }
 
@@ -30,14 +31,14 @@ func TestDestructiveRequestsAreAudited(t *testing.T) {
 	must(client.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).First())
 
 	// Failed requests and commits by group members leave no line.
-	member := b.client(kgo.ConsumerGroup("live"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	values(t, member, 2)
+	member := b.Client(kgo.ConsumerGroup("live"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	harness.ReadValues(t, member, 2)
 	must(nil, member.CommitUncommittedOffsets(ctx))
 	must(adm.CommitOffsets(ctx, "live", at(0)))
 	must(adm.DeleteOffsets(ctx, "live", kadm.TopicsSet{"orders": {0: {}}}))
 	must(adm.DeleteGroups(ctx, "live"))
 	must(adm.DeleteRecords(ctx, at(99)))
-	if logs := b.logs.String(); strings.Contains(logs, "audit.group=") || strings.Contains(logs, "records deleted") {
+	if logs := b.Logs.String(); strings.Contains(logs, "audit.group=") || strings.Contains(logs, "records deleted") {
 		t.Errorf("a change that did not happen is audited:\n%s", logs)
 	}
 	member.Close()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -15,12 +16,12 @@ import (
 // Control 1799, Strimzi 9972).
 func TestAutopilotReplacesDeadBroker(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "autopilot.mode=heal", "autopilot.delay.ms=1000", "autopilot.rate=1024")
-	a, ctx := connect(t, c.brokers[1].addr), within(t, testTimeout)
+	c := harness.StartCluster(t, "autopilot.mode=heal", "autopilot.delay.ms=1000", "autopilot.rate=1024")
+	a, ctx := harness.Connect(t, c.Brokers[1].Endpoint), harness.Context(t)
 	if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 3}, "t"); err != nil {
 		t.Fatal(err)
 	}
-	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 3 {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -48,9 +49,9 @@ func TestAutopilotReplacesDeadBroker(t *testing.T) {
 		}
 	}
 
-	c.brokers[0].stop()
+	c.Brokers[0].Stop()
 	blocked("broker 1 is dead, but no other broker can take a replica")
-	c.add(memDir(t), "controller.quorum.bootstrap.servers="+c.members[1].Peer)
+	c.Add(harness.MemDir(t), "controller.quorum.bootstrap.servers="+c.Members[1].Peer)
 	blocked("broker 4 does not catch up") // at that rate
 
 	set(map[string]string{"autopilot.delay.ms": "3600000"})
@@ -66,10 +67,10 @@ func TestAutopilotReplacesDeadBroker(t *testing.T) {
 		return o.Autopilot.State == "idle" && o.Brokers[0].Copies == 0 && o.Brokers[3].Copies == 1 && o.Brokers[3].Behind == 0 &&
 			strings.Contains(strings.Join(o.Remarks, " "), "Broker 1 is down, and has no replicas")
 	})
-	if logs := c.brokers[1].logs.String() + c.brokers[2].logs.String(); !strings.Contains(logs, "partition reassigned by the autopilot") {
+	if logs := c.Brokers[1].Logs.String() + c.Brokers[2].Logs.String(); !strings.Contains(logs, "partition reassigned by the autopilot") {
 		t.Error("the audit log lacks the move")
 	}
 
-	c.start(0)
-	c.brokers[0].wantLog("deleting", "the partition was reassigned")
+	c.Start(0)
+	c.Brokers[0].WantLog("deleting", "the partition was reassigned")
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -24,14 +25,14 @@ func BenchmarkBackup_Restore(b *testing.B) {
 	const partitions = 8
 	eachLatency(b, benchStores(b), func(b *testing.B, store bucket.Store) {
 		c, ctx := benchBroker(b, store), b.Context()
-		createWith(b, c.adm, "t", partitions, "cleanup.policy=compact")
+		harness.CreateTopic(b, c.adm, "t", partitions, "cleanup.policy=compact")
 		each, first := *tierMiB<<20/benchRecord/partitions, kgo.AbortingFirstErrPromise(c.Client)
 		value := make([]byte, benchRecord)
 		for n := range each * partitions {
 			c.Produce(ctx, &kgo.Record{Topic: "t", Partition: int32(n / each), Key: fmt.Append(nil, n), Value: value}, first.Promise())
 		}
 		c.must(first.Err())
-		c.await("t", partitions, earliestUpload, int64(each))
+		c.await("t", partitions, harness.EarliestUpload, int64(each))
 		_, err := c.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "remote.backup.interval.ms", Value: new("1000")}})
 		c.must(err)
 		for uploaded := time.Now(); ; time.Sleep(50 * time.Millisecond) {

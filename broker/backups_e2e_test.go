@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/tools/testenv"
@@ -52,7 +53,7 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 		at, _ := bucket.Parse(server.URL(""))
 		env := map[string]string{"AWS_ACCESS_KEY_ID": buckettest.AccessKey, "AWS_SECRET_ACCESS_KEY": "hunter2"}
 		s, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }})
-		must(t, err)
+		harness.Must(t, err)
 		defer bucket.Close(s)
 		if _, err = bucket.Check(t.Context(), s, "brokers/1", []byte("x")); err == nil ||
 			!strings.Contains(err.Error(), "check the credentials") || strings.Contains(err.Error(), "hunter2") {
@@ -64,11 +65,11 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 	if kind == buckettest.MinIO {
 		url += "&sse=kms&kms-key=test-key"
 	}
-	set := slices.Concat(eagerTiering, []string{"remote.storage.url=" + url, "remote.upload.interval.ms=200",
+	set := slices.Concat(harness.EagerTiering, []string{"remote.storage.url=" + url, "remote.upload.interval.ms=200",
 		"remote.backup.interval.ms=200", "log.segment.bytes=65536", "offsets.topic.num.partitions=2"})
-	c := spawnClusterWith(t, server.Env(), set...)
-	ctx, adm := t.Context(), kadm.NewClient(c.client())
-	createWith(t, adm, "orders", 3)
+	c := harness.SpawnClusterWith(t, server.Env(), set...)
+	ctx, adm := t.Context(), kadm.NewClient(c.Client())
+	harness.CreateTopic(t, adm, "orders", 3)
 	ends := func() (sum int64) {
 		var listed kadm.ListedOffsets
 		testenv.Eventually(t, "all partitions have leaders", func() bool {
@@ -81,12 +82,12 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 
 	dir := testenv.MemDir(t)
 	script := filepath.Join(dir, "disaster.star")
-	must(t, os.WriteFile(script, fmt.Appendf(nil, disasterScript, testenv.Size("8s", "2m")), 0o600))
+	harness.Must(t, os.WriteFile(script, fmt.Appendf(nil, disasterScript, testenv.Size("8s", "2m")), 0o600))
 	var report, progress bytes.Buffer
 	load := exec.CommandContext(ctx, testenv.Program(t, "loadscript"), "run", script, "--quiet", "--format", "json", "--prepare-limit", "5m",
-		"--out", filepath.Join(dir, "results"), "--brokers", strings.Join(c.seeds(), ","))
+		"--out", filepath.Join(dir, "results"), "--brokers", strings.Join(c.Seeds(), ","))
 	load.Stdout, load.Stderr = &report, &progress
-	must(t, load.Start())
+	harness.Must(t, load.Start())
 	finished := make(chan struct{})
 	go func() { load.Wait(); close(finished) }()
 	advance := func(what string) {
@@ -101,23 +102,23 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 		})
 	}
 	killLeader := func() {
-		i := int(c.awaitFullISR(adm, "orders") - 1)
-		c.procs[i].Kill()
+		i := int(c.AwaitFullISR(adm, "orders") - 1)
+		c.Procs[i].Kill()
 		advance("without a leader")
-		c.start(i)
-		c.procs[i].waitReady()
+		c.Start(i)
+		c.Procs[i].WaitReady()
 	}
 	advance("at first")
 	killLeader()
-	must(t, server.Process.Signal(syscall.SIGSTOP))
+	harness.Must(t, server.Process.Signal(syscall.SIGSTOP))
 	advance("with the store hung")
-	must(t, server.Process.Signal(syscall.SIGCONT))
+	harness.Must(t, server.Process.Signal(syscall.SIGCONT))
 	killLeader()
 	<-finished
 	checkInvariants(t, report.Bytes(), progress.String())
 
 	streambus := func(args ...string) string {
-		cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), args...)
+		cmd := exec.CommandContext(harness.Context(t), testenv.Program(t, "streambus"), args...)
 		cmd.Env = append(os.Environ(), server.Env()...)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -125,37 +126,37 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 		}
 		return string(out)
 	}
-	c.awaitFullISR(adm, "orders")
+	c.AwaitFullISR(adm, "orders")
 	var at kadm.Offsets
 	at.AddOffset("orders", 1, 17, -1)
 	testenv.Eventually(t, "an offset is committed", func() bool { return adm.CommitAllOffsets(ctx, "audit", at) == nil })
-	streambus("bucket", "--wait", "--timeout", "1m", "--brokers", c.seeds()[0])
+	streambus("bucket", "--wait", "--timeout", "1m", "--brokers", c.Seeds()[0])
 	total := ends()
-	before := checksums(t, c.client(kgo.ConsumeTopics("orders")), total)
-	must(t, server.Process.Signal(syscall.SIGSTOP)) // so the backup does not cover this record
-	must(t, c.client().ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("lost")}).FirstErr())
-	for i, p := range c.procs {
+	before := checksums(t, c.Client(kgo.ConsumeTopics("orders")), total)
+	harness.Must(t, server.Process.Signal(syscall.SIGSTOP)) // so the backup does not cover this record
+	harness.Must(t, c.Client().ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("lost")}).FirstErr())
+	for i, p := range c.Procs {
 		p.Kill()
-		must(t, os.RemoveAll(c.dirs[i]))
+		harness.Must(t, os.RemoveAll(c.Dirs[i]))
 		if strings.Contains(p.Log.String(), buckettest.SecretKey) {
 			t.Errorf("broker %d has logged the secret key", i+1)
 		}
 	}
-	must(t, server.Process.Signal(syscall.SIGCONT))
+	harness.Must(t, server.Process.Signal(syscall.SIGCONT))
 
 	streambus("bucket", "verify", url, "--deep")
-	if out := streambus("restore", url, "--data-dir", c.dirs[0], "--force"); !strings.Contains(out, "had 3 brokers") {
+	if out := streambus("restore", url, "--data-dir", c.Dirs[0], "--force"); !strings.Contains(out, "had 3 brokers") {
 		t.Errorf("the next steps:\n%s", out)
 	}
-	for i := range c.procs { // the old configuration works
-		c.start(i)
+	for i := range c.Procs { // the old configuration works
+		c.Start(i)
 	}
-	for _, p := range c.procs {
-		p.waitReady()
+	for _, p := range c.Procs {
+		p.WaitReady()
 	}
-	adm = kadm.NewClient(c.client())
-	c.procs[c.awaitFullISR(adm, "orders")-1].Kill()
-	if after := checksums(t, c.client(kgo.ConsumeTopics("orders")), total); !slices.Equal(before, after) {
+	adm = kadm.NewClient(c.Client())
+	c.Procs[c.AwaitFullISR(adm, "orders")-1].Kill()
+	if after := checksums(t, c.Client(kgo.ConsumeTopics("orders")), total); !slices.Equal(before, after) {
 		t.Errorf("the %d restored records differ", total)
 	}
 	testenv.Eventually(t, "the committed offset is restored", func() bool { // its coordinator may be failing over
@@ -168,7 +169,7 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 // checksums consumes n records, and returns a checksum of each partition's offsets, timestamps and values.
 func checksums(t *testing.T, cl *kgo.Client, n int64) []uint32 {
 	t.Helper()
-	sums, ctx := make([]uint32, 3), within(t, testTimeout)
+	sums, ctx := make([]uint32, 3), harness.Context(t)
 	for n > 0 {
 		fetches := cl.PollFetches(ctx)
 		if ctx.Err() != nil {

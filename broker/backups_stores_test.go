@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
@@ -15,10 +16,10 @@ import (
 func TestBackupToAStoreThatDeniesMissingObjects(t *testing.T) {
 	t.Parallel()
 	store := buckettest.DenyMissing(new(buckettest.Memory))
-	b := startTiered(t, memDir(t), buckettest.Wrap(store), eagerBackups...)
-	b.remoteTopic("orders", 3)
-	awaitBackup(t, store, map[string]int64{"orders": 3})
-	b.wantLog("the store denies access to a missing object")
+	b := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store), eagerBackups...)
+	b.RemoteTopic("orders", 3)
+	harness.AwaitBackup(t, store, map[string]int64{"orders": 3})
+	b.WantLog("the store denies access to a missing object")
 }
 
 // archive has moved the records to a cold storage class. They are readable only while restored is set.
@@ -45,13 +46,13 @@ func (a archive) Get(ctx context.Context, name string, offset, length int64) (io
 func TestBackupWithArchivedObjects(t *testing.T) {
 	t.Parallel()
 	store := new(buckettest.Memory)
-	b := startTiered(t, memDir(t), buckettest.Wrap(store), eagerBackups...)
-	b.remoteTopic("orders", 3)
-	image := awaitBackup(t, store, map[string]int64{"orders": 3}).Image
-	b.stop()
+	b := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store), eagerBackups...)
+	b.RemoteTopic("orders", 3)
+	image := harness.AwaitBackup(t, store, map[string]int64{"orders": 3}).Image
+	b.Stop()
 	for _, x := range []struct{ report, restored, defects bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
 		r, err := backup.Verifier{Store: archive{store, x.restored}, Archived: x.report}.Verify(t.Context(), image)
-		must(t, err)
+		harness.Must(t, err)
 		if len(r.Defects) > 0 != x.defects || x.defects && !errors.Is(r.Defects[0], bucket.ErrArchived) {
 			t.Errorf("%+v: %v", x, r.Defects)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -14,7 +15,7 @@ import (
 // missing.
 func TestBootstrapUsers(t *testing.T) {
 	t.Parallel()
-	dir, file := memDir(t), filepath.Join(t.TempDir(), "users")
+	dir, file := harness.MemDir(t), filepath.Join(t.TempDir(), "users")
 	set := "bootstrap.user.file=" + file
 	write := func(text string) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -22,34 +23,34 @@ func TestBootstrapUsers(t *testing.T) {
 		}
 	}
 	write("admin:secret-1\n")
-	b := startSASL(t, dir, set, "super.users=User:admin")
-	for _, m := range mechanisms("", "admin", "secret-1") {
-		if err := b.authenticate(m); err != nil {
+	b := harness.StartSASL(t, dir, set, "super.users=User:admin")
+	for _, m := range harness.Mechanisms("", "admin", "secret-1") {
+		if err := b.Authenticate(m); err != nil {
 			t.Errorf("%s: %v", m.Name(), err)
 		}
 	}
-	b.wantLog("created the initial users", "users=admin")
-	if strings.Contains(b.logs.String(), "secret-1") {
+	b.WantLog("created the initial users", "users=admin")
+	if strings.Contains(b.Logs.String(), "secret-1") {
 		t.Error("a password is in the log")
 	}
-	b.stop()
+	b.Stop()
 
 	write("admin:secret-2\nmallory:secret-2\n")
-	b = startSASL(t, dir, set, "super.users=User:admin")
-	b.wantLog("users already exist")
-	if err := b.authenticate(mechanisms("", "admin", "secret-1")[0]); err != nil {
+	b = harness.StartSASL(t, dir, set, "super.users=User:admin")
+	b.WantLog("users already exist")
+	if err := b.Authenticate(harness.Mechanisms("", "admin", "secret-1")[0]); err != nil {
 		t.Error(err)
 	}
-	if b.authenticate(mechanisms("", "mallory", "secret-2")[0]) == nil {
+	if b.Authenticate(harness.Mechanisms("", "mallory", "secret-2")[0]) == nil {
 		t.Error("the file was applied again")
 	}
-	b.stop()
+	b.Stop()
 
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	b = startSASL(t, dir, set)
-	if done, err := b.admin().DescribeUserSCRAMs(t.Context()); err != nil || len(done) != 1 || len(done["admin"].CredInfos) != 2 {
+	b = harness.StartSASL(t, dir, set)
+	if done, err := b.Admin().DescribeUserSCRAMs(t.Context()); err != nil || len(done) != 1 || len(done["admin"].CredInfos) != 2 {
 		t.Errorf("%+v, %v", done, err)
 	}
 }
@@ -61,13 +62,13 @@ func TestBootstrapUsersInCluster(t *testing.T) {
 	if err := os.WriteFile(file, []byte("admin:secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := startCluster(t, "bootstrap.user.file="+file, "super.users=User:admin",
+	c := harness.StartCluster(t, "bootstrap.user.file="+file, "super.users=User:admin",
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,BROKERS:PLAINTEXT")
 	made := 0
-	for i, b := range c.brokers {
-		made += strings.Count(b.logs.String(), "created the initial users")
-		cl := client(t, b.addr, kgo.SASL(mechanisms("", "admin", "secret")[i%2]), kgo.RequestRetries(0))
-		if _, err := kadm.NewClient(cl).Metadata(within(t, testTimeout)); err != nil {
+	for i, b := range c.Brokers {
+		made += strings.Count(b.Logs.String(), "created the initial users")
+		cl := harness.Client(t, b.Endpoint, kgo.SASL(harness.Mechanisms("", "admin", "secret")[i%2]), kgo.RequestRetries(0))
+		if _, err := kadm.NewClient(cl).Metadata(harness.Context(t)); err != nil {
 			t.Errorf("broker %d: %v", i+1, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,7 +39,7 @@ func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
 	if mode == "cluster" {
 		set = append(set, m.Settings()...)
 	}
-	c, err := config.Load(config.Sources{DataDir: testenv.MemDir(tb), Set: slices.Concat(small, set)})
+	c, err := config.Load(config.Sources{DataDir: testenv.MemDir(tb), Set: slices.Concat(harness.SmallDisk, set)})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(server.Addr().String()), kgo.RequestTimeoutOverhead(testTimeout))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(server.Addr().String()), kgo.RequestTimeoutOverhead(harness.Timeout))
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/override"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,15 +20,15 @@ import (
 // tiny allows 19 replicas.
 var tiny = meta.Capacity{Descriptors: 40}
 
-func startTiny(t *testing.T) *inProcess {
-	return startOverridden(t, override.Parts{Capacity: &tiny}, broker.Options{}, memDir(t))
+func startTiny(t *testing.T) *harness.Broker {
+	return harness.StartOverridden(t, override.Parts{Capacity: &tiny}, broker.Options{}, harness.MemDir(t))
 }
 
 // wantTinyCapacity checks that topics and partitions beyond 19 replicas for each broker are refused, with the limit. It
 // leaves 17.
 func wantTinyCapacity(t *testing.T, adm *kadm.Client, factor int16) {
 	t.Helper()
-	ctx := within(t, testTimeout)
+	ctx := harness.Context(t)
 	refused := func(what string, err error, message string) {
 		t.Helper()
 		if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(message, "open-file limit of 40") {
@@ -49,11 +50,11 @@ func wantTinyCapacity(t *testing.T, adm *kadm.Client, factor int16) {
 
 func TestStandaloneAdmitsByCapacity(t *testing.T) {
 	t.Parallel()
-	adm := startTiny(t).admin()
+	adm := startTiny(t).Admin()
 	wantTinyCapacity(t, adm, 1)
 	var offsets kadm.Offsets
 	offsets.AddOffset("big", 0, 1, -1)
-	if err := adm.CommitAllOffsets(within(t, testTimeout), "g", offsets); err != nil { // creates 8 more partitions
+	if err := adm.CommitAllOffsets(harness.Context(t), "g", offsets); err != nil { // creates 8 more partitions
 		t.Errorf("an internal topic: %v", err)
 	}
 }
@@ -61,19 +62,19 @@ func TestStandaloneAdmitsByCapacity(t *testing.T) {
 // One partition rolls its segments into the reserve. That stops new topics, and not its own writes.
 func TestSegmentsInTheReserve(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T) *inProcess{
+	for name, start := range map[string]func(*testing.T) *harness.Broker{
 		"standalone": startTiny,
-		"cluster": func(t *testing.T) *inProcess {
+		"cluster": func(t *testing.T) *harness.Broker {
 			testenv.SkipSlowRace(t)
-			c := newCluster(t, memDir)
-			c.capacities = map[int]meta.Capacity{0: tiny, 1: tiny, 2: tiny}
-			return c.startAll().brokers[0]
+			c := harness.NewCluster(t, harness.MemDir)
+			c.Capacities = map[int]meta.Capacity{0: tiny, 1: tiny, 2: tiny}
+			return c.StartAll().Brokers[0]
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b, ctx := start(t), within(t, testTimeout)
-			cl := b.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+			b, ctx := start(t), harness.Context(t)
+			cl := b.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 			adm := kadm.NewClient(cl)
 			if _, err := adm.CreateTopic(ctx, 1, -1, map[string]*string{"segment.bytes": new("100000")}, "rolls"); err != nil {
 				t.Fatal(err)
@@ -94,9 +95,9 @@ func TestSegmentsInTheReserve(t *testing.T) {
 // Only broker 3 is small. The controller refuses what it cannot hold, and places the rest elsewhere.
 func TestClusterAdmitsByCapacity(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, memDir)
-	c.capacities = map[int]meta.Capacity{2: tiny}
-	adm, ctx := kadm.NewClient(c.startAll().client()), within(t, testTimeout)
+	c := harness.NewCluster(t, harness.MemDir)
+	c.Capacities = map[int]meta.Capacity{2: tiny}
+	adm, ctx := kadm.NewClient(c.StartAll().Client()), harness.Context(t)
 	wantTinyCapacity(t, adm, 3)
 	if _, err := adm.CreateTopic(ctx, 9, 2, nil, "pairs"); err != nil {
 		t.Fatalf("a topic that fits on the others: %v", err)
@@ -128,7 +129,7 @@ func TestClusterAdmitsByCapacity(t *testing.T) {
 	if err != nil || refused != 1 {
 		t.Errorf("three moves to a broker with room for two: %v, %+v", err, moves)
 	}
-	_, err = connect(t, c.brokers[0].addr).SetReplicationFactor(ctx, 3, admin.ReassignOptions{}, "moved")
+	_, err = harness.Connect(t, c.Brokers[0].Endpoint).SetReplicationFactor(ctx, 3, admin.ReassignOptions{}, "moved")
 	if want := "broker 3 would have 20 replicas, but its open-file and memory limits allow 19\nnothing was moved"; err == nil ||
 		!strings.Contains(err.Error(), want) {
 		t.Errorf("a command's plan: %v", err)

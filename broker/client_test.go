@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,13 +21,13 @@ import (
 
 func TestProduceAndConsume(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
+	b := harness.Start(t, harness.MemDir(t))
 	for name, codec := range map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := b.client(kgo.DefaultProduceTopic("t-"+name), kgo.AllowAutoTopicCreation(),
+			c := b.Client(kgo.DefaultProduceTopic("t-"+name), kgo.AllowAutoTopicCreation(),
 				kgo.ProducerBatchCompression(codec), kgo.ConsumeTopics("t-"+name))
 			var want []string
 			for i := range 500 {
@@ -39,40 +40,26 @@ func TestProduceAndConsume(t *testing.T) {
 						}
 					})
 			}
-			if err := c.Flush(within(t, testTimeout)); err != nil {
+			if err := c.Flush(harness.Context(t)); err != nil {
 				t.Fatal(err)
 			}
-			if got := values(t, c, len(want)); !slices.Equal(got, want) {
+			if got := harness.ReadValues(t, c, len(want)); !slices.Equal(got, want) {
 				t.Errorf("%d records came back, not the %d sent in order", len(got), len(want))
 			}
 		})
 	}
 }
 
-// values reads n records.
-func values(t *testing.T, c *kgo.Client, n int) (out []string) {
-	t.Helper()
-	ctx := within(t, testTimeout)
-	for len(out) < n {
-		f := c.PollFetches(ctx)
-		if err := f.Err(); err != nil {
-			t.Fatalf("after %d of %d records: %v", len(out), n, err)
-		}
-		f.EachRecord(func(r *kgo.Record) { out = append(out, string(r.Value)) })
-	}
-	return out
-}
-
 func TestAcks(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
+	b := harness.Start(t, harness.MemDir(t))
 	for name, acks := range map[string]kgo.Acks{"none": kgo.NoAck(), "leader": kgo.LeaderAck(), "all": kgo.AllISRAcks()} {
-		c := b.client(kgo.DefaultProduceTopic("acks-"+name), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(acks),
+		c := b.Client(kgo.DefaultProduceTopic("acks-"+name), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(acks),
 			kgo.DisableIdempotentWrite(), kgo.ConsumeTopics("acks-"+name))
 		if err := c.ProduceSync(t.Context(), kgo.StringRecord(name)).FirstErr(); err != nil {
 			t.Fatal(name, err)
 		}
-		if got := values(t, c, 1); got[0] != name {
+		if got := harness.ReadValues(t, c, 1); got[0] != name {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -80,10 +67,10 @@ func TestAcks(t *testing.T) {
 
 func TestTopicsByAdmin(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	compact := "compact"
 	created, err := adm.CreateTopic(ctx, 3, -1, map[string]*string{"cleanup.policy": &compact}, "a.b")
 	if err != nil || created.NumPartitions != 3 || created.ReplicationFactor != 1 || *created.Configs["cleanup.policy"].Value != "compact" {
@@ -108,7 +95,7 @@ func TestTopicsByAdmin(t *testing.T) {
 		"unknown setting":     {"c", 1, 1, map[string]*string{"segment.byte": &unknown}, kerr.InvalidConfig},
 		"bad setting":         {"c", 1, 1, map[string]*string{"segment.bytes": &unknown}, kerr.InvalidConfig},
 		"null setting":        {"c", 1, 1, map[string]*string{"segment.bytes": nil}, kerr.InvalidConfig},
-		"unsupported setting": {"c", 1, 1, map[string]*string{"remote.storage.enable": ptr("true")}, kerr.InvalidConfig},
+		"unsupported setting": {"c", 1, 1, map[string]*string{"remote.storage.enable": new("true")}, kerr.InvalidConfig},
 	} {
 		if _, err := adm.CreateTopic(ctx, c.partitions, c.replicas, c.configs, c.topic); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -118,9 +105,9 @@ func TestTopicsByAdmin(t *testing.T) {
 		t.Errorf("validate: %v, %v", v, err)
 	}
 
-	b.stop()
-	b = start(t, dir)
-	adm = b.admin()
+	b.Stop()
+	b = harness.Start(t, dir)
+	adm = b.Admin()
 	topics, err := adm.ListTopics(ctx)
 	if err != nil || len(topics) != 1 || topics["a.b"].ID != created.ID || len(topics["a.b"].Partitions) != 3 ||
 		topics["a.b"].Partitions[2].LeaderEpoch != 1 {
@@ -138,7 +125,7 @@ func TestTopicsByAdmin(t *testing.T) {
 	}
 	deleteByID := kmsg.NewPtrDeleteTopicsRequest()
 	deleteByID.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: again.ID}, {TopicID: [16]byte{9}}}
-	resp, err := deleteByID.RequestWith(ctx, b.client())
+	resp, err := deleteByID.RequestWith(ctx, b.Client())
 	if err != nil || resp.Topics[0].ErrorCode != 0 || resp.Topics[1].ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("delete by id: %+v, %v", resp, err)
 	}
@@ -147,15 +134,15 @@ func TestTopicsByAdmin(t *testing.T) {
 // A compacted topic keeps the last value of each key, and a consumer from its start sees them all.
 func TestCompactedTopic(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "log.retention.check.interval.ms=10")
-	ctx := within(t, testTimeout)
-	adm := b.admin()
-	configs := map[string]*string{"segment.bytes": ptr("65536"), "cleanup.policy": ptr("compact"), "min.cleanable.dirty.ratio": ptr("0.01")}
+	b := harness.Start(t, harness.MemDir(t), "log.retention.check.interval.ms=10")
+	ctx := harness.Context(t)
+	adm := b.Admin()
+	configs := map[string]*string{"segment.bytes": new("65536"), "cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("0.01")}
 	if _, err := adm.CreateTopic(ctx, 1, 1, configs, "t"); err != nil {
 		t.Fatal(err)
 	}
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression()} {
-		c := b.client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(20_000), kgo.ProducerBatchCompression(codec))
+		c := b.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(20_000), kgo.ProducerBatchCompression(codec))
 		for i := range 200 {
 			value := make([]byte, 4000)
 			_, _ = rand.Read(value) // so that it does not shrink
@@ -167,7 +154,7 @@ func TestCompactedTopic(t *testing.T) {
 	}
 	for {
 		last, n := map[string]string{}, 0
-		c := b.client(kgo.ConsumeTopics("t"))
+		c := b.Client(kgo.ConsumeTopics("t"))
 		for seen := int64(-1); seen < 399; {
 			f := c.PollFetches(ctx)
 			if err := f.Err(); err != nil {
@@ -198,17 +185,17 @@ func TestCompactedTopic(t *testing.T) {
 func TestRetentionDeletes(t *testing.T) {
 	t.Parallel()
 	const produced, deleted = 22, 12 // a segment holds 4 records, and 10 exceed retention.bytes
-	dir := memDir(t)
-	b := start(t, dir, "log.retention.check.interval.ms=10")
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir, "log.retention.check.interval.ms=10")
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	for _, flush := range []string{"1", "9223372036854775807"} {
 		topic := "t-" + flush
-		configs := map[string]*string{"segment.bytes": ptr("65536"), "retention.bytes": ptr("150000"), "flush.messages": &flush}
+		configs := map[string]*string{"segment.bytes": new("65536"), "retention.bytes": new("150000"), "flush.messages": &flush}
 		if _, err := adm.CreateTopic(ctx, 1, 1, configs, topic); err != nil {
 			t.Fatal(err)
 		}
-		c := b.client(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(20_000))
+		c := b.Client(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(20_000))
 		for range produced {
 			if err := c.ProduceSync(ctx, kgo.StringRecord(strings.Repeat("x", 16_000))).FirstErr(); err != nil {
 				t.Fatal(err)
@@ -223,33 +210,31 @@ func TestRetentionDeletes(t *testing.T) {
 			return o.Offset
 		}
 		testenv.Eventually(t, "retention has trimmed "+topic, func() bool { return begins() >= deleted })
-		got := values(t, b.client(kgo.ConsumeTopics(topic)), produced-deleted)
+		got := harness.ReadValues(t, b.Client(kgo.ConsumeTopics(topic)), produced-deleted)
 		if len(got) != produced-deleted || begins() != deleted {
 			t.Errorf("%s: %d records are left, from offset %d", topic, len(got), begins())
 		}
 	}
-	b.stop()
-	again := start(t, dir)
-	listed, err := again.admin().ListStartOffsets(ctx, "t-1")
+	b.Stop()
+	again := harness.Start(t, dir)
+	listed, err := again.Admin().ListStartOffsets(ctx, "t-1")
 	if o, _ := listed.Lookup("t-1", 0); err != nil || o.Offset != deleted {
 		t.Errorf("after a restart the log begins at %d, %v", o.Offset, err)
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
-
 func TestOffsetsByTimeAndEnd(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	ctx := within(t, testTimeout)
-	c := b.client(kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
+	b := harness.Start(t, harness.MemDir(t))
+	ctx := harness.Context(t)
+	c := b.Client(kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
 	for i := range 10 {
 		r := &kgo.Record{Value: []byte("v"), Timestamp: time.UnixMilli(int64(1000 + 100*i))}
 		if err := c.ProduceSync(ctx, r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	adm := b.admin()
+	adm := b.Admin()
 	for name, c := range map[string]struct {
 		list func() (kadm.ListedOffsets, error)
 		want int64
@@ -277,13 +262,13 @@ func TestOffsetsByTimeAndEnd(t *testing.T) {
 
 func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	ctx := within(t, testTimeout)
-	if _, err := b.admin().CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	ctx := harness.Context(t)
+	if _, err := b.Admin().CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	p := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	p := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	produce := func(n int) {
 		for i := range n {
 			if err := p.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
@@ -292,67 +277,61 @@ func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 		}
 	}
 	produce(40)
-	members := []*kgo.Client{b.member("a"), b.member("b")}
-	consumeAndCommit(t, b.addr, 10, members...)
+	members := []*kgo.Client{b.GroupMember("a"), b.GroupMember("b")}
+	harness.ConsumeAndCommit(t, b.Endpoint, 10, members...)
 	for _, m := range members {
 		m.Close()
 	}
-	got, err := b.admin().FetchOffsets(ctx, "g")
+	got, err := b.Admin().FetchOffsets(ctx, "g")
 	if o, ok := got.Lookup("t", 3); err != nil || !ok || o.At != 10 {
 		t.Fatalf("committed: %+v, %v; want 10", got, err)
 	}
-	if resp, err := b.admin().FetchOffsets(ctx, "nobody"); err != nil || len(resp) != 0 {
+	if resp, err := b.Admin().FetchOffsets(ctx, "nobody"); err != nil || len(resp) != 0 {
 		t.Errorf("an unknown group: %+v, %v; want nothing, without an error", resp, err)
 	}
 
-	b.stop()
-	b = start(t, dir)
-	got, err = b.admin().FetchOffsets(ctx, "g")
+	b.Stop()
+	b = harness.Start(t, dir)
+	got, err = b.Admin().FetchOffsets(ctx, "g")
 	if o, ok := got.Lookup("t", 3); err != nil || !ok || o.At != 10 {
 		t.Fatalf("committed, after a restart: %+v, %v; want 10", got, err)
 	}
-	m := b.member("c")
-	p = b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	m := b.GroupMember("c")
+	p = b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	produce(4)
-	if got := values(t, m, 4); len(got) != 4 {
+	if got := harness.ReadValues(t, m, 4); len(got) != 4 {
 		t.Errorf("the group resumed with %d records, want the 4 new ones", len(got))
 	}
 }
 
-func (b *inProcess) member(id string, opts ...kgo.Opt) *kgo.Client {
-	return b.client(append([]kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID(id),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(50 * time.Millisecond),
-		kgo.FetchMaxWait(100 * time.Millisecond)}, opts...)...)
-}
-
 func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	if _, err := b.admin().CreateTopic(t.Context(), 2, 1, nil, "t"); err != nil {
+	b := harness.Start(t, harness.MemDir(t))
+	if _, err := b.Admin().CreateTopic(t.Context(), 2, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	assigned := make(chan int, 10)
 	opts := func(name string) []kgo.Opt {
-		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(forever),
+		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(harness.Forever),
 			kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { assigned <- len(m["t"]) })}
 	}
-	one := b.member("x", opts("one")...)
+	one := b.GroupMember("x", opts("one")...)
 	select {
 	case n := <-assigned:
 		if n != 2 {
 			t.Fatalf("one member has %d of 2 partitions", n)
 		}
-	case <-within(t, testTimeout).Done():
+	case <-harness.Context(t).Done():
 		t.Fatal("the first member gets nothing")
 	}
 	one.Close() // a static member does not leave
-	b.member("x", opts("one")...)
+	b.GroupMember("x", opts("one")...)
 	select {
 	case n := <-assigned:
 		if n != 2 {
 			t.Errorf("after its restart it has %d of 2 partitions", n)
 		}
-	case <-within(t, testTimeout).Done():
+	case <-harness.Context(t).Done():
 		t.Error("the restarted member waits for its previous session")
 	}
 }
@@ -372,22 +351,14 @@ func produceRaw(t *testing.T, c *kgo.Client, topic string, records []byte) kmsg.
 	return resp.Topics[0].Partitions[0]
 }
 
-func built(id batch.ProducerID, epoch batch.ProducerEpoch, seq batch.Sequence, values ...string) batch.Batch {
-	b := batch.Builder{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq, Sequenced: id >= 0}
-	for _, v := range values {
-		b.Add(time.UnixMilli(1000), nil, []byte(v))
-	}
-	return b.Batch()
-}
-
 func TestIdempotence(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	if _, err := b.Admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	c := b.client(kgo.MaxVersions(maxProduce(9)))
+	c := b.Client(kgo.MaxVersions(harness.MaxProduceVersion(9)))
 	init, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), c)
 	if err != nil || init.ErrorCode != 0 {
 		t.Fatal(init, err)
@@ -404,23 +375,23 @@ func TestIdempotence(t *testing.T) {
 				deref(got.ErrorMessage), want, base)
 		}
 	}
-	check("first", produceRaw(t, c, "t", built(id, 0, 0, "a", "b")), nil, 0)
-	check("second", produceRaw(t, c, "t", built(id, 0, 2, "c")), nil, 2)
-	check("first again", produceRaw(t, c, "t", built(id, 0, 0, "a", "b")), nil, 0)
-	check("a gap", produceRaw(t, c, "t", built(id, 0, 9, "x")), kerr.OutOfOrderSequenceNumber, -1)
-	check("new epoch", produceRaw(t, c, "t", built(id, 1, 0, "d")), nil, 3)
-	check("old epoch", produceRaw(t, c, "t", built(id, 0, 3, "x")), kerr.InvalidProducerEpoch, -1)
+	check("first", produceRaw(t, c, "t", harness.Batch(id, 0, 0, "a", "b")), nil, 0)
+	check("second", produceRaw(t, c, "t", harness.Batch(id, 0, 2, "c")), nil, 2)
+	check("first again", produceRaw(t, c, "t", harness.Batch(id, 0, 0, "a", "b")), nil, 0)
+	check("a gap", produceRaw(t, c, "t", harness.Batch(id, 0, 9, "x")), kerr.OutOfOrderSequenceNumber, -1)
+	check("new epoch", produceRaw(t, c, "t", harness.Batch(id, 1, 0, "d")), nil, 3)
+	check("old epoch", produceRaw(t, c, "t", harness.Batch(id, 0, 3, "x")), kerr.InvalidProducerEpoch, -1)
 
-	b.stop()
-	b = start(t, dir)
-	c = b.client(kgo.MaxVersions(maxProduce(9)))
-	check("duplicate over a restart", produceRaw(t, c, "t", built(id, 1, 0, "d")), nil, 3)
-	check("continues after a restart", produceRaw(t, c, "t", built(id, 1, 1, "e")), nil, 4)
+	b.Stop()
+	b = harness.Start(t, dir)
+	c = b.Client(kgo.MaxVersions(harness.MaxProduceVersion(9)))
+	check("duplicate over a restart", produceRaw(t, c, "t", harness.Batch(id, 1, 0, "d")), nil, 3)
+	check("continues after a restart", produceRaw(t, c, "t", harness.Batch(id, 1, 1, "e")), nil, 4)
 	init, err = kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), c)
 	if err != nil || init.ProducerID < 1000 {
 		t.Errorf("producer ID %d after a restart, %v: the rest of the previous block must be skipped", init.ProducerID, err)
 	}
-	got := values(t, b.client(kgo.ConsumeTopics("t")), 5)
+	got := harness.ReadValues(t, b.Client(kgo.ConsumeTopics("t")), 5)
 	if want := []string{"a", "b", "c", "d", "e"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -442,23 +413,23 @@ func deref(s *string) string {
 
 func TestProduceErrors(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "message.max.bytes=2000")
-	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+	b := harness.Start(t, harness.MemDir(t), "message.max.bytes=2000")
+	if _, err := b.Admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.admin().FindGroupCoordinators(t.Context(), "g").Error(); err != nil { // creates __consumer_offsets
+	if err := b.Admin().FindGroupCoordinators(t.Context(), "g").Error(); err != nil { // creates __consumer_offsets
 		t.Fatal(err)
 	}
-	c := b.client(kgo.MaxVersions(maxProduce(9)))
-	corrupted := func(at int) batch.Batch { v := built(-1, 0, 0, "value"); v[at] ^= 1; return v }
+	c := b.Client(kgo.MaxVersions(harness.MaxProduceVersion(9)))
+	corrupted := func(at int) batch.Batch { v := harness.Batch(-1, 0, 0, "value"); v[at] ^= 1; return v }
 	with := func(at int, x byte) batch.Batch {
-		v := built(-1, 0, 0, "value")
+		v := harness.Batch(-1, 0, 0, "value")
 		v[at] = x
 		crc := v.ComputeCRC()
 		v[17], v[18], v[19], v[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
 		return v
 	}
-	good := built(-1, 0, 0, "value")
+	good := harness.Batch(-1, 0, 0, "value")
 	for name, c2 := range map[string]struct {
 		topic   string
 		records []byte
@@ -473,7 +444,7 @@ func TestProduceErrors(t *testing.T) {
 		"wrong count":    {"t", with(60, 2), kerr.InvalidRecord},
 		"control batch":  {"t", with(22, 0x20), kerr.InvalidRecord},
 		"transactional":  {"t", with(22, 0x10), kerr.TransactionalIDAuthorizationFailed},
-		"too large":      {"t", built(-1, 0, 0, strings.Repeat("x", 2000)), kerr.MessageTooLarge},
+		"too large":      {"t", harness.Batch(-1, 0, 0, strings.Repeat("x", 2000)), kerr.MessageTooLarge},
 		"unknown topic":  {"u", good, kerr.UnknownTopicOrPartition},
 		"internal topic": {"__consumer_offsets", good, kerr.InvalidTopicException},
 	} {
@@ -489,15 +460,15 @@ func TestProduceErrors(t *testing.T) {
 
 func TestDescribeCluster(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
+	b := harness.Start(t, harness.MemDir(t))
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeClusterAuthorizedOperations = 1, true
-	resp, err := req.RequestWith(t.Context(), b.client())
+	resp, err := req.RequestWith(t.Context(), b.Client())
 	if err != nil || resp.ErrorCode != 0 || len(resp.Brokers) != 1 || resp.ControllerID != 1 || resp.ClusterAuthorizedOperations != 8096 {
 		t.Errorf("%+v, %v", resp, err)
 	}
 	req.EndpointType = 2
-	if resp, err := req.RequestWith(t.Context(), b.client()); err != nil || resp.ErrorCode != 114 {
+	if resp, err := req.RequestWith(t.Context(), b.Client()); err != nil || resp.ErrorCode != 114 {
 		t.Errorf("controllers: %+v, %v", resp, err)
 	}
 }

@@ -10,50 +10,21 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// skew moves the broker's clock and waits until the broker has read it many times, so that retention and offset expiry
-// have run at the new time.
-func (b *faultInjector) skew(d time.Duration) {
-	b.t.Helper()
-	misled := func() (n int) {
-		b.t.Helper()
-		b.send(fmt.Sprintf("delay=0s full=false skew=%s", d))
-		resp := b.recv()
-		if _, err := fmt.Sscanf(resp, "1 ok slowed=0 refused=0 misled=%d", &n); err != nil {
-			b.t.Fatalf("%q: %v", resp, err)
-		}
-		return n
-	}
-	begin := misled()
-	testenv.Eventually(b.t, "the broker has read its clock", func() bool { return d == 0 || misled() >= begin+20 })
-}
-
 const year = 365 * 24 * time.Hour
 
 // startWithClock starts a broker whose clock can be skewed and which checks retention frequently.
-func startWithClock(t *testing.T, dir string) (*faultInjector, *inProcess) {
-	b, own := failpoints(t, healthy)
-	br := startWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10")
-	b.recv()
+func startWithClock(t *testing.T, dir string) (*harness.FaultInjector, *harness.Broker) {
+	b, own := harness.NewFailpoints(t, harness.NoFault)
+	br := harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10",
+		"offsets.retention.check.interval.ms=10")
+	b.Recv()
 	return b, br
-}
-
-// topic creates a topic with one partition.
-func (b *inProcess) topic(name string, settings ...string) {
-	b.t.Helper()
-	set := map[string]*string{}
-	for _, s := range settings {
-		k, v, _ := strings.Cut(s, "=")
-		set[k] = &v
-	}
-	if _, err := b.admin().CreateTopic(within(b.t, testTimeout), 1, 1, set, name); err != nil {
-		b.t.Fatal(err)
-	}
 }
 
 // Clock jumps of seconds to a year, forward and back, lose nothing: offsets stay in order, retention and offset expiry
@@ -61,13 +32,13 @@ func (b *inProcess) topic(name string, settings ...string) {
 // producer's timestamp or the broker's current time, even if that has gone backwards.
 func TestClockJumps(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
+	dir := harness.MemDir(t)
 	b, br := startWithClock(t, dir)
-	br.topic("sent", "retention.ms=1800000", "message.timestamp.after.max.ms=9223372036854775807")
-	br.topic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
-	br.topic("aside", "message.timestamp.after.max.ms=9223372036854775807")
-	ctx := within(t, testTimeout)
-	adm := br.admin()
+	br.CreateTopic("sent", "retention.ms=1800000", "message.timestamp.after.max.ms=9223372036854775807")
+	br.CreateTopic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
+	br.CreateTopic("aside", "message.timestamp.after.max.ms=9223372036854775807")
+	ctx := harness.Context(t)
+	adm := br.Admin()
 	var simple kadm.Offsets
 	simple.Add(kadm.Offset{Topic: "aside", Partition: 0, At: 7, LeaderEpoch: -1})
 	if err := adm.CommitAllOffsets(ctx, "simple", simple); err != nil {
@@ -75,11 +46,11 @@ func TestClockJumps(t *testing.T) {
 	}
 	var lost atomic.Int64
 	out := func(context.Context, *kgo.Client, map[string][]int32) { lost.Add(1) }
-	member := br.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("sent"), kgo.SessionTimeout(time.Minute),
+	member := br.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("sent"), kgo.SessionTimeout(time.Minute),
 		kgo.HeartbeatInterval(50*time.Millisecond),
 		kgo.OnPartitionsLost(out), kgo.OnPartitionsRevoked(out), kgo.DisableAutoCommit())
-	writer := br.client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("aside"), kgo.TransactionTimeout(time.Minute))
-	plain := br.client(kgo.ConsumeTopics("sent", "appended"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	writer := br.Client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("aside"), kgo.TransactionTimeout(time.Minute))
+	plain := br.Client(kgo.ConsumeTopics("sent", "appended"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 
 	var want []time.Time // the broker's time at each append
 	write := func(skew time.Duration) {
@@ -104,7 +75,7 @@ func TestClockJumps(t *testing.T) {
 		if err := writer.ProduceSync(ctx, &kgo.Record{Value: []byte("in")}).FirstErr(); err != nil {
 			t.Fatalf("before the clock is %v ahead: %v", skew, err)
 		}
-		b.skew(skew)
+		b.Skew(skew)
 		for range 3 {
 			write(skew)
 		}
@@ -114,20 +85,20 @@ func TestClockJumps(t *testing.T) {
 		if err := writer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 			t.Errorf("with the clock %v ahead the transaction does not commit: %v", skew, err)
 		}
-		b.skew(skew) // wait for another retention check
-		b.skew(0)
+		b.Skew(skew) // wait for another retention check
+		b.Skew(0)
 		write(0)
 		offsets, err := adm.FetchOffsets(ctx, "simple")
 		if o, ok := offsets.Lookup("aside", 0); err != nil || !ok || o.At != 7 {
 			t.Errorf("after the clock was %v ahead: committed offsets are %+v, %v", skew, o, err)
 		}
 	}
-	br.wantLog("the wall clock has jumped", "by=50m0s")
-	br.wantLog("retention follows the wall clock again")
+	br.WantLog("the wall clock has jumped", "by=50m0s")
+	br.WantLog("retention follows the wall clock again")
 	if n := lost.Load(); n > 0 {
 		t.Errorf("the member lost its partitions %d times", n)
 	}
-	if got := readAll(t, br, "aside", kgo.ReadCommitted()); len(got) != 2*len(skews) {
+	if got := harness.ReadAll(t, br, "aside", kgo.ReadCommitted()); len(got) != 2*len(skews) {
 		t.Errorf("%d records are committed, want %d", len(got), 2*len(skews))
 	}
 
@@ -169,35 +140,35 @@ func TestClockJumps(t *testing.T) {
 // that was wrong at startup, but it keeps the records that look recent by it.
 func TestClockIsBehindAProducer(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
+	dir := harness.MemDir(t)
 	b, br := startWithClock(t, dir)
-	br.topic("t")
-	c := br.client()
+	br.CreateTopic("t")
+	c := br.Client()
 	produce := func() error {
-		return c.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
+		return c.ProduceSync(harness.Context(t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
 	}
-	b.skew(-50 * time.Minute)
+	b.Skew(-50 * time.Minute)
 	if err := produce(); err != nil {
 		t.Errorf("within the hour: %v", err)
 	}
-	b.skew(-2 * time.Hour)
+	b.Skew(-2 * time.Hour)
 	if err := produce(); err != kerr.InvalidTimestamp {
 		t.Errorf("%v, want INVALID_TIMESTAMP", err)
 	}
-	b.skew(0)
+	b.Skew(0)
 	if err := produce(); err != nil {
 		t.Error(err)
 	}
-	br.stop()
-	b, own := failpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
-	br = startWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10")
-	b.recv()
-	b.skew(-year)
-	if got := readAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
+	br.Stop()
+	b, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
+	br = harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10")
+	b.Recv()
+	b.Skew(-year)
+	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after a start with the clock a year behind, want 2", len(got))
 	}
-	b.skew(0)
-	if got := readAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
+	b.Skew(0)
+	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after the clock was corrected, want 2", len(got))
 	}
 }

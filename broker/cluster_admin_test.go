@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,30 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// quorumOf returns the quorum's voters and observers. They may be empty during an election.
-func quorumOf(ctx context.Context, t *testing.T,
-	cl *kgo.Client) (leader int32, voters, observers map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
-	t.Helper()
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic, topic.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{{}}
-	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil || len(resp.Topics) != 1 || kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode) != nil {
-		t.Logf("DescribeQuorum: %+v, %v", resp, err)
-		return -1, nil, nil
-	}
-	p := resp.Topics[0].Partitions[0]
-	by := func(all []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
-		out := map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
-		for _, r := range all {
-			out[r.ReplicaID] = r
-		}
-		return out
-	}
-	return p.LeaderID, by(p.CurrentVoters), by(p.Observers)
-}
 
 // brokersOf requests the cluster's brokers, bypassing kadm's cache.
 func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) []kmsg.DescribeClusterResponseBroker {
@@ -60,9 +37,9 @@ func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) [
 // Admin requests behave as in Kafka, whichever of the three brokers receives them.
 func TestClusterAdminAPIs(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, 2*testTimeout)
-	cl := c.client()
+	c := harness.StartCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	cl := c.Client()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 2, 3, nil, "orders"); err != nil {
 		t.Fatal(err)
@@ -86,7 +63,7 @@ func TestClusterAdminAPIs(t *testing.T) {
 	var leader int32
 	var voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 	testenv.Eventually(t, "the quorum has three voters", func() bool {
-		leader, voters, _ = quorumOf(ctx, t, cl)
+		leader, voters, _ = harness.QuorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
 	if v, ok := voters[leader]; !ok || v.LogEndOffset <= 0 {
@@ -111,7 +88,7 @@ func TestClusterAdminAPIs(t *testing.T) {
 			t.Errorf("reassignment of %s-%d: %v, %s; want %v", want.topic, want.p, got.Err, got.ErrMessage, want.err)
 		}
 	}
-	output := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
+	output := c.Brokers[0].Logs.String() + c.Brokers[1].Logs.String() + c.Brokers[2].Logs.String()
 	if _, what, _ := strings.Cut(output, "partition reassignments altered"); !strings.Contains(strings.SplitN(what, "\n",
 		2)[0], "partitions=1") {
 		t.Errorf("one partition is reassigned, and the recorded ones are %q", strings.SplitN(what, "\n", 2)[0])
@@ -150,9 +127,9 @@ func TestClusterAdminAPIs(t *testing.T) {
 // A broker is drained, stopped and unregistered, and another broker takes its place as a voter.
 func TestDecommissionBroker(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, 2*testTimeout)
-	cl := c.client()
+	c := harness.StartCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	cl := c.Client()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
 		t.Fatal(err)
@@ -170,7 +147,7 @@ func TestDecommissionBroker(t *testing.T) {
 		}
 		return text, kerr.ErrorForCode(r.ErrorCode)
 	}
-	c.brokers[2].stop()
+	c.Brokers[2].Stop()
 	testenv.Eventually(t, "missed", func() bool { return len(brokersOf(ctx, t, cl, false)) == 2 })
 	if text, err := unregister(3); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("unregister a broker with partitions: %v, %s", err, text)
@@ -195,35 +172,35 @@ func TestDecommissionBroker(t *testing.T) {
 func TestMisconfiguredClusters(t *testing.T) {
 	t.Parallel()
 	members := launch.NewCluster(freeport.Find(t, 6))
-	first, found := start(t, memDir(t), members[0].Settings()...), members[0].Peer
+	first, found := harness.Start(t, harness.MemDir(t), members[0].Settings()...), members[0].Peer
 	refused := func(dir, want string, set ...string) {
 		t.Helper()
-		c, err := config.Load(config.Sources{DataDir: dir, Set: append(append([]string{}, small...), set...)})
+		c, err := config.Load(config.Sources{DataDir: dir, Set: append(append([]string{}, harness.SmallDisk...), set...)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := broker.New(within(t, testTimeout), broker.Options{Config: c, FS: diskOf(dir), Logger: slog.New(slog.DiscardHandler)})
+		b, err := broker.New(harness.Context(t), broker.Options{Config: c, FS: harness.DiskOf(dir), Logger: slog.New(slog.DiscardHandler)})
 		if err == nil {
 			t.Error("the broker started", b.Close())
 		} else if !strings.Contains(err.Error(), want) || errors.Is(err, net.ErrClosed) {
 			t.Errorf("%v\nwant %s, without secondary errors from shutdown", err, want)
 		}
 	}
-	other := memDir(t)
-	start(t, other, members[1].Settings()...).stop()
+	other := harness.MemDir(t)
+	harness.Start(t, other, members[1].Settings()...).Stop()
 	refused(other, "each has bootstrapped its own", members[1].Settings(found)...)
-	refused(memDir(t), "give each broker its own node.id", append(members[2].Settings(found), "node.id=1")...)
+	refused(harness.MemDir(t), "give each broker its own node.id", append(members[2].Settings(found), "node.id=1")...)
 
-	second := start(t, memDir(t), members[1].Settings(found)...)
-	first.stop()
+	second := harness.Start(t, harness.MemDir(t), members[1].Settings(found)...)
+	first.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	var asked kmsg.CreateTopicsRequest
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "nobody-has-decided", 1, 1
 	asked.Topics = append(asked.Topics, topic)
-	if r, err := asked.RequestWith(ctx, second.client()); err == nil && r.Topics[0].ErrorCode == 0 {
+	if r, err := asked.RequestWith(ctx, second.Client()); err == nil && r.Topics[0].ErrorCode == 0 {
 		t.Error("an observer created a topic without the quorum")
 	}
-	start(t, first.dir, members[0].Settings()...) // otherwise the second broker waits for a leadership transfer
+	harness.Start(t, first.Dir, members[0].Settings()...) // otherwise the second broker waits for a leadership transfer
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -16,19 +17,19 @@ import (
 func TestMovesRespectFreeSpace(t *testing.T) {
 	testenv.SkipSlowRace(t)
 	t.Parallel()
-	small := filepath.Join(tmpfs(t, 24<<20), "data")
-	c := startCluster(t)
-	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[0].addr)
+	small := filepath.Join(harness.MountTmpfs(t, 24<<20), "data")
+	c := harness.StartCluster(t)
+	ctx, a := harness.Within(t, 2*harness.Timeout), harness.Connect(t, c.Brokers[0].Endpoint)
 	if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 8, Replication: 3}, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for n := range int32(32) {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: n % 8, Value: make([]byte, 900_000)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.add(small, "log.reserve.bytes=4194304", "commit.log.file.bytes=2097152", "commit.log.initial.file.bytes=2097152")
+	c.Add(small, "log.reserve.bytes=4194304", "commit.log.file.bytes=2097152", "commit.log.initial.file.bytes=2097152")
 	replicasOn(t, a, 4)
 	if _, err := a.Drain(ctx, 1, admin.ReassignOptions{}); err == nil || !strings.Contains(err.Error(), "broker 4 lacks") {
 		t.Errorf("a drain of 27 MiB onto it: %v", err)

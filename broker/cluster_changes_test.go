@@ -8,23 +8,17 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// add starts one more broker in a data directory, in a rack of its own.
-func (c *testCluster) add(dir string, set ...string) {
-	i := len(c.brokers)
-	c.configure(newMember(c.t, i+1), dir, set...)
-	c.start(i)
-}
 
 // replicasOn counts the replicas on each of the first brokers.
 func replicasOn(t *testing.T, a *admin.Client, brokers int) []int {
 	t.Helper()
 	var o admin.Overview
 	testenv.Eventually(t, "the brokers are live", func() bool {
-		o, _ = a.Overview(within(t, testTimeout))
+		o, _ = a.Overview(harness.Context(t))
 		return len(o.Brokers) == brokers && o.Moving == 0 && !slices.ContainsFunc(o.Brokers, func(n admin.Node) bool { return n.State != "here" })
 	})
 	var counts []int
@@ -38,10 +32,10 @@ func replicasOn(t *testing.T, a *admin.Client, brokers int) []int {
 // drain is refused.
 func TestDrainedBrokersStayEmpty(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	c.add(memDir(t))
-	c.add(memDir(t))
-	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[2].addr)
+	c := harness.StartCluster(t)
+	c.Add(harness.MemDir(t))
+	c.Add(harness.MemDir(t))
+	ctx, a := harness.Within(t, 2*harness.Timeout), harness.Connect(t, c.Brokers[2].Endpoint)
 	replicasOn(t, a, 5)
 	create := func(topic string) {
 		t.Helper()
@@ -72,8 +66,8 @@ func TestDrainedBrokersStayEmpty(t *testing.T) {
 // other broker may stop while it is down, and the command that waits for the move fails.
 func TestRestartAndCancelDuringAMove(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "http.listeners=http://127.0.0.1:0")
-	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[0].addr)
+	c := harness.StartCluster(t, "http.listeners=http://127.0.0.1:0")
+	ctx, a := harness.Within(t, 2*harness.Timeout), harness.Connect(t, c.Brokers[0].Endpoint)
 	for topic, factor := range map[string]int16{"own": 3, "slow": 1} {
 		if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: factor}, topic); err != nil {
 			t.Fatal(err)
@@ -82,7 +76,7 @@ func TestRestartAndCancelDuringAMove(t *testing.T) {
 	if _, err := a.Reassign(ctx, admin.ReassignOptions{}, "slow", nil, []int32{1}); err != nil {
 		t.Fatal(err)
 	}
-	cl := c.client()
+	cl := c.Client()
 	for range 6 {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "slow", Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -100,17 +94,17 @@ func TestRestartAndCancelDuringAMove(t *testing.T) {
 		t.Fatalf("the move has ended: %v", err)
 	}
 
-	c.brokers[2].stop()
+	c.Brokers[2].Stop()
 	testenv.Eventually(t, "broker 1 must not stop", func() bool {
 		err := a.CanStop(ctx, 1, admin.StopOptions{})
 		return errors.Is(err, admin.ErrUnsafeToStop) && strings.Contains(err.Error(), "own-0 would have fewer in-sync replicas")
 	})
-	c.start(2)
-	if err := a.CanStop(ctx, 1, admin.StopOptions{Wait: testTimeout}); err != nil {
+	c.Start(2)
+	if err := a.CanStop(ctx, 1, admin.StopOptions{Wait: harness.Timeout}); err != nil {
 		t.Error(err)
 	}
 	testenv.Eventually(t, "broker 3 is ready", func() bool {
-		code, _ := get(t, c.brokers[2].HTTPAddr(), "/readyz")
+		code, _ := harness.HTTPGet(t, c.Brokers[2].HTTPAddr(), "/readyz")
 		return code == 200
 	})
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,12 +17,12 @@ import (
 func TestControllerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c, old, voters := startFour(t)
-	ctx, cl := within(t, testTimeout), c.client()
+	ctx, cl := harness.Context(t), c.Client()
 	replaced := make(chan struct{})
 	var all sync.WaitGroup
 	for by, at := range map[string]int32{"the controller": old - 1, "another broker": old % 3} {
 		all.Go(func() {
-			seed := c.client().SeedBrokers()[at]
+			seed := c.Client().SeedBrokers()[at]
 			for n, last := 0, false; !last && ctx.Err() == nil; n++ {
 				select {
 				case <-replaced:

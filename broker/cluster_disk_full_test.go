@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,38 +19,38 @@ import (
 // overview names the broker, which rejoins the ISR once it has space.
 func TestFullFollowerLeavesISR(t *testing.T) {
 	t.Parallel()
-	c := startClusterOnDisk(t, "replica.lag.time.max.ms=3600000")
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	c := harness.StartClusterOnDisk(t, "replica.lag.time.max.ms=3600000")
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
 	sync := func() []int32 {
-		m, err := adm.Metadata(within(t, testTimeout), "orders")
+		m, err := adm.Metadata(harness.Context(t), "orders")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return m.Topics["orders"].Partitions[0].ISR
 	}
-	m, err := adm.Metadata(within(t, testTimeout), "orders")
+	m, err := adm.Metadata(harness.Context(t), "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	i := int(m.Topics["orders"].Partitions[0].Leader) % 3 // a follower
-	disk, own := failpoints(t, healthy)
-	c.brokers[i].stop()
-	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
-	disk.recv()
+	disk, own := harness.NewFailpoints(t, harness.NoFault)
+	c.Brokers[i].Stop()
+	c.Brokers[i] = harness.StartWith(t, broker.Options{Failpoints: own}, c.Dirs[i], c.Settings[i]...)
+	disk.Recv()
 	testenv.Eventually(t, "in sync", func() bool { return len(sync()) == 3 })
-	disk.send("delay=0s full=true skew=0s")
-	disk.recv()
+	disk.Send("delay=0s full=true skew=0s")
+	disk.Recv()
 	large := kgo.SliceRecord(make([]byte, 900_000))
 	testenv.Eventually(t, "out of sync with a full disk", func() bool { // it still has some preallocated space
-		if err := cl.ProduceSync(within(t, testTimeout), large).FirstErr(); err != nil {
+		if err := cl.ProduceSync(harness.Context(t), large).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		return !slices.Contains(sync(), int32(i+1))
 	})
 	remarks := func() string {
-		o, err := connect(t, c.brokers[(i+1)%3].addr).Overview(within(t, testTimeout))
+		o, err := harness.Connect(t, c.Brokers[(i+1)%3].Endpoint).Overview(harness.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,8 +60,8 @@ func TestFullFollowerLeavesISR(t *testing.T) {
 	if text := remarks(); !strings.Contains(text, full) {
 		t.Errorf("the overview lacks %q: %s", full, text)
 	}
-	disk.send(healthy)
-	disk.recv()
+	disk.Send(harness.NoFault)
+	disk.Recv()
 	testenv.Eventually(t, "in sync again", func() bool { return len(sync()) == 3 })
 	testenv.Eventually(t, "the overview no longer reports a full disk", func() bool { return !strings.Contains(remarks(), full) })
 }

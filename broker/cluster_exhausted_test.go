@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,9 +31,9 @@ func TestExhaustedLeaderHandsOver(t *testing.T) {
 				}
 				return nil
 			}), disk.NewMem(), disk.NewMem()}
-			c := startClusterOn(t, disks, "leader.imbalance.check.interval.seconds=1", "log.segment.bytes=1048576")
-			ctx := within(t, testTimeout)
-			cl := c.client(kgo.DefaultProduceTopic("busy"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+			c := harness.StartClusterOn(t, disks, "leader.imbalance.check.interval.seconds=1", "log.segment.bytes=1048576")
+			ctx := harness.Context(t)
+			cl := c.Client(kgo.DefaultProduceTopic("busy"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 			adm := kadm.NewClient(cl)
 			ledByFirst := func(what string, want bool) {
 				t.Helper()
@@ -43,8 +44,8 @@ func TestExhaustedLeaderHandsOver(t *testing.T) {
 				})
 			}
 			for _, topic := range []string{"busy", "idle"} {
-				createReplicated(t, adm, 1, topic)
-				reassign(t, adm, topic, 1, 2, 3)
+				harness.CreateReplicated(t, adm, 1, topic)
+				harness.Reassign(t, adm, topic, 1, 2, 3)
 			}
 			ledByFirst("broker 1 leads", true)
 

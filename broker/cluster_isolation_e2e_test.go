@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
@@ -27,15 +28,15 @@ import (
 func TestIsolatedLeader(t *testing.T) {
 	t.Parallel()
 	members, httpPorts := launch.NewCluster(freeport.Find(t, 6)), freeport.Find(t, 3)
-	var all []*process
+	var all []*harness.Process
 	for i, m := range members {
 		set := append(m.Settings(members.Peers()...), "http.listeners=http://"+launch.Loopback(httpPorts[i]))
-		all = append(all, spawnCommand(t, brokerCommand(t, testenv.MemDir(t), set...)))
+		all = append(all, harness.SpawnCommand(t, harness.BrokerCommand(t, testenv.MemDir(t), set...)))
 	}
 	for _, p := range all {
-		p.waitReady()
+		p.WaitReady()
 	}
-	ctx := within(t, testTimeout)
+	ctx := harness.Context(t)
 	client := func(seed int, opts ...kgo.Opt) *kgo.Client {
 		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(members[seed].Client), kgo.DefaultProduceTopic("orders"))...)
 		if err != nil {
@@ -45,32 +46,32 @@ func TestIsolatedLeader(t *testing.T) {
 		return cl
 	}
 	cl := client(0)
-	createReplicated(t, kadm.NewClient(cl), 1, "orders")
+	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "orders")
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("committed")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "all brokers are voters", func() bool {
-		_, voters, _ := quorumOf(ctx, t, cl)
+		_, voters, _ := harness.QuorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
-	leader := int(awaitFullISR(t, kadm.NewClient(cl), "orders")[0].Leader) - 1
+	leader := int(harness.AwaitFullISR(t, kadm.NewClient(cl), "orders")[0].Leader) - 1
 	// Only a leader that is certainly current may tell a consumer that its position does not exist.
-	raw := dial(t, members[leader].Client)
+	raw := harness.Dial(t, members[leader].Client)
 	beyondTheLog := func() [3]wire.ErrorCode {
 		var epochs wire.OffsetForLeaderEpochResponse
-		raw.call(4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{{Name: "orders",
+		raw.Call(4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{{Name: "orders",
 			Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: 1000}}}}}, &epochs)
 		var deleted wire.DeleteRecordsResponse
-		raw.call(2, &wire.DeleteRecordsRequest{TimeoutMs: 10_000, Topics: []wire.DeleteRecordsRequestTopic{{Name: "orders",
+		raw.Call(2, &wire.DeleteRecordsRequest{TimeoutMs: 10_000, Topics: []wire.DeleteRecordsRequestTopic{{Name: "orders",
 			Partitions: []wire.DeleteRecordsRequestPartition{{Offset: 10}}}}}, &deleted)
-		return [...]wire.ErrorCode{raw.fetchCode("orders", 10), deleted.Topics[0].Partitions[0].ErrorCode, epochs.Topics[0].Partitions[0].ErrorCode}
+		return [...]wire.ErrorCode{raw.FetchCode("orders", 10), deleted.Topics[0].Partitions[0].ErrorCode, epochs.Topics[0].Partitions[0].ErrorCode}
 	}
 	testenv.Eventually(t, "the current leader says that offset 10 is out of range", func() bool {
 		return beyondTheLog() == [...]wire.ErrorCode{wire.CodeOffsetOutOfRange, wire.CodeOffsetOutOfRange, wire.CodeNone}
 	})
 	for i, p := range all {
 		if i != leader {
-			p.freeze()
+			p.Freeze()
 		}
 	}
 	const deposed = wire.CodeNotLeaderOrFollower
@@ -80,7 +81,7 @@ func TestIsolatedLeader(t *testing.T) {
 
 	readiness := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: httpPorts[leader]}
 	testenv.Eventually(t, "/readyz says that the broker is isolated", func() bool {
-		code, body := get(t, readiness, "/readyz")
+		code, body := harness.HTTPGet(t, readiness, "/readyz")
 		return code == 503 && strings.Contains(body, `"isolated"`)
 	})
 	direct := client(leader, kgo.MaxVersions(kversion.V3_0_0()), kgo.DisableIdempotentWrite(),
@@ -89,13 +90,14 @@ func TestIsolatedLeader(t *testing.T) {
 		_, err := direct.Request(ctx, kmsg.NewPtrMetadataRequest())
 		return errors.Is(err, syscall.ECONNRESET)
 	})
-	raw = dial(t, members[leader].Client) // the broker has closed its connections
+	raw = harness.Dial(t, members[leader].Client) // the broker has closed its connections
 	if got := beyondTheLog(); got != [...]wire.ErrorCode{deposed, deposed, deposed} {
 		t.Errorf("the isolated leader answers %v", got)
 	}
-	for timestamp, want := range map[int64]wire.ErrorCode{-1: deposed, maxTimeOffset: deposed, math.MaxInt64: deposed, earliestOffset: 0, 1: 0} {
+	for timestamp, want := range map[int64]wire.ErrorCode{-1: deposed, harness.MaxTimeOffset: deposed, math.MaxInt64: deposed,
+		harness.EarliestOffset: 0, 1: 0} {
 		var resp wire.ListOffsetsResponse
-		if raw.call(11, listRequest("orders", 0, timestamp), &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
+		if raw.Call(11, harness.ListOffsetsRequest("orders", 0, timestamp), &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("ListOffsets(%d): %+v, want %v", timestamp, resp, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,19 +13,19 @@ import (
 // TOPIC_ALREADY_EXISTS.
 func TestChangeThroughLaggingBroker(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, testTimeout)
-	cl := c.client()
-	i := int(awaitController(t, cl)) % 3 // the broker after the controller
-	disk, own := failpoints(t, healthy)
-	c.brokers[i].stop()
-	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
-	disk.recv()
-	disk.send("delay=10m full=false skew=0s")
-	disk.recv()
+	c := harness.StartCluster(t)
+	ctx := harness.Context(t)
+	cl := c.Client()
+	i := int(harness.AwaitController(t, cl)) % 3 // the broker after the controller
+	disk, own := harness.NewFailpoints(t, harness.NoFault)
+	c.Brokers[i].Stop()
+	c.Brokers[i] = harness.StartWith(t, broker.Options{Failpoints: own}, c.Dirs[i], c.Settings[i]...)
+	disk.Recv()
+	disk.Send("delay=10m full=false skew=0s")
+	disk.Recv()
 	defer func() {
-		disk.send(healthy)
-		disk.recv()
+		disk.Send(harness.NoFault)
+		disk.Recv()
 	}()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	one := kmsg.NewCreateTopicsRequestTopic()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -20,16 +21,16 @@ type scraped struct {
 
 var sample = regexp.MustCompile(`(?m)^([a-z_]+(?:\{.*\})?) (\S+)$`)
 
-func (c *testCluster) scrape(running ...int) scraped {
-	c.t.Helper()
+func scrape(c *harness.Cluster, running ...int) scraped {
+	c.T.Helper()
 	s := scraped{map[string]float64{}, map[string]int{}}
 	for _, i := range running {
 		for _, path := range []string{"/metrics", "/metrics/kafka"} {
-			_, text := get(c.t, c.brokers[i].HTTPAddr(), path)
+			_, text := harness.HTTPGet(c.T, c.Brokers[i].HTTPAddr(), path)
 			for _, m := range sample.FindAllStringSubmatch(text, -1) {
 				v, err := strconv.ParseFloat(m[2], 64)
 				if err != nil {
-					c.t.Fatal(m[0], err)
+					c.T.Fatal(m[0], err)
 				}
 				s.sum[m[1]] += v
 				s.times[m[1]]++
@@ -49,18 +50,18 @@ func (s scraped) wrong(want map[string]float64) (all []string) {
 	return all
 }
 
-// eventually scrapes until the sums are right, because changes propagate asynchronously.
-func (c *testCluster) eventually(when string, want map[string]float64, running ...int) scraped {
-	c.t.Helper()
-	ctx := within(c.t, testTimeout)
+// awaitMetrics scrapes until the sums are right, because changes propagate asynchronously.
+func awaitMetrics(c *harness.Cluster, when string, want map[string]float64, running ...int) scraped {
+	c.T.Helper()
+	ctx := harness.Context(c.T)
 	for {
-		s := c.scrape(running...)
+		s := scrape(c, running...)
 		wrong := s.wrong(want)
 		if len(wrong) == 0 {
 			return s
 		}
 		if ctx.Err() != nil {
-			c.t.Fatalf("%s:\n%s", when, strings.Join(wrong, "\n"))
+			c.T.Fatalf("%s:\n%s", when, strings.Join(wrong, "\n"))
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -69,9 +70,9 @@ func (c *testCluster) eventually(when string, want map[string]float64, running .
 // TestClusterMetrics checks the summed metrics of three brokers, and of two after the third has stopped.
 func TestClusterMetrics(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, anyHTTP)
-	ctx := within(t, testTimeout)
-	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c := harness.StartCluster(t, harness.AnyHTTP)
+	ctx := harness.Context(t)
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	adm := kadm.NewClient(cl)
 	for topic, factor := range map[string]int16{"single": 1, "orders": 3} {
 		if _, err := adm.CreateTopic(ctx, 3, factor, nil, topic); err != nil {
@@ -90,8 +91,8 @@ func TestClusterMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	whole := c.scrape(0, 1, 2).sum["kafka_controller_kafkacontroller_globalpartitioncount"]
-	all := c.eventually("with three brokers", map[string]float64{
+	whole := scrape(c, 0, 1, 2).sum["kafka_controller_kafkacontroller_globalpartitioncount"]
+	all := awaitMetrics(c, "with three brokers", map[string]float64{
 		`kafka_brokers`:        9,
 		`streambus_controller`: 1, `streambus_controller_known`: 3, `streambus_fenced`: 0,
 		`streambus_brokers{state="active"}`: 3, `streambus_brokers{state="fenced"}`: 0,
@@ -138,9 +139,9 @@ func TestClusterMetrics(t *testing.T) {
 	if r, err := adm.AlterPartitionAssignments(ctx, move); err != nil || r.Error() != nil {
 		t.Fatal(r, err)
 	}
-	c.eventually("after partitions have moved", moved, 0, 1, 2)
-	c.brokers[2].stop()
-	lost := c.eventually("without the third broker", map[string]float64{
+	awaitMetrics(c, "after partitions have moved", moved, 0, 1, 2)
+	c.Brokers[2].Stop()
+	lost := awaitMetrics(c, "without the third broker", map[string]float64{
 		`kafka_brokers`: 4, `streambus_controller`: 1, `streambus_fenced`: 0,
 		`streambus_brokers{state="active"}`: 2, `streambus_brokers{state="fenced"}`: 1,
 		// of the single-replica topic
@@ -157,8 +158,8 @@ func TestClusterMetrics(t *testing.T) {
 	if lost.sum["streambus_isr_shrinks_total"] == 0 {
 		t.Error("no ISR has shrunk")
 	}
-	c.start(2)
-	back := c.eventually("with the third broker again", map[string]float64{
+	c.Start(2)
+	back := awaitMetrics(c, "with the third broker again", map[string]float64{
 		`kafka_brokers`: 9, `streambus_brokers{state="fenced"}`: 0, `streambus_partitions_leaderless`: 0,
 		`streambus_partitions_under_replicated`: 0, `streambus_partitions_catching_up`: 0,
 		`kafka_consumergroup_lag_sum{consumergroup="g",topic="single"}`: 6,

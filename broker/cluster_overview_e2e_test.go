@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -19,14 +20,14 @@ func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 	t.Parallel()
 	members := launch.NewCluster(freeport.Find(t, 6))
 	clients := members.Clients()
-	var all []*process
+	var all []*harness.Process
 	for _, m := range members {
-		all = append(all, spawnCommand(t, brokerCommand(t, testenv.MemDir(t), m.Settings(members.Peers()...)...)))
+		all = append(all, harness.SpawnCommand(t, harness.BrokerCommand(t, testenv.MemDir(t), m.Settings(members.Peers()...)...)))
 	}
 	for _, p := range all {
-		p.waitReady()
+		p.WaitReady()
 	}
-	a, err := admin.Connect(admin.Options{Brokers: clients, Timeout: testTimeout})
+	a, err := admin.Connect(admin.Options{Brokers: clients, Timeout: harness.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +37,7 @@ func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 		return err == nil && len(o.Brokers) == 3 && !slices.ContainsFunc(o.Brokers, func(b admin.Node) bool { return !b.Votes })
 	})
 	for _, p := range all[1:] {
-		p.freeze()
+		p.Freeze()
 	}
 	if rows, err := a.Brokers(t.Context()); err != nil || len(rows) == 0 {
 		t.Errorf("list the brokers: %v, %v", rows, err)

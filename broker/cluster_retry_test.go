@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
@@ -29,9 +30,9 @@ func TestConfigChangeIsRetried(t *testing.T) {
 		}
 		return nil
 	})
-	c := startClusterOn(t, disks)
-	adm := kadm.NewClient(c.client())
-	createReplicated(t, adm, 1, "orders")
+	c := harness.StartClusterOn(t, disks)
+	adm := kadm.NewClient(c.Client())
+	harness.CreateReplicated(t, adm, 1, "orders")
 	full.Store(true)
 	some := "1000"
 	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
@@ -39,13 +40,13 @@ func TestConfigChangeIsRetried(t *testing.T) {
 			Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "flush.messages", Value: &some}}}}}
 	var done wire.IncrementalAlterConfigsResponse
 	// the broker with the full disk responds after it has tried to apply the change
-	dial(t, c.brokers[0].addr).call(1, &set, &done)
+	harness.Dial(t, c.Brokers[0].Endpoint).Call(1, &set, &done)
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
 		t.Fatal(code)
 	}
 	testenv.Eventually(t, "the change is retried", func() bool { return refused.Load() >= 2 })
 	full.Store(false)
-	dial(t, c.brokers[1].addr).call(1, &set, &done) // repeating the value changes nothing
+	harness.Dial(t, c.Brokers[1].Endpoint).Call(1, &set, &done) // repeating the value changes nothing
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
 		t.Error(code)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,12 +22,12 @@ import (
 // No record is lost, and unauthenticated clients are then rejected.
 func TestRollingSecurityMigration(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	dir, trusting := newCerts(t)
-	ctx := within(t, forever)
-	clear := c.client(kgo.DefaultProduceTopic("orders"))
+	c := harness.StartCluster(t)
+	dir, trusting := harness.NewCerts(t)
+	ctx := harness.Within(t, harness.Forever)
+	clear := c.Client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(clear)
-	createReplicated(t, adm, 3, "orders")
+	harness.CreateReplicated(t, adm, 3, "orders")
 	const each = 50
 	// write produces a minimum of records and continues until it is stopped. It returns the number acknowledged.
 	write := func(cl *kgo.Client, who string) (stop func() int) {
@@ -46,10 +47,10 @@ func TestRollingSecurityMigration(t *testing.T) {
 	}
 	roll := func(client *kadm.Client, change func(i int) []string) {
 		t.Helper()
-		for i, b := range c.brokers {
-			b.stop()
-			c.sets[i] = append(c.sets[i], change(i)...)
-			c.start(i)
+		for i, b := range c.Brokers {
+			b.Stop()
+			c.Settings[i] = append(c.Settings[i], change(i)...)
+			c.Start(i)
 			testenv.Eventually(t, fmt.Sprintf("broker %d in sync again", i+1), func() bool {
 				m, err := client.Metadata(ctx, "orders")
 				if err != nil {
@@ -70,7 +71,7 @@ func TestRollingSecurityMigration(t *testing.T) {
 	locked := freeport.Find(t, 3)
 	roll(adm, func(i int) []string {
 		return []string{
-			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", c.members[i].Listeners(), locked[i]),
+			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", c.Members[i].Listeners(), locked[i]),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,BROKERS:SSL",
 			"inter.broker.tls.optional=true", "super.users=User:ANONYMOUS", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
 			"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
@@ -90,22 +91,22 @@ func TestRollingSecurityMigration(t *testing.T) {
 	for _, port := range locked {
 		seeds = append(seeds, fmt.Sprint("127.0.0.1:", port))
 	}
-	alice := c.client(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("orders"), kgo.DialTLSConfig(trusting),
-		kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	alice := c.Client(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("orders"), kgo.DialTLSConfig(trusting),
+		kgo.SASL(harness.Mechanisms("", "alice", "wonder")[0]))
 	stopAlice := write(alice, "alice")
 	written := stop()
 
 	// A second rolling restart removes plaintext.
 	roll(kadm.NewClient(alice), func(i int) []string {
-		_, brokers, _ := strings.Cut(c.members[i].Listeners(), ",")
+		_, brokers, _ := strings.Cut(c.Members[i].Listeners(), ",")
 		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers),
 			"inter.broker.tls.optional=false", "super.users="}
 	})
 	written += stopAlice()
 
 	got := map[string]int{}
-	reader := c.client(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.DialTLSConfig(trusting),
-		kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	reader := c.Client(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.DialTLSConfig(trusting),
+		kgo.SASL(harness.Mechanisms("", "alice", "wonder")[0]))
 	for n := 0; n < written && ctx.Err() == nil; {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			got[string(r.Value)]++
@@ -115,8 +116,8 @@ func TestRollingSecurityMigration(t *testing.T) {
 	if len(got) != written || written < 2*each {
 		t.Errorf("%d of %d records are there", len(got), written)
 	}
-	for i, b := range c.brokers {
-		if logs := b.logs.String(); !strings.Contains(logs, "mechanism=SSL") || strings.Contains(logs, "inter.broker.tls.optional") {
+	for i, b := range c.Brokers {
+		if logs := b.Logs.String(); !strings.Contains(logs, "mechanism=SSL") || strings.Contains(logs, "inter.broker.tls.optional") {
 			t.Errorf("broker %d accepts peers without TLS", i+1)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,13 +18,13 @@ import (
 func TestSocketReachesOtherBrokers(t *testing.T) {
 	t.Parallel()
 	const silent = 300_000 // records with acks=0
-	c := startClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	c := harness.StartClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS")
-	ctx := within(t, forever) // its output is large
-	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"),
+	ctx := harness.Within(t, harness.Forever) // its output is large
+	cl := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 3, "orders")
+	harness.CreateReplicated(t, adm, 3, "orders")
 	for range 3 {
 		if err := cl.ProduceSync(ctx, kgo.StringRecord(strings.Repeat("x", 100_000))).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -39,7 +40,7 @@ func TestSocketReachesOtherBrokers(t *testing.T) {
 	}
 	run := func(by int, args ...string) string {
 		t.Helper()
-		command := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), append(args, "--data-dir", c.dirs[by])...)
+		command := exec.CommandContext(harness.Context(t), testenv.Program(t, "streambus"), append(args, "--data-dir", c.Dirs[by])...)
 		command.Stdin = strings.NewReader(strings.Repeat("a record\n", silent))
 		out, err := command.CombinedOutput()
 		if err != nil {
@@ -47,7 +48,7 @@ func TestSocketReachesOtherBrokers(t *testing.T) {
 		}
 		return string(out)
 	}
-	for i := range c.dirs {
+	for i := range c.Dirs {
 		if all := run(i, "topic", "consume", "orders", "--from", "start", "--exit-at-end"); strings.Count(all, "x") < 300_000 {
 			t.Errorf("through broker %d: got %d bytes", i+1, len(all))
 		}

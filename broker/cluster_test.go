@@ -1,22 +1,14 @@
 package broker_test
 
 import (
-	"context"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/server/override"
-	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,127 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// testCluster is a cluster of three brokers in this process.
-type testCluster struct {
-	t       *testing.T
-	members launch.Cluster // those that bootstrap it
-	brokers []*inProcess
-	dirs    []string
-	set     []string // the test's settings for all brokers
-	sets    [][]string
-	disks   []disk.FS // nil: the disk that dirs[i] is on
-
-	bucket     bucket.Store          // replaces the configured one; may be nil
-	capacities map[int]meta.Capacity // by index; replace the limits of the process
-	failpoints []net.Conn            // each is given to the next start of its broker; nil: none
-}
-
-// Clusters run with the timeouts that ship. Only a test that stalls or kills a broker, and needs it to stay
-// registered meanwhile, sets longSession.
-const longSession = "broker.session.timeout.ms=30000"
-
-// startCluster starts a cluster on in-memory disks.
-func startCluster(t *testing.T, set ...string) *testCluster {
-	t.Helper()
-	return startClusterOn(t, make([]disk.FS, 3), set...)
-}
-
-// startClusterOn starts a cluster on the given disks.
-func startClusterOn(t *testing.T, disks []disk.FS, set ...string) *testCluster {
-	t.Helper()
-	c := newCluster(t, memDir, set...)
-	c.disks = disks
-	return c.startAll()
-}
-
-// newCluster configures a cluster in the data directories that newDir returns, and starts nothing.
-func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *testCluster {
-	t.Helper()
-	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), set: set}
-	for _, m := range c.members {
-		c.configure(m, newDir(t))
-	}
-	return c
-}
-
-// configure adds a broker in a rack of its own, and does not start it.
-func (c *testCluster) configure(m launch.Member, dir string, set ...string) {
-	c.sets = append(c.sets, slices.Concat(c.members.Settings(m), []string{fmt.Sprint("broker.rack=rack-", m.ID)}, c.set, set))
-	c.brokers, c.dirs = append(c.brokers, nil), append(c.dirs, dir)
-	c.disks, c.failpoints = append(c.disks, nil), append(c.failpoints, nil)
-}
-
-// newMember returns the addresses of a broker that joins later.
-func newMember(t *testing.T, id int) launch.Member {
-	m := launch.NewCluster(freeport.Find(t, 2))[0]
-	m.ID = id
-	return m
-}
-
-// startAll starts the three brokers.
-func (c *testCluster) startAll() *testCluster {
-	c.t.Helper()
-	c.t.Cleanup(func() {
-		for i, b := range c.brokers {
-			if b != nil && c.t.Failed() {
-				c.t.Logf("end of broker %d's log:\n%s", i+1, b.logs.Tail(4000))
-			}
-		}
-	})
-	c.start(0, 1, 2)
-	return c
-}
-
-// start starts the brokers with these indexes together.
-func (c *testCluster) start(indexes ...int) {
-	c.t.Helper()
-	err := launch.Together(c.t.Context(), len(indexes), func(ctx context.Context, n int) error {
-		i := indexes[n]
-		o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}
-		parts := override.Parts{Bucket: c.bucket}
-		if capacity, ok := c.capacities[i]; ok {
-			parts.Capacity = &capacity
-		}
-		b, err := tryStart(override.With(ctx, parts), c.t, o, c.dirs[i], c.sets[i]...)
-		if err != nil {
-			return fmt.Errorf("start broker %d: %w", i+1, err)
-		}
-		c.brokers[i], c.failpoints[i] = b, nil
-		return nil
-	})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	var seeds []string
-	for _, b := range c.brokers {
-		seeds = append(seeds, b.addr)
-	}
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		// with the default, each failover would take 5 s
-		kgo.WithContext(c.t.Context()), kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.RequestTimeoutOverhead(testTimeout), // the default retries after 10 s, and would find its topic already created
-		kgo.UnknownTopicRetries(-1),             // the default's five retries can be used up before the metadata propagates
-	}, opts...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
-}
-
 // Three brokers bootstrap a cluster, replicate every record, and survive the loss of one broker without losing a
 // record.
 func TestThreeBrokers(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
-	ctx := within(t, 2*testTimeout)
-	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := harness.StartCluster(t, "leader.imbalance.check.interval.seconds=1")
+	ctx := harness.Within(t, 2*harness.Timeout)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 3, "orders")
+	harness.CreateReplicated(t, adm, 3, "orders")
 	produce := func(from, to int) {
 		t.Helper()
 		var wg sync.WaitGroup
@@ -162,15 +42,15 @@ func TestThreeBrokers(t *testing.T) {
 	produce(0, 1000)
 	testenv.Eventually(t, "each broker leads a partition", func() bool {
 		leaders := map[int32]bool{}
-		for _, p := range awaitFullISR(t, adm, "orders") {
+		for _, p := range harness.AwaitFullISR(t, adm, "orders") {
 			leaders[p.Leader] = true
 		}
 		return len(leaders) == 3
 	})
-	c.brokers[1].stop()
+	c.Brokers[1].Stop()
 	produce(1000, 2000)
 	seen := map[string]int{}
-	consumer := c.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	consumer := c.Client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for len(seen) < 2000 && ctx.Err() == nil {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++ })
 	}
@@ -179,25 +59,25 @@ func TestThreeBrokers(t *testing.T) {
 			t.Errorf("record %d was consumed %d times", i, n)
 		}
 	}
-	c.start(1)
-	awaitFullISR(t, adm, "orders")
+	c.Start(1)
+	harness.AwaitFullISR(t, adm, "orders")
 }
 
 // A broker that does not lead a partition returns the leader's endpoint on the client's listener (KIP-951).
 func TestNotLeaderResponsesNameLeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, testTimeout)
-	cl := c.client()
+	c := harness.StartCluster(t)
+	ctx := harness.Context(t)
+	cl := c.Client()
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
 	m, err := adm.Metadata(ctx, "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	orders := m.Topics["orders"]
 	leader, epoch := orders.Partitions[0].Leader, orders.Partitions[0].LeaderEpoch
-	at := c.brokers[leader-1].Addr().(*net.TCPAddr).Port
+	at := c.Brokers[leader-1].Addr().(*net.TCPAddr).Port
 	for id := range int32(3) {
 		if id+1 == leader {
 			continue
@@ -242,11 +122,11 @@ func oneRecord() []byte {
 // DeleteRecords on an idle partition responds only after all replicas have moved their start offsets.
 func TestRecordsAreDeletedEverywhere(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, testTimeout)
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	c := harness.StartCluster(t)
+	ctx := harness.Context(t)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
 	const last = 30
 	for end := range int64(last) { // immediately, while the followers' fetches are still pending
 		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
@@ -263,7 +143,7 @@ func TestRecordsAreDeletedEverywhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.brokers[m.Topics["orders"].Partitions[0].Leader-1].stop()
+	c.Brokers[m.Topics["orders"].Partitions[0].Leader-1].Stop()
 	for { // until the client finds the new leader
 		starts, err := adm.ListStartOffsets(ctx, "orders")
 		if ctx.Err() != nil {

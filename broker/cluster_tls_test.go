@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,13 +19,13 @@ import (
 // another CA.
 func TestBrokersOverTLS(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	c := startCluster(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL",
+	dir, trusting := harness.NewCerts(t)
+	c := harness.StartCluster(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL",
 		"tls.cert.file="+filepath.Join(dir, certs.ServerFile),
 		"tls.key.file="+filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(dir, certs.CAFile))
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
-	createReplicated(t, kadm.NewClient(cl), 3, "orders")
-	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("over TLS")).FirstErr(); err != nil {
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
+	harness.CreateReplicated(t, kadm.NewClient(cl), 3, "orders")
+	if err := cl.ProduceSync(harness.Context(t), kgo.StringRecord("over TLS")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -40,15 +41,15 @@ func TestBrokersOverTLS(t *testing.T) {
 		}
 		return []tls.Certificate{p}
 	}
-	other, _ := newCerts(t)
-	addr := c.brokers[0].Address("BROKERS").String()
+	other, _ := harness.NewCerts(t)
+	addr := c.Brokers[0].Address("BROKERS").String()
 	responds := func(config *tls.Config) bool {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(testTimeout))
+		_ = conn.SetDeadline(time.Now().Add(harness.Timeout))
 		if config != nil {
 			config.ServerName = "localhost"
 			conn = tls.Client(conn, config)

@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestOperatorMovesVotes has brokers 1 to 3 in three racks, and broker 4 in the rack of broker 1.
 func TestOperatorMovesVotes(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	start(t, memDir(t), append(c.members.Settings(newMember(t, 4)), "broker.rack=rack-1")...)
-	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[1].addr)
+	c := harness.StartCluster(t)
+	harness.Start(t, harness.MemDir(t), append(c.Members.Settings(harness.NewMember(t, 4)), "broker.rack=rack-1")...)
+	ctx, a := harness.Within(t, 2*harness.Timeout), harness.Connect(t, c.Brokers[1].Endpoint)
 	votersOf := func(all []admin.QuorumMember) (ids []int32) {
 		for _, m := range all {
 			if m.Role != "observer" {

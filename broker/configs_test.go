@@ -4,18 +4,19 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// describe requests one resource's settings, by name.
-func (c *rawConn) describe(version int16,
+// describeConfigs requests one resource's settings, by name.
+func describeConfigs(c *harness.RawConn, version int16,
 	req wire.DescribeConfigsRequest) (map[string]wire.DescribeConfigsResponseConfig, wire.DescribeConfigsResponseResult) {
-	c.t.Helper()
+	c.T.Helper()
 	var resp wire.DescribeConfigsResponse
-	c.call(version, &req, &resp)
+	c.Call(version, &req, &resp)
 	if len(resp.Results) != 1 {
-		c.t.Fatalf("%d results", len(resp.Results))
+		c.T.Fatalf("%d results", len(resp.Results))
 	}
 	by := map[string]wire.DescribeConfigsResponseConfig{}
 	for _, e := range resp.Results[0].Configs {
@@ -31,13 +32,13 @@ func settingsOf(kind int8, name string, keys ...string) wire.DescribeConfigsRequ
 
 func TestDescribeConfigsVersions(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	for v := int16(1); v <= 4; v++ {
 		req := settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "cleanup.policy")
 		req.IncludeSynonyms, req.IncludeDocumentation = true, v >= 3
-		got, res := c.describe(v, req)
+		got, res := describeConfigs(c, v, req)
 		e := got["cleanup.policy"]
 		if res.ErrorCode != wire.CodeNone || len(got) != 2 || e.Value == nil || *e.Value != "delete" ||
 			e.ConfigSource != wire.ConfigSourceDefault {
@@ -48,7 +49,7 @@ func TestDescribeConfigsVersions(t *testing.T) {
 			t.Errorf("version %d: %+v", v, e)
 		}
 	}
-	all, _ := c.describe(4, settingsOf(wire.ConfigResourceTopic, "t"))
+	all, _ := describeConfigs(c, 4, settingsOf(wire.ConfigResourceTopic, "t"))
 	if len(all) < 20 || all["retention.ms"].Documentation != nil || len(all["retention.ms"].Synonyms) > 0 {
 		t.Errorf("%d settings, %+v", len(all), all["retention.ms"])
 	}
@@ -67,7 +68,7 @@ func TestDescribeConfigsVersions(t *testing.T) {
 		{0, "", wire.CodeInvalidRequest},
 		{99, "t", wire.CodeInvalidRequest},
 	} {
-		if _, res := c.describe(4, settingsOf(bad.kind, bad.name)); res.ErrorCode != bad.want ||
+		if _, res := describeConfigs(c, 4, settingsOf(bad.kind, bad.name)); res.ErrorCode != bad.want ||
 			res.ErrorMessage == nil || len(res.Configs) > 0 ||
 			res.ResourceName != bad.name || res.ResourceType != bad.kind {
 			t.Errorf("%d %q: %+v, want %v", bad.kind, bad.name, res, bad.want)
@@ -78,20 +79,20 @@ func TestDescribeConfigsVersions(t *testing.T) {
 // Altered settings are described, take effect and survive a restart.
 func TestAlteredSettingsPersist(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.IncrementalAlterConfigsResponse
-		c.call(v, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
+		c.Call(v, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
 			{ResourceType: wire.ConfigResourceTopic, ResourceName: "t", Configs: []wire.IncrementalAlterConfigsRequestConfig{
-				{Name: "retention.ms", Value: ptr("60000")},
-				{Name: "cleanup.policy", ConfigOperation: wire.ConfigOperationAppend, Value: ptr("compact")}}},
+				{Name: "retention.ms", Value: new("60000")},
+				{Name: "cleanup.policy", ConfigOperation: wire.ConfigOperationAppend, Value: new("compact")}}},
 			{ResourceType: wire.ConfigResourceBroker, ResourceName: "",
-				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "log.retention.ms", Value: ptr("7000")}}},
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "log.retention.ms", Value: new("7000")}}},
 			{ResourceType: wire.ConfigResourceGroup, ResourceName: "g",
-				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "consumer.session.timeout.ms", Value: ptr("46000")}}},
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "consumer.session.timeout.ms", Value: new("46000")}}},
 		}}, &resp)
 		if len(resp.Responses) != 3 {
 			t.Fatalf("%+v", resp)
@@ -103,34 +104,34 @@ func TestAlteredSettingsPersist(t *testing.T) {
 		}
 	}
 	for range 2 {
-		got, _ := c.describe(4, settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "cleanup.policy"))
+		got, _ := describeConfigs(c, 4, settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "cleanup.policy"))
 		if e := got["retention.ms"]; *e.Value != "60000" || e.ConfigSource != wire.ConfigSourceTopic ||
 			*got["cleanup.policy"].Value != "delete,compact" {
 			t.Errorf("%+v, %s", e, *got["cleanup.policy"].Value)
 		}
-		got, _ = c.describe(4, settingsOf(wire.ConfigResourceBroker, "", "log.retention.ms"))
+		got, _ = describeConfigs(c, 4, settingsOf(wire.ConfigResourceBroker, "", "log.retention.ms"))
 		if e := got["log.retention.ms"]; *e.Value != "7000" || e.ConfigSource != wire.ConfigSourceCluster {
 			t.Errorf("%+v", e)
 		}
-		got, _ = c.describe(4, settingsOf(wire.ConfigResourceGroup, "g", "consumer.session.timeout.ms"))
+		got, _ = describeConfigs(c, 4, settingsOf(wire.ConfigResourceGroup, "g", "consumer.session.timeout.ms"))
 		if e := got["consumer.session.timeout.ms"]; *e.Value != "46000" || e.ConfigSource != wire.ConfigSourceGroup {
 			t.Errorf("%+v", e)
 		}
-		b.stop()
-		b = start(t, dir)
-		c = dial(t, b.addr)
+		b.Stop()
+		b = harness.Start(t, dir)
+		c = harness.Dial(t, b.Endpoint)
 	}
 	// AlterConfigs resets the settings that it omits.
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.AlterConfigsResponse
-		c.call(v, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic,
+		c.Call(v, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic,
 			ResourceName: "t",
-			Configs:      []wire.AlterConfigsRequestConfig{{Name: "max.message.bytes", Value: ptr("5000")}}}}}, &resp)
+			Configs:      []wire.AlterConfigsRequestConfig{{Name: "max.message.bytes", Value: new("5000")}}}}}, &resp)
 		if resp.Responses[0].ErrorCode != wire.CodeNone {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
-	got, _ := c.describe(4, settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "max.message.bytes"))
+	got, _ := describeConfigs(c, 4, settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "max.message.bytes"))
 	if *got["retention.ms"].Value != "7000" || *got["max.message.bytes"].Value != "5000" {
 		t.Errorf("%+v", got)
 	}
@@ -138,9 +139,9 @@ func TestAlteredSettingsPersist(t *testing.T) {
 
 func TestAlterConfigsRefuses(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	type set = wire.IncrementalAlterConfigsRequestConfig
 	for what, bad := range map[string]struct {
 		kind int8
@@ -148,66 +149,66 @@ func TestAlterConfigsRefuses(t *testing.T) {
 		sets []set
 		want wire.ErrorCode
 	}{
-		"no topic":    {2, "none", []set{{Name: "retention.ms", Value: ptr("1")}}, wire.CodeUnknownTopicOrPartition},
-		"no such key": {2, "t", []set{{Name: "no.such", Value: ptr("1")}}, wire.CodeInvalidConfig},
-		"bad value":   {2, "t", []set{{Name: "retention.ms", Value: ptr("soon")}}, wire.CodeInvalidConfig},
+		"no topic":    {2, "none", []set{{Name: "retention.ms", Value: new("1")}}, wire.CodeUnknownTopicOrPartition},
+		"no such key": {2, "t", []set{{Name: "no.such", Value: new("1")}}, wire.CodeInvalidConfig},
+		"bad value":   {2, "t", []set{{Name: "retention.ms", Value: new("soon")}}, wire.CodeInvalidConfig},
 		"null":        {2, "t", []set{{Name: "retention.ms"}}, wire.CodeInvalidRequest},
-		"twice": {2, "t", []set{{Name: "retention.ms", Value: ptr("1")},
-			{Name: "retention.ms", Value: ptr("2")}}, wire.CodeInvalidRequest},
-		"unknown op":     {2, "t", []set{{Name: "retention.ms", ConfigOperation: 9, Value: ptr("1")}}, wire.CodeInvalidRequest},
-		"append number":  {2, "t", []set{{Name: "retention.ms", ConfigOperation: 2, Value: ptr("1")}}, wire.CodeInvalidConfig},
-		"other broker":   {4, "77", []set{{Name: "log.retention.ms", Value: ptr("1")}}, wire.CodeInvalidRequest},
-		"static key":     {4, "", []set{{Name: "node.id", Value: ptr("9")}}, wire.CodeInvalidRequest},
-		"logger":         {8, "1", []set{{Name: "root", Value: ptr("DEBUG")}}, wire.CodeInvalidRequest},
-		"client metrics": {16, "m", []set{{Name: "interval.ms", Value: ptr("1")}}, wire.CodeInvalidRequest},
+		"twice": {2, "t", []set{{Name: "retention.ms", Value: new("1")},
+			{Name: "retention.ms", Value: new("2")}}, wire.CodeInvalidRequest},
+		"unknown op":     {2, "t", []set{{Name: "retention.ms", ConfigOperation: 9, Value: new("1")}}, wire.CodeInvalidRequest},
+		"append number":  {2, "t", []set{{Name: "retention.ms", ConfigOperation: 2, Value: new("1")}}, wire.CodeInvalidConfig},
+		"other broker":   {4, "77", []set{{Name: "log.retention.ms", Value: new("1")}}, wire.CodeInvalidRequest},
+		"static key":     {4, "", []set{{Name: "node.id", Value: new("9")}}, wire.CodeInvalidRequest},
+		"logger":         {8, "1", []set{{Name: "root", Value: new("DEBUG")}}, wire.CodeInvalidRequest},
+		"client metrics": {16, "m", []set{{Name: "interval.ms", Value: new("1")}}, wire.CodeInvalidRequest},
 	} {
 		var resp wire.IncrementalAlterConfigsResponse
-		c.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: bad.kind,
+		c.Call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: bad.kind,
 			ResourceName: bad.name, Configs: bad.sets}}}, &resp)
 		if r := resp.Responses[0]; r.ErrorCode != bad.want || r.ErrorMessage == nil {
 			t.Errorf("%s: %v, want %v", what, r.ErrorCode, bad.want)
 		}
 	}
 	one := wire.IncrementalAlterConfigsRequestResource{ResourceType: 2, ResourceName: "t",
-		Configs: []set{{Name: "retention.ms", Value: ptr("1234")}}}
+		Configs: []set{{Name: "retention.ms", Value: new("1234")}}}
 	var resp wire.IncrementalAlterConfigsResponse
-	c.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{one, one}}, &resp)
+	c.Call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{one, one}}, &resp)
 	if len(resp.Responses) != 2 || resp.Responses[0].ErrorCode != wire.CodeInvalidRequest ||
 		resp.Responses[1].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("one resource twice: %+v", resp)
 	}
-	c.call(1, &wire.IncrementalAlterConfigsRequest{ValidateOnly: true,
+	c.Call(1, &wire.IncrementalAlterConfigsRequest{ValidateOnly: true,
 		Resources: []wire.IncrementalAlterConfigsRequestResource{one}}, &resp)
 	if resp.Responses[0].ErrorCode != wire.CodeNone {
 		t.Errorf("%+v", resp)
 	}
 	two := wire.AlterConfigsRequestResource{ResourceType: 2, ResourceName: "t",
-		Configs: []wire.AlterConfigsRequestConfig{{Name: "retention.ms", Value: ptr("1234")}}}
+		Configs: []wire.AlterConfigsRequestConfig{{Name: "retention.ms", Value: new("1234")}}}
 	var old wire.AlterConfigsResponse
-	c.call(2, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{two, two}}, &old)
+	c.Call(2, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{two, two}}, &old)
 	if len(old.Responses) != 2 || old.Responses[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("one resource twice: %+v", old)
 	}
-	c.call(2, &wire.AlterConfigsRequest{ValidateOnly: true, Resources: []wire.AlterConfigsRequestResource{two}}, &old)
+	c.Call(2, &wire.AlterConfigsRequest{ValidateOnly: true, Resources: []wire.AlterConfigsRequestResource{two}}, &old)
 	two.Configs = append(two.Configs, two.Configs[0])
 	var twice wire.AlterConfigsResponse
-	c.call(2, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{two}}, &twice)
+	c.Call(2, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{two}}, &twice)
 	if old.Responses[0].ErrorCode != wire.CodeNone || twice.Responses[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("%+v; %+v", old, twice)
 	}
-	if got, _ := c.describe(1, settingsOf(2, "t", "retention.ms")); got["retention.ms"].ConfigSource == wire.ConfigSourceTopic {
+	if got, _ := describeConfigs(c, 1, settingsOf(2, "t", "retention.ms")); got["retention.ms"].ConfigSource == wire.ConfigSourceTopic {
 		t.Errorf("something was set: %+v", got)
 	}
 }
 
 func TestListConfigResources(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	ask := func(version int16, kinds ...int8) (out []string, code wire.ErrorCode) {
 		var resp wire.ListConfigResourcesResponse
-		c.call(version, &wire.ListConfigResourcesRequest{ResourceTypes: kinds}, &resp)
+		c.Call(version, &wire.ListConfigResourcesRequest{ResourceTypes: kinds}, &resp)
 		for _, r := range resp.ConfigResources {
 			out = append(out, r.ResourceName)
 		}
@@ -231,13 +232,13 @@ func TestListConfigResources(t *testing.T) {
 // TestAdminClientAltersSettings uses franz-go's admin client.
 func TestAdminClientAltersSettings(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	adm, ctx := b.admin(), t.Context()
-	if _, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": ptr("5")}, "t"); err != nil {
+	b := harness.Start(t, harness.MemDir(t))
+	adm, ctx := b.Admin(), t.Context()
+	if _, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": new("5")}, "t"); err != nil {
 		t.Fatal(err)
 	}
 	res, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"},
-		{Op: kadm.SetConfig, Name: "segment.ms", Value: ptr("99999")}}, "t")
+		{Op: kadm.SetConfig, Name: "segment.ms", Value: new("99999")}}, "t")
 	if err != nil || res[0].Err != nil {
 		t.Fatal(err, res)
 	}

@@ -8,14 +8,15 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Consumers that join and leave a group share its records, and each record is printed once.
 func TestConsumeInGroup(t *testing.T) {
 	t.Parallel()
-	addr := start(t, memDir(t), "group.initial.rebalance.delay.ms=0").addr
-	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: testTimeout})
+	addr := harness.Start(t, harness.MemDir(t), "group.initial.rebalance.delay.ms=0").Endpoint
+	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: harness.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -38,8 +39,8 @@ func equal(t *testing.T, what string, want, got []recordFields) {
 // Records that text formats tend to mangle survive a round trip between topics in the commands' recommended format.
 func TestCopy(t *testing.T) {
 	t.Parallel()
-	addr := start(t, memDir(t), largeBatches).addr
-	c := connect(t, addr)
+	addr := harness.Start(t, harness.MemDir(t), harness.LargeBatches).Endpoint
+	c := harness.Connect(t, addr)
 	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3},
 		[]byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
 	times := []int64{0, 1, 1_700_000_000_000, time.Now().UnixMilli(), time.Now().UnixMicro(), time.Now().UnixNano(), math.MaxInt64}
@@ -93,10 +94,10 @@ func TestCopy(t *testing.T) {
 		slices.SortStableFunc(got, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 		equal(t, topic, want, got)
 		// An independent client sees the same keys, values and headers.
-		other := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		other := harness.Client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.FetchMaxPartitionBytes(8<<20))
 		var seen []recordFields
-		for ctx := within(t, testTimeout); len(seen) < len(want); {
+		for ctx := harness.Context(t); len(seen) < len(want); {
 			fetches := other.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
 				t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,12 +17,12 @@ import (
 // deleteTopicAt sends a DeleteTopics request to one broker.
 func deleteTopicAt(t *testing.T, addr string, version int16, topic string) wire.ErrorCode {
 	t.Helper()
-	req := wire.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMs: int32(testTimeout.Milliseconds())}
+	req := wire.DeleteTopicsRequest{TopicNames: []string{topic}, TimeoutMs: int32(harness.Timeout.Milliseconds())}
 	if version >= 6 {
 		req.TopicNames, req.Topics = nil, []wire.DeleteTopicsRequestTopic{{Name: &topic}}
 	}
 	var resp wire.DeleteTopicsResponse
-	if dial(t, addr).call(version, &req, &resp); len(resp.Topics) != 1 || deref(resp.Topics[0].Name) != topic {
+	if harness.Dial(t, addr).Call(version, &req, &resp); len(resp.Topics) != 1 || deref(resp.Topics[0].Name) != topic {
 		t.Fatalf("version %d: %+v", version, resp)
 	}
 	return resp.Topics[0].ErrorCode
@@ -30,29 +31,29 @@ func deleteTopicAt(t *testing.T, addr string, version int16, topic string) wire.
 // delete.topic.enable=false stops super users and the console too, until a dynamic value overrides it.
 func TestDeletionGuard(t *testing.T) {
 	t.Parallel()
-	b := startWeb(t, "delete.topic.enable=false")
-	id := b.topic("orders", "kept")
+	b := harness.StartWeb(t, "delete.topic.enable=false")
+	id := b.SeedTopic("orders", "kept")
 	for version := int16(1); version <= 6; version++ {
 		want := wire.CodeTopicDeletionDisabled
 		if version < 3 {
 			want = wire.CodeInvalidRequest
 		}
-		if got := deleteTopicAt(t, b.addr, version, "orders"); got != want {
+		if got := deleteTopicAt(t, b.Endpoint, version, "orders"); got != want {
 			t.Errorf("version %d: %v, want %v", version, got, want)
 		}
 	}
-	if err := b.root.DeleteTopicByID(t.Context(), id); !errors.Is(err, kerr.TopicDeletionDisabled) {
+	if err := b.Root.DeleteTopicByID(t.Context(), id); !errors.Is(err, kerr.TopicDeletionDisabled) {
 		t.Errorf("by ID: %v", err)
 	}
-	b.visitor().post(formURL("delete-topic", "topic", "orders", "id", id), "confirm", "orders").
-		want(http.StatusBadRequest, "delete.topic.enable=true")
-	b.visitor().get("/console/topics/orders").want(http.StatusOK, "kept")
+	b.Visitor().Post(harness.FormURL("delete-topic", "topic", "orders", "id", id), "confirm", "orders").
+		Want(http.StatusBadRequest, "delete.topic.enable=true")
+	b.Visitor().Get("/console/topics/orders").Want(http.StatusOK, "kept")
 
-	if _, err := b.root.AlterSettings(t.Context(), admin.Resource{},
+	if _, err := b.Root.AlterSettings(t.Context(), admin.Resource{},
 		map[string]string{"delete.topic.enable": "true"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
-	if got := deleteTopicAt(t, b.addr, 6, "orders"); got != wire.CodeNone {
+	if got := deleteTopicAt(t, b.Endpoint, 6, "orders"); got != wire.CodeNone {
 		t.Errorf("after enabling it: %v", got)
 	}
 }
@@ -60,10 +61,10 @@ func TestDeletionGuard(t *testing.T) {
 // The setting of the receiving broker protects a topic, and so does that of the controller.
 func TestDeletionGuardInCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	cl, root := c.client(), connect(t, c.brokers[0].addr)
-	createReplicated(t, kadm.NewClient(cl), 1, "orders")
-	controller := awaitController(t, cl)
+	c := harness.StartCluster(t)
+	cl, root := c.Client(), harness.Connect(t, c.Brokers[0].Endpoint)
+	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "orders")
+	controller := harness.AwaitController(t, cl)
 	receiver := controller%3 + 1
 	for _, guarded := range []int32{receiver, controller} {
 		on := admin.Resource{Broker: fmt.Sprint(guarded)}
@@ -77,8 +78,8 @@ func TestDeletionGuardInCluster(t *testing.T) {
 			})
 		}
 		set("false")
-		got := deleteTopicAt(t, c.brokers[receiver-1].addr, 6, "orders")
-		if got != wire.CodeTopicDeletionDisabled && awaitController(t, cl) == controller {
+		got := deleteTopicAt(t, c.Brokers[receiver-1].Endpoint, 6, "orders")
+		if got != wire.CodeTopicDeletionDisabled && harness.AwaitController(t, cl) == controller {
 			t.Errorf("broker %d of controller %d, with the guard on broker %d: %v", receiver, controller, guarded, got)
 		}
 		set("true")

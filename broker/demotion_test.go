@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,7 +14,7 @@ import (
 
 // roles counts the partitions of the topic "orders" that a broker leads, and those in whose ISR it is.
 func roles(t *testing.T, adm *kadm.Client, id int32) (leads, inSync int) {
-	m, err := adm.Metadata(within(t, testTimeout), "orders")
+	m, err := adm.Metadata(harness.Context(t), "orders")
 	if err != nil || len(m.Topics["orders"].Partitions) == 0 {
 		return -1, -1
 	}
@@ -32,15 +33,15 @@ func roles(t *testing.T, adm *kadm.Client, id int32) (leads, inSync int) {
 // fails, and no record is lost.
 func TestDemoteAndPromote(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "leader.imbalance.check.interval.seconds=1", "min.insync.replicas=2", anyHTTP)
-	ctx := within(t, 2*testTimeout)
-	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := harness.StartCluster(t, "leader.imbalance.check.interval.seconds=1", "min.insync.replicas=2", harness.AnyHTTP)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 3, "orders")
-	awaitFullISR(t, adm, "orders")
-	id, written := awaitController(t, cl), int64(0)
+	harness.CreateReplicated(t, adm, 3, "orders")
+	harness.AwaitFullISR(t, adm, "orders")
+	id, written := harness.AwaitController(t, cl), int64(0)
 	other := id%3 + 1
-	operator := connect(t, c.brokers[other%3].addr)
+	operator := harness.Connect(t, c.Brokers[other%3].Endpoint)
 	await := func(what string, done func(leads, inSync int) bool) {
 		t.Helper()
 		testenv.Eventually(t, what, func() bool { return done(roles(t, adm, id)) })
@@ -55,8 +56,8 @@ func TestDemoteAndPromote(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("the broker is spared", spared)
-	testenv.Eventually(t, "another broker is the controller", func() bool { return awaitController(t, cl) != id })
-	createReplicated(t, adm, 1, "needs-all-brokers")
+	testenv.Eventually(t, "another broker is the controller", func() bool { return harness.AwaitController(t, cl) != id })
+	harness.CreateReplicated(t, adm, 1, "needs-all-brokers")
 	testenv.Eventually(t, "the overview names the demotion, and can-stop counts on the broker", func() bool {
 		o, err := operator.Overview(ctx)
 		remarks, unsafe := strings.Join(o.Remarks, "\n"), operator.CanStop(ctx, other, admin.StopOptions{})
@@ -64,18 +65,18 @@ func TestDemoteAndPromote(t *testing.T) {
 			unsafe == nil
 	})
 
-	c.brokers[id-1].stop()
+	c.Brokers[id-1].Stop()
 	await("the broker is down", spared)
-	c.start(int(id - 1))
+	c.Start(int(id - 1))
 	testenv.Eventually(t, "the restarted broker is ready and demoted", func() bool {
-		code, body := get(t, c.brokers[id-1].HTTPAddr(), "/readyz")
-		_, metrics := get(t, c.brokers[id-1].HTTPAddr(), "/metrics")
+		code, body := harness.HTTPGet(t, c.Brokers[id-1].HTTPAddr(), "/readyz")
+		_, metrics := harness.HTTPGet(t, c.Brokers[id-1].HTTPAddr(), "/metrics")
 		return code == 200 && strings.Contains(body, `"demoted"`) && strings.Contains(metrics, "\nstreambus_demoted 1")
 	})
 
-	c.brokers[other-1].stop()
+	c.Brokers[other-1].Stop()
 	await("the broker stands in", func(leads, inSync int) bool { return leads == 0 && inSync == 3 })
-	c.start(int(other - 1))
+	c.Start(int(other - 1))
 	await("the broker is spared again", spared)
 
 	if _, err := operator.Promote(ctx, id); err != nil {
@@ -94,17 +95,17 @@ func TestDemoteAndPromote(t *testing.T) {
 // and promotes it when the disk has recovered.
 func TestSlowDiskIsDemoted(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, memDir, "leader.imbalance.check.interval.seconds=1", "broker.session.timeout.ms=1000")
-	disks := make([]*faultInjector, 3)
+	c := harness.NewCluster(t, harness.MemDir, "leader.imbalance.check.interval.seconds=1", "broker.session.timeout.ms=1000")
+	disks := make([]*harness.FaultInjector, 3)
 	for i := range disks {
-		disks[i], c.failpoints[i] = failpoints(t, healthy)
+		disks[i], c.Failpoints[i] = harness.NewFailpoints(t, harness.NoFault)
 	}
-	c.startAll()
-	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c.StartAll()
+	cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 3, "orders")
-	awaitFullISR(t, adm, "orders")
-	id := awaitController(t, cl)%3 + 1
+	harness.CreateReplicated(t, adm, 3, "orders")
+	harness.AwaitFullISR(t, adm, "orders")
+	id := harness.AwaitController(t, cl)%3 + 1
 	underLoad := func(what string, done func(leads, inSync int) bool) {
 		t.Helper()
 		testenv.Eventually(t, what, func() bool {
@@ -112,16 +113,16 @@ func TestSlowDiskIsDemoted(t *testing.T) {
 			return done(roles(t, adm, id))
 		})
 	}
-	disks[id-1].send("delay=150ms full=false skew=0s")
+	disks[id-1].Send("delay=150ms full=false skew=0s")
 	underLoad("the slow broker is demoted", func(leads, inSync int) bool {
-		return leads == 0 && inSync == 0 && slices.ContainsFunc(c.brokers, func(b *inProcess) bool {
-			return strings.Contains(b.logs.String(), "demoted broker: its disk is slow") &&
-				strings.Contains(b.logs.String(), "broker demoted by the autopilot")
+		return leads == 0 && inSync == 0 && slices.ContainsFunc(c.Brokers, func(b *harness.Broker) bool {
+			return strings.Contains(b.Logs.String(), "demoted broker: its disk is slow") &&
+				strings.Contains(b.Logs.String(), "broker demoted by the autopilot")
 		})
 	})
 	if !testenv.Nightly() { // the promotion takes 20 session timeouts
 		return
 	}
-	disks[id-1].send(healthy)
+	disks[id-1].Send(harness.NoFault)
 	underLoad("the broker leads again", func(leads, inSync int) bool { return leads > 0 && inSync == 3 })
 }

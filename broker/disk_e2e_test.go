@@ -3,49 +3,28 @@
 package broker_test
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
 
-// startClusterOnDisk starts a cluster in this process on the real file system.
-func startClusterOnDisk(t *testing.T, set ...string) *testCluster {
-	t.Helper()
-	return newCluster(t, (*testing.T).TempDir, set...).startAll()
-}
-
-// tmpfs mounts a small file system.
-func tmpfs(t *testing.T, sizeBytes int) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", sizeBytes)); err != nil {
-		t.Skipf("cannot mount a small file system to fill: %v (run as root)", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	})
-	return dir
-}
-
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	dir := tmpfs(t, 32<<20)
-	b := start(t, filepath.Join(dir, "data"), "log.reserve.bytes=2097152")
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	dir := harness.MountTmpfs(t, 32<<20)
+	b := harness.Start(t, filepath.Join(dir, "data"), "log.reserve.bytes=2097152")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	produce := func() wire.ProduceResponsePartition {
 		t.Helper()
 		var resp wire.ProduceResponse
-		c.call(9, produceRequest("t", 0, built(-1, 0, 0, strings.Repeat("x", 500_000))), &resp)
+		c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, strings.Repeat("x", 500_000))), &resp)
 		return resp.Topics[0].Partitions[0]
 	}
 	if p := produce(); p.ErrorCode != wire.CodeNone {
@@ -53,13 +32,13 @@ func TestFullDisk(t *testing.T) {
 	}
 	ballast := filepath.Join(dir, "ballast")
 	fill(t, ballast, dir, 4<<20)
-	taken := c.fillsUp("t", produce, 100)
+	taken := fillsUp(c, "t", produce, 100)
 	var committed wire.OffsetCommitResponse
 	commit := new(wire.OffsetCommitRequest)
 	commit.Default()
 	commit.GroupID, commit.Topics = "g",
 		[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
-	if c.call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+	if c.Call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 		t.Errorf("offset commit failed despite the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
 	}
 	if err := os.Remove(ballast); err != nil {
@@ -90,22 +69,22 @@ func fill(t *testing.T, path, dir string, leave int64) {
 func TestDescribeLogDirs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	c := dial(t, b.addr)
-	c.create("t", 2)
-	if err := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(),
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
+	if err := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(),
 		&kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, 1000)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "counted", func() bool { // the size is updated just after the acknowledgement
 		var resp wire.DescribeLogDirsResponse
-		c.call(1, &wire.DescribeLogDirsRequest{}, &resp)
+		c.Call(1, &wire.DescribeLogDirsRequest{}, &resp)
 		return resp.Results[0].Topics[0].Partitions[1].PartitionSize > 0
 	})
 	type topic = wire.DescribeLogDirsRequestTopic
 	for v := int16(1); v <= 5; v++ {
 		var resp wire.DescribeLogDirsResponse
-		c.call(v, &wire.DescribeLogDirsRequest{}, &resp)
+		c.Call(v, &wire.DescribeLogDirsRequest{}, &resp)
 		if len(resp.Results) != 1 || len(resp.Results[0].Topics) != 1 || len(resp.Results[0].Topics[0].Partitions) != 2 {
 			t.Fatalf("version %d: %+v", v, resp)
 		}
@@ -117,12 +96,12 @@ func TestDescribeLogDirs(t *testing.T) {
 		if v < 4 && d.TotalBytes != -1 || v >= 4 && (d.TotalBytes <= 0 || d.UsableBytes <= 0 || d.UsableBytes > d.TotalBytes) {
 			t.Errorf("version %d: %d of %d bytes", v, d.UsableBytes, d.TotalBytes)
 		}
-		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{{Name: "t", Partitions: []int32{1, 1, 7}},
+		c.Call(v, &wire.DescribeLogDirsRequest{Topics: []topic{{Name: "t", Partitions: []int32{1, 1, 7}},
 			{Name: "none", Partitions: []int32{0}}}}, &resp)
 		if x := resp.Results[0].Topics; len(x) != 1 || len(x[0].Partitions) != 1 || x[0].Partitions[0].PartitionIndex != 1 {
 			t.Errorf("version %d: %+v", v, x)
 		}
-		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{}}, &resp)
+		c.Call(v, &wire.DescribeLogDirsRequest{Topics: []topic{}}, &resp)
 		if len(resp.Results) != 1 || len(resp.Results[0].Topics) != 0 {
 			t.Errorf("version %d: %+v", v, resp)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,17 +22,17 @@ func TestDiskStallFailsOver(t *testing.T) {
 	for name, controls := range map[string]bool{"a follower of the controller": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, memDir, "leader.imbalance.check.interval.seconds=1")
-			disks := make([]*faultInjector, 3)
+			c := harness.NewCluster(t, harness.MemDir, "leader.imbalance.check.interval.seconds=1")
+			disks := make([]*harness.FaultInjector, 3)
 			for i := range disks {
-				disks[i], c.failpoints[i] = failpoints(t, healthy)
+				disks[i], c.Failpoints[i] = harness.NewFailpoints(t, harness.NoFault)
 			}
-			c.startAll()
-			ctx := within(t, 2*testTimeout)
+			c.StartAll()
+			ctx := harness.Within(t, 2*harness.Timeout)
 			shortTimeout := kgo.RequestTimeoutOverhead(10 * time.Second) // to detect the stall
-			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), shortTimeout)
+			cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), shortTimeout)
 			adm := kadm.NewClient(cl)
-			createReplicated(t, adm, 3, "orders")
+			harness.CreateReplicated(t, adm, 3, "orders")
 			var i int
 			leads := func() (n int) {
 				m, err := adm.Metadata(ctx, "orders")
@@ -46,16 +47,16 @@ func TestDiskStallFailsOver(t *testing.T) {
 				return n
 			}
 			testenv.Eventually(t, "the broker leads a partition", func() bool {
-				awaitFullISR(t, adm, "orders")
-				if i = int(awaitController(t, cl)) - 1; !controls {
+				harness.AwaitFullISR(t, adm, "orders")
+				if i = int(harness.AwaitController(t, cl)) - 1; !controls {
 					i = (i + 1) % 3
 				}
 				return leads() > 0
 			})
 			disk := disks[i]
-			disk.recv()
-			disk.send("delay=10m full=false skew=0s")
-			disk.recv()
+			disk.Recv()
+			disk.Send("delay=10m full=false skew=0s")
+			disk.Recv()
 			created := make(chan error, 1)
 			if controls { // the broker starts applying this before it notices the stall
 				go func() {
@@ -78,7 +79,7 @@ func TestDiskStallFailsOver(t *testing.T) {
 				t.Fatal(err)
 			}
 			testenv.Eventually(t, "the overview through the stalled broker is current", func() bool {
-				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
+				o, err := harness.Connect(t, c.Brokers[i].Endpoint).Overview(ctx)
 				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is down", i+1))
 			})
 			// The broker's own metadata also waits for the disk. The controller tells it of the new leaders shortly
@@ -90,8 +91,8 @@ func TestDiskStallFailsOver(t *testing.T) {
 			if err := <-created; err != nil {
 				t.Errorf("CreateTopics gets no response: %v", err)
 			}
-			disk.send(healthy)
-			disk.recv()
+			disk.Send(harness.NoFault)
+			disk.Recv()
 			testenv.Eventually(t, "the broker leads again", func() bool { return leads() > 0 })
 		})
 	}
@@ -103,32 +104,32 @@ var stalledMetric = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds (
 // A standalone broker cannot fail over, so its log, /readyz and a metric explain why clients wait.
 func TestDiskStallOnStandaloneBroker(t *testing.T) {
 	t.Parallel()
-	disk, own := failpoints(t, healthy)
-	b := startWith(t, broker.Options{Failpoints: own}, memDir(t), anyHTTP)
-	disk.recv()
-	cl := b.client(kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
-	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
+	disk, own := harness.NewFailpoints(t, harness.NoFault)
+	b := harness.StartWith(t, broker.Options{Failpoints: own}, harness.MemDir(t), harness.AnyHTTP)
+	disk.Recv()
+	cl := b.Client(kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
+	if err := cl.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	disk.send("delay=10m full=false skew=0s")
-	disk.recv()
+	disk.Send("delay=10m full=false skew=0s")
+	disk.Recv()
 	written := make(chan error, 1)
-	cl.Produce(within(t, forever), kgo.StringRecord("y"), func(_ *kgo.Record, err error) { written <- err })
+	cl.Produce(harness.Within(t, harness.Forever), kgo.StringRecord("y"), func(_ *kgo.Record, err error) { written <- err })
 	testenv.Eventually(t, "the stall is reported", func() bool {
-		code, body := get(t, b.HTTPAddr(), "/readyz")
-		return code == 200 && strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is stalled")
+		code, body := harness.HTTPGet(t, b.HTTPAddr(), "/readyz")
+		return code == 200 && strings.Contains(body, "disk_hangs") && strings.Contains(b.Logs.String(), "disk is stalled")
 	})
-	if _, text := get(t, b.HTTPAddr(), "/metrics"); !stalledMetric.MatchString(text) {
+	if _, text := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); !stalledMetric.MatchString(text) {
 		t.Error("streambus_disk_unanswered_seconds does not show the stall")
 	}
-	disk.send(healthy)
-	disk.recv()
+	disk.Send(harness.NoFault)
+	disk.Recv()
 	if err := <-written; err != nil {
 		t.Error(err)
 	}
 	testenv.Eventually(t, "the recovery is reported", func() bool {
-		_, body := get(t, b.HTTPAddr(), "/readyz")
-		return !strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is responsive again")
+		_, body := harness.HTTPGet(t, b.HTTPAddr(), "/readyz")
+		return !strings.Contains(body, "disk_hangs") && strings.Contains(b.Logs.String(), "disk is responsive again")
 	})
 }
 

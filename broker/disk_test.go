@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -17,8 +18,8 @@ import (
 
 // fillsUp produces a bounded number of records to a topic with one record until the disk is full. It checks the error
 // and that reads still work, and returns the topic's record count.
-func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponsePartition, most int64) (taken int64) {
-	c.t.Helper()
+func fillsUp(c *harness.RawConn, topic string, produce func() wire.ProduceResponsePartition, most int64) (taken int64) {
+	c.T.Helper()
 	taken = 1
 	var refused wire.ProduceResponsePartition
 	for refused.ErrorCode == wire.CodeNone && taken < most {
@@ -28,12 +29,12 @@ func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponseParti
 	}
 	if refused.ErrorCode != wire.CodeKafkaStorageError || !refused.ErrorCode.Retriable() ||
 		refused.ErrorMessage == nil || !strings.Contains(*refused.ErrorMessage, "full") {
-		c.t.Fatalf("on the full disk: %v, %v; want a retriable error that says so", refused.ErrorCode, refused.ErrorMessage)
+		c.T.Fatalf("on the full disk: %v, %v; want a retriable error that says so", refused.ErrorCode, refused.ErrorMessage)
 	}
 	var fetched wire.FetchResponse
-	if c.call(11, fetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken ||
+	if c.Call(11, harness.FetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken ||
 		len(fetched.Topics[0].Partitions[0].Records) == 0 {
-		c.t.Errorf("reads fail: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
+		c.T.Errorf("reads fail: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
 	}
 	return taken
 }
@@ -43,7 +44,7 @@ func breakable(inner disk.FS) (fs disk.FS, broken *atomic.Bool) {
 	broken = new(atomic.Bool)
 	return disk.Inject(inner, func(op disk.Op, _ string) error {
 		if op == "sync" && broken.Load() {
-			return errExpected
+			return harness.ErrInjected
 		}
 		return nil
 	}), broken
@@ -51,36 +52,37 @@ func breakable(inner disk.FS) (fs disk.FS, broken *atomic.Bool) {
 
 func TestFailedDisk(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	fs, broken := breakable(diskOf(dir))
-	b := startWith(t, broker.Options{FS: fs}, dir)
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	dir := harness.MemDir(t)
+	fs, broken := breakable(harness.DiskOf(dir))
+	b := harness.StartWith(t, broker.Options{FS: fs}, dir)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	var resp wire.ProduceResponse
-	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "kept")), &resp)
-	waiting := dial(t, b.addr)
-	poll := waiting.send(11, fetchRequest("t", 0, 1))
+	c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "kept")), &resp)
+	waiting := harness.Dial(t, b.Endpoint)
+	poll := waiting.Send(11, harness.FetchRequest("t", 0, 1))
 	broken.Store(true)
-	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "lost")), &resp)
+	c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "lost")), &resp)
 	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError || p.BaseOffset != -1 {
 		t.Errorf("the request in flight when the disk failed: %+v", p)
 	}
 	broken.Store(false) // fsync succeeds again, as on Linux; the broker must not trust that
-	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "lost")), &resp)
+	c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "lost")), &resp)
 	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("after the disk failed: %+v", p)
 	}
 	var fetched wire.FetchResponse
-	if waiting.recv(11, poll, &fetched); fetched.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
+	if waiting.Recv(11, poll, &fetched); fetched.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("the long poll: %+v", fetched.Topics[0].Partitions[0])
 	}
-	if err := b.Run(within(t, testTimeout)); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, errExpected) {
+	if err := b.Run(harness.Context(t)); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, harness.ErrInjected) {
 		t.Errorf("Run = %v, want ErrFailed and its cause", err)
 	}
-	b.stop()
+	b.Stop()
 
-	b = start(t, dir)
-	if dial(t, b.addr).call(11, fetchRequest("t", 0, 0), &fetched); !bytes.Contains(fetched.Topics[0].Partitions[0].Records, []byte("kept")) {
+	b = harness.Start(t, dir)
+	if harness.Dial(t, b.Endpoint).Call(11, harness.FetchRequest("t", 0, 0),
+		&fetched); !bytes.Contains(fetched.Topics[0].Partitions[0].Records, []byte("kept")) {
 		t.Error("the record acknowledged before is gone")
 	}
 }
@@ -88,49 +90,49 @@ func TestFailedDisk(t *testing.T) {
 // A corrupt partition is offline; the others are served.
 func TestCorruptPartitionIsOffline(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	var resp wire.ProduceResponse
 	for i := range int32(2) {
-		c.call(9, produceRequest("t", i, built(-1, 0, 0, "value")), &resp)
+		c.Call(9, harness.ProduceRequest("t", i, harness.Batch(-1, 0, 0, "value")), &resp)
 	}
-	b.stop()
-	flip(t, diskOf(dir), filepath.Join(dir, "t-0", fmt.Sprintf("%020d.log", 0)), 9)
-	b = start(t, dir)
-	c = dial(t, b.addr)
+	b.Stop()
+	harness.FlipBit(t, harness.DiskOf(dir), filepath.Join(dir, "t-0", fmt.Sprintf("%020d.log", 0)), 9)
+	b = harness.Start(t, dir)
+	c = harness.Dial(t, b.Endpoint)
 	var m wire.MetadataResponse
-	c.call(9, &wire.MetadataRequest{}, &m)
+	c.Call(9, &wire.MetadataRequest{}, &m)
 	p := m.Topics[0].Partitions
 	if p[0].LeaderID != -1 || p[0].ErrorCode != wire.CodeLeaderNotAvailable || len(p[0].OfflineReplicas) != 1 || p[1].LeaderID != 1 {
 		t.Errorf("%+v", p)
 	}
-	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "value")), &resp)
+	c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "value")), &resp)
 	if e := resp.Topics[0].Partitions[0].ErrorCode; e != wire.CodeKafkaStorageError {
 		t.Errorf("produce to the corrupt partition: %v", e)
 	}
 	var fetched wire.FetchResponse
-	c.call(11, fetchRequest("t", 1, 0), &fetched)
+	c.Call(11, harness.FetchRequest("t", 1, 0), &fetched)
 	if len(fetched.Topics[0].Partitions[0].Records) == 0 {
 		t.Errorf("the other partition: %+v", fetched)
 	}
 	for kind, want := range map[int8]wire.ErrorCode{wire.ElectionPreferred: wire.CodePreferredLeaderNotAvailable,
 		wire.ElectionUnclean: wire.CodeEligibleLeadersNotAvailable} {
 		var elected wire.ElectLeadersResponse
-		c.call(2, &wire.ElectLeadersRequest{ElectionType: kind}, &elected)
+		c.Call(2, &wire.ElectLeadersRequest{ElectionType: kind}, &elected)
 		if len(elected.Topics) != 1 || len(elected.Topics[0].Partitions) != 1 || elected.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("election %d: %+v, want %v for partition 0 only", kind, elected, want)
 		}
 	}
 	var trimmed wire.DeleteRecordsResponse
-	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t",
+	c.Call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t",
 		Partitions: []wire.DeleteRecordsRequestPartition{{Offset: -1}}}}}, &trimmed)
 	if p := trimmed.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError || p.LowWatermark != -1 {
 		t.Errorf("delete records of the corrupt partition: %+v", p)
 	}
 	var pages wire.DescribeTopicPartitionsResponse
-	c.call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10}, &pages)
+	c.Call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10}, &pages)
 	if p := pages.Topics[0].Partitions[0]; p.LeaderID != -1 || p.ErrorCode != wire.CodeLeaderNotAvailable || len(p.OfflineReplicas) != 1 {
 		t.Errorf("%+v", p)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
@@ -130,20 +131,20 @@ func TestLongestDurations(t *testing.T) {
 }
 
 // awaitChecks returns when retention and compaction have run a few times.
-func awaitChecks(b *inProcess) {
-	b.t.Helper()
-	b.topic("clock", "retention.ms=1", "local.retention.ms=1")
-	raw := dial(b.t, b.addr)
+func awaitChecks(b *harness.Broker) {
+	b.T.Helper()
+	b.CreateTopic("clock", "retention.ms=1", "local.retention.ms=1")
+	raw := harness.Dial(b.T, b.Endpoint)
 	for end := range int64(5) {
-		raw.produceOnes("clock", 1)
-		raw.awaitOffset("clock", 0, earliestOffset, end+1)
+		produceOnes(raw, "clock", 1)
+		raw.AwaitOffset("clock", 0, harness.EarliestOffset, end+1)
 	}
 }
 
 // Each setting is at its maximum in two topics, once by inheritance, while all others are as short as can be. The topics
 // get two versions of a key, a tombstone and then one more record, all decades old.
 func longestLogDurations(t *testing.T, set []string) {
-	b := startTiered(t, memDir(t), faultyDir(t), set...)
+	b := harness.StartTiered(t, harness.MemDir(t), harness.FaultyDir(t), set...)
 	shortest := map[string]string{"retention.ms": "1", "local.retention.ms": "1", "segment.ms": "1", "segment.jitter.ms": "0",
 		"min.compaction.lag.ms": "0", "max.compaction.lag.ms": "1", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"}
 	const compact, never = "cleanup.policy=compact", "=9223372036854775807"
@@ -170,8 +171,8 @@ func longestLogDurations(t *testing.T, set []string) {
 		for key, value := range settings {
 			list = append(list, key+"="+value)
 		}
-		b.topic("inherited."+name, list...)
-		b.topic("own."+name, append(list, atLongest(name)...)...)
+		b.CreateTopic("inherited."+name, list...)
+		b.CreateTopic("own."+name, append(list, atLongest(name)...)...)
 		want["inherited."+name], want["own."+name] = c.offsets, c.offsets
 	}
 	produce := func(key string, value []byte) {
@@ -183,14 +184,14 @@ func longestLogDurations(t *testing.T, set []string) {
 			}
 			records = append(records, r)
 		}
-		if err := b.cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		if err := b.Producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	local := func(topic string) (offsets string) {
-		for at := b.raw.offsetAt(topic, 0, earliestLocal); at < b.end(topic); {
+		for at := b.Raw.OffsetAt(topic, 0, harness.EarliestLocal); at < b.EndOffset(topic); {
 			var resp wire.FetchResponse
-			b.raw.call(12, fetchRequest(topic, 0, at), &resp)
+			b.Raw.Call(12, harness.FetchRequest(topic, 0, at), &resp)
 			p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: at},
 				&kmsg.FetchResponseTopicPartition{RecordBatches: resp.Topics[0].Partitions[0].Records}, kgo.DefaultDecompressor(), nil)
 			for _, r := range p.Records {
@@ -205,20 +206,21 @@ func longestLogDurations(t *testing.T, set []string) {
 	produce("b", nil)
 	for topic, offsets := range want {
 		testenv.Eventually(t, topic+" is compacted and uploaded", func() bool {
-			return offsets[0] == '0' || local(topic) == "12" && b.raw.offsetAt(topic, 0, latestTiered) == 2
+			return offsets[0] == '0' || local(topic) == "12" && b.Raw.OffsetAt(topic, 0, harness.LatestTiered) == 2
 		})
 	}
-	awaitChecks(b.inProcess)
+	awaitChecks(b.Broker)
 	produce("c", []byte("last"))
 	for topic, offsets := range want {
 		testenv.Eventually(t, topic+" has offsets "+offsets, func() bool { return local(topic) == offsets })
 	}
 
-	b.topic("remote", "local.retention.ms=1", "retention.ms=-1")
-	produceNumbered(t, b.cl, "remote", 0, 0, 3)
-	b.raw.awaitOffset("remote", 0, earliestLocal, 3)
+	b.CreateTopic("remote", "local.retention.ms=1", "retention.ms=-1")
+	harness.ProduceNumbered(t, b.Producer, "remote", 0, 0, 3)
+	b.Raw.AwaitOffset("remote", 0, harness.EarliestLocal, 3)
 	var found wire.ListOffsetsResponse // version 9 has no timeout of its own
-	if b.raw.call(9, listRequest("remote", 0, tierEpoch.UnixMilli()+1), &found); found.Topics[0].Partitions[0].Offset != 1 {
+	if b.Raw.Call(9, harness.ListOffsetsRequest("remote", 0, harness.FirstTimestamp.UnixMilli()+1),
+		&found); found.Topics[0].Partitions[0].Offset != 1 {
 		t.Errorf("a lookup in the bucket: %+v", found)
 	}
 	for topic, offsets := range want {
@@ -241,14 +243,14 @@ func longestUnits(t *testing.T, set []string) {
 // A backup outlives two of a broker that keeps none but the newest.
 func longestBackupRetention(t *testing.T, set []string) {
 	const often = "remote.backup.interval.ms=10"
-	keeps := startTiered(t, memDir(t), faultyDir(t), append(set, often)...)
-	expires := startTiered(t, memDir(t), faultyDir(t), "remote.backup.retention.ms=1", often)
-	supersede := func(b *tieredBroker, topic string) (exists func() bool) {
-		b.remoteTopic(topic, 1)
-		old := awaitBackup(t, b.store, map[string]int64{topic: 1})
-		produceNumbered(t, b.cl, topic, 0, 1, 2)
-		awaitBackup(t, b.store, map[string]int64{topic: 2})
-		return func() bool { _, err := backup.Read(t.Context(), b.store, old.ID); return err == nil }
+	keeps := harness.StartTiered(t, harness.MemDir(t), harness.FaultyDir(t), append(set, often)...)
+	expires := harness.StartTiered(t, harness.MemDir(t), harness.FaultyDir(t), "remote.backup.retention.ms=1", often)
+	supersede := func(b *harness.TieredBroker, topic string) (exists func() bool) {
+		b.RemoteTopic(topic, 1)
+		old := harness.AwaitBackup(t, b.Store, map[string]int64{topic: 1})
+		harness.ProduceNumbered(t, b.Producer, topic, 0, 1, 2)
+		harness.AwaitBackup(t, b.Store, map[string]int64{topic: 2})
+		return func() bool { _, err := backup.Read(t.Context(), b.Store, old.ID); return err == nil }
 	}
 	kept := supersede(keeps, "t")
 	for _, topic := range []string{"first", "second"} {
@@ -262,33 +264,34 @@ func longestBackupRetention(t *testing.T, set []string) {
 
 // Everything expires at once, but nothing checks.
 func longestIntervals(t *testing.T, set []string) {
-	b := startTiered(t, memDir(t), faultyDir(t), append(set, "transactional.id.expiration.ms=1")...)
-	b.topic("local", "remote.storage.enable=false", "retention.ms=1")
-	b.raw.produceOnes("local", 1)
-	checkNothingExpires(b.inProcess, 1, func() { awaitChecks(start(t, memDir(t), "log.retention.check.interval.ms=10")) })
-	if start, tiered := b.raw.offsetAt("local", 0, earliestOffset), b.raw.offsetAt("t", 0, latestTiered); start != 0 || tiered > 0 {
+	b := harness.StartTiered(t, harness.MemDir(t), harness.FaultyDir(t), append(set, "transactional.id.expiration.ms=1")...)
+	b.CreateTopic("local", "remote.storage.enable=false", "retention.ms=1")
+	produceOnes(b.Raw, "local", 1)
+	checkNothingExpires(b.Broker, 1, func() { awaitChecks(harness.Start(t, harness.MemDir(t), "log.retention.check.interval.ms=10")) })
+	if start, tiered := b.Raw.OffsetAt("local", 0, harness.EarliestOffset),
+		b.Raw.OffsetAt("t", 0, harness.LatestTiered); start != 0 || tiered > 0 {
 		t.Errorf("one log starts at %d, and offset %d of the other is uploaded", start, tiered)
 	}
 }
 
 // Everything is checked all the time, but nothing expires.
 func longestExpiry(t *testing.T, set []string) {
-	b := start(t, memDir(t), append(set, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10",
+	b := harness.Start(t, harness.MemDir(t), append(set, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=10", "transaction.remove.expired.transaction.cleanup.interval.ms=10")...)
 	checkNothingExpires(b, longest("transaction.max.timeout.ms"), func() { awaitChecks(b) })
 }
 
 // checkNothingExpires requires that a committed offset, an idle producer, an idle transactional ID and an open transaction
 // outlast a wait.
-func checkNothingExpires(b *inProcess, timeoutMs int64, wait func()) {
-	t, adm := b.t, b.admin()
-	ctx := within(t, testTimeout)
-	b.topic("t")
+func checkNothingExpires(b *harness.Broker, timeoutMs int64, wait func()) {
+	t, adm := b.T, b.Admin()
+	ctx := harness.Context(t)
+	b.CreateTopic("t")
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 1, -1)
-	open := b.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(time.Duration(timeoutMs)*time.Millisecond))
-	_, _, err := b.client(kgo.TransactionalID("idle")).ProducerID(ctx)
-	if err := cmp.Or(err, b.client().ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), adm.CommitAllOffsets(ctx, "g", offsets),
+	open := b.Client(kgo.TransactionalID("open"), kgo.TransactionTimeout(time.Duration(timeoutMs)*time.Millisecond))
+	_, _, err := b.Client(kgo.TransactionalID("idle")).ProducerID(ctx)
+	if err := cmp.Or(err, b.Client().ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), adm.CommitAllOffsets(ctx, "g", offsets),
 		open.BeginTransaction(), open.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
@@ -303,18 +306,18 @@ func checkNothingExpires(b *inProcess, timeoutMs int64, wait func()) {
 }
 
 func longestGroupDurations(t *testing.T, set []string) {
-	b := start(t, memDir(t), append(set, "log.retention.check.interval.ms=10")...)
-	b.topic("t")
-	configureShareGroup(t, b.client(), "own", atLongest("consumer.heartbeat.interval.ms", "consumer.session.timeout.ms")...)
-	if _, err := b.admin().FetchOffsets(t.Context(), "own"); err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // loads the coordinators
+	b := harness.Start(t, harness.MemDir(t), append(set, "log.retention.check.interval.ms=10")...)
+	b.CreateTopic("t")
+	harness.ConfigureShareGroup(t, b.Client(), "own", atLongest("consumer.heartbeat.interval.ms", "consumer.session.timeout.ms")...)
+	if _, err := b.Admin().FetchOffsets(t.Context(), "own"); err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // loads the coordinators
 		t.Fatal(err)
 	}
-	raw, epochs := dial(t, b.addr), map[string]int32{}
+	raw, epochs := harness.Dial(t, b.Endpoint), map[string]int32{}
 	heartbeat := func() {
 		for _, group := range []string{"own", "inherited"} {
-			req, resp := joinRequest(group, "member", "t"), wire.ConsumerGroupHeartbeatResponse{}
+			req, resp := harness.ConsumerJoinRequest(group, "member", "t"), wire.ConsumerGroupHeartbeatResponse{}
 			req.MemberEpoch = epochs[group]
-			if raw.call(1, req, &resp); resp.ErrorCode != 0 || int64(resp.HeartbeatIntervalMs) != longest("consumer.heartbeat.interval.ms") {
+			if raw.Call(1, req, &resp); resp.ErrorCode != 0 || int64(resp.HeartbeatIntervalMs) != longest("consumer.heartbeat.interval.ms") {
 				t.Fatalf("group %s: %+v", group, resp)
 			}
 			epochs[group] = resp.MemberEpoch
@@ -324,13 +327,13 @@ func longestGroupDurations(t *testing.T, set []string) {
 	join := &wire.JoinGroupRequest{GroupID: "classic", SessionTimeoutMs: math.MaxInt32 - 1, RebalanceTimeoutMs: math.MaxInt32,
 		ProtocolType: "p", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}}
 	var joined wire.JoinGroupResponse
-	if raw.call(3, join, &joined); joined.ErrorCode != wire.CodeInvalidSessionTimeout {
+	if raw.Call(3, join, &joined); joined.ErrorCode != wire.CodeInvalidSessionTimeout {
 		t.Errorf("a session below the minimum: %+v", joined)
 	}
 	join.SessionTimeoutMs++
-	dial(t, b.addr).send(3, join)
+	harness.Dial(t, b.Endpoint).Send(3, join)
 	delayed := func() bool {
-		groups, err := b.admin().DescribeGroups(t.Context(), "classic")
+		groups, err := b.Admin().DescribeGroups(t.Context(), "classic")
 		return err == nil && groups["classic"].State == "PreparingRebalance" && len(groups["classic"].Members) == 1
 	}
 	testenv.Eventually(t, "the first rebalance is delayed", delayed)
@@ -341,82 +344,84 @@ func longestGroupDurations(t *testing.T, set []string) {
 }
 
 func longestShareDurations(t *testing.T, set []string) {
-	b := start(t, testenv.MemDir(t), append(set, "log.retention.check.interval.ms=10", "offsets.topic.num.partitions=1")...)
+	b := harness.Start(t, testenv.MemDir(t), append(set, "log.retention.check.interval.ms=10", "offsets.topic.num.partitions=1")...)
 	lockMs := longest("group.share.max.record.lock.duration.ms") // it bounds the group's
-	configureShareGroup(t, b.client(), "released", append(atLongest("share.heartbeat.interval.ms", "share.session.timeout.ms",
+	harness.ConfigureShareGroup(t, b.Client(), "released", append(atLongest("share.heartbeat.interval.ms", "share.session.timeout.ms",
 		"share.redelivery.backoff.ms", "share.redelivery.backoff.max.ms"), fmt.Sprint("share.record.lock.duration.ms=", lockMs))...)
-	configureShareGroup(t, b.client(), "delayed", atLongest("share.delivery.delay.ms")...)
-	locked, released, delayed := joinShareGroup(b, "locked", "x"), joinShareGroup(b, "released", "x"), joinShareGroup(b, "delayed", "x")
-	for _, m := range []*rawShareMember{locked, released} {
-		if resp := m.fetch(1, "- - - [{0 0 1}]"); int64(resp.AcquisitionLockTimeoutMs) != lockMs {
-			t.Errorf("group %s has locks of %d ms", m.group, resp.AcquisitionLockTimeoutMs)
+	harness.ConfigureShareGroup(t, b.Client(), "delayed", atLongest("share.delivery.delay.ms")...)
+	locked, released, delayed := harness.JoinShareGroup(b, "locked", "x"), harness.JoinShareGroup(b, "released", "x"),
+		harness.JoinShareGroup(b, "delayed", "x")
+	for _, m := range []*harness.RawShareMember{locked, released} {
+		if resp := m.Fetch(1, "- - - [{0 0 1}]"); int64(resp.AcquisitionLockTimeoutMs) != lockMs {
+			t.Errorf("group %s has locks of %d ms", m.Group, resp.AcquisitionLockTimeoutMs)
 		}
 	}
-	released.fetch(0, "- - - []", verdict(0, wire.AcknowledgeRelease))
-	delayed.fetch(0, "- - - []")
+	released.Fetch(0, "- - - []", harness.Acknowledgement(0, wire.AcknowledgeRelease))
+	delayed.Fetch(0, "- - - []")
 	awaitChecks(b)
-	for _, m := range []*rawShareMember{locked, released, delayed} {
-		req, resp := m.request(1), wire.ShareFetchResponse{}
+	for _, m := range []*harness.RawShareMember{locked, released, delayed} {
+		req, resp := m.NextRequest(1), wire.ShareFetchResponse{}
 		req.MaxWaitMs = 50
-		if m.call(2, req, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0 {
-			t.Errorf("group %s: %+v", m.group, resp)
+		if m.Call(2, req, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0 {
+			t.Errorf("group %s: %+v", m.Group, resp)
 		}
-		beat, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: m.group, MemberID: "b", SubscribedTopicNames: []string{m.group}}).
-			RequestWith(t.Context(), b.client())
-		groups, describeErr := b.admin().DescribeShareGroups(t.Context(), m.group)
-		if err != nil || int64(beat.HeartbeatIntervalMillis) != longest("share.heartbeat.interval.ms") || len(groups[m.group].Members) != 2 {
-			t.Errorf("group %s: %+v, %+v: %v", m.group, beat, groups, cmp.Or(err, describeErr))
+		beat, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: m.Group, MemberID: "b", SubscribedTopicNames: []string{m.Group}}).
+			RequestWith(t.Context(), b.Client())
+		groups, describeErr := b.Admin().DescribeShareGroups(t.Context(), m.Group)
+		if err != nil || int64(beat.HeartbeatIntervalMillis) != longest("share.heartbeat.interval.ms") || len(groups[m.Group].Members) != 2 {
+			t.Errorf("group %s: %+v, %+v: %v", m.Group, beat, groups, cmp.Or(err, describeErr))
 		}
 	}
 }
 
 // An idle, authenticated connection stays usable, and a client within its quota is not throttled.
 func longestConnectionDurations(t *testing.T, set []string) {
-	b := startSASL(t, memDir(t), append(set, "log.retention.check.interval.ms=10", "quota.window.num=1000")...)
-	b.user("alice", "wonder")
-	c := dial(t, b.saslAddr)
-	c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
+	b := harness.StartSASL(t, harness.MemDir(t), append(set, "log.retention.check.interval.ms=10", "quota.window.num=1000")...)
+	b.CreateUser("alice", "wonder")
+	c := harness.Dial(t, b.SASLEndpoint)
+	c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
 	var session wire.SASLAuthenticateResponse
-	c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")}, &session)
+	c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")}, &session)
 	if session.ErrorCode != 0 || session.SessionLifetimeMs != config.Forever.Milliseconds() {
 		t.Errorf("%+v", session)
 	}
 	quota := kadm.AlterClientQuotaEntry{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}},
 		Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}, {Key: "controller_mutation_rate", Value: 1}}}
-	if done, err := b.admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota}); err != nil || done[0].Err != nil {
+	if done, err := b.Admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota}); err != nil || done[0].Err != nil {
 		t.Fatal(done, err)
 	}
-	awaitChecks(b.inProcess)
+	awaitChecks(b.Broker)
 	var produced wire.ProduceResponse
-	if dial(t, b.addr).call(9, produceRequest("clock", 0, built(-1, 0, 0, "v")), &produced); produced.ThrottleTimeMs != 0 {
+	if harness.Dial(t, b.Endpoint).Call(9, harness.ProduceRequest("clock", 0, harness.Batch(-1, 0, 0, "v")),
+		&produced); produced.ThrottleTimeMs != 0 {
 		t.Errorf("throttled for %d ms", produced.ThrottleTimeMs)
 	}
-	c.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
+	c.Call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
 }
 
 // Replication works, and no replica is fenced or leaves the ISR.
 func longestClusterDurations(t *testing.T, set []string) {
-	c := startCluster(t, append(set, "controlled.shutdown.enable=false")...)
-	cl := c.client()
+	c := harness.StartCluster(t, append(set, "controlled.shutdown.enable=false")...)
+	cl := c.Client()
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "t")
+	harness.CreateReplicated(t, adm, 1, "t")
 	for range 3 {
-		if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(harness.Context(t), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	awaitChecks(start(t, memDir(t), "log.retention.check.interval.ms=10"))
-	if p := awaitFullISR(t, adm, "t")[0]; p.LeaderEpoch != 0 {
+	awaitChecks(harness.Start(t, harness.MemDir(t), "log.retention.check.interval.ms=10"))
+	if p := harness.AwaitFullISR(t, adm, "t")[0]; p.LeaderEpoch != 0 {
 		t.Errorf("the leader has changed: %+v", p)
 	}
 }
 
 // The first controller stays in office.
 func longestElectionTimeout(t *testing.T, set []string) {
-	cl := startCluster(t, set...).client()
-	first := awaitController(t, cl)
-	createReplicated(t, kadm.NewClient(cl), 1, "t")
-	if now := awaitController(t, cl); now != first {
+	cl := harness.StartCluster(t, set...).Client()
+	first := harness.AwaitController(t, cl)
+	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "t")
+	if now := harness.AwaitController(t, cl); now != first {
 		t.Errorf("broker %d has replaced controller %d", now, first)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,9 +31,9 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 		filepath.Join("clients", "java", "Exactly.java")).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
-	c := spawnCluster(t)
-	ctx := within(t, forever)
-	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := harness.SpawnCluster(t)
+	ctx := harness.Within(t, harness.Forever)
+	producer := c.Client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
 	protocols := []string{"classic", "consumer"}
 	if _, err := adm.CreateTopics(ctx, 3, 3, nil, append(protocols, "in")...); err != nil {
@@ -42,7 +43,7 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	for _, protocol := range protocols {
 		output[protocol] = &launch.Log{}
 		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
+			"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.Seeds(), ","), "in", protocol, protocol)
 		java.Stdout, java.Stderr = output[protocol], output[protocol]
 		if err := java.Start(); err != nil {
 			t.Fatal(err)
@@ -53,9 +54,9 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	for round := range 4 {
 		if round > 0 {
 			for _, topic := range append(protocols, "in", "__consumer_offsets", "__transaction_state") {
-				c.awaitFullISR(adm, topic)
+				c.AwaitFullISR(adm, topic)
 			}
-			c.procs[round-1].Kill()
+			c.Procs[round-1].Kill()
 		}
 		for i := range each {
 			if err := producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(round*each+i))).FirstErr(); err != nil {
@@ -72,13 +73,13 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 			t.Logf("round %d: %s resumes after %v", round, protocol, time.Since(began).Round(time.Millisecond))
 		}
 		if round > 0 {
-			c.start(round - 1)
-			c.procs[round-1].waitReady()
+			c.Start(round - 1)
+			c.Procs[round-1].WaitReady()
 		}
 	}
 	for _, protocol := range protocols {
 		seen := map[string]int{}
-		consumer := c.client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		consumer := c.Client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		for n := 0; n < 4*each && ctx.Err() == nil; {
 			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++; n++ })

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,51 +23,51 @@ import (
 // no error, and each record must be stored once and in order. The test logs the pauses.
 func TestKillLeaders(t *testing.T) {
 	t.Parallel()
-	loseLeaders(t, (*process).Kill)
+	loseLeaders(t, (*harness.Process).Kill)
 }
 
 // TestStopLeaders is TestKillLeaders with controlled shutdowns, as in an upgrade.
 func TestStopLeaders(t *testing.T) {
 	t.Parallel()
-	loseLeaders(t, func(p *process) {
+	loseLeaders(t, func(p *harness.Process) {
 		p.Signal(os.Interrupt)
-		if code := p.wait(); code != 0 {
-			p.t.Errorf("exit code %d:\n%s", code, p.Log)
+		if code := p.WaitExit(); code != 0 {
+			p.T.Errorf("exit code %d:\n%s", code, p.Log)
 		}
 	})
 }
 
-func loseLeaders(t *testing.T, end func(*process)) {
+func loseLeaders(t *testing.T, end func(*harness.Process)) {
 	times, settled := testenv.Size(3, 10), time.Duration(0)
 	if n, err := strconv.Atoi(os.Getenv("LEADERS_LOST")); err == nil {
 		// franz-go refreshes metadata at most every 5 s, and needs two refreshes after a change
 		times, settled = n, 11*time.Second
 	}
-	c := spawnCluster(t)
-	seeds := kgo.SeedBrokers(c.seeds()...)
+	c := harness.SpawnCluster(t)
+	seeds := kgo.SeedBrokers(c.Seeds()...)
 	cl, err := kgo.NewClient(seeds, kgo.DefaultProduceTopic("orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	adm := kadm.NewClient(client(t, c.seeds()[0], seeds))
-	createReplicated(t, adm, 1, "orders")
+	adm := kadm.NewClient(harness.Client(t, c.Seeds()[0], seeds))
+	harness.CreateReplicated(t, adm, 1, "orders")
 	w := &steadyWriter{t: t, cl: cl}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { w.run(ctx) })
 	var gaps []time.Duration
 	for range times {
-		c.awaitFullISR(adm, "orders")
+		c.AwaitFullISR(adm, "orders")
 		time.Sleep(settled)
-		w.acknowledged(within(t, testTimeout), 300)
-		leader := c.awaitFullISR(adm, "orders")
+		w.acknowledged(harness.Context(t), 300)
+		leader := c.AwaitFullISR(adm, "orders")
 		w.longest()
-		end(c.procs[leader-1])
-		w.acknowledged(within(t, testTimeout), 500)
+		end(c.Procs[leader-1])
+		w.acknowledged(harness.Context(t), 500)
 		gaps = append(gaps, w.longest())
-		c.start(int(leader - 1))
-		c.procs[leader-1].waitReady()
+		c.Start(int(leader - 1))
+		c.Procs[leader-1].WaitReady()
 	}
 	stop()
 	running.Wait()
@@ -107,7 +108,7 @@ func (w *steadyWriter) run(ctx context.Context) {
 			w.last = now
 		})
 	}
-	if err := w.cl.Flush(within(w.t, testTimeout)); err != nil {
+	if err := w.cl.Flush(harness.Context(w.t)); err != nil {
 		w.t.Error(err)
 	}
 }
@@ -147,7 +148,7 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 		w.t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx := within(w.t, testTimeout)
+	ctx := harness.Context(w.t)
 	for n := 0; n < w.sent; {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -167,31 +168,31 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
 	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
-	c := spawnCluster(t, longSession)
-	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
+	c := harness.SpawnCluster(t, harness.LongSession)
+	cl := harness.Client(t, c.Seeds()[0], kgo.SeedBrokers(c.Seeds()...))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
-	leader := c.awaitFullISR(adm, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
+	leader := c.AwaitFullISR(adm, "orders")
 	m, err := adm.Metadata(t.Context(), "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaderOnly := client(t, c.seeds()[leader-1], kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	leaderOnly := harness.Client(t, c.Seeds()[leader-1], kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 	produce := func(cl *kgo.Client, acks int16) int16 { // must match the client's
 		t.Helper()
 		r := kmsg.NewPtrProduceRequest()
 		r.Acks, r.TimeoutMillis = acks, 300
 		r.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
-		resp, err := r.RequestWith(within(t, testTimeout), cl.Broker(int(leader)))
+		resp, err := r.RequestWith(harness.Context(t), cl.Broker(int(leader)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return resp.Topics[0].Partitions[0].ErrorCode
 	}
-	for i := range c.procs {
+	for i := range c.Procs {
 		if i != int(leader-1) {
-			c.procs[i].Kill()
+			c.Procs[i].Kill()
 		}
 	}
 	if code := produce(cl, -1); code != kerr.RequestTimedOut.Code {
@@ -200,13 +201,13 @@ func TestProduceWithoutFollowers(t *testing.T) {
 	if code := produce(leaderOnly, 1); code != 0 {
 		t.Errorf("acks=1: %v", kerr.ErrorForCode(code))
 	}
-	for i := range c.procs {
+	for i := range c.Procs {
 		if i != int(leader-1) {
-			c.start(i)
+			c.Start(i)
 		}
 	}
-	consumer := client(t, c.seeds()[leader-1], kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for n, ctx := 0, within(t, testTimeout); n < 2; {
+	consumer := harness.Client(t, c.Seeds()[leader-1], kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	for n, ctx := 0, harness.Context(t); n < 2; {
 		fetches := consumer.PollFetches(ctx)
 		if ctx.Err() != nil {
 			t.Fatalf("%d of 2 records are there: %v", n, fetches.Err())

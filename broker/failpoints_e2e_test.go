@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -25,7 +26,7 @@ func TestStartOnFullDisk(t *testing.T) {
 	if _, err := own.WriteString("1 delay=0s full=true skew=0s\n"); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), "broker", "--data-dir",
+	cmd := exec.CommandContext(harness.Context(t), testenv.Program(t, "streambus"), "broker", "--data-dir",
 		t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
 	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
 	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out),
@@ -37,8 +38,8 @@ func TestStartOnFullDisk(t *testing.T) {
 // Without the variable there are no failpoints; with an invalid value the broker does not start.
 func TestFailpointsVariable(t *testing.T) {
 	t.Parallel()
-	br := start(t, t.TempDir())
-	if logs := br.logs.String(); strings.Contains(logs, "FAILPOINT") || strings.Contains(logs, "with failpoints") {
+	br := harness.Start(t, t.TempDir())
+	if logs := br.Logs.String(); strings.Contains(logs, "FAILPOINT") || strings.Contains(logs, "with failpoints") {
 		t.Errorf("failpoints are on without the variable:\n%s", logs)
 	}
 	_, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=/tmp/control"}, "broker", "--data-dir", t.TempDir(),

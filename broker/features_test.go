@@ -5,16 +5,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 )
 
 // featuresOf returns the features in an ApiVersions response.
-func (c *rawConn) featuresOf(version int16) (supported, finalized string, epoch int64) {
-	c.t.Helper()
+func featuresOf(c *harness.RawConn, version int16) (supported, finalized string, epoch int64) {
+	c.T.Helper()
 	var resp wire.APIVersionsResponse
-	c.call(version, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")}, &resp)
+	c.Call(version, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")}, &resp)
 	if resp.ErrorCode != wire.CodeNone {
-		c.t.Fatal(resp.ErrorCode)
+		c.T.Fatal(resp.ErrorCode)
 	}
 	var s, f strings.Builder
 	for _, x := range resp.SupportedFeatures {
@@ -26,10 +27,10 @@ func (c *rawConn) featuresOf(version int16) (supported, finalized string, epoch 
 	return s.String(), f.String(), resp.FinalizedFeaturesEpoch
 }
 
-// groups returns the expected entry for group.version, which is advertised only with the APIs that it implies.
-func (c *rawConn) groups(supported, finalized string) (string, string) {
+// groupVersion returns the expected entry for group.version, which is advertised only with the APIs that it implies.
+func groupVersion(c *harness.RawConn, supported, finalized string) (string, string) {
 	var resp wire.APIVersionsResponse
-	c.call(0, &wire.APIVersionsRequest{}, &resp)
+	c.Call(0, &wire.APIVersionsRequest{}, &resp)
 	for _, k := range resp.APIKeys {
 		if k.Key == wire.KeyConsumerGroupHeartbeat {
 			return "group.version 0-1 " + supported, "group.version 1-1 " + finalized
@@ -42,13 +43,13 @@ func (c *rawConn) groups(supported, finalized string) (string, string) {
 // started with.
 func TestFeatures(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
 	is := func(version int16, wantSupported, wantFinalized string) {
 		t.Helper()
-		wantSupported, wantFinalized = c.groups(wantSupported, wantFinalized)
-		if s, f, _ := c.featuresOf(version); s != wantSupported && version == 4 || f != wantFinalized {
+		wantSupported, wantFinalized = groupVersion(c, wantSupported, wantFinalized)
+		if s, f, _ := featuresOf(c, version); s != wantSupported && version == 4 || f != wantFinalized {
 			t.Errorf("supported %q, want %q; finalized %q, want %q", s, wantSupported, f, wantFinalized)
 		}
 	}
@@ -56,16 +57,16 @@ func TestFeatures(t *testing.T) {
 		"metadata.version 25-25 share.version 2-2 transaction.version 2-2 "
 	is(4, supported, fresh)
 	is(3, "", fresh)
-	if s, _, _ := c.featuresOf(3); s != "metadata.version 7-25 " { // older clients reject a minimum level of 0 (KAFKA-17011)
+	if s, _, _ := featuresOf(c, 3); s != "metadata.version 7-25 " { // older clients reject a minimum level of 0 (KAFKA-17011)
 		t.Errorf("version 3: %q", s)
 	}
-	if s, f, epoch := c.featuresOf(2); s != "" || f != "" || epoch != -1 {
+	if s, f, epoch := featuresOf(c, 2); s != "" || f != "" || epoch != -1 {
 		t.Errorf("version 2: %q, %q, %d", s, f, epoch)
 	}
 	type update = wire.UpdateFeaturesRequestUpdate
 	ask := func(version int16, validateOnly bool, u ...update) wire.UpdateFeaturesResponse {
 		var resp wire.UpdateFeaturesResponse
-		c.call(version, &wire.UpdateFeaturesRequest{FeatureUpdates: u, ValidateOnly: validateOnly}, &resp)
+		c.Call(version, &wire.UpdateFeaturesRequest{FeatureUpdates: u, ValidateOnly: validateOnly}, &resp)
 		if resp.ErrorCode != wire.CodeNone && (resp.ErrorMessage == nil || len(resp.Results) > 0) {
 			t.Errorf("%+v", resp)
 		}
@@ -106,37 +107,37 @@ func TestFeatures(t *testing.T) {
 	}
 	const down = "metadata.version 25-25 share.version 2-2 transaction.version 1-1 "
 	is(4, supported, down)
-	_, _, before := c.featuresOf(4)
-	b.stop()
-	b = start(t, dir)
-	c = dial(t, b.addr)
+	_, _, before := featuresOf(c, 4)
+	b.Stop()
+	b = harness.Start(t, dir)
+	c = harness.Dial(t, b.Endpoint)
 	is(4, supported, down)
 	if resp := ask(2, false, update{Feature: "transaction.version", MaxVersionLevel: 2,
 		UpgradeType: 1}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 0 {
 		t.Errorf("%+v", resp)
 	}
 	is(4, supported, down) // the coordinator started with 1
-	if _, _, after := c.featuresOf(4); before <= 0 || after != before+1 {
+	if _, _, after := featuresOf(c, 4); before <= 0 || after != before+1 {
 		t.Errorf("the epoch goes from %d to %d", before, after)
 	}
-	b.stop()
-	b = start(t, dir)
-	c = dial(t, b.addr)
+	b.Stop()
+	b = harness.Start(t, dir)
+	c = harness.Dial(t, b.Endpoint)
 	is(4, supported, fresh)
 }
 
 func TestDescribeQuorum(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
 	ask := func(version int16, topic string, partition int32) (wire.DescribeQuorumResponse, wire.DescribeQuorumResponsePartition) {
 		var resp wire.DescribeQuorumResponse
-		c.call(version, &wire.DescribeQuorumRequest{Topics: []wire.DescribeQuorumRequestTopic{{Name: topic,
+		c.Call(version, &wire.DescribeQuorumRequest{Topics: []wire.DescribeQuorumRequestTopic{{Name: topic,
 			Partitions: []wire.DescribeQuorumRequestPartition{{PartitionIndex: partition}}}}}, &resp)
 		return resp, resp.Topics[0].Partitions[0]
 	}
 	_, first := ask(0, "__cluster_metadata", 0)
-	c.create("t", 1)
+	c.CreateTopic("t", 1)
 	for v := int16(0); v <= 2; v++ {
 		resp, p := ask(v, "__cluster_metadata", 0)
 		if p.ErrorCode != wire.CodeNone || p.LeaderID != 1 || len(p.CurrentVoters) != 1 ||
@@ -145,7 +146,7 @@ func TestDescribeQuorum(t *testing.T) {
 			v > 0 != (p.CurrentVoters[0].LastFetchTimestamp > 0) {
 			t.Errorf("version %d: %+v", v, p)
 		}
-		if v == 2 != (len(resp.Nodes) == 1 && fmt.Sprintf("127.0.0.1:%d", resp.Nodes[0].Listeners[0].Port) == b.addr) {
+		if v == 2 != (len(resp.Nodes) == 1 && fmt.Sprintf("127.0.0.1:%d", resp.Nodes[0].Listeners[0].Port) == b.Endpoint) {
 			t.Errorf("version %d: %+v", v, resp.Nodes)
 		}
 	}

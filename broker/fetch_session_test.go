@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -61,17 +62,17 @@ func TestFetchSessions(t *testing.T) {
 	t.Logf("seed %d", seed)
 	for _, version := range []int16{12, 17} {
 		rng := rand.New(rand.NewPCG(seed, uint64(version)))
-		b := start(t, memDir(t), "max.incremental.fetch.session.cache.slots=1")
-		conn := dial(t, b.addr)
+		b := harness.Start(t, harness.MemDir(t), "max.incremental.fetch.session.cache.slots=1")
+		conn := harness.Dial(t, b.Endpoint)
 		ids, logs := map[string]wire.UUID{}, map[partKey]int64{}
 		for _, name := range []string{"a", "b"} {
-			conn.create(name, 4)
+			conn.CreateTopic(name, 4)
 			for i := range int32(4) {
 				logs[partKey{name, i}] = 0
 			}
 		}
 		var all wire.MetadataResponse
-		conn.call(12, &wire.MetadataRequest{}, &all)
+		conn.Call(12, &wire.MetadataRequest{}, &all)
 		for _, topic := range all.Topics {
 			ids[*topic.Name] = topic.TopicID
 		}
@@ -91,7 +92,7 @@ func TestFetchSessions(t *testing.T) {
 			k := keys[rng.IntN(len(keys))]
 			switch rng.IntN(4) {
 			case 0:
-				conn.call(9, produceRequest(k.name, k.index, built(-1, 0, 0, fmt.Sprint(step))), new(wire.ProduceResponse))
+				conn.Call(9, harness.ProduceRequest(k.name, k.index, harness.Batch(-1, 0, 0, fmt.Sprint(step))), new(wire.ProduceResponse))
 				logs[k]++
 				continue
 			case 1:
@@ -103,7 +104,7 @@ func TestFetchSessions(t *testing.T) {
 				}
 			}
 			var resp wire.FetchResponse
-			conn.call(version, c.request(version >= 13, ids), &resp)
+			conn.Call(version, c.request(version >= 13, ids), &resp)
 			if resp.ErrorCode != wire.CodeNone {
 				t.Fatalf("version %d, step %d: %v", version, step, resp.ErrorCode)
 			}
@@ -131,7 +132,7 @@ func TestFetchSessions(t *testing.T) {
 		}
 		second := &sessionConsumer{at: map[partKey]int64{keys[0]: 0}}
 		var other wire.FetchResponse
-		if conn.call(version, second.request(version >= 13, ids), &other); other.SessionID != 0 || other.ErrorCode != wire.CodeNone {
+		if conn.Call(version, second.request(version >= 13, ids), &other); other.SessionID != 0 || other.ErrorCode != wire.CodeNone {
 			t.Errorf("version %d: there is one slot, and a second session: %v", version, other.ErrorCode)
 		}
 		for _, x := range []struct {
@@ -145,7 +146,7 @@ func TestFetchSessions(t *testing.T) {
 			{"after it is closed", c.id, c.epoch, wire.CodeFetchSessionIDNotFound},
 		} {
 			var resp wire.FetchResponse
-			conn.call(version, &wire.FetchRequest{ReplicaID: -1, SessionID: x.id, SessionEpoch: x.epoch}, &resp)
+			conn.Call(version, &wire.FetchRequest{ReplicaID: -1, SessionID: x.id, SessionEpoch: x.epoch}, &resp)
 			if resp.ErrorCode != x.want || resp.SessionID != 0 {
 				t.Errorf("version %d: %s: %v", version, x.name, resp.ErrorCode)
 			}
@@ -160,9 +161,9 @@ func TestFetchSessions(t *testing.T) {
 // session's other partitions are still served.
 func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	conn := dial(t, b.addr)
-	conn.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t))
+	conn := harness.Dial(t, b.Endpoint)
+	conn.CreateTopic("t", 2)
 	ask := wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, MinBytes: 1, MaxWaitMs: 3_600_000,
 		Topics: []wire.FetchRequestTopic{{Name: []byte("t")}}}
 	for i, offset := range []int64{100, 0} { // the first is beyond the end
@@ -171,7 +172,7 @@ func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 	}
 	fetch := func() (resp wire.FetchResponse) {
 		t.Helper()
-		conn.call(12, &ask, &resp)
+		conn.Call(12, &ask, &resp)
 		ask.SessionID, ask.SessionEpoch, ask.Topics = resp.SessionID, ask.SessionEpoch+1, nil
 		if len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != wire.CodeOffsetOutOfRange {
 			t.Fatalf("%+v", resp)
@@ -186,7 +187,7 @@ func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 		}
 	}
 	var produced wire.ProduceResponse
-	dial(t, b.addr).call(9, produceRequest("t", 1, built(-1, 0, 0, "v")), &produced)
+	harness.Dial(t, b.Endpoint).Call(9, harness.ProduceRequest("t", 1, harness.Batch(-1, 0, 0, "v")), &produced)
 	if resp := fetch(); len(resp.Topics[0].Partitions) != 2 || len(resp.Topics[0].Partitions[1].Records) == 0 {
 		t.Errorf("the other partition is kept waiting: %+v", resp)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,11 +14,11 @@ import (
 // Consumers fetch from the follower in their rack (KIP-392), and fall back to another replica when it stops.
 func TestNearestReplica(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
-	ctx := within(t, testTimeout)
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	c := harness.StartCluster(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	ctx := harness.Context(t)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("0")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func TestNearestReplica(t *testing.T) {
 		r := kmsg.NewPtrFetchRequest()
 		r.MaxBytes, r.ReplicaID, r.Rack, r.MinBytes = 1<<20, -1, rack, 1
 		if offset == 0 { // the follower learns the high watermark slightly later
-			r.MaxWaitMillis = int32(testTimeout.Milliseconds())
+			r.MaxWaitMillis = int32(harness.Timeout.Milliseconds())
 		}
 		asked := kmsg.NewFetchRequestTopicPartition()
 		asked.PartitionMaxBytes, asked.FetchOffset = 1<<20, offset
@@ -61,7 +62,7 @@ func TestNearestReplica(t *testing.T) {
 	if p := fetch(leader, "elsewhere", 0); p.PreferredReadReplica != -1 || len(p.RecordBatches) == 0 {
 		t.Errorf("the leader sends a consumer in a rack of its own to broker %d", p.PreferredReadReplica)
 	}
-	reader := c.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack(rack))
+	reader := c.Client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack(rack))
 	read := func(n int) {
 		t.Helper()
 		for n > 0 {
@@ -73,7 +74,7 @@ func TestNearestReplica(t *testing.T) {
 		}
 	}
 	read(1)
-	c.brokers[near-1].stop()
+	c.Brokers[near-1].Stop()
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("1")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,11 +23,11 @@ import (
 // with empty disks.
 func TestForceNewQuorum(t *testing.T) {
 	t.Parallel()
-	c := startClusterOnDisk(t)
-	ctx := within(t, forever)
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	c := harness.StartClusterOnDisk(t)
+	ctx := harness.Within(t, harness.Forever)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 3, "orders")
+	harness.CreateReplicated(t, adm, 3, "orders")
 	if _, err := adm.CreateTopic(ctx, 1, 2, nil, "elsewhere"); err != nil {
 		t.Fatal(err)
 	}
@@ -55,26 +56,26 @@ func TestForceNewQuorum(t *testing.T) {
 	})
 	cl.Close()
 	for _, i := range []int{1, 2, 0} { // the survivor ran last
-		c.brokers[i].stop()
+		c.Brokers[i].Stop()
 	}
-	stale, err := broker.ForceNewQuorum(ctx, c.dirs[0])
+	stale, err := broker.ForceNewQuorum(ctx, c.Dirs[0])
 	if err != nil || len(stale) != 1 || stale[0].Topic != "elsewhere" || stale[0].Here {
 		t.Fatalf("%+v, %v", stale, err)
 	}
 	for i := range 2 {
-		if err := os.RemoveAll(c.dirs[1+i]); err != nil {
+		if err := os.RemoveAll(c.Dirs[1+i]); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var together sync.WaitGroup
 	for i := range 3 {
-		together.Go(func() { c.start(i) })
+		together.Go(func() { c.Start(i) })
 	}
 	together.Wait()
 	if t.Failed() {
 		return
 	}
-	cl = c.client(kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl = c.Client(kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	write(cl, 100, 200)
 	seen := map[string]int{}
 	for len(seen) < 200 && ctx.Err() == nil {
@@ -86,7 +87,7 @@ func TestForceNewQuorum(t *testing.T) {
 		}
 	}
 	testenv.Eventually(t, "the quorum has three voters", func() bool {
-		_, voters, _ := quorumOf(ctx, t, cl)
+		_, voters, _ := harness.QuorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
 }
@@ -95,22 +96,22 @@ func TestForceNewQuorum(t *testing.T) {
 // their own quorum and it refuses to start. If it runs first, they join it.
 func TestLostVotersReturn(t *testing.T) {
 	t.Parallel()
-	c := startClusterOnDisk(t)
-	ctx := within(t, forever)
-	cl := c.client()
+	c := harness.StartClusterOnDisk(t)
+	ctx := harness.Within(t, harness.Forever)
+	cl := c.Client()
 	testenv.Eventually(t, "the quorum has three voters", func() bool {
-		_, voters, _ := quorumOf(ctx, t, cl)
+		_, voters, _ := harness.QuorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
 	cl.Close()
 	for _, i := range []int{1, 2, 0} {
-		c.brokers[i].stop()
+		c.Brokers[i].Stop()
 	}
-	if _, err := broker.ForceNewQuorum(ctx, c.dirs[0]); err != nil {
+	if _, err := broker.ForceNewQuorum(ctx, c.Dirs[0]); err != nil {
 		t.Fatal(err)
 	}
-	c.start(1, 2)
-	settings, err := config.Load(config.Sources{DataDir: c.dirs[0], Set: slices.Concat(small, c.sets[0])})
+	c.Start(1, 2)
+	settings, err := config.Load(config.Sources{DataDir: c.Dirs[0], Set: slices.Concat(harness.SmallDisk, c.Settings[0])})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,18 +122,18 @@ func TestLostVotersReturn(t *testing.T) {
 			_ = b.Close()
 		}
 	}
-	c.brokers[1].stop()
-	c.brokers[2].stop()
+	c.Brokers[1].Stop()
+	c.Brokers[2].Stop()
 
-	c.start(0)
-	if _, err := kadm.NewClient(c.brokers[0].client()).CreateTopic(ctx, 1, 1, nil, "new"); err != nil {
+	c.Start(0)
+	if _, err := kadm.NewClient(c.Brokers[0].Client()).CreateTopic(ctx, 1, 1, nil, "new"); err != nil {
 		t.Fatal(err)
 	}
-	c.start(1, 2)
-	for _, b := range c.brokers {
-		cl := b.client()
+	c.Start(1, 2)
+	for _, b := range c.Brokers {
+		cl := b.Client()
 		testenv.Eventually(t, "three voters, all with the new quorum's metadata", func() bool {
-			_, voters, _ := quorumOf(ctx, t, cl)
+			_, voters, _ := harness.QuorumOf(ctx, t, cl)
 			all, err := kadm.NewClient(cl).ListTopics(ctx, "new")
 			return len(voters) == 3 && err == nil && all["new"].Err == nil
 		})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,8 +27,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := start(t, dir)
-	a := connect(t, b.addr)
+	b := harness.Start(t, dir)
+	a := harness.Connect(t, b.Endpoint)
 	refused := func(err error, path string) {
 		t.Helper()
 		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(),
@@ -36,14 +37,14 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 		}
 	}
 	create := func(name string) error {
-		_, err := a.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, name)
+		_, err := a.CreateTopics(harness.Context(t), admin.NewTopic{Partitions: 1, Replication: 1}, name)
 		return err
 	}
 	refused(create("orders"), foreign[0])
 	if err := create("grows"); err != nil {
 		t.Fatal(err)
 	}
-	all, err := b.admin().UpdatePartitions(within(t, testTimeout), 2, "grows")
+	all, err := b.Admin().UpdatePartitions(harness.Context(t), 2, "grows")
 	if err != nil || !errors.Is(all["grows"].Err, kerr.KafkaStorageError) {
 		t.Errorf("add a partition: %v, %+v", err, all)
 	}
@@ -58,11 +59,11 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 		t.Errorf("without the directory: %v", err)
 	}
 
-	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	cl := b.Client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
-	cl.Produce(within(t, testTimeout), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
+	cl.Produce(harness.Context(t), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
 	testenv.Eventually(t, "the log names the directory",
-		func() bool { return strings.Contains(b.logs.String(), "directory "+foreign[2]+" was not created") })
+		func() bool { return strings.Contains(b.Logs.String(), "directory "+foreign[2]+" was not created") })
 	for _, name := range foreign {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)

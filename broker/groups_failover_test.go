@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,21 +30,21 @@ type member struct {
 	moved int // assignments and revocations
 }
 
-func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.Opt) *member {
+func startMember(ctx context.Context, c *harness.ProcessCluster, group string, opts ...kgo.Opt) *member {
 	m := &member{group: group, got: map[string]int{}}
 	count := func(_ context.Context, _ *kgo.Client, which map[string][]int32) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.moved += len(which)
 	}
-	m.Client = c.client(append([]kgo.Opt{
+	m.Client = c.Client(append([]kgo.Opt{
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(),
 		kgo.FetchMaxWait(time.Second),
 		kgo.OnPartitionsAssigned(count), kgo.OnPartitionsRevoked(count), kgo.OnPartitionsLost(count),
 	}, opts...)...)
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
-	c.t.Cleanup(func() { cancel(); wg.Wait() })
+	c.T.Cleanup(func() { cancel(); wg.Wait() })
 	wg.Go(func() {
 		for ctx.Err() == nil {
 			fetches := m.PollFetches(ctx)
@@ -51,13 +52,13 @@ func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.O
 				return
 			}
 			if err := fetches.Err(); err != nil && ctx.Err() == nil {
-				c.trouble(group, err)
+				reportTrouble(c, group, err)
 			}
 			m.mu.Lock()
 			fetches.EachRecord(func(r *kgo.Record) { m.got[string(r.Value)]++ })
 			m.mu.Unlock()
 			for err := m.CommitUncommittedOffsets(ctx); err != nil && ctx.Err() == nil; err = m.CommitUncommittedOffsets(ctx) {
-				c.trouble(group, fmt.Errorf("commit: %w", err))
+				reportTrouble(c, group, fmt.Errorf("commit: %w", err))
 				time.Sleep(50 * time.Millisecond)
 			}
 		}
@@ -65,16 +66,16 @@ func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.O
 	return m
 }
 
-// trouble checks an error that a client returned to the application. It must not be a broker's error code or report
+// reportTrouble checks an error that a client returned to the application. It must not be a broker's error code or report
 // data loss. Timeouts are tolerated: franz-go retries for 30 s, which three requests to a paused broker can use up.
-func (c *processCluster) trouble(who string, err error) {
-	c.t.Helper()
+func reportTrouble(c *harness.ProcessCluster, who string, err error) {
+	c.T.Helper()
 	resp, loss := (*kerr.Error)(nil), (*kgo.ErrDataLoss)(nil)
 	if errors.As(err, &resp) || errors.As(err, &loss) {
-		c.t.Errorf("%s: %v", who, err)
+		c.T.Errorf("%s: %v", who, err)
 		return
 	}
-	c.t.Logf("%s: %v", who, err)
+	c.T.Logf("%s: %v", who, err)
 }
 
 func (m *member) state() (records, twice, moved int) {
@@ -92,17 +93,17 @@ func (m *member) state() (records, twice, moved int) {
 // consumed twice.
 func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 	t.Parallel()
-	c := spawnCluster(t)
-	ctx := within(t, forever)
-	producer := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := harness.SpawnCluster(t)
+	ctx := harness.Within(t, harness.Forever)
+	producer := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
-	createReplicated(t, adm, 6, "orders")
+	harness.CreateReplicated(t, adm, 6, "orders")
 	//lint:ignore SA1029 it is franz-go's own key
 	kip848 := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
 	var all []*member
 	for i := range 3 { // most likely on different coordinators
-		all = append(all, c.member(ctx, fmt.Sprint("classic-", i)), c.member(ctx, fmt.Sprint("static-", i), kgo.InstanceID("one")),
-			c.member(ctx, fmt.Sprint("modern-", i), kgo.WithContext(kip848)))
+		all = append(all, startMember(ctx, c, fmt.Sprint("classic-", i)), startMember(ctx, c, fmt.Sprint("static-", i), kgo.InstanceID("one")),
+			startMember(ctx, c, fmt.Sprint("modern-", i), kgo.WithContext(kip848)))
 	}
 	sent := 0
 	produce := func(n int) {
@@ -132,27 +133,27 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 	}
 	for i, failure := range []string{"killed", "shut down", "paused"} {
 		t.Logf("broker %d is %s", i+1, failure)
-		switch p := c.procs[i]; failure {
+		switch p := c.Procs[i]; failure {
 		case "killed":
 			p.Kill()
 		case "shut down": // it transfers its coordinators
 			p.Signal(syscall.SIGTERM)
-			p.wait()
+			p.WaitExit()
 		case "paused": // it briefly believes that it is still their coordinator
-			p.freeze()
+			p.Freeze()
 		}
 		produce(50)
 		if failure == "paused" {
-			c.procs[i].Signal(syscall.SIGCONT)
+			c.Procs[i].Signal(syscall.SIGCONT)
 		} else {
-			c.start(i)
-			c.procs[i].waitReady()
+			c.Start(i)
+			c.Procs[i].WaitReady()
 		}
-		c.awaitFullISR(adm, "orders")
-		c.awaitFullISR(adm, "__consumer_offsets")
+		c.AwaitFullISR(adm, "orders")
+		c.AwaitFullISR(adm, "__consumer_offsets")
 	}
 	produce(50)
-	adm = kadm.NewClient(c.client()) // a client with a cached coordinator would keep asking the killed one
+	adm = kadm.NewClient(c.Client()) // a client with a cached coordinator would keep asking the killed one
 	for i, m := range all {
 		if _, twice, moved := m.state(); twice > 0 || moved != before[i] {
 			t.Errorf("%s: %d records came twice; partitions moved %d times", m.group, twice, moved-before[i])
@@ -173,18 +174,18 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 // resume from a stale position.
 func TestIsolatedCoordinator(t *testing.T) {
 	t.Parallel()
-	c := spawnCluster(t)
-	ctx := within(t, 2*testTimeout)
-	adm := kadm.NewClient(c.client())
-	createReplicated(t, adm, 1, "orders")
+	c := harness.SpawnCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	adm := kadm.NewClient(c.Client())
+	harness.CreateReplicated(t, adm, 1, "orders")
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 7, -1)
 	testenv.Eventually(t, "the offset is committed", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
 	var here kadm.FindCoordinatorResponse
-	var conn *rawConn
+	var conn *harness.RawConn
 	committed := func() (int64, wire.ErrorCode) {
 		var resp wire.OffsetFetchResponse
-		conn.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g",
+		conn.Call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g",
 			Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}}}, &resp)
 		if g := resp.Groups[0]; g.ErrorCode != wire.CodeNone {
 			return -1, g.ErrorCode
@@ -192,20 +193,20 @@ func TestIsolatedCoordinator(t *testing.T) {
 		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
 	}
 	testenv.Eventually(t, "offsets are returned while all brokers are up", func() bool { // slow peers look like failed ones
-		c.awaitFullISR(adm, "__consumer_offsets")
+		c.AwaitFullISR(adm, "__consumer_offsets")
 		if here = adm.FindGroupCoordinators(ctx, "g")["g"]; here.Err != nil {
 			return false
 		}
-		conn = dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))
+		conn = harness.Dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))
 		at, code := committed()
 		if code == wire.CodeNone && at != 7 {
 			t.Errorf("offset %d", at)
 		}
 		return code == wire.CodeNone
 	})
-	for i, p := range c.procs {
+	for i, p := range c.Procs {
 		if int32(i+1) != here.NodeID {
-			p.freeze()
+			p.Freeze()
 		}
 	}
 	// a stopped process may respond for a moment on a busy machine
@@ -213,7 +214,7 @@ func TestIsolatedCoordinator(t *testing.T) {
 		_, code := committed()
 		return code == wire.CodeNotCoordinator
 	})
-	for _, p := range c.procs {
+	for _, p := range c.Procs {
 		p.Signal(syscall.SIGCONT)
 	}
 	testenv.Eventually(t, "offsets are returned after the peers are back", func() bool {
@@ -227,14 +228,14 @@ func TestIsolatedCoordinator(t *testing.T) {
 // redirected, including those waiting for a rebalance, and keep their membership.
 func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 	t.Parallel()
-	c := spawnCluster(t)
-	ctx := within(t, 2*testTimeout)
-	adm := kadm.NewClient(c.client())
-	createReplicated(t, adm, 1, "orders")
+	c := harness.SpawnCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	adm := kadm.NewClient(c.Client())
+	harness.CreateReplicated(t, adm, 1, "orders")
 	var (
 		here        kadm.FindCoordinatorResponse
 		stableGroup string // a stable group
-		conn, waits *rawConn
+		conn, waits *harness.RawConn
 		stable      wire.JoinGroupResponse
 		corr        int32
 		attempt     int
@@ -243,9 +244,9 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		return &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000, ProtocolType: "any",
 			Protocols: []wire.JoinGroupRequestProtocol{{Name: "any"}}}
 	}
-	beat := func(conn *rawConn) wire.ErrorCode {
+	beat := func(conn *harness.RawConn) wire.ErrorCode {
 		var resp wire.HeartbeatResponse
-		conn.call(3, &wire.HeartbeatRequest{GroupID: stableGroup, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
+		conn.Call(3, &wire.HeartbeatRequest{GroupID: stableGroup, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
 		return resp.ErrorCode
 	}
 	// ok is false if the coordinator has moved: the setup then starts over with new groups.
@@ -258,11 +259,11 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		return code == wire.CodeNone
 	}
 	form := func(group string, joined *wire.JoinGroupResponse) bool {
-		if conn.call(3, join(group), joined); !ok(joined.ErrorCode) {
+		if conn.Call(3, join(group), joined); !ok(joined.ErrorCode) {
 			return false
 		}
 		var synced wire.SyncGroupResponse
-		conn.call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
+		conn.Call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
 		return ok(synced.ErrorCode)
 	}
 	testenv.Eventually(t, "one coordinator has a stable group and a rebalancing one", func() bool {
@@ -272,7 +273,7 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 			names = append(names, fmt.Sprint("group", i, "-", attempt))
 		}
 		adm.FindGroupCoordinators(ctx, names...) // creates __consumer_offsets
-		c.awaitFullISR(adm, "__consumer_offsets")
+		c.AwaitFullISR(adm, "__consumer_offsets")
 		found := adm.FindGroupCoordinators(ctx, names...)
 		stableGroup, here = names[0], found[names[0]]
 		at := slices.IndexFunc(names[1:], func(name string) bool { return found[name].NodeID == here.NodeID })
@@ -280,20 +281,20 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 			return false
 		}
 		busy, address := names[1+at], fmt.Sprintf("%s:%d", here.Host, here.Port)
-		conn, waits = dial(t, address), dial(t, address)
+		conn, waits = harness.Dial(t, address), harness.Dial(t, address)
 		if !form(stableGroup, &stable) || !form(busy, new(wire.JoinGroupResponse)) {
 			return false
 		}
-		corr = waits.send(3, join(busy))
+		corr = waits.Send(3, join(busy))
 		return ok(beat(conn))
 	})
-	for i, p := range c.procs {
+	for i, p := range c.Procs {
 		if int32(i+1) != here.NodeID {
-			p.freeze()
+			p.Freeze()
 		}
 	}
-	conn.closed() // an isolated broker disconnects its clients once
-	if code := beat(dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))); code != wire.CodeNotCoordinator {
+	conn.WantClosed() // an isolated broker disconnects its clients once
+	if code := beat(harness.Dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))); code != wire.CodeNotCoordinator {
 		t.Errorf("the member's heartbeat got %v", code)
 	}
 	// The waiting member is rejected, unless the disconnect comes first.
@@ -306,11 +307,11 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 	} else if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the member waiting for a rebalance: %v", err)
 	}
-	for _, p := range c.procs {
+	for _, p := range c.Procs {
 		p.Signal(syscall.SIGCONT)
 	}
 	testenv.Eventually(t, "still a member at the current coordinator", func() bool {
 		at := adm.FindGroupCoordinators(ctx, stableGroup)[stableGroup]
-		return at.Err == nil && beat(dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
+		return at.Err == nil && beat(harness.Dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,20 +17,20 @@ import (
 // topic is created, so no commit goes to one that then vanishes (crabka 364).
 func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := harness.StartCluster(t)
 	admins := make([]*kadm.Client, 3)
-	for i, b := range c.brokers {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	for i, b := range c.Brokers {
+		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Endpoint))
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(cl.Close)
 		admins[i] = kadm.NewClient(cl)
 	}
-	createReplicated(t, admins[0], 3, "t")
+	harness.CreateReplicated(t, admins[0], 3, "t")
 	for _, adm := range admins {
 		testenv.Eventually(t, "all know the topic", func() bool {
-			m, err := adm.Metadata(within(t, testTimeout), "t")
+			m, err := adm.Metadata(harness.Context(t), "t")
 			return err == nil && len(m.Topics["t"].Partitions) == 3
 		})
 	}
@@ -40,7 +41,7 @@ func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 			all.Go(func() {
 				var at kadm.Offsets
 				at.Add(kadm.Offset{Topic: "t", Partition: int32(i), At: int64(100 + g), LeaderEpoch: int32(g)})
-				if err := adm.CommitAllOffsets(within(t, testTimeout), fmt.Sprint("group ", g), at); err != nil {
+				if err := adm.CommitAllOffsets(harness.Context(t), fmt.Sprint("group ", g), at); err != nil {
 					t.Errorf("through broker %d: %v", i+1, err)
 				}
 			})
@@ -49,7 +50,7 @@ func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 	all.Wait()
 	ids := map[kadm.TopicID]bool{}
 	for i, adm := range admins {
-		m, err := adm.Metadata(within(t, testTimeout), "__consumer_offsets")
+		m, err := adm.Metadata(harness.Context(t), "__consumer_offsets")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +58,7 @@ func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 		for g := range groups {
 			var got kadm.OffsetResponses
 			testenv.Eventually(t, "the coordinator responds", func() bool { // it declines while its peers are slow
-				got, err = adm.FetchOffsets(within(t, testTimeout), fmt.Sprint("group ", g))
+				got, err = adm.FetchOffsets(harness.Context(t), fmt.Sprint("group ", g))
 				if err != nil && !kerr.IsRetriable(err) {
 					t.Fatal(err)
 				}
@@ -78,13 +79,13 @@ func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 // FindCoordinator names no broker for a group whose partition of __consumer_offsets is offline.
 func TestNoCoordinatorWithoutALeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3")
-	awaitController(t, c.client())
-	conn := dial(t, c.brokers[0].addr)
+	c := harness.StartCluster(t, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3")
+	harness.AwaitController(t, c.Client())
+	conn := harness.Dial(t, c.Brokers[0].Endpoint)
 	req := wire.FindCoordinatorRequest{CoordinatorKeys: []string{"a", "b", "c"}} // one for each partition
 	codes := func() (n map[wire.ErrorCode]int) {
 		var resp wire.FindCoordinatorResponse
-		conn.call(4, &req, &resp)
+		conn.Call(4, &req, &resp)
 		n = map[wire.ErrorCode]int{}
 		for _, found := range resp.Coordinators {
 			n[found.ErrorCode]++
@@ -92,7 +93,7 @@ func TestNoCoordinatorWithoutALeader(t *testing.T) {
 		return n
 	}
 	testenv.Eventually(t, "each group has a coordinator", func() bool { return codes()[wire.CodeNone] == 3 })
-	c.brokers[2].stop()
+	c.Brokers[2].Stop()
 	testenv.Eventually(t, "one group has none", func() bool {
 		n := codes()
 		return n[wire.CodeNone] == 2 && n[wire.CodeCoordinatorNotAvailable] == 1

@@ -6,22 +6,23 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
-// topicID looks up the id of a topic.
-func (c *rawConn) topicID(name string) wire.UUID {
-	c.t.Helper()
+// topicIDOf looks up the id of a topic.
+func topicIDOf(c *harness.RawConn, name string) wire.UUID {
+	c.T.Helper()
 	var resp wire.MetadataResponse
-	c.call(12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}}, &resp)
+	c.Call(12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}}, &resp)
 	return resp.Topics[0].TopicID
 }
 
 // classicMember creates a group in generation 1 with one member, whose assignment is "all".
-func (c *rawConn) classicMember(group, protocol string, topics ...string) string {
-	c.t.Helper()
+func classicMember(c *harness.RawConn, group, protocol string, topics ...string) string {
+	c.T.Helper()
 	subscription := []byte{0, 0, 0, 0, 0, byte(len(topics))}
 	for _, t := range topics {
 		subscription = append(append(subscription, 0, byte(len(t))), t...)
@@ -30,61 +31,55 @@ func (c *rawConn) classicMember(group, protocol string, topics ...string) string
 	join := &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, ProtocolType: "consumer",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: protocol, Metadata: subscription}}}
 	var joined wire.JoinGroupResponse
-	if c.call(3, join, &joined); joined.ErrorCode != wire.CodeNone || joined.GenerationID != 1 {
-		c.t.Fatalf("%+v", joined)
+	if c.Call(3, join, &joined); joined.ErrorCode != wire.CodeNone || joined.GenerationID != 1 {
+		c.T.Fatalf("%+v", joined)
 	}
 	var sync wire.SyncGroupResponse
-	c.call(5, &wire.SyncGroupRequest{GroupID: group, MemberID: joined.MemberID, GenerationID: 1,
-		ProtocolType: ptr("consumer"), ProtocolName: &protocol,
+	c.Call(5, &wire.SyncGroupRequest{GroupID: group, MemberID: joined.MemberID, GenerationID: 1,
+		ProtocolType: new("consumer"), ProtocolName: &protocol,
 		Assignments: []wire.SyncGroupRequestAssignment{{MemberID: joined.MemberID, Assignment: []byte("all")}}}, &sync)
 	if sync.ErrorCode != wire.CodeNone {
-		c.t.Fatalf("%+v", sync)
+		c.T.Fatalf("%+v", sync)
 	}
 	return joined.MemberID
 }
 
-// joinRequest is the first heartbeat of a member of a consumer group.
-func joinRequest(group, member string, topics ...string) *wire.ConsumerGroupHeartbeatRequest {
-	return &wire.ConsumerGroupHeartbeatRequest{GroupID: group, MemberID: member, RebalanceTimeoutMs: 60_000, SubscribedTopicNames: topics,
-		Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}}
-}
-
-// commit commits an offset for partition 0 of topic t, which has the given ID, and returns the partition's error code.
-func (c *rawConn) commit(version int16, req *wire.OffsetCommitRequest, id wire.UUID, offset int64) wire.ErrorCode {
-	c.t.Helper()
+// commitOffset commits an offset for partition 0 of topic t, which has the given ID, and returns the partition's error code.
+func commitOffset(c *harness.RawConn, version int16, req *wire.OffsetCommitRequest, id wire.UUID, offset int64) wire.ErrorCode {
+	c.T.Helper()
 	req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t", TopicID: id,
 		Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: offset, CommittedLeaderEpoch: -1}}}}
 	if version >= 10 {
 		req.Topics[0].Name = ""
 	}
 	var resp wire.OffsetCommitResponse
-	c.call(version, req, &resp)
+	c.Call(version, req, &resp)
 	if version >= 10 && resp.Topics[0].TopicID != id {
-		c.t.Errorf("the response is for topic %v, want %v", resp.Topics[0].TopicID, id)
+		c.T.Errorf("the response is for topic %v, want %v", resp.Topics[0].TopicID, id)
 	}
 	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
-// fetched fetches one group's offsets with version 8 or later.
-func (c *rawConn) fetched(version int16, g wire.OffsetFetchRequestGroup) wire.OffsetFetchResponseGroup {
-	c.t.Helper()
+// fetchedOffsets fetches one group's offsets with version 8 or later.
+func fetchedOffsets(c *harness.RawConn, version int16, g wire.OffsetFetchRequestGroup) wire.OffsetFetchResponseGroup {
+	c.T.Helper()
 	if version < 10 && g.MemberID == nil {
 		g.MemberEpoch = -1
 	}
 	var resp wire.OffsetFetchResponse
-	c.call(version, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{g}}, &resp)
+	c.Call(version, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{g}}, &resp)
 	return resp.Groups[0]
 }
 
 func TestDescribeGroupsByVersion(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	member := c.classicMember("g", "range", "t")
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	member := classicMember(c, "g", "range", "t")
 	for v := int16(0); v <= 6; v++ {
 		var resp wire.DescribeGroupsResponse
-		c.call(v, &wire.DescribeGroupsRequest{Groups: []string{"g", "none", "g"}, IncludeAuthorizedOperations: true}, &resp)
+		c.Call(v, &wire.DescribeGroupsRequest{Groups: []string{"g", "none", "g"}, IncludeAuthorizedOperations: true}, &resp)
 		if len(resp.Groups) != 2 {
 			t.Fatalf("version %d: %+v", v, resp)
 		}
@@ -103,13 +98,13 @@ func TestDescribeGroupsByVersion(t *testing.T) {
 
 func TestListGroupsByVersion(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	c.classicMember("classic", "range", "t")
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	classicMember(c, "classic", "range", "t")
 	var joined wire.ConsumerGroupHeartbeatResponse
-	c.call(1, joinRequest("modern", "m", "t"), &joined)
-	if code := c.commit(8, &wire.OffsetCommitRequest{GroupID: "simple", GenerationID: -1}, wire.UUID{}, 1); code != 0 {
+	c.Call(1, harness.ConsumerJoinRequest("modern", "m", "t"), &joined)
+	if code := commitOffset(c, 8, &wire.OffsetCommitRequest{GroupID: "simple", GenerationID: -1}, wire.UUID{}, 1); code != 0 {
 		t.Fatal(code)
 	}
 	for v := int16(0); v <= 5; v++ {
@@ -127,7 +122,7 @@ func TestListGroupsByVersion(t *testing.T) {
 				continue
 			}
 			var resp wire.ListGroupsResponse
-			c.call(v, &wire.ListGroupsRequest{StatesFilter: one.states, TypesFilter: one.types}, &resp)
+			c.Call(v, &wire.ListGroupsRequest{StatesFilter: one.states, TypesFilter: one.types}, &resp)
 			got := []string{}
 			for _, g := range resp.Groups {
 				if v >= 5 {
@@ -146,16 +141,16 @@ func TestListGroupsByVersion(t *testing.T) {
 
 func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "group.consumer.max.size=2", "group.consumer.assignors=range")
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t), "group.consumer.max.size=2", "group.consumer.assignors=range")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	instance, bad, uniform := "i", "(", "uniform"
-	static := joinRequest("g", "m1", "t")
+	static := harness.ConsumerJoinRequest("g", "m1", "t")
 	static.InstanceID = &instance
 	var first wire.ConsumerGroupHeartbeatResponse
-	if c.call(1, static, &first); first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 ||
+	if c.Call(1, static, &first); first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 ||
 		first.HeartbeatIntervalMs != 5000 ||
-		len(first.Assignment.Topics) != 1 || first.Assignment.Topics[0].TopicID != c.topicID("t") ||
+		len(first.Assignment.Topics) != 1 || first.Assignment.Topics[0].TopicID != topicIDOf(c, "t") ||
 		len(first.Assignment.Topics[0].Partitions) != 2 {
 		t.Fatalf("%+v", first)
 	}
@@ -187,42 +182,42 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 		"static leave without an instance ID": {1,
 			func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", -2 }, wire.CodeInvalidRequest},
 	} {
-		req := joinRequest("g", "m9", "t")
+		req := harness.ConsumerJoinRequest("g", "m9", "t")
 		one.change(req)
 		var resp wire.ConsumerGroupHeartbeatResponse
-		if c.call(one.version, req, &resp); resp.ErrorCode != one.want || resp.ErrorMessage == nil || resp.Assignment != nil {
+		if c.Call(one.version, req, &resp); resp.ErrorCode != one.want || resp.ErrorMessage == nil || resp.Assignment != nil {
 			t.Errorf("%s: %+v, want %v", name, resp, one.want)
 		}
 	}
 	var made, refused wire.ConsumerGroupHeartbeatResponse
-	if c.call(0, joinRequest("g", "", "t"), &made); made.ErrorCode != 0 || made.MemberID == nil || *made.MemberID == "" {
+	if c.Call(0, harness.ConsumerJoinRequest("g", "", "t"), &made); made.ErrorCode != 0 || made.MemberID == nil || *made.MemberID == "" {
 		t.Errorf("version 0 generates no member ID: %+v", made)
 	}
-	if c.call(1, joinRequest("g", "m3", "t"), &refused); refused.ErrorCode != wire.CodeGroupMaxSizeReached {
+	if c.Call(1, harness.ConsumerJoinRequest("g", "m3", "t"), &refused); refused.ErrorCode != wire.CodeGroupMaxSizeReached {
 		t.Errorf("one too many: %+v", refused)
 	}
 	var hb wire.HeartbeatResponse
-	if c.call(4, &wire.HeartbeatRequest{GroupID: "g", MemberID: "m1", GenerationID: 1}, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
+	if c.Call(4, &wire.HeartbeatRequest{GroupID: "g", MemberID: "m1", GenerationID: 1}, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("a classic heartbeat from a KIP-848 member: %v", hb.ErrorCode)
 	}
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: *made.MemberID, MemberEpoch: -1, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
-	if c.call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != -1 || left.Assignment != nil {
+	if c.Call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != -1 || left.Assignment != nil {
 		t.Errorf("leave: %+v", left)
 	}
 }
 
 func TestConsumerGroupDescribeByVersion(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 2)
-	c.classicMember("classic", "range", "t")
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
+	classicMember(c, "classic", "range", "t")
 	var joined wire.ConsumerGroupHeartbeatResponse
-	c.call(1, joinRequest("g", "m", "t"), &joined)
+	c.Call(1, harness.ConsumerJoinRequest("g", "m", "t"), &joined)
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.ConsumerGroupDescribeResponse
-		c.call(v, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g", "classic", "none", "", "g"},
+		c.Call(v, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g", "classic", "none", "", "g"},
 			IncludeAuthorizedOperations: v == 1}, &resp)
 		if len(resp.Groups) != 4 {
 			t.Fatalf("%+v", resp)
@@ -247,16 +242,16 @@ func TestConsumerGroupDescribeByVersion(t *testing.T) {
 
 func TestDeleteGroupsByVersion(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	c.classicMember("busy", "range", "t")
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	classicMember(c, "busy", "range", "t")
 	for v := int16(0); v <= 2; v++ {
-		if code := c.commit(8, &wire.OffsetCommitRequest{GroupID: "simple", GenerationID: -1}, wire.UUID{}, 1); code != 0 {
+		if code := commitOffset(c, 8, &wire.OffsetCommitRequest{GroupID: "simple", GenerationID: -1}, wire.UUID{}, 1); code != 0 {
 			t.Fatal(code)
 		}
 		var resp wire.DeleteGroupsResponse
-		c.call(v, &wire.DeleteGroupsRequest{GroupIDs: []string{"simple", "busy", "none", "simple"}}, &resp)
+		c.Call(v, &wire.DeleteGroupsRequest{GroupIDs: []string{"simple", "busy", "none", "simple"}}, &resp)
 		got := map[string]wire.ErrorCode{}
 		for _, g := range resp.Results {
 			got[g.GroupID] = g.ErrorCode
@@ -264,7 +259,7 @@ func TestDeleteGroupsByVersion(t *testing.T) {
 		if len(resp.Results) != 3 || got["simple"] != 0 || got["busy"] != wire.CodeNonEmptyGroup || got["none"] != wire.CodeGroupIDNotFound {
 			t.Errorf("version %d: %+v", v, resp)
 		}
-		if all := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: "simple"}); len(all.Topics) != 0 {
+		if all := fetchedOffsets(c, 8, wire.OffsetFetchRequestGroup{GroupID: "simple"}); len(all.Topics) != 0 {
 			t.Errorf("version %d: remaining groups are %+v", v, all)
 		}
 	}
@@ -273,11 +268,11 @@ func TestDeleteGroupsByVersion(t *testing.T) {
 // FindCoordinator for share groups is an invalid request, like an unknown key type.
 func TestOtherCoordinators(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
 	for _, kind := range []int8{wire.CoordinatorShare, 9} {
 		var resp wire.FindCoordinatorResponse
-		c.call(6, &wire.FindCoordinatorRequest{KeyType: kind, CoordinatorKeys: []string{"g:AAAAAAAAAAAAAAAAAAAAAQ:0"}}, &resp)
+		c.Call(6, &wire.FindCoordinatorRequest{KeyType: kind, CoordinatorKeys: []string{"g:AAAAAAAAAAAAAAAAAAAAAQ:0"}}, &resp)
 		if got := resp.Coordinators[0]; got.ErrorCode != wire.CodeInvalidRequest || got.ErrorMessage == nil || got.NodeID != -1 {
 			t.Errorf("type %d: %+v", kind, got)
 		}
@@ -296,65 +291,65 @@ func TestGroupRequestsArePipelined(t *testing.T) {
 		}
 		return nil
 	})
-	b := startWith(t, broker.Options{FS: fs}, "/data")
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	member := c.classicMember("old", "range", "t")
+	b := harness.StartWith(t, broker.Options{FS: fs}, "/data")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	member := classicMember(c, "old", "range", "t")
 	simple := func(group string) *wire.OffsetCommitRequest {
 		return &wire.OffsetCommitRequest{GroupID: group, GenerationID: -1, RetentionTimeMs: -1, Topics: []wire.OffsetCommitRequestTopic{
 			{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1, CommittedLeaderEpoch: -1}}}}}
 	}
 	var committed wire.OffsetCommitResponse
-	c.call(8, simple("deleted"), &committed)
-	c.call(8, simple("emptied"), &committed)
+	c.Call(8, simple("deleted"), &committed)
+	c.Call(8, simple("emptied"), &committed)
 	gate.Lock()
 	open := sync.OnceFunc(gate.Unlock)
 	defer open()
-	left := c.send(5, &wire.LeaveGroupRequest{GroupID: "old", Members: []wire.LeaveGroupRequestMember{{MemberID: member}}})
-	beat := c.send(4, &wire.HeartbeatRequest{GroupID: "old", MemberID: member, GenerationID: 1})
-	deleter, emptier := dial(t, b.addr), dial(t, b.addr)
-	gone := deleter.send(2, &wire.DeleteGroupsRequest{GroupIDs: []string{"deleted"}})
-	forgotten := emptier.send(0, &wire.OffsetDeleteRequest{GroupID: "emptied", Topics: []wire.OffsetDeleteRequestTopic{
+	left := c.Send(5, &wire.LeaveGroupRequest{GroupID: "old", Members: []wire.LeaveGroupRequestMember{{MemberID: member}}})
+	beat := c.Send(4, &wire.HeartbeatRequest{GroupID: "old", MemberID: member, GenerationID: 1})
+	deleter, emptier := harness.Dial(t, b.Endpoint), harness.Dial(t, b.Endpoint)
+	gone := deleter.Send(2, &wire.DeleteGroupsRequest{GroupIDs: []string{"deleted"}})
+	forgotten := emptier.Send(0, &wire.OffsetDeleteRequest{GroupID: "emptied", Topics: []wire.OffsetDeleteRequestTopic{
 		{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}})
-	commit := c.send(8, simple("new"))
-	joined := c.send(1, joinRequest("modern", "m", "t"))
-	other := dial(t, b.addr)
+	commit := c.Send(8, simple("new"))
+	joined := c.Send(1, harness.ConsumerJoinRequest("modern", "m", "t"))
+	other := harness.Dial(t, b.Endpoint)
 	testenv.Eventually(t, "begun", func() bool { // the last of them
 		var d wire.ConsumerGroupDescribeResponse
-		other.call(1, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"modern"}}, &d)
+		other.Call(1, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"modern"}}, &d)
 		return d.Groups[0].ErrorCode == wire.CodeNone
 	})
 	for group, want := range map[string]int{"deleted": 1, "emptied": 1, "new": 0} {
-		if got := other.fetched(8, wire.OffsetFetchRequestGroup{GroupID: group}); len(got.Topics) != want {
+		if got := fetchedOffsets(other, 8, wire.OffsetFetchRequestGroup{GroupID: group}); len(got.Topics) != want {
 			t.Errorf("%s: %+v before it is durable", group, got)
 		}
 	}
 	open()
 	var leave wire.LeaveGroupResponse
-	if c.recv(5, left, &leave); leave.ErrorCode != 0 || leave.Members[0].ErrorCode != 0 {
+	if c.Recv(5, left, &leave); leave.ErrorCode != 0 || leave.Members[0].ErrorCode != 0 {
 		t.Errorf("%+v", leave)
 	}
 	var hb wire.HeartbeatResponse
-	if c.recv(4, beat, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
+	if c.Recv(4, beat, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("%+v", hb)
 	}
 	var deleted wire.DeleteGroupsResponse
-	if deleter.recv(2, gone, &deleted); deleted.Results[0].ErrorCode != 0 {
+	if deleter.Recv(2, gone, &deleted); deleted.Results[0].ErrorCode != 0 {
 		t.Errorf("%+v", deleted)
 	}
 	var emptied wire.OffsetDeleteResponse
-	if emptier.recv(0, forgotten, &emptied); emptied.ErrorCode != 0 || emptied.Topics[0].Partitions[0].ErrorCode != 0 {
+	if emptier.Recv(0, forgotten, &emptied); emptied.ErrorCode != 0 || emptied.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("%+v", emptied)
 	}
-	if c.recv(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != 0 {
+	if c.Recv(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("%+v", committed)
 	}
 	var kip848 wire.ConsumerGroupHeartbeatResponse
-	if c.recv(1, joined, &kip848); kip848.ErrorCode != 0 || kip848.MemberEpoch != 1 {
+	if c.Recv(1, joined, &kip848); kip848.ErrorCode != 0 || kip848.MemberEpoch != 1 {
 		t.Errorf("%+v", kip848)
 	}
 	for group, want := range map[string]int{"deleted": 0, "emptied": 0, "new": 1} {
-		if got := other.fetched(8, wire.OffsetFetchRequestGroup{GroupID: group}); len(got.Topics) != want {
+		if got := fetchedOffsets(other, 8, wire.OffsetFetchRequestGroup{GroupID: group}); len(got.Topics) != want {
 			t.Errorf("%s: %+v afterwards", group, got)
 		}
 	}
@@ -364,14 +359,14 @@ func TestGroupRequestsArePipelined(t *testing.T) {
 // group epoch. Until it leaves, its instance ID cannot be taken.
 func TestStaticConsumerRejoins(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	instance := "i"
 	join := func(member string) (resp wire.ConsumerGroupHeartbeatResponse) {
-		req := joinRequest("g", member, "t")
+		req := harness.ConsumerJoinRequest("g", member, "t")
 		req.InstanceID = &instance
-		c.call(1, req, &resp)
+		c.Call(1, req, &resp)
 		return resp
 	}
 	first := join("m1")
@@ -384,7 +379,7 @@ func TestStaticConsumerRejoins(t *testing.T) {
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m1", InstanceID: &instance,
 		MemberEpoch: wire.MemberEpochLeaveStatic, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
-	if c.call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != wire.MemberEpochLeaveStatic {
+	if c.Call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != wire.MemberEpochLeaveStatic {
 		t.Errorf("leave: %+v", left)
 	}
 	back := join("m2")
@@ -393,7 +388,7 @@ func TestStaticConsumerRejoins(t *testing.T) {
 		t.Errorf("back: %+v", back)
 	}
 	var d wire.ConsumerGroupDescribeResponse
-	c.call(1, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g"}}, &d)
+	c.Call(1, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g"}}, &d)
 	if g := d.Groups[0]; g.GroupEpoch != 1 || len(g.Members) != 1 || g.Members[0].MemberID != "m2" || *g.Members[0].InstanceID != "i" {
 		t.Errorf("%+v", g)
 	}
@@ -402,14 +397,14 @@ func TestStaticConsumerRejoins(t *testing.T) {
 // The metadata of a thousand members is written as one record, larger than a producer may write.
 func TestALargeGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), largeBatches)
-	conn := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t), harness.LargeBatches)
+	conn := harness.Dial(t, b.Endpoint)
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000,
 		ProtocolType: "many", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, 1200<<10)}}}
 	var joined wire.JoinGroupResponse
-	conn.call(3, join, &joined)
+	conn.Call(3, join, &joined)
 	var synced wire.SyncGroupResponse
-	if conn.call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID},
+	if conn.Call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID},
 		&synced); synced.ErrorCode != wire.CodeNone {
 		t.Error(synced.ErrorCode)
 	}

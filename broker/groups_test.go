@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,21 +16,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fastHeartbeats shortens the heartbeat interval of KIP-848 groups.
-var fastHeartbeats = []string{"group.consumer.min.heartbeat.interval.ms=20", "group.consumer.heartbeat.interval.ms=20"}
-
 // kip848Member returns a KIP-848 member of group g.
 func kip848Member(t *testing.T, addr, id string, opts ...kgo.Opt) *kgo.Client {
-	return (&inProcess{t: t, addr: addr}).member(id,
+	return (&harness.Broker{T: t, Endpoint: addr}).GroupMember(id,
 		append([]kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.CooperativeStickyBalancer())}, opts...)...)
 }
 
 // fillT writes n records round-robin to the four partitions of topic t.
 func fillT(t *testing.T, addr string, n int) {
 	t.Helper()
-	p := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	p := harness.Client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range n {
-		if err := p.ProduceSync(within(t, testTimeout),
+		if err := p.ProduceSync(harness.Context(t),
 			&kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -39,9 +37,9 @@ func fillT(t *testing.T, addr string, n int) {
 // awaitStable waits until group g has n members that all have their target assignments.
 func awaitStable(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 	t.Helper()
-	adm := kadm.NewClient(client(t, addr))
+	adm := kadm.NewClient(harness.Client(t, addr))
 	testenv.Eventually(t, fmt.Sprintf("stable with %d members", n), func() bool {
-		all, err := adm.DescribeConsumerGroups(within(t, testTimeout), "g")
+		all, err := adm.DescribeConsumerGroups(harness.Context(t), "g")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,51 +49,23 @@ func awaitStable(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGrou
 	return d
 }
 
-// consumeAndCommit has members of group g consume topic t until a given number of records of each partition is
-// committed. A commit during a rebalance may fail; the next one replaces it.
-func consumeAndCommit(t *testing.T, addr string, each int64, members ...*kgo.Client) {
-	t.Helper()
-	adm, seen := kadm.NewClient(client(t, addr)), map[string]bool{}
-	testenv.Eventually(t, "read and committed", func() bool {
-		for _, m := range members {
-			m.PollFetches(within(t, 50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
-			if err := m.CommitUncommittedOffsets(within(t, testTimeout)); err != nil {
-				t.Log("commit:", err)
-			}
-		}
-		got, err := adm.FetchOffsets(within(t, testTimeout), "g")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for p := range int32(4) {
-			if o, ok := got.Lookup("t", p); !ok || o.At != each {
-				return false
-			}
-		}
-		return true
-	})
-	if len(seen) != int(4*each) {
-		t.Errorf("%d records are committed, and %d were read", 4*each, len(seen))
-	}
-}
-
 func TestKIP848ConsumerGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), append(fastHeartbeats, anyHTTP)...)
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	b := harness.Start(t, harness.MemDir(t), append(harness.FastHeartbeats, harness.AnyHTTP)...)
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	one := kip848Member(t, b.addr, "one", kgo.InstanceID("first"), kgo.Rack("r1"))
-	if d := awaitStable(t, b.addr, 1); len(d.Members[0].Assignment["t"]) != 4 || d.AssignorName != "uniform" || d.Epoch != d.AssignmentEpoch {
+	one := kip848Member(t, b.Endpoint, "one", kgo.InstanceID("first"), kgo.Rack("r1"))
+	if d := awaitStable(t, b.Endpoint, 1); len(d.Members[0].Assignment["t"]) != 4 || d.AssignorName != "uniform" || d.Epoch != d.AssignmentEpoch {
 		t.Errorf("one member: %+v", d)
 	}
-	two := kip848Member(t, b.addr, "two")
-	awaitStable(t, b.addr, 2)
-	fillT(t, b.addr, 40)
-	consumeAndCommit(t, b.addr, 10, one, two)
-	d := awaitStable(t, b.addr, 2)
+	two := kip848Member(t, b.Endpoint, "two")
+	awaitStable(t, b.Endpoint, 2)
+	fillT(t, b.Endpoint, 40)
+	harness.ConsumeAndCommit(t, b.Endpoint, 10, one, two)
+	d := awaitStable(t, b.Endpoint, 2)
 	all := d.AssignedPartitions()
 	if len(all["t"]) != 4 || !slices.ContainsFunc(d.Members, func(m kadm.ConsumerGroupMember) bool {
 		return m.InstanceID != nil && *m.InstanceID == "first" && m.RackID != nil && *m.RackID == "r1" &&
@@ -114,23 +84,23 @@ func TestKIP848ConsumerGroup(t *testing.T) {
 	if err != nil || len(listed) != 1 || listed["g"].State != "Stable" || listed["g"].ProtocolType != "consumer" {
 		t.Errorf("listed: %+v, %v", listed, err)
 	}
-	checkAdminView(t, b.addr)
-	_, own := get(t, b.HTTPAddr(), "/metrics")
-	if states, members := value(t, own, `streambus_groups{state="Stable"}`),
-		value(t, own, `streambus_group_members`); states != "1" || members != "2" {
+	checkAdminView(t, b.Endpoint)
+	_, own := harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
+	if states, members := harness.Sample(t, own, `streambus_groups{state="Stable"}`),
+		harness.Sample(t, own, `streambus_group_members`); states != "1" || members != "2" {
 		t.Errorf("metrics: %s stable groups, %s members", states, members)
 	}
 	if resp, err := adm.DeleteGroup(ctx, "g"); !errors.Is(err, kerr.NonEmptyGroup) {
 		t.Errorf("deleted with its members: %+v, %v", resp, err)
 	}
 	two.Close()
-	awaitStable(t, b.addr, 1)
+	awaitStable(t, b.Endpoint, 1)
 }
 
 // checkAdminView checks the admin client's description of a two-member group that has consumed all of t.
 func checkAdminView(t *testing.T, addr string) {
 	t.Helper()
-	c := connect(t, addr)
+	c := harness.Connect(t, addr)
 	lags, err := c.Lags(t.Context(), "g")
 	if err != nil || len(lags) != 4 {
 		t.Fatalf("%+v, %v", lags, err)
@@ -152,17 +122,17 @@ func checkAdminView(t *testing.T, addr string) {
 
 func TestGroupsByAdmin(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir, fastHeartbeats...)
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir, harness.FastHeartbeats...)
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "t", "u"); err != nil {
 		t.Fatal(err)
 	}
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("t", 0, 3, -1)
 	offsets.AddOffset("u", 1, 4, -1)
-	m := b.member("m", kgo.InstanceID("static")) // of g, which reads t
+	m := b.GroupMember("m", kgo.InstanceID("static")) // of g, which reads t
 	testenv.Eventually(t, "stable", func() bool {
 		all, err := adm.DescribeGroups(ctx, "g")
 		return err == nil && all["g"].State == "Stable"
@@ -221,9 +191,9 @@ func TestGroupsByAdmin(t *testing.T) {
 		}
 		return err == nil
 	})
-	b.stop()
-	b = start(t, dir, fastHeartbeats...)
-	if listed, err := b.admin().ListGroups(ctx); err != nil || len(listed) != 0 {
+	b.Stop()
+	b = harness.Start(t, dir, harness.FastHeartbeats...)
+	if listed, err := b.Admin().ListGroups(ctx); err != nil || len(listed) != 0 {
 		t.Errorf("after a restart: %+v, %v", listed, err)
 	}
 }
@@ -232,62 +202,62 @@ func TestGroupsByAdmin(t *testing.T) {
 // them back.
 func TestTopicDeletionDeletesOffsets(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	ctx := within(t, testTimeout)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	ctx := harness.Context(t)
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("t", 0, 3, -1)
 	offsets.AddOffset("kept", 0, 4, -1)
-	if _, err := b.admin().CreateTopics(ctx, 1, 1, nil, "t", "kept"); err != nil {
+	if _, err := b.Admin().CreateTopics(ctx, 1, 1, nil, "t", "kept"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.admin().CommitAllOffsets(ctx, "g", offsets); err != nil {
+	if err := b.Admin().CommitAllOffsets(ctx, "g", offsets); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.admin().DeleteTopic(ctx, "t"); err != nil {
+	if _, err := b.Admin().DeleteTopic(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.admin().CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+	if _, err := b.Admin().CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"at once", "after a restart"} {
 		testenv.Eventually(t, "gone "+when, func() bool { // when the tombstone is durable
-			got, err := b.admin().FetchOffsets(ctx, "g")
+			got, err := b.Admin().FetchOffsets(ctx, "g")
 			return err == nil && len(got) == 1 && got["kept"][0].At == 4
 		})
-		b.stop()
-		b = start(t, dir)
+		b.Stop()
+		b = harness.Start(t, dir)
 	}
 }
 
 // Offsets with their own retention time expire at the configured check interval.
 func TestOffsetsExpireOnTime(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "offsets.retention.check.interval.ms=10")
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	c.create("kept", 1)
+	b := harness.Start(t, harness.MemDir(t), "offsets.retention.check.interval.ms=10")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	c.CreateTopic("kept", 1)
 	for topic, retention := range map[string]int64{"t": 1, "kept": -1} {
 		req := new(wire.OffsetCommitRequest)
 		req.Default()
 		req.GroupID, req.RetentionTimeMs = "g", retention
 		req.Topics = []wire.OffsetCommitRequestTopic{{Name: topic, Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5}}}}
 		var resp wire.OffsetCommitResponse
-		if c.call(2, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		if c.Call(2, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Fatalf("%+v", resp)
 		}
 	}
 	testenv.Eventually(t, "expired", func() bool {
-		got := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: "g"})
+		got := fetchedOffsets(c, 8, wire.OffsetFetchRequestGroup{GroupID: "g"})
 		return len(got.Topics) == 1 && got.Topics[0].Name == "kept"
 	})
 }
 
 func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "offset.metadata.max.bytes=10")
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t), "offset.metadata.max.bytes=10")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	for n, want := range map[int]wire.ErrorCode{10: wire.CodeNone, 11: wire.CodeOffsetMetadataTooLarge} {
 		text := strings.Repeat("m", n)
 		req := new(wire.OffsetCommitRequest)
@@ -295,7 +265,7 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 		req.GroupID, req.Topics = "g",
 			[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedMetadata: &text}}}}
 		var resp wire.OffsetCommitResponse
-		if c.call(8, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
+		if c.Call(8, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("%d bytes: %v", n, resp.Topics[0].Partitions[0].ErrorCode)
 		}
 	}
@@ -304,19 +274,19 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 // A group migrates to the KIP-848 protocol member by member, and back, while it consumes.
 func TestBothProtocolsInOneGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), fastHeartbeats...)
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	b := harness.Start(t, harness.MemDir(t), harness.FastHeartbeats...)
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
 	read := func(want int, members ...*kgo.Client) {
 		t.Helper()
-		fillT(t, b.addr, 8)
+		fillT(t, b.Endpoint, 8)
 		for len(seen) < want {
 			for _, m := range members {
-				m.PollFetches(within(t,
+				m.PollFetches(harness.Within(t,
 					50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
 			}
 			if ctx.Err() != nil {
@@ -324,14 +294,14 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 			}
 		}
 	}
-	old := b.member("old", kgo.Balancers(kgo.CooperativeStickyBalancer()))
+	old := b.GroupMember("old", kgo.Balancers(kgo.CooperativeStickyBalancer()))
 	read(8, old)
 	if d, err := adm.DescribeConsumerGroups(ctx, "g"); err != nil || !errors.Is(d["g"].Err, kerr.GroupIDNotFound) {
 		t.Errorf("a classic group: %+v, %v", d, err)
 	}
-	fresh := kip848Member(t, b.addr, "fresh")
+	fresh := kip848Member(t, b.Endpoint, "fresh")
 	read(16, old, fresh)
-	d := awaitStable(t, b.addr, 2)
+	d := awaitStable(t, b.Endpoint, 2)
 	types := map[string]int8{}
 	for _, m := range d.Members {
 		types[m.ClientID] = m.MemberType
@@ -353,19 +323,19 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 // A regular-expression subscriber gains the partitions of new topics and loses those of deleted ones.
 func TestConsumersSeeNewTopics(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), fastHeartbeats...)
-	ctx := within(t, testTimeout)
-	adm := b.admin()
+	b := harness.Start(t, harness.MemDir(t), harness.FastHeartbeats...)
+	ctx := harness.Context(t)
+	adm := b.Admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "ta", "other"); err != nil {
 		t.Fatal(err)
 	}
-	m := b.client(kgo.ConsumerGroup("g"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^t.$"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer(),
+	m := b.Client(kgo.ConsumerGroup("g"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^t.$"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer(),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.MetadataMaxAge(50*time.Millisecond))
 	defer m.Close()
 	assigned := func(want string) {
 		t.Helper()
 		testenv.Eventually(t, "given "+want, func() bool {
-			d := awaitStable(t, b.addr, 1)
+			d := awaitStable(t, b.Endpoint, 1)
 			got := []string{}
 			for topic, partitions := range d.Members[0].Assignment {
 				got = append(got, fmt.Sprint(topic, len(partitions)))

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
@@ -61,14 +62,14 @@ func TestOfflineCommandsKeepTheOwner(t *testing.T) {
 	}
 
 	standalone, member, store := filepath.Join(work, "standalone"), filepath.Join(work, "member"), filepath.Join(work, "store")
-	p := spawnBroker(t, standalone, "PLAINTEXT://127.0.0.1:0", "remote.storage.url="+store, "remote.upload.interval.ms=20",
+	p := harness.SpawnBroker(t, standalone, "PLAINTEXT://127.0.0.1:0", "remote.storage.url="+store, "remote.upload.interval.ms=20",
 		"remote.backup.interval.ms=50")
-	p.waitReady()
-	run("topic", "create", "orders", "--brokers", p.addr)
-	run("bucket", "--wait", "--brokers", p.addr)
+	p.WaitReady()
+	run("topic", "create", "orders", "--brokers", p.Endpoint)
+	run("bucket", "--wait", "--brokers", p.Endpoint)
 	must(p.Shutdown())
-	p = spawnCommand(t, brokerCommand(t, member, launch.NewCluster(freeport.Find(t, 2))[0].Settings()...))
-	p.waitReady()
+	p = harness.SpawnCommand(t, harness.BrokerCommand(t, member, launch.NewCluster(freeport.Find(t, 2))[0].Settings()...))
+	p.WaitReady()
 	must(p.Shutdown())
 
 	for i, x := range []struct{ seed, lost, flag string }{
@@ -106,23 +107,23 @@ func TestMappingsHaveABudget(t *testing.T) {
 	}
 	setLimit(16)
 	metrics := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
-	plain := brokerCommand(t, data, "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=http://"+metrics.String(), "web.listeners=",
+	plain := harness.BrokerCommand(t, data, "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=http://"+metrics.String(), "web.listeners=",
 		"log.segment.bytes=65536", "log.retention.check.interval.ms=20")
-	p := spawnCommand(t, exec.Command("unshare", append([]string{"-m", "sh", "-c",
+	p := harness.SpawnCommand(t, exec.Command("unshare", append([]string{"-m", "sh", "-c",
 		`mount --bind "$0" /proc/sys/vm/max_map_count && exec "$@"`, limitFile}, plain.Args...)...))
-	p.waitReady()
+	p.WaitReady()
 	const records, segments = 30, 10
-	c := dial(t, p.addr)
-	c.create("t", 1)
+	c := harness.Dial(t, p.Endpoint)
+	c.CreateTopic("t", 1)
 	for range records {
 		var resp wire.ProduceResponse
-		c.call(9, produceRequest("t", 0, built(-1, 0, 0, strings.Repeat("x", 20_000))), &resp)
+		c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, strings.Repeat("x", 20_000))), &resp)
 	}
 	testenv.Eventually(t, "the segments are sealed", func() bool {
 		seals, _ := filepath.Glob(filepath.Join(data, "t-0", "*.seal"))
 		return len(seals) == segments-1
 	})
-	_, text := get(t, metrics, "/metrics")
+	_, text := harness.HTTPGet(t, metrics, "/metrics")
 	for _, want := range []string{`used{resource="mappings"} 6`, `limit{resource="mappings"} 12`} { // small indexes get half
 		if !strings.Contains(text, "streambus_capacity_"+want+"\n") {
 			t.Errorf("the metrics lack %s", want)
@@ -133,7 +134,7 @@ func TestMappingsHaveABudget(t *testing.T) {
 	}
 	for offset := range int64(records) {
 		var resp wire.FetchResponse
-		c.call(11, fetchRequest("t", 0, offset), &resp)
+		c.Call(11, harness.FetchRequest("t", 0, offset), &resp)
 		if b := batch.Batch(resp.Topics[0].Partitions[0].Records); len(b) == 0 || int64(b.BaseOffset()) != offset {
 			t.Fatalf("a fetch at offset %d returns %d bytes", offset, len(b))
 		}
@@ -143,7 +144,7 @@ func TestMappingsHaveABudget(t *testing.T) {
 		line  string
 	}{{8, "budget of memory mappings is used up"}, {1000, "memory mappings are available again"}} {
 		setLimit(x.limit)
-		if err := p.AwaitLog(within(t, testTimeout), x.line); err != nil {
+		if err := p.AwaitLog(harness.Context(t), x.line); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/server/metrics"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,23 +24,23 @@ import (
 
 func TestMetricsReflectTraffic(t *testing.T) {
 	t.Parallel()
-	dir, _ := newCerts(t)
-	oauth, _ := signer(t)
-	b := start(t, t.TempDir(), append(append(overTLS(dir), oauth...), anyHTTP,
+	dir, _ := harness.NewCerts(t)
+	oauth, _ := harness.NewSigner(t)
+	b := harness.Start(t, t.TempDir(), append(append(harness.OverTLS(dir), oauth...), harness.AnyHTTP,
 		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
-		enforceACLs, "allow.everyone.if.no.acl.found=true", "remote.storage.url="+t.TempDir())...)
-	b.createACL(false, kmsg.ACLOperationDescribe, "secrets")
-	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
+		harness.EnforceACLs, "allow.everyone.if.no.acl.found=true", "remote.storage.url="+t.TempDir())...)
+	b.CreateACL(false, kmsg.ACLOperationDescribe, "secrets")
+	c := b.Client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	for range 3 {
 		if err := c.ProduceSync(t.Context(), kgo.StringRecord("0123456789")).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	consumer := b.client(kgo.ConsumeTopics("a"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if n := len(consumer.PollFetches(within(t, testTimeout)).Records()); n == 0 {
+	consumer := b.Client(kgo.ConsumeTopics("a"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	if n := len(consumer.PollFetches(harness.Context(t)).Records()); n == 0 {
 		t.Fatal("nothing was consumed")
 	}
-	adm := b.admin()
+	adm := b.Admin()
 	var offsets kadm.Offsets
 	offsets.AddOffset("a", 0, 1, -1)
 	if err := adm.CommitAllOffsets(t.Context(), "g", offsets); err != nil {
@@ -54,10 +55,10 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	if _, err := adm.ListEndOffsets(t.Context(), "secrets"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Fatal(err)
 	}
-	if err := b.client(bySocket(b.dir)).Ping(t.Context()); err != nil {
+	if err := b.Client(bySocket(b.Dir)).Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, own := get(t, b.HTTPAddr(), "/metrics")
+	_, own := harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
 	for sample, want := range map[string]string{
 		`streambus_produced_records_total{topic="a"}`:                                          "3",
 		`streambus_partition_end_offset{partition="0",topic="a"}`:                              "3",
@@ -74,7 +75,7 @@ func TestMetricsReflectTraffic(t *testing.T) {
 		`streambus_damaged_stretches`:                                                          "0",
 		`streambus_connections_limit`:                                                          "10000",
 	} {
-		if got := value(t, own, sample); got != want {
+		if got := harness.Sample(t, own, sample); got != want {
 			t.Errorf("%s is %s, want %s", sample, got, want)
 		}
 	}
@@ -82,11 +83,11 @@ func TestMetricsReflectTraffic(t *testing.T) {
 		`streambus_commit_groups_total{durability="fsync"}`, `streambus_received_bytes_total`,
 		`streambus_commit_seconds_count{durability="fsync"}`, `streambus_disk_free_bytes`, `streambus_connections`,
 		`go_goroutines`, `process_open_fds`} {
-		if got := value(t, own, sample); got == "0" {
+		if got := harness.Sample(t, own, sample); got == "0" {
 			t.Errorf("%s is 0", sample)
 		}
 	}
-	_, kafka := get(t, b.HTTPAddr(), "/metrics/kafka")
+	_, kafka := harness.HTTPGet(t, b.HTTPAddr(), "/metrics/kafka")
 	for sample, want := range map[string]string{
 		`kafka_server_brokertopicmetrics_messagesin_total{topic="a"}`:                   "3",
 		`kafka_topic_partition_current_offset{partition="0",topic="a"}`:                 "3",
@@ -99,33 +100,33 @@ func TestMetricsReflectTraffic(t *testing.T) {
 		`kafka_server_replicamanager_underreplicatedpartitions`: "0",
 		`kafka_server_kafkaserver_brokerstate`:                  "3",
 	} {
-		if got := value(t, kafka, sample); got != want {
+		if got := harness.Sample(t, kafka, sample); got != want {
 			t.Errorf("%s is %s, want %s", sample, got, want)
 		}
 	}
 	for _, series := range []string{`quantile="0.5",request="Fetch"`, `quantile="0.50",request="Fetch"`,
 		`quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
-		value(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
+		harness.Sample(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
 	}
-	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.missing")
-	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
-	b.topic("held")
-	txn := b.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	harness.ConfigureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.missing")
+	b.Client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(harness.Context(t))
+	b.CreateTopic("held")
+	txn := b.Client(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
 	if err := errors.Join(txn.BeginTransaction(), txn.ProduceSync(t.Context(), &kgo.Record{Topic: "held"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the open transaction is reported, and nothing else", func() bool {
 		const stalled = "\nstreambus_partition_stable_offset_stalled_seconds{"
-		_, own = get(t, b.HTTPAddr(), "/metrics")
+		_, own = harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
 		return strings.Contains(own, stalled+`partition="0",topic="held"}`) && strings.Count(own, stalled) == 1
 	})
 	testenv.Eventually(t, "the topic is tiered and backed up, and the queue and its dead-letter topic have been probed", func() bool {
-		_, own = get(t, b.HTTPAddr(), "/metrics")
+		_, own = harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
 		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{") &&
 			strings.Contains(own, "\nstreambus_share_group_retention_used_ratio{") &&
 			strings.Contains(own, "\nstreambus_share_group_dead_letter_topic_misconfigured{")
 	})
-	_, kafka = get(t, b.HTTPAddr(), "/metrics/kafka")
+	_, kafka = harness.HTTPGet(t, b.HTTPAddr(), "/metrics/kafka")
 	everyNameIsDocumented(t, own+kafka)
 }
 
@@ -179,8 +180,8 @@ func TestHTTPOnOtherAddresses(t *testing.T) {
 // A broker process serves HTTP until it exits.
 func TestProcessDrainsWithHTTP(t *testing.T) {
 	t.Parallel()
-	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", anyHTTP)
-	p.waitReady()
+	p := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", harness.AnyHTTP)
+	p.WaitReady()
 	m := regexp.MustCompile(`health and metrics are served.* http=(\S+)`).FindStringSubmatch(p.Log.String())
 	if m == nil {
 		t.Fatalf("the HTTP address is not logged:\n%s", p.Log)
@@ -189,11 +190,11 @@ func TestProcessDrainsWithHTTP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code, _ := get(t, addr, "/readyz"); code != 200 {
+	if code, _ := harness.HTTPGet(t, addr, "/readyz"); code != 200 {
 		t.Errorf("readyz: %d", code)
 	}
 	p.Signal(syscall.SIGTERM)
-	if code := p.wait(); code != 0 {
+	if code := p.WaitExit(); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, p.Log)
 	}
 }
@@ -204,9 +205,9 @@ func TestDefaultPortTaken(t *testing.T) {
 	t.Parallel()
 	var logs string
 	for range 2 {
-		p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
+		p := harness.Spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
 			"commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
-		p.waitReady()
+		p.WaitReady()
 		logs += p.Log.String()
 	}
 	if !strings.Contains(logs, "health probes and metrics are disabled") {

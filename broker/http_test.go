@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,47 +14,19 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const anyHTTP = "http.listeners=http://127.0.0.1:0"
-
-// get sends a request to the broker's HTTP listener.
-func get(t *testing.T, addr net.Addr, path string) (code int, body string) {
-	t.Helper()
-	c := &http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := c.Get("http://" + addr.String() + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(b)
-}
-
-// value reads one sample, by its name and labels as they are printed.
-func value(t *testing.T, metrics, sample string) string {
-	t.Helper()
-	m := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(sample) + ` (\S+)$`).FindStringSubmatch(metrics)
-	if m == nil {
-		t.Errorf("there is no %s", sample)
-		return ""
-	}
-	return m[1]
-}
-
 func TestHealthAndReadiness(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), anyHTTP)
-	if code, body := get(t, b.HTTPAddr(), "/healthz"); code != 200 || body != "ok\n" {
+	b := harness.Start(t, harness.MemDir(t), harness.AnyHTTP)
+	if code, body := harness.HTTPGet(t, b.HTTPAddr(), "/healthz"); code != 200 || body != "ok\n" {
 		t.Errorf("healthz: %d %q", code, body)
 	}
-	code, body := get(t, b.HTTPAddr(), "/readyz")
+	code, body := harness.HTTPGet(t, b.HTTPAddr(), "/readyz")
 	var r struct {
 		Ready   bool
 		State   string
@@ -64,10 +35,11 @@ func TestHealthAndReadiness(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &r); err != nil || code != 200 || !r.Ready || r.State != "ready" || len(r.Reasons) != 0 {
 		t.Errorf("readyz: %d %s, %v", code, body, err)
 	}
-	if code, _ := get(t, b.HTTPAddr(), "/debug/pprof/"); code != 404 {
+	if code, _ := harness.HTTPGet(t, b.HTTPAddr(), "/debug/pprof/"); code != 404 {
 		t.Errorf("pprof is off: status %d", code)
 	}
-	if code, _ := get(t, start(t, memDir(t), anyHTTP, "http.pprof.enable=true").HTTPAddr(), "/debug/pprof/heap"); code != 200 {
+	if code, _ := harness.HTTPGet(t, harness.Start(t, harness.MemDir(t), harness.AnyHTTP, "http.pprof.enable=true").HTTPAddr(),
+		"/debug/pprof/heap"); code != 200 {
 		t.Errorf("pprof is on: status %d", code)
 	}
 }
@@ -78,26 +50,26 @@ func TestFailedDiskIsReported(t *testing.T) {
 	var broken atomic.Bool
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
 		if broken.Load() && op == "sync" {
-			return errExpected
+			return harness.ErrInjected
 		}
 		return nil
 	})
-	b := startWith(t, broker.Options{FS: fs}, "/data", anyHTTP)
-	c := dial(t, b.addr)
-	c.create("a", 1)
+	b := harness.StartWith(t, broker.Options{FS: fs}, "/data", harness.AnyHTTP)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("a", 1)
 	broken.Store(true)
 	var lost wire.ProduceResponse
-	if c.call(9, produceRequest("a", 0, built(-1, 0, 0, "lost")),
+	if c.Call(9, harness.ProduceRequest("a", 0, harness.Batch(-1, 0, 0, "lost")),
 		&lost); lost.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("%+v", lost)
 	}
-	if code, body := get(t, b.HTTPAddr(), "/healthz"); code != 503 || !strings.Contains(body, "restart") {
+	if code, body := harness.HTTPGet(t, b.HTTPAddr(), "/healthz"); code != 503 || !strings.Contains(body, "restart") {
 		t.Errorf("healthz: %d %q", code, body)
 	}
-	if code, body := get(t, b.HTTPAddr(), "/readyz"); code != 503 || !strings.Contains(body, "disk_failed") {
+	if code, body := harness.HTTPGet(t, b.HTTPAddr(), "/readyz"); code != 503 || !strings.Contains(body, "disk_failed") {
 		t.Errorf("readyz: %d %q", code, body)
 	}
-	if _, m := get(t, b.HTTPAddr(), "/metrics"); value(t, m, "streambus_disk_failed") != "1" {
+	if _, m := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); harness.Sample(t, m, "streambus_disk_failed") != "1" {
 		t.Error("the metrics do not say so")
 	}
 }
@@ -117,7 +89,7 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 		return nil
 	})
 	port := freeport.Find(t, 1)[0]
-	set := append(append([]string{}, small...), "listeners=PLAINTEXT://127.0.0.1:0",
+	set := append(append([]string{}, harness.SmallDisk...), "listeners=PLAINTEXT://127.0.0.1:0",
 		fmt.Sprintf("http.listeners=http://127.0.0.1:%d", port))
 	c, err := config.Load(config.Sources{DataDir: "/data", Set: set})
 	if err != nil {
@@ -137,14 +109,14 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 		t.Fatal("the broker started without reading its directory")
 	}
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
-	code, body := get(t, addr, "/readyz")
+	code, body := harness.HTTPGet(t, addr, "/readyz")
 	if code != 503 || !strings.Contains(body, `"recovering"`) || !strings.Contains(body, "group_commits_replayed") {
 		t.Errorf("readyz during recovery: %d %s", code, body)
 	}
-	if code, _ := get(t, addr, "/healthz"); code != 200 {
+	if code, _ := harness.HTTPGet(t, addr, "/healthz"); code != 200 {
 		t.Errorf("healthz during recovery: %d", code)
 	}
-	if _, m := get(t, addr, "/metrics"); value(t, m, `streambus_up_state{state="recovering"}`) != "1" {
+	if _, m := harness.HTTPGet(t, addr, "/metrics"); harness.Sample(t, m, `streambus_up_state{state="recovering"}`) != "1" {
 		t.Error("the metrics do not say that it recovers")
 	}
 	close(hold)
@@ -152,7 +124,7 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 	if b == nil {
 		return
 	}
-	if code, body := get(t, addr, "/readyz"); code != 200 {
+	if code, body := harness.HTTPGet(t, addr, "/readyz"); code != 200 {
 		t.Errorf("readyz after recovery: %d %s", code, body)
 	}
 	if err := b.Close(); err != nil {
@@ -167,8 +139,8 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 // Scrapes during shutdown get complete responses or none, and do not disturb the shutdown.
 func TestScrapesDuringClose(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), anyHTTP)
-	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
+	b := harness.Start(t, harness.MemDir(t), harness.AnyHTTP)
+	c := b.Client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	if err := c.ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -28,7 +29,7 @@ func kcat(t *testing.T, stdin string, args ...string) string {
 	if err != nil {
 		t.Skip("kcat is not installed: apt-get install kcat")
 	}
-	cmd := exec.CommandContext(within(t, testTimeout), path, args...)
+	cmd := exec.CommandContext(harness.Context(t), path, args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
@@ -41,24 +42,24 @@ func kcat(t *testing.T, stdin string, args ...string) string {
 
 func TestKcat(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir())
+	b := harness.Start(t, t.TempDir())
 	want := "one\ntwo\nthree\n"
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
 		topic := "k-" + codec
-		kcat(t, want, "-b", b.addr, "-P", "-t", topic, "-z", codec)
-		if got := kcat(t, "", "-b", b.addr, "-C", "-t", topic, "-e", "-q"); got != want {
+		kcat(t, want, "-b", b.Endpoint, "-P", "-t", topic, "-z", codec)
+		if got := kcat(t, "", "-b", b.Endpoint, "-C", "-t", topic, "-e", "-q"); got != want {
 			t.Errorf("%s: %q, want %q", codec, got, want)
 		}
 	}
-	kcat(t, want, "-b", b.addr, "-P", "-t", "k-none", "-X", "enable.idempotence=true")
-	if got := kcat(t, "", "-b", b.addr, "-G", "g", "-q", "-X", "auto.offset.reset=earliest", "-c", "6", "k-none"); got != want+want {
+	kcat(t, want, "-b", b.Endpoint, "-P", "-t", "k-none", "-X", "enable.idempotence=true")
+	if got := kcat(t, "", "-b", b.Endpoint, "-G", "g", "-q", "-X", "auto.offset.reset=earliest", "-c", "6", "k-none"); got != want+want {
 		t.Errorf("group: %q", got)
 	}
-	if got := kcat(t, "", "-b", b.addr, "-L"); !strings.Contains(got, `topic "k-zstd" with 1 partitions`) ||
+	if got := kcat(t, "", "-b", b.Endpoint, "-L"); !strings.Contains(got, `topic "k-zstd" with 1 partitions`) ||
 		!strings.Contains(got, "(controller)") {
 		t.Errorf("-L:\n%s", got)
 	}
-	if got := kcat(t, "", "-b", b.addr, "-Q", "-t", "k-none:0:-1"); !strings.Contains(got, "offset 6") {
+	if got := kcat(t, "", "-b", b.Endpoint, "-Q", "-t", "k-none:0:-1"); !strings.Contains(got, "offset 6") {
 		t.Errorf("-Q: %s", got)
 	}
 }
@@ -66,9 +67,9 @@ func TestKcat(t *testing.T) {
 // TestKcatSkipsMarkerNumbers checks that librdkafka ignores the number that the broker adds to a transaction marker.
 func TestKcatSkipsMarkerNumbers(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir(), "offsets.topic.num.partitions=1")
+	b := harness.Start(t, t.TempDir(), "offsets.topic.num.partitions=1")
 	writeLateMarkers(t, b)
-	got := kcat(t, "", "-b", b.addr, "-C", "-t", "t", "-o", "beginning", "-e", "-q", "-X", "isolation.level=read_committed")
+	got := kcat(t, "", "-b", b.Endpoint, "-C", "-t", "t", "-o", "beginning", "-e", "-q", "-X", "isolation.level=read_committed")
 	if got != "x\nx\nx\n" {
 		t.Errorf("%q", got)
 	}
@@ -82,16 +83,16 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 		t.Skip("strace is not installed: apt-get install strace")
 	}
 	trace := filepath.Join(t.TempDir(), "trace")
-	args := brokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0").Args
-	p := spawnCommand(t, exec.Command(strace, append([]string{"-f", "-e", "trace=sendfile", "-o", trace}, args...)...))
-	p.waitReady()
-	c := dial(t, p.addr)
-	c.create("t", 1)
-	large := built(-1, 0, 0, strings.Repeat("x", 700_000))
+	args := harness.BrokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0").Args
+	p := harness.SpawnCommand(t, exec.Command(strace, append([]string{"-f", "-e", "trace=sendfile", "-o", trace}, args...)...))
+	p.WaitReady()
+	c := harness.Dial(t, p.Endpoint)
+	c.CreateTopic("t", 1)
+	large := harness.Batch(-1, 0, 0, strings.Repeat("x", 700_000))
 	var produced wire.ProduceResponse
-	c.call(9, produceRequest("t", 0, bytes.Clone(large)), &produced)
+	c.Call(9, harness.ProduceRequest("t", 0, bytes.Clone(large)), &produced)
 	var fetched wire.FetchResponse
-	c.call(11, fetchRequest("t", 0, 0), &fetched)
+	c.Call(11, harness.FetchRequest("t", 0, 0), &fetched)
 	if !bytes.Equal(fetched.Topics[0].Partitions[0].Records[61:], large[61:]) {
 		t.Error("the consumed records differ from those produced")
 	}
@@ -102,7 +103,7 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 	if err := syscall.Kill(atoi(strings.Fields(string(traced))[0]), syscall.SIGTERM); err != nil { // strace ends with it
 		t.Fatal(err)
 	}
-	p.wait()
+	p.WaitExit()
 	b, err := os.ReadFile(trace)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,11 +22,11 @@ import (
 func TestKill9Transactions(t *testing.T) {
 	t.Parallel()
 	kills := testenv.Size(5, 25)
-	r := newKillRun(t)
-	r.spawn()
-	r.proc.waitReady()
-	addr := r.proc.addr
-	if _, err := kadm.NewClient(client(t, addr)).CreateTopic(t.Context(), killPartitions, 1, nil, killTopic); err != nil {
+	r := harness.NewKillRun(t)
+	r.Spawn()
+	r.Proc.WaitReady()
+	addr := r.Proc.Endpoint
+	if _, err := kadm.NewClient(harness.Client(t, addr)).CreateTopic(t.Context(), killPartitions, 1, nil, killTopic); err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -36,7 +37,7 @@ func TestKill9Transactions(t *testing.T) {
 		producers[i] = &txnProducer{t: t, addr: addr, id: i, ends: &ends}
 		running.Go(func() { producers[i].run(ctx) })
 	}
-	recovering := r.kill(kills, func() {
+	recovering := r.Kill(kills, func() {
 		before := ends.committed.Load()
 		testenv.Eventually(t, "one more transaction is committed", func() bool { return ends.committed.Load() > before })
 	})
@@ -48,7 +49,7 @@ func TestKill9Transactions(t *testing.T) {
 		w.takeOver()
 	}
 	seen := map[txnID]int{}
-	for _, v := range readAll(t, &inProcess{t: t, addr: addr}, killTopic, kgo.ReadCommitted()) {
+	for _, v := range harness.ReadAll(t, &harness.Broker{T: t, Endpoint: addr}, killTopic, kgo.ReadCommitted()) {
 		var a txnID
 		var j int
 		if _, err := fmt.Sscanf(v, "%d %d %d", &a.producer, &a.n, &j); err != nil {
@@ -78,9 +79,9 @@ func TestKill9Transactions(t *testing.T) {
 		t.Errorf("%v: too few transactions ran", count)
 	}
 	t.Logf("%d kills, %d of them during recovery; transactions: %v", kills, recovering, count)
-	r.proc.Signal(os.Interrupt)
-	if code := r.proc.wait(); code != 0 {
-		t.Errorf("exit code %d after SIGINT:\n%s", code, r.proc.Log)
+	r.Proc.Signal(os.Interrupt)
+	if code := r.Proc.WaitExit(); code != 0 {
+		t.Errorf("exit code %d after SIGINT:\n%s", code, r.Proc.Log)
 	}
 }
 
@@ -105,7 +106,7 @@ type txnProducer struct {
 func (w *txnProducer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if w.c == nil {
-			w.c = client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)),
+			w.c = harness.Client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)),
 				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
 		}
 		was := w.one(ctx, len(w.outcomes))
@@ -148,11 +149,11 @@ func (w *txnProducer) one(ctx context.Context, n int) outcome {
 
 // takeOver takes over the transactional ID, which aborts any open transaction.
 func (w *txnProducer) takeOver() {
-	c := client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)))
+	c := harness.Client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)))
 	if err := c.BeginTransaction(); err != nil {
 		w.t.Fatal(err)
 	}
-	if _, _, err := c.ProducerID(within(w.t, testTimeout)); err != nil {
+	if _, _, err := c.ProducerID(harness.Context(w.t)); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,25 +15,25 @@ import (
 // next transaction. Under transaction version 1, that transaction has the same epoch.
 func TestLateMarkersDoNotEndNextTransaction(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "offsets.topic.num.partitions=1")
+	b := harness.Start(t, harness.MemDir(t), "offsets.topic.num.partitions=1")
 	writeLateMarkers(t, b)
-	if got := readAll(t, b, "t", kgo.ReadCommitted()); !slices.Equal(got, []string{"x", "x", "x"}) {
+	if got := harness.ReadAll(t, b, "t", kgo.ReadCommitted()); !slices.Equal(got, []string{"x", "x", "x"}) {
 		t.Errorf("%q", got)
 	}
 }
 
 // writeLateMarkers commits three records to topic t with numbered markers, and checks that stale markers are fenced.
-func writeLateMarkers(t *testing.T, b *inProcess) {
-	c := dial(t, b.addr)
-	c.create("t", 1)
+func writeLateMarkers(t *testing.T, b *harness.Broker) {
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	id := "x"
 	var who wire.InitProducerIDResponse
-	c.call(4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &who)
+	c.Call(4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &who)
 	var added wire.AddPartitionsToTxnResponse
-	c.call(3, &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch,
+	c.Call(3, &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch,
 		Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}, &added)
 	var addedOffsets wire.AddOffsetsToTxnResponse
-	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID,
+	c.Call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID,
 		ProducerEpoch: who.ProducerEpoch, GroupID: "g"}, &addedOffsets)
 	if who.ErrorCode != 0 || added.Topics[0].Partitions[0].ErrorCode != 0 || addedOffsets.ErrorCode != 0 {
 		t.Fatalf("%+v %+v %+v", who, added, addedOffsets)
@@ -44,12 +45,12 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 			ProducerEpoch: batch.ProducerEpoch(who.ProducerEpoch), BaseSequence: sequence, Sequenced: true, Transactional: true}
 		record.Add(time.UnixMilli(1000), nil, []byte("x"))
 		sequence++
-		req := produceRequest("t", 0, record.Batch())
+		req := harness.ProduceRequest("t", 0, record.Batch())
 		req.TransactionalID = []byte(id)
 		var produced wire.ProduceResponse
-		c.call(9, req, &produced)
+		c.Call(9, req, &produced)
 		var committed wire.TxnOffsetCommitResponse
-		c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: id, ProducerID: who.ProducerID,
+		c.Call(3, &wire.TxnOffsetCommitRequest{TransactionalID: id, ProducerID: who.ProducerID,
 			ProducerEpoch: who.ProducerEpoch, GroupID: "g", GenerationID: -1,
 			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t",
 				Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &committed)
@@ -60,7 +61,7 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 	end := func(number int64, want wire.ErrorCode) {
 		t.Helper()
 		var resp wire.WriteTxnMarkersResponse
-		c.call(2, &wire.WriteTxnMarkersRequest{Number: number, Markers: []wire.WriteTxnMarkersRequestMarker{{
+		c.Call(2, &wire.WriteTxnMarkersRequest{Number: number, Markers: []wire.WriteTxnMarkersRequestMarker{{
 			ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch, TransactionResult: true, CoordinatorEpoch: 7,
 			Topics: []wire.WriteTxnMarkersRequestTopic{{Name: "t", PartitionIndexes: []int32{0}},
 				{Name: "__consumer_offsets", PartitionIndexes: []int32{0}}},

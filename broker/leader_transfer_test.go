@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,16 +27,16 @@ func (w *maxLatency) take() time.Duration { return time.Duration(w.ns.Swap(0)) }
 // Planned leader changes lose no acknowledged record, even with acks=1. The test logs the producers' longest wait.
 func TestPlannedLeaderChanges(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "auto.leader.rebalance.enable=false", "num.partitions=6")
-	adm := kadm.NewClient(c.client())
-	createReplicated(t, adm, 6, "orders")
+	c := harness.StartCluster(t, "auto.leader.rebalance.enable=false", "num.partitions=6")
+	adm := kadm.NewClient(c.Client())
+	harness.CreateReplicated(t, adm, 6, "orders")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var producers sync.WaitGroup
 	sent, longest := make([]atomic.Int64, 6), maxLatency{}
 	for p := range 6 {
 		producers.Go(func() {
-			cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
+			cl := c.Client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
 				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 				kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.MetadataMinAge(10*time.Millisecond))
 			for ctx.Err() == nil {
@@ -67,11 +68,11 @@ func TestPlannedLeaderChanges(t *testing.T) {
 			first := (p + int32(round)) % 3
 			to.Assign("orders", p, []int32{first + 1, (first+1)%3 + 1, (first+2)%3 + 1})
 		}
-		if r, err := adm.AlterPartitionAssignments(within(t, testTimeout), to); err != nil || r.Error() != nil {
+		if r, err := adm.AlterPartitionAssignments(harness.Context(t), to); err != nil || r.Error() != nil {
 			t.Fatal(r, err)
 		}
 		testenv.Eventually(t, "led by the preferred brokers", func() bool {
-			r, err := adm.ElectLeaders(within(t, testTimeout), kadm.ElectPreferredReplica, nil)
+			r, err := adm.ElectLeaders(harness.Context(t), kadm.ElectPreferredReplica, nil)
 			if err != nil {
 				return false
 			}
@@ -93,20 +94,20 @@ func TestPlannedLeaderChanges(t *testing.T) {
 		for p := range int32(6) {
 			all.Assign("orders", p, to[p%3])
 		}
-		if r, err := adm.AlterPartitionAssignments(within(t, testTimeout), all); err != nil || r.Error() != nil {
+		if r, err := adm.AlterPartitionAssignments(harness.Context(t), all); err != nil || r.Error() != nil {
 			t.Fatal(r, err)
 		}
 		if n == 2 { // the next reassignment may overlap
 			continue
 		}
 		testenv.Eventually(t, "the partitions have moved", func() bool {
-			r, err := adm.ListPartitionReassignments(within(t, testTimeout),
+			r, err := adm.ListPartitionReassignments(harness.Context(t),
 				kadm.TopicsSet{"orders": {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}}})
 			return err == nil && len(r) == 0
 		})
 	}
 	t.Logf("reassignments away from the leaders: %v", longest.take())
-	c.brokers[1].stop()
+	c.Brokers[1].Stop()
 	progress()
 	stop()
 	producers.Wait()
@@ -117,8 +118,8 @@ func TestPlannedLeaderChanges(t *testing.T) {
 		seen[p] = map[string]bool{}
 		left += int(sent[p].Load())
 	}
-	consumer := c.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for ctx := within(t, testTimeout); left > 0 && ctx.Err() == nil; {
+	consumer := c.Client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	for ctx := harness.Context(t); left > 0 && ctx.Err() == nil; {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			if v := string(r.Value); !seen[r.Partition][v] {
 				seen[r.Partition][v] = true

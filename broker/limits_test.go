@@ -18,21 +18,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
-// resident returns a process's resident memory in bytes; peak returns its maximum.
-func (p *process) resident() int64 { return p.status("VmRSS") }
-func (p *process) peak() int64     { return p.status("VmHWM") }
+// residentMemory returns a process's resident memory in bytes; peakMemory returns its maximum.
+func residentMemory(p *harness.Process) int64 { return processStatus(p, "VmRSS") }
+func peakMemory(p *harness.Process) int64     { return processStatus(p, "VmHWM") }
 
-func (p *process) status(name string) int64 {
-	p.t.Helper()
+func processStatus(p *harness.Process, name string) int64 {
+	p.T.Helper()
 	kib, err := p.ProcField("status", name)
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	return kib << 10
 }
@@ -76,15 +77,15 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 // idleConnectionBytes returns the resident memory that a new broker takes for each idle connection.
 func idleConnectionBytes(t *testing.T) int64 {
 	const n = 5000
-	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	b.waitReady()
+	b := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	b.WaitReady()
 	hello := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, Version: 3, CorrelationID: 1,
 		ClientID: "crowd", HasClientID: true},
 		&wire.APIVersionsRequest{ClientSoftwareName: []byte("crowd"), ClientSoftwareVersion: []byte("1")})
 	resp := make([]byte, 4)
 	ask := func(all []net.Conn) {
 		for i, c := range all {
-			_ = c.SetDeadline(time.Now().Add(testTimeout))
+			_ = c.SetDeadline(time.Now().Add(harness.Timeout))
 			if _, err := c.Write(hello); err != nil {
 				t.Fatal(i, err)
 			}
@@ -96,10 +97,10 @@ func idleConnectionBytes(t *testing.T) int64 {
 			}
 		}
 	}
-	ask(dialMany(t, b.addr, 50))
-	before := b.resident()
-	ask(dialMany(t, b.addr, n))
-	each := (b.resident() - before) / n
+	ask(dialMany(t, b.Endpoint, 50))
+	before := residentMemory(b)
+	ask(dialMany(t, b.Endpoint, n))
+	each := (residentMemory(b) - before) / n
 	t.Logf("%d bytes for each of %d idle connections", each, n)
 	return each
 }
@@ -110,10 +111,10 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	b.waitReady()
-	all := dialMany(t, b.addr, 1000)
-	before := b.resident()
+	b := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	b.WaitReady()
+	all := dialMany(t, b.Endpoint, 1000)
+	before := residentMemory(b)
 	for _, c := range all {
 		frame := binary.BigEndian.AppendUint32(nil, 100<<20)
 		if _, err := c.Write(append(frame, 0, 0, 0, 9, 0, 0, 0, 1)); err != nil {
@@ -121,10 +122,10 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 		}
 	}
 	// Once another client is served, the broker has read everything sent before.
-	conn := dial(t, b.addr)
+	conn := harness.Dial(t, b.Endpoint)
 	var resp wire.MetadataResponse
-	conn.call(9, &wire.MetadataRequest{}, &resp)
-	grown := b.resident() - before
+	conn.Call(9, &wire.MetadataRequest{}, &resp)
+	grown := residentMemory(b) - before
 	t.Logf("%d KiB for 1,000 frames of 100 MiB", grown>>10)
 	if grown > 64<<20 {
 		t.Errorf("%d MiB for 1,000 frames of 100 MiB, want at most 64", grown>>20)
@@ -136,16 +137,16 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 func TestSlowConnectionsDoNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	n := testenv.Size(500, 5000)
-	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	b.waitReady()
-	good := dial(t, b.addr)
-	good.create("t", 1)
+	b := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	b.WaitReady()
+	good := harness.Dial(t, b.Endpoint)
+	good.CreateTopic("t", 1)
 	p99 := func(what string) {
 		var took []time.Duration
 		for i := range 500 {
 			begin := time.Now()
 			var resp wire.ProduceResponse
-			good.call(9, produceRequest("t", 0, built(-1, -1, -1, fmt.Sprint(i))), &resp)
+			good.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, -1, -1, fmt.Sprint(i))), &resp)
 			if c := resp.Topics[0].Partitions[0].ErrorCode; c != wire.CodeNone {
 				t.Fatal(c)
 			}
@@ -155,7 +156,7 @@ func TestSlowConnectionsDoNotBlockOthers(t *testing.T) {
 		t.Logf("%s: p50 %v, p99 %v", what, took[len(took)/2], took[len(took)*99/100])
 	}
 	p99("alone")
-	slow := dialMany(t, b.addr, n)
+	slow := dialMany(t, b.Endpoint, n)
 	frame := binary.BigEndian.AppendUint32(nil, 1<<20)
 	stop, sent := make(chan struct{}), make(chan int)
 	go func() {
@@ -177,13 +178,13 @@ func TestSlowConnectionsDoNotBlockOthers(t *testing.T) {
 			}
 		}
 	}()
-	before := b.resident()
+	before := residentMemory(b)
 	for range 4 {
 		p99(fmt.Sprintf("beside %d slow ones", n))
 	}
 	close(stop)
-	t.Logf("%d bytes a second were sent by each of %d for %d ticks; the broker grew by %d KiB", 1, n, <-sent, (b.resident()-before)>>10)
-	if grown := b.resident() - before; !testenv.Race && grown > int64(n)*20_000 { // the race detector adds memory overhead
+	t.Logf("%d bytes a second were sent by each of %d for %d ticks; the broker grew by %d KiB", 1, n, <-sent, (residentMemory(b)-before)>>10)
+	if grown := residentMemory(b) - before; !testenv.Race && grown > int64(n)*20_000 { // the race detector adds memory overhead
 		t.Errorf("the broker grew by %d KiB, want at most 20,000 bytes for each slow connection", grown>>10)
 	}
 }
@@ -195,14 +196,14 @@ func TestDecompressionBombs(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	cmd := brokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0")
+	cmd := harness.BrokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0")
 	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // each processor pools a buffer of its own
-	b := spawnCommand(t, cmd)
-	b.waitReady()
-	c := dial(t, b.addr)
+	b := harness.SpawnCommand(t, cmd)
+	b.WaitReady()
+	c := harness.Dial(t, b.Endpoint)
 	var resp wire.CreateTopicsResponse
 	value := "uncompressed"
-	c.call(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: 1, ReplicationFactor: 1,
+	c.Call(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: 1, ReplicationFactor: 1,
 		Configs: []wire.CreateTopicsRequestConfig{{Name: "compression.type", Value: &value}}}}}, &resp)
 	if e := resp.Topics[0].ErrorCode; e != wire.CodeNone {
 		t.Fatal(e)
@@ -219,19 +220,19 @@ func TestDecompressionBombs(t *testing.T) {
 		if len(bomb) > 1<<20 {
 			bomb = shorter(t, kind) // snappy cannot reach that ratio
 		}
-		before := b.resident()
+		before := residentMemory(b)
 		var took []time.Duration
 		for range 20 {
 			begin := time.Now()
 			var resp wire.ProduceResponse
-			c.call(9, produceRequest("t", 0, bomb), &resp)
+			c.Call(9, harness.ProduceRequest("t", 0, bomb), &resp)
 			took = append(took, time.Since(begin))
 			if got := resp.Topics[0].Partitions[0].ErrorCode; got != wire.CodeMessageTooLarge {
 				t.Fatalf("%v: %v, want it to be too large", kind, got)
 			}
 		}
 		slices.Sort(took)
-		grown := b.resident() - before
+		grown := residentMemory(b) - before
 		t.Logf("codec %v: %d KiB are refused in %v (median of 20); the broker grew by %d KiB", kind, len(bomb)>>10, took[10], grown>>10)
 		if grown > 48<<20 { // just over 16 MiB, plus uncollected garbage
 			t.Errorf("codec %v: the broker grew by %d MiB", kind, grown>>20)
@@ -246,15 +247,15 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 		t.Skip("the race detector adds memory overhead")
 	}
 	const limit, size, clients = 64 << 20, 20 << 20, 16
-	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", fmt.Sprint("queued.max.request.bytes=", limit))
-	b.waitReady()
-	before := b.peak()
+	b := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", fmt.Sprint("queued.max.request.bytes=", limit))
+	b.WaitReady()
+	before := peakMemory(b)
 	frame := binary.BigEndian.AppendUint32(nil, size)
 	frame = append(frame, 0, 0, 0, 8, 0, 0, 0, 1, 0xff, 0xff) // Produce v8 with an invalid body
 	frame = append(frame, bytes.Repeat([]byte{0xff}, size+4-len(frame))...)
 	var wg sync.WaitGroup
 	for range clients {
-		c := dial(t, b.addr)
+		c := harness.Dial(t, b.Endpoint)
 		wg.Go(func() {
 			if _, err := c.Write(frame); err != nil {
 				t.Error(err)
@@ -265,7 +266,7 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if grown := b.peak() - before; grown > limit+16<<20 {
+	if grown := peakMemory(b) - before; grown > limit+16<<20 {
 		t.Errorf("%d requests of %d MiB had %d MiB at a time, want at most %d", clients, size>>20, grown>>20, limit>>20)
 	}
 }
@@ -290,11 +291,11 @@ func TestManyUnauthenticatedConnections(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	b := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
+	b := harness.Spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
 		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
-	b.waitReady()
-	before := b.resident()
-	all := dialMany(t, b.addr, 1000)
+	b.WaitReady()
+	before := residentMemory(b)
+	all := dialMany(t, b.Endpoint, 1000)
 	for i, c := range all {
 		announced := uint32(100 << 20)
 		if i%2 == 0 {
@@ -305,14 +306,14 @@ func TestManyUnauthenticatedConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	end := time.Now().Add(testTimeout)
+	end := time.Now().Add(harness.Timeout)
 	for i, c := range all {
 		_ = c.SetReadDeadline(end)
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("connection %d is still open", i)
 		}
 	}
-	if grown := b.peak() - before; grown > 50<<20 {
+	if grown := peakMemory(b) - before; grown > 50<<20 {
 		t.Errorf("1,000 unauthenticated connections cost %d MiB", grown>>20)
 	}
 }
@@ -320,20 +321,20 @@ func TestManyUnauthenticatedConnections(t *testing.T) {
 // The broker must not allocate the 100 MiB that each of a thousand connections announces.
 func TestClaimedSizesTakeNoMemory(t *testing.T) {
 	t.Parallel()
-	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	p.waitReady()
-	before := p.resident()
+	p := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	p.WaitReady()
+	before := residentMemory(p)
 	claim := hex(100<<20, make([]byte, 100)...)
 	for range 1000 {
-		dial(t, p.addr).bytes(claim)
+		harness.Dial(t, p.Endpoint).SendBytes(claim)
 	}
 	var m wire.MetadataResponse
-	dial(t, p.addr).call(1, &wire.MetadataRequest{}, &m)
+	harness.Dial(t, p.Endpoint).Call(1, &wire.MetadataRequest{}, &m)
 	limit := int64(64 << 20)
 	if testenv.Race {
 		limit *= 4
 	}
-	if grown := p.resident() - before; grown > limit {
+	if grown := residentMemory(p) - before; grown > limit {
 		t.Errorf("the broker has grown by %d MiB", grown>>20)
 	}
 }
@@ -344,30 +345,30 @@ func TestStalledTLSConnections(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	dir, trusting := newCerts(t)
-	b := spawnBroker(t, t.TempDir(), "SSL://127.0.0.1:0", overTLS(dir)[1:]...)
-	b.waitReady()
+	dir, trusting := harness.NewCerts(t)
+	b := harness.SpawnBroker(t, t.TempDir(), "SSL://127.0.0.1:0", harness.OverTLS(dir)[1:]...)
+	b.WaitReady()
 	connect := func() *tls.Conn {
-		c, err := tls.Dial("tcp", b.addr, trusting)
+		c, err := tls.Dial("tcp", b.Endpoint, trusting)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
 		return c
 	}
-	if err := apiVersions(connect()); err != nil {
+	if err := harness.SendAPIVersions(connect()); err != nil {
 		t.Fatal(err)
 	}
-	before := b.resident()
+	before := residentMemory(b)
 	for range 1000 {
 		if _, err := connect().Write([]byte{6, 64, 0, 0, 0, 0, 0, 9, 0, 0, 0, 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := apiVersions(connect()); err != nil { // everything sent before has now been read
+	if err := harness.SendAPIVersions(connect()); err != nil { // everything sent before has now been read
 		t.Fatal(err)
 	}
-	grown := b.resident() - before
+	grown := residentMemory(b) - before
 	t.Logf("%d KiB for 1,000 connections with TLS", grown>>10)
 	if grown > 64<<20 {
 		t.Errorf("%d MiB for 1,000 connections with TLS, want at most 64", grown>>20)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,15 +14,15 @@ import (
 // Every response advertises the address of the listener that the client used, and that address works.
 func TestEachListenerHasItsAddress(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0",
+	b := harness.Start(t, harness.MemDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0",
 		"listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
 		"advertised.listeners=OUTSIDE://localhost:0")
 	for name, host := range map[string]string{"INSIDE": "127.0.0.1", "OUTSIDE": "localhost"} {
 		t.Run(name, func(t *testing.T) {
 			at := b.Address(name).String()
 			_, port, _ := net.SplitHostPort(at)
-			c := client(t, at)
-			ctx := within(t, testTimeout)
+			c := harness.Client(t, at)
+			ctx := harness.Context(t)
 			advertised := map[string]string{}
 			add := func(key, host string, n int32) { advertised[key] = kgoAddr(host, n) }
 

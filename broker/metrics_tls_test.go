@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,11 +18,11 @@ import (
 // A client certificate can replace the token if its principal may describe the cluster. Probes need neither.
 func TestMetricsByCertificate(t *testing.T) {
 	t.Parallel()
-	b, _, as := startMTLS(t, "http.listeners=https://:0", "http.client.certificates.enable=true")
+	b, _, as := harness.StartMTLS(t, "http.listeners=https://:0", "http.client.certificates.enable=true")
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(c *tls.Config, path string) int {
 		t.Helper()
-		web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}
+		web := &http.Client{Timeout: harness.Timeout, Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}
 		resp, err := web.Get("https://localhost:" + port + path)
 		if err != nil {
 			t.Fatal(err)
@@ -45,10 +46,10 @@ func TestMetricsByCertificate(t *testing.T) {
 			t.Errorf("%s, %s: %d, want %d", x.who, x.path, got, x.want)
 		}
 	}
-	b.wantLog(`audit.request="GET /metrics" audit.operation=describe audit.resource=cluster`)
-	b.wantLog(`audit.allow_it="streambus acl create --allow User:CN=prometheus --operation describe --cluster"`)
+	b.WantLog(`audit.request="GET /metrics" audit.operation=describe audit.resource=cluster`)
+	b.WantLog(`audit.allow_it="streambus acl create --allow User:CN=prometheus --operation describe --cluster"`)
 	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe).Allow("User:CN=prometheus").AllowHosts()
-	if made, err := kadm.NewClient(b.client(kgo.DialTLSConfig(admin))).CreateACLs(t.Context(), rule); err != nil ||
+	if made, err := kadm.NewClient(b.Client(kgo.DialTLSConfig(admin))).CreateACLs(t.Context(), rule); err != nil ||
 		len(made) != 1 || made[0].Err != nil {
 		t.Fatal(made, err)
 	}
@@ -56,14 +57,14 @@ func TestMetricsByCertificate(t *testing.T) {
 		t.Errorf("with the ACL: %d", got)
 	}
 
-	other, _ := newCerts(t)
+	other, _ := harness.NewCerts(t)
 	made, err := certs.Client(other, "admin", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	untrusted := pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))
+	untrusted := harness.LoadKeyPair(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))
 	anonymous.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &untrusted, nil }
-	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}}
+	web := &http.Client{Timeout: harness.Timeout, Transport: &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}}
 	if resp, err := web.Get("https://localhost:" + port + "/metrics"); err == nil {
 		resp.Body.Close()
 		t.Errorf("an admin certificate from another CA gets status %d", resp.StatusCode)

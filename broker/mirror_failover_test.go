@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -23,33 +24,33 @@ func TestMirrorFailover(t *testing.T) {
 	for _, way := range []string{"forced cutover", "setting"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
-			primary, standby := start(t, memDir(t), withRegistry), start(t, memDir(t), withRegistry)
-			ctx, to := within(t, testTimeout), connect(t, standby.addr)
+			primary, standby := harness.Start(t, harness.MemDir(t), harness.AnyWeb), harness.Start(t, harness.MemDir(t), harness.AnyWeb)
+			ctx, to := harness.Context(t), harness.Connect(t, standby.Endpoint)
 			must := func(err error) {
 				t.Helper()
 				if err != nil {
 					t.Fatal(err)
 				}
 			}
-			primary.createTopicWith("orders", 2)
-			primary.registry().want("POST /subjects/a/versions", avroBody("A"), 0, `"id":1,`)
+			primary.CreatePartitionedTopic("orders", 2)
+			primary.Registry().Want("POST /subjects/a/versions", harness.AvroBody("A"), 0, `"id":1,`)
 			record := func(value string) *kgo.Record { return &kgo.Record{Topic: "orders", Value: []byte(value)} }
 			toFirst := kgo.RecordPartitioner(kgo.ManualPartitioner())
-			must(primary.client(toFirst).ProduceSync(ctx, record("old")).FirstErr())
-			app := primary.client(toFirst, kgo.TransactionalID("app"), kgo.TransactionTimeout(10*time.Minute))
+			must(primary.Client(toFirst).ProduceSync(ctx, record("old")).FirstErr())
+			app := primary.Client(toFirst, kgo.TransactionalID("app"), kgo.TransactionTimeout(10*time.Minute))
 			must(errors.Join(app.BeginTransaction(), app.ProduceSync(ctx, record("open")).FirstErr()))
 			var offsets kadm.Offsets
 			offsets.AddOffset("orders", 0, 1, -1)
-			must(primary.admin().CommitAllOffsets(ctx, "billing", offsets))
-			must(to.Mirror(ctx, connect(t, primary.addr), admin.MirrorOptions{Until: true}))
-			primary.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":2,`)
-			primary.stop()
+			must(primary.Admin().CommitAllOffsets(ctx, "billing", offsets))
+			must(to.Mirror(ctx, harness.Connect(t, primary.Endpoint), admin.MirrorOptions{Until: true}))
+			primary.Registry().Want("POST /subjects/b/versions", harness.AvroBody("B"), 0, `"id":2,`)
+			primary.Stop()
 
 			if way == "setting" {
-				must(errors.Join(standby.setTopic("orders", "mirror.enable=false"), standby.setTopic("_schemas", "mirror.enable=false"),
+				must(errors.Join(standby.AlterTopic("orders", "mirror.enable=false"), standby.AlterTopic("_schemas", "mirror.enable=false"),
 					to.AdoptSchemas(ctx)))
 			} else {
-				lost, err := admin.Connect(admin.Options{Brokers: []string{primary.addr}, Timeout: 200 * time.Millisecond,
+				lost, err := admin.Connect(admin.Options{Brokers: []string{primary.Endpoint}, Timeout: 200 * time.Millisecond,
 					Dial: func(context.Context) (net.Conn, error) { return nil, syscall.ECONNREFUSED }})
 				must(err)
 				defer lost.Close()
@@ -66,20 +67,20 @@ func TestMirrorFailover(t *testing.T) {
 						t.Errorf("the table lacks %q: %s", text, table)
 					}
 				}
-				state := standby.client(kgo.ConsumeTopics("__streambus_mirror_state"))
+				state := standby.Client(kgo.ConsumeTopics("__streambus_mirror_state"))
 				for found := false; !found; {
 					fetches := state.PollFetches(ctx)
 					must(fetches.Err())
 					fetches.EachRecord(func(r *kgo.Record) { found = found || strings.Contains(string(r.Value), `"cutover_ends":[2,0]`) })
 				}
 			}
-			must(standby.client(toFirst).ProduceSync(ctx, record("new")).FirstErr())
-			consumer := standby.client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-			if got := values(t, consumer, 2); !slices.Equal(got, []string{"old", "new"}) {
+			must(standby.Client(toFirst).ProduceSync(ctx, record("new")).FirstErr())
+			consumer := standby.Client(kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			if got := harness.ReadValues(t, consumer, 2); !slices.Equal(got, []string{"old", "new"}) {
 				t.Errorf("a consumer reads %q", got)
 			}
-			standby.registry().want("POST /subjects/c/versions", avroBody("C"), 0, `"id":1000002,`)
-			standby.registry().want("POST /subjects/d/versions", avroBody("D"), 0, `"id":1000003,`)
+			standby.Registry().Want("POST /subjects/c/versions", harness.AvroBody("C"), 0, `"id":1000002,`)
+			standby.Registry().Want("POST /subjects/d/versions", harness.AvroBody("D"), 0, `"id":1000003,`)
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
@@ -39,7 +40,7 @@ func (f *fuse) Deadline() (time.Time, bool) {
 func interrupt(t *testing.T, stride int64, command func(context.Context) error, check func() (done bool)) {
 	for n := int64(0); ; n += stride {
 		f := &fuse{}
-		f.Context, f.cancel = context.WithCancel(within(t, testTimeout))
+		f.Context, f.cancel = context.WithCancel(harness.Context(t))
 		f.left.Store(n)
 		err := command(f)
 		interrupted := f.left.Load() < 0
@@ -95,7 +96,7 @@ func testDeletionLosesToCutover(t *testing.T, fenced string) {
 	b.write("t", "two")
 	deleting, opened := make(chan struct{}), make(chan struct{})
 	hold := sync.OnceFunc(func() { close(deleting); <-opened })
-	held, err := admin.Connect(admin.Options{Brokers: a.addrs, Timeout: testTimeout, Dial: func(ctx context.Context) (net.Conn, error) {
+	held, err := admin.Connect(admin.Options{Brokers: a.addrs, Timeout: harness.Timeout, Dial: func(ctx context.Context) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", a.addrs[0])
 		return beforeDeletion{conn, hold}, err
 	}})
@@ -137,14 +138,14 @@ func (c beforeDeletion) Write(request []byte) (int, error) {
 // The condition of a deletion reaches the controller through any broker.
 func TestMirrorConditionalDeletion(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	s := newSite(t, c.brokers[0].addr)
-	for i, b := range c.brokers {
+	c := harness.StartCluster(t)
+	s := newSite(t, c.Brokers[0].Endpoint)
+	for i, b := range c.Brokers {
 		for mirrored, want := range map[string]wire.ErrorCode{"true": wire.CodeNone, "false": wire.CodePolicyViolation} {
 			created, err := s.adm.CreateTopic(s.ctx, 1, 3, map[string]*string{"mirror.enable": &mirrored}, fmt.Sprint(mirrored, i))
 			s.must(err)
 			var resp wire.DeleteTopicsResponse
-			dial(t, b.addr).call(6, &wire.DeleteTopicsRequest{TimeoutMs: int32(testTimeout.Milliseconds()),
+			harness.Dial(t, b.Endpoint).Call(6, &wire.DeleteTopicsRequest{TimeoutMs: int32(harness.Timeout.Milliseconds()),
 				Topics: []wire.DeleteTopicsRequestTopic{{Name: new(api.OnlyIfMirror + "0"), TopicID: wire.UUID(created.ID)}}}, &resp)
 			if resp.Topics[0].ErrorCode != want {
 				t.Errorf("broker %d, mirror.enable=%s: %+v", i, mirrored, resp)
@@ -164,13 +165,13 @@ func TestMirrorRebuildInterrupted(t *testing.T) {
 			var builder batch.Builder
 			builder.Add(now, []byte(key), []byte(key))
 			records := builder.Batch()
-			req := produceRequest("t", 0, records)
+			req := harness.ProduceRequest("t", 0, records)
 			if s == target {
 				records.Stamp(batch.Offset(offset), 0)
 				req.TransactionalID = []byte(api.MirrorID)
 			}
 			var resp wire.ProduceResponse
-			if dial(t, s.addrs[0]).call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+			if harness.Dial(t, s.addrs[0]).Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 				t.Fatalf("%+v", resp)
 			}
 		}

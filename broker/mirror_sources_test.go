@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,32 +28,32 @@ func fakeSource(t *testing.T, limits map[kmsg.Key]int16) (*kfake.Cluster, *admin
 		t.Fatal(err)
 	}
 	t.Cleanup(source.Close)
-	c := client(t, source.ListenAddrs()[0])
+	c := harness.Client(t, source.ListenAddrs()[0])
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 1, -1)
 	if err := errors.Join(c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("old")}).FirstErr(),
 		kadm.NewClient(c).CommitAllOffsets(t.Context(), "g", offsets)); err != nil {
 		t.Fatal(err)
 	}
-	return source, connect(t, source.ListenAddrs()[0])
+	return source, harness.Connect(t, source.ListenAddrs()[0])
 }
 
 // The source offers the requests that identify topics by ID, but its metadata has no IDs.
 func TestMirrorWithoutTopicIDs(t *testing.T) {
 	t.Parallel()
 	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.Metadata: 9})
-	ctx, b := within(t, testTimeout), start(t, memDir(t))
-	to := connect(t, b.addr)
+	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
+	to := harness.Connect(t, b.Endpoint)
 	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 2, -1)
-	if err := errors.Join(b.client().ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("new")}).FirstErr(),
-		b.admin().CommitAllOffsets(ctx, "g", offsets), to.MirrorBack(ctx, from, admin.MirrorOptions{Until: true})); err != nil {
+	if err := errors.Join(b.Client().ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("new")}).FirstErr(),
+		b.Admin().CommitAllOffsets(ctx, "g", offsets), to.MirrorBack(ctx, from, admin.MirrorOptions{Until: true})); err != nil {
 		t.Fatal(err)
 	}
-	if got := values(t, client(t, source.ListenAddrs()[0], kgo.ConsumeTopics("t")), 2); fmt.Sprint(got) != "[old new]" {
+	if got := harness.ReadValues(t, harness.Client(t, source.ListenAddrs()[0], kgo.ConsumeTopics("t")), 2); fmt.Sprint(got) != "[old new]" {
 		t.Errorf("the original cluster has %q", got)
 	}
 }
@@ -61,8 +62,8 @@ func TestMirrorWithoutTopicIDs(t *testing.T) {
 func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 	t.Parallel()
 	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.DescribeConfigs: -1, kmsg.DescribeACLs: -1})
-	ctx, b := within(t, testTimeout), start(t, memDir(t))
-	to := connect(t, b.addr)
+	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
+	to := harness.Connect(t, b.Endpoint)
 	if done, err := to.Cutover(ctx, from, admin.MirrorOptions{ACLs: true, Waive: []string{"access"}}); len(done) > 0 ||
 		!strings.Contains(fmt.Sprint(err), "setting t/*: the source does not describe") {
 		t.Fatalf("%v, %v", done, err)
@@ -70,7 +71,7 @@ func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{ACLs: true, Waive: []string{"setting:t/*"}}); err != nil {
 		t.Fatal(err)
 	}
-	if end, _ := dial(t, b.addr).latest("t"); end != 1 {
+	if end, _ := harness.Dial(t, b.Endpoint).Latest("t"); end != 1 {
 		t.Errorf("the log ends at %d", end)
 	}
 }
@@ -78,10 +79,11 @@ func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 // A source that lets everyone in has no ACLs to mirror, and the target must not lock its applications out.
 func TestMirrorProvesAccess(t *testing.T) {
 	t.Parallel()
-	source, target := startSASL(t, memDir(t), "allow.everyone.if.no.acl.found=true"), startSASL(t, memDir(t))
-	source.createTopicWith("t", 1)
-	source.user("app", "secret", kadm.ScramSha512)
-	ctx, from, to, o := within(t, testTimeout), connect(t, source.addr), connect(t, target.addr), admin.MirrorOptions{ACLs: true}
+	source, target := harness.StartSASL(t, harness.MemDir(t), "allow.everyone.if.no.acl.found=true"), harness.StartSASL(t, harness.MemDir(t))
+	source.CreatePartitionedTopic("t", 1)
+	source.CreateUser("app", "secret", kadm.ScramSha512)
+	ctx, from, to, o := harness.Context(t), harness.Connect(t, source.Endpoint), harness.Connect(t, target.Endpoint),
+		admin.MirrorOptions{ACLs: true}
 	if done, err := to.Cutover(ctx, from, o); len(done) > 0 || !strings.Contains(fmt.Sprint(err), "access topic/t: no ACL") {
 		t.Fatalf("%v, %v", done, err)
 	}
@@ -92,7 +94,7 @@ func TestMirrorProvesAccess(t *testing.T) {
 	if _, err := to.VerifyMirror(ctx, from, o); !strings.Contains(fmt.Sprint(err), "access user/app") {
 		t.Fatalf("without the user: %v", err)
 	}
-	target.user("app", "secret", kadm.ScramSha512)
+	target.CreateUser("app", "secret", kadm.ScramSha512)
 	if _, err := to.VerifyMirror(ctx, from, o); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/testsupport/mirrortest"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -19,17 +20,19 @@ import (
 // TestMirror runs the mirror's scenarios with StreamBus as the source. broker/clients runs them with Apache Kafka.
 func TestMirror(t *testing.T) {
 	t.Parallel()
-	source := startSASL(t, memDir(t), mirrortest.SourceSettings...)
-	mirrortest.Run(t, mirrortest.Source{Addr: source.addr, SASLAddr: source.Address("SASL_PLAINTEXT").String()},
-		func(t *testing.T, settings ...string) string { return start(t, memDir(t), settings...).addr })
+	source := harness.StartSASL(t, harness.MemDir(t), mirrortest.SourceSettings...)
+	mirrortest.Run(t, mirrortest.Source{Addr: source.Endpoint, SASLAddr: source.Address("SASL_PLAINTEXT").String()},
+		func(t *testing.T, settings ...string) string {
+			return harness.Start(t, harness.MemDir(t), settings...).Endpoint
+		})
 }
 
 // Followers replicate placeholders, gaps and markers too. Every write needs all three replicas.
 func TestMirrorIntoCluster(t *testing.T) {
 	t.Parallel()
-	source := start(t, memDir(t), mirrortest.SourceSettings...)
-	mirrortest.Run(t, mirrortest.Source{Addr: source.addr}, func(t *testing.T, _ ...string) string {
-		return startCluster(t, "default.replication.factor=3", "min.insync.replicas=3").brokers[0].addr
+	source := harness.Start(t, harness.MemDir(t), mirrortest.SourceSettings...)
+	mirrortest.Run(t, mirrortest.Source{Addr: source.Endpoint}, func(t *testing.T, _ ...string) string {
+		return harness.StartCluster(t, "default.replication.factor=3", "min.insync.replicas=3").Brokers[0].Endpoint
 	}, "emptied", "compacted", "transactions")
 }
 
@@ -41,8 +44,8 @@ func TestMirrorCompactedTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(source.Close)
-	ctx, b := within(t, testTimeout), start(t, memDir(t))
-	from, to := connect(t, source.ListenAddrs()[0]), connect(t, b.addr)
+	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
+	from, to := harness.Connect(t, source.ListenAddrs()[0]), harness.Connect(t, b.Endpoint)
 	if _, err := from.CreateTopics(ctx,
 		admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"cleanup.policy": "compact"}}, "t"); err != nil {
 		t.Fatal(err)
@@ -69,7 +72,7 @@ func TestMirrorCompactedTail(t *testing.T) {
 	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if end, _ := dial(t, b.addr).latest("t"); end != 5 {
+	if end, _ := harness.Dial(t, b.Endpoint).Latest("t"); end != 5 {
 		t.Errorf("the log ends at %d", end)
 	}
 }
@@ -101,7 +104,7 @@ func TestMirrorBatchesRequests(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	from, to := connect(t, source.ListenAddrs()[0]), connect(t, start(t, memDir(t)).addr)
+	from, to := harness.Connect(t, source.ListenAddrs()[0]), harness.Connect(t, harness.Start(t, harness.MemDir(t)).Endpoint)
 	if done, err := to.Cutover(t.Context(), from, admin.MirrorOptions{}); err != nil || len(done) != len(names) {
 		t.Errorf("%d topics are cut over: %v", len(done), err)
 	}
@@ -110,11 +113,11 @@ func TestMirrorBatchesRequests(t *testing.T) {
 // A log that has lost mirrored batches refuses the following ones, instead of leaving a gap.
 func TestMirrorPrecondition(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, map[string]*string{"mirror.enable": new("true")}, "t"); err != nil {
+	b := harness.Start(t, harness.MemDir(t))
+	if _, err := b.Admin().CreateTopic(t.Context(), 1, 1, map[string]*string{"mirror.enable": new("true")}, "t"); err != nil {
 		t.Fatal(err)
 	}
-	c := dial(t, b.addr)
+	c := harness.Dial(t, b.Endpoint)
 	for _, step := range []struct {
 		batches []byte
 		code    wire.ErrorCode
@@ -124,11 +127,11 @@ func TestMirrorPrecondition(t *testing.T) {
 		{slices.Concat(batch.Precondition(2), batch.Placeholder(5)), wire.CodeOffsetOutOfRange, 1},
 		{slices.Concat(batch.Precondition(1), batch.Placeholder(5)), wire.CodeNone, 6},
 	} {
-		req := produceRequest("t", 0, step.batches)
+		req := harness.ProduceRequest("t", 0, step.batches)
 		req.TransactionalID = []byte(api.MirrorID)
 		var resp wire.ProduceResponse
-		c.call(9, req, &resp)
-		if end, _ := c.latest("t"); resp.Topics[0].Partitions[0].ErrorCode != step.code || end != step.end {
+		c.Call(9, req, &resp)
+		if end, _ := c.Latest("t"); resp.Topics[0].Partitions[0].ErrorCode != step.code || end != step.end {
 			t.Fatalf("%+v; the log ends at %d, want %d", resp, end, step.end)
 		}
 	}
@@ -138,21 +141,21 @@ func TestMirrorPrecondition(t *testing.T) {
 // the same batch.
 func TestMirrorAuditsUnprovenCopies(t *testing.T) {
 	t.Parallel()
-	source, target := start(t, memDir(t)), start(t, memDir(t))
+	source, target := harness.Start(t, harness.MemDir(t)), harness.Start(t, harness.MemDir(t))
 	now := time.Now()
-	fill := func(b *inProcess, topic, firstKey string, settings ...string) {
-		b.topic(topic, append(settings, "cleanup.policy=compact")...)
+	fill := func(b *harness.Broker, topic, firstKey string, settings ...string) {
+		b.CreateTopic(topic, append(settings, "cleanup.policy=compact")...)
 		for offset, key := range []string{firstKey, "last"} {
 			var builder batch.Builder
 			builder.Add(now, []byte(key), []byte("value"))
 			records := builder.Batch()
-			req := produceRequest(topic, 0, records)
+			req := harness.ProduceRequest(topic, 0, records)
 			if b == target {
 				records.Stamp(batch.Offset(offset), 0)
 				req.TransactionalID = []byte(api.MirrorID)
 			}
 			var resp wire.ProduceResponse
-			if dial(t, b.addr).call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+			if harness.Dial(t, b.Endpoint).Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 				t.Fatalf("%+v", resp)
 			}
 		}
@@ -162,7 +165,8 @@ func TestMirrorAuditsUnprovenCopies(t *testing.T) {
 		fill(target, topic, key, "mirror.enable=true")
 	}
 	for topic, differs := range map[string]bool{"intact": false, "stale": true} {
-		_, err := connect(t, target.addr).VerifyMirror(within(t, testTimeout), connect(t, source.addr), admin.MirrorOptions{Topics: []string{topic}})
+		_, err := harness.Connect(t, target.Endpoint).VerifyMirror(harness.Context(t), harness.Connect(t, source.Endpoint),
+			admin.MirrorOptions{Topics: []string{topic}})
 		if (err != nil) != differs || differs && !strings.Contains(err.Error(), "key of the record at offset 0") {
 			t.Errorf("topic %s: %v", topic, err)
 		}
@@ -172,15 +176,15 @@ func TestMirrorAuditsUnprovenCopies(t *testing.T) {
 // The broker refuses another cluster's batches for a topic without mirror.enable.
 func TestMirrorWritesOnlyToMirrorTopics(t *testing.T) {
 	t.Parallel()
-	c := dial(t, start(t, memDir(t)).addr)
-	c.create("t", 1)
-	req := produceRequest("t", 0, built(-1, 0, 0, "x"))
+	c := harness.Dial(t, harness.Start(t, harness.MemDir(t)).Endpoint)
+	c.CreateTopic("t", 1)
+	req := harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "x"))
 	req.TransactionalID = []byte(api.MirrorID)
 	var resp wire.ProduceResponse
-	if c.call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodePolicyViolation {
+	if c.Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodePolicyViolation {
 		t.Errorf("%+v", resp)
 	}
-	if end, _ := c.latest("t"); end != 0 {
+	if end, _ := c.Latest("t"); end != 0 {
 		t.Errorf("the log ends at %d", end)
 	}
 }

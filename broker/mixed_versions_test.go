@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,16 +66,16 @@ func TestMixedVersions(t *testing.T) {
 	load := startLoad(c)
 	c.exercise("old", load)
 	for i, controller := range []string{old, current, current} {
-		c.restart(i, current, func(p *process) {
-			if p.Signal(os.Interrupt); p.wait() != 0 {
+		c.restart(i, current, func(p *harness.Process) {
+			if p.Signal(os.Interrupt); p.WaitExit() != 0 {
 				t.Fatalf("broker %d did not shut down cleanly:\n%s", i+1, p.Log)
 			}
 		})
 		c.electController(controller)
 		c.exercise(fmt.Sprint("upgraded-", i+1), load)
 		if next := i + 1; next < 3 { // an old leader crashes, and a new one
-			c.restart(next, old, (*process).Kill)
-			c.restart(i, current, (*process).Kill)
+			c.restart(next, old, (*harness.Process).Kill)
+			c.restart(i, current, (*harness.Process).Kill)
 		}
 	}
 	load.verify(c)
@@ -89,32 +90,32 @@ func TestMixedVersionsSchemas(t *testing.T) {
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
 		t.Fatal(err)
 	}
-	stop := func(p *process) { p.Signal(os.Interrupt); p.wait() }
-	registry, sets := registryClient{t: t, url: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.sets
-	c.sets = append(slices.Clone(sets), "web.listeners="+registry.url)
+	stop := func(p *harness.Process) { p.Signal(os.Interrupt); p.WaitExit() }
+	registry, sets := harness.RegistryClient{T: t, URL: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.Settings
+	c.Settings = append(slices.Clone(sets), "web.listeners="+registry.URL)
 	c.restart(0, current, stop)
-	c.sets = sets
-	registry.want("GET /subjects", "", 0, "=[]")
-	registry.want("POST /subjects/t-value/versions", avroBody("R"), 42205, "brokers [2 3]")
+	c.Settings = sets
+	registry.Want("GET /subjects", "", 0, "=[]")
+	registry.Want("POST /subjects/t-value/versions", harness.AvroBody("R"), 42205, "brokers [2 3]")
 	validate := map[string]*string{"confluent.value.schema.validation": new("true")}
 	if made, _ := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); !errors.Is(made.Err, kerr.InvalidConfig) { // by either release
 		t.Errorf("validation in a mixed cluster: %+v", made)
 	}
 	c.restart(1, current, stop)
-	c.sets = append(slices.Clone(sets), "write.once.min.bytes=-1") // keeps the data directory readable for the old release
+	c.Settings = append(slices.Clone(sets), "write.once.min.bytes=-1") // keeps the data directory readable for the old release
 	c.restart(2, current, stop)
-	c.sets = sets
-	registry.want("POST /subjects/t-value/versions", avroBody("R"), 0)
+	c.Settings = sets
+	registry.Want("POST /subjects/t-value/versions", harness.AvroBody("R"), 0)
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); err != nil {
 		t.Fatal(err)
 	}
 	c.restart(2, old, stop)
-	registry.want("GET /schemas/ids/1", "", 0)
+	registry.Want("GET /schemas/ids/1", "", 0)
 }
 
 // mixedCluster is three broker processes, each of its own program.
 type mixedCluster struct {
-	*processCluster
+	*harness.ProcessCluster
 	ctx       context.Context
 	programs  [3]string
 	admin     *kadm.Client
@@ -122,34 +123,34 @@ type mixedCluster struct {
 }
 
 func startMixed(t *testing.T, program string) *mixedCluster {
-	c := &mixedCluster{processCluster: newProcessCluster(t, "commit.log.file.bytes=16777216"), ctx: within(t, forever)}
+	c := &mixedCluster{ProcessCluster: harness.NewProcessCluster(t, "commit.log.file.bytes=16777216"), ctx: harness.Within(t, harness.Forever)}
 	for i := range 3 {
-		c.dirs[i] = testenv.MemDir(t)
+		c.Dirs[i] = testenv.MemDir(t)
 		c.spawn(i, program)
 	}
-	for _, p := range c.procs {
-		p.waitReady()
+	for _, p := range c.Procs {
+		p.WaitReady()
 	}
-	c.admin = kadm.NewClient(c.client())
+	c.admin = kadm.NewClient(c.Client())
 	return c
 }
 
 func (c *mixedCluster) spawn(i int, program string) {
 	c.programs[i] = program
-	c.startProgram(i, program)
+	c.StartProgram(i, program)
 }
 
 // restart ends a broker, starts a program in its place, and waits until it is back in the ISR.
-func (c *mixedCluster) restart(i int, program string, end func(*process)) {
-	end(c.procs[i])
+func (c *mixedCluster) restart(i int, program string, end func(*harness.Process)) {
+	end(c.Procs[i])
 	c.spawn(i, program)
-	c.procs[i].waitReady()
-	awaitFullISR(c.t, c.admin, "load")
+	c.Procs[i].WaitReady()
+	harness.AwaitFullISR(c.T, c.admin, "load")
 }
 
 // electController restarts the controller until a broker of the given program is elected.
 func (c *mixedCluster) electController(program string) {
-	testenv.Eventually(c.t, "a broker of the wanted version is the controller", func() bool {
+	testenv.Eventually(c.T, "a broker of the wanted version is the controller", func() bool {
 		m, err := c.admin.BrokerMetadata(c.ctx)
 		if err != nil || m.Controller < 1 {
 			return false
@@ -158,17 +159,17 @@ func (c *mixedCluster) electController(program string) {
 		if c.programs[i] == program {
 			return true
 		}
-		c.restart(i, c.programs[i], (*process).Kill)
+		c.restart(i, c.programs[i], (*harness.Process).Kill)
 		return false
 	})
 }
 
 // leadEverywhere runs preferred leader elections until each broker leads a partition of the topic, with a full ISR.
 func (c *mixedCluster) leadEverywhere(topic string) {
-	testenv.Eventually(c.t, "every broker leads a partition of "+topic, func() bool {
+	testenv.Eventually(c.T, "every broker leads a partition of "+topic, func() bool {
 		_, _ = c.admin.ElectLeaders(c.ctx, kadm.ElectPreferredReplica, nil) // the leaders tell whether it worked
 		leaders := map[int32]bool{}
-		for _, p := range awaitFullISR(c.t, c.admin, topic) {
+		for _, p := range harness.AwaitFullISR(c.T, c.admin, topic) {
 			leaders[p.Leader] = true
 		}
 		return len(leaders) == 3
@@ -178,7 +179,7 @@ func (c *mixedCluster) leadEverywhere(topic string) {
 // exercise uses every broker as a leader, as a follower, as an admin endpoint and as a transaction coordinator.
 func (c *mixedCluster) exercise(state string, load *orderedLoad) {
 	c.leadEverywhere("load")
-	load.await(c.t, 600)
+	load.await(c.T, 600)
 	c.transact(state, state+"-first", true) // creates __transaction_state
 	c.leadEverywhere("__transaction_state")
 	c.leadEverywhere("transactions")
@@ -193,13 +194,13 @@ func (c *mixedCluster) exercise(state string, load *orderedLoad) {
 
 // administer creates a topic and changes one of its settings through a broker, and reads the setting through all of them.
 func (c *mixedCluster) administer(broker int32, topic string) {
-	cl := c.client()
+	cl := c.Client()
 	defer cl.Close()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 3}}
 	created, err := create.RequestWith(c.ctx, cl.Broker(int(broker)))
 	if err != nil || created.Topics[0].ErrorCode != 0 {
-		c.t.Fatalf("create %s: %+v, %v", topic, created, err)
+		c.T.Fatalf("create %s: %+v, %v", topic, created, err)
 	}
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -208,7 +209,7 @@ func (c *mixedCluster) administer(broker int32, topic string) {
 	}}
 	altered, err := alter.RequestWith(c.ctx, cl.Broker(int(broker)))
 	if err != nil || altered.Resources[0].ErrorCode != 0 {
-		c.t.Fatalf("alter %s: %+v, %v", topic, altered, err)
+		c.T.Fatalf("alter %s: %+v, %v", topic, altered, err)
 	}
 	describe := kmsg.NewPtrDescribeConfigsRequest()
 	describe.Resources = []kmsg.DescribeConfigsRequestResource{
@@ -217,7 +218,7 @@ func (c *mixedCluster) administer(broker int32, topic string) {
 	for other := 1; other <= 3; other++ {
 		got, err := describe.RequestWith(c.ctx, cl.Broker(other))
 		if err != nil || len(got.Resources[0].Configs) != 1 || *got.Resources[0].Configs[0].Value != "123456789" {
-			c.t.Fatalf("describe %s on broker %d: %+v, %v", topic, other, got, err)
+			c.T.Fatalf("describe %s on broker %d: %+v, %v", topic, other, got, err)
 		}
 	}
 }
@@ -225,7 +226,7 @@ func (c *mixedCluster) administer(broker int32, topic string) {
 // coordinatedBy returns a transactional ID whose coordinator is the given broker.
 func (c *mixedCluster) coordinatedBy(broker int32, prefix string) (id string) {
 	n := 0
-	testenv.Eventually(c.t, fmt.Sprintf("broker %d coordinates a transactional ID", broker), func() bool {
+	testenv.Eventually(c.T, fmt.Sprintf("broker %d coordinates a transactional ID", broker), func() bool {
 		n++
 		id = fmt.Sprint(prefix, "-", n)
 		found := c.admin.FindTxnCoordinators(c.ctx, id)[id]
@@ -236,7 +237,7 @@ func (c *mixedCluster) coordinatedBy(broker int32, prefix string) (id string) {
 
 // transact writes a value to every partition of "transactions" in one transaction.
 func (c *mixedCluster) transact(id, value string, commit kgo.TransactionEndTry) {
-	cl := c.client(kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl := c.Client(kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer cl.Close()
 	err := cl.BeginTransaction()
 	for partition := int32(0); partition < 3 && err == nil; partition++ {
@@ -246,7 +247,7 @@ func (c *mixedCluster) transact(id, value string, commit kgo.TransactionEndTry) 
 		err = cl.EndTransaction(c.ctx, commit)
 	}
 	if err != nil {
-		c.t.Fatalf("transaction %s: %v", value, err)
+		c.T.Fatalf("transaction %s: %v", value, err)
 	}
 	if commit {
 		c.committed = append(c.committed, value)
@@ -254,7 +255,7 @@ func (c *mixedCluster) transact(id, value string, commit kgo.TransactionEndTry) 
 }
 
 func (c *mixedCluster) verifyTransactions() {
-	cl := c.client(kgo.ConsumeTopics("transactions"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	cl := c.Client(kgo.ConsumeTopics("transactions"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var got [3][]string
 	for n := 0; n < 3*len(c.committed) && c.ctx.Err() == nil; {
 		cl.PollFetches(c.ctx).EachRecord(func(r *kgo.Record) {
@@ -264,7 +265,7 @@ func (c *mixedCluster) verifyTransactions() {
 	}
 	for partition, values := range got {
 		if !slices.Equal(values, c.committed) {
-			c.t.Errorf("partition %d has the transactions %q, want %q", partition, values, c.committed)
+			c.T.Errorf("partition %d has the transactions %q, want %q", partition, values, c.committed)
 		}
 	}
 }
@@ -285,7 +286,7 @@ func loadValue(n int) []byte {
 }
 
 func startLoad(c *mixedCluster) *orderedLoad {
-	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	ctx, cancel := context.WithCancel(c.ctx)
 	l := new(orderedLoad)
 	var running sync.WaitGroup
@@ -296,7 +297,7 @@ func startLoad(c *mixedCluster) *orderedLoad {
 				if err == nil {
 					l.acked[r.Partition].Add(1)
 				} else if c.ctx.Err() == nil {
-					c.t.Errorf("produce: %v", err)
+					c.T.Errorf("produce: %v", err)
 				}
 			})
 			time.Sleep(2 * time.Millisecond)
@@ -304,7 +305,7 @@ func startLoad(c *mixedCluster) *orderedLoad {
 		_ = cl.Flush(c.ctx) // verify finds what is missing
 	})
 	l.stop = func() { cancel(); running.Wait() }
-	c.t.Cleanup(l.stop)
+	c.T.Cleanup(l.stop)
 	return l
 }
 
@@ -320,17 +321,17 @@ func (l *orderedLoad) await(t *testing.T, more int64) {
 // verify ends the load, and reads every record once and in order.
 func (l *orderedLoad) verify(c *mixedCluster) {
 	l.stop()
-	cl := c.client(kgo.ConsumeTopics("load"))
+	cl := c.Client(kgo.ConsumeTopics("load"))
 	for n := 0; n < l.sent; {
 		fetches := cl.PollFetches(c.ctx)
 		if c.ctx.Err() != nil {
-			c.t.Fatalf("read %d of %d records", n, l.sent)
+			c.T.Fatalf("read %d of %d records", n, l.sent)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if n++; !bytes.Equal(r.Value, loadValue(3*int(r.Offset)+int(r.Partition))) {
-				c.t.Fatalf("offset %d of partition %d has record %d", r.Offset, r.Partition, binary.BigEndian.Uint64(r.Value))
+				c.T.Fatalf("offset %d of partition %d has record %d", r.Offset, r.Partition, binary.BigEndian.Uint64(r.Value))
 			}
 		})
 	}
-	c.t.Logf("%d records and %d transactions verified", l.sent, len(c.committed))
+	c.T.Logf("%d records and %d transactions verified", l.sent, len(c.committed))
 }

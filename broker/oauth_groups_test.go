@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -30,17 +31,17 @@ func createGroupACLs(t *testing.T, root *admin.Client, acls ...string) {
 }
 
 // presentToken authenticates or re-authenticates a connection, and reports whether the broker accepts the token.
-func (c *rawConn) presentToken(token string) bool {
-	c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("OAUTHBEARER")}, &wire.SASLHandshakeResponse{})
+func presentToken(c *harness.RawConn, token string) bool {
+	c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("OAUTHBEARER")}, &wire.SASLHandshakeResponse{})
 	var resp wire.SASLAuthenticateResponse
-	c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")}, &resp)
+	c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")}, &resp)
 	return resp.SessionLifetimeMs > 0
 }
 
-// mayCreate returns the result of validating a new topic, which only the controller does.
-func (c *rawConn) mayCreate(topic string) wire.ErrorCode {
+// validateCreate returns the result of validating a new topic, which only the controller does.
+func validateCreate(c *harness.RawConn, topic string) wire.ErrorCode {
 	var resp wire.CreateTopicsResponse
-	c.call(5, &wire.CreateTopicsRequest{ValidateOnly: true, TimeoutMs: int32(testTimeout.Milliseconds()),
+	c.Call(5, &wire.CreateTopicsRequest{ValidateOnly: true, TimeoutMs: int32(harness.Timeout.Milliseconds()),
 		Topics: []wire.CreateTopicsRequestTopic{{Name: topic, NumPartitions: 1, ReplicationFactor: 1}}}, &resp)
 	return resp.Topics[0].ErrorCode
 }
@@ -48,13 +49,14 @@ func (c *rawConn) mayCreate(topic string) wire.ErrorCode {
 // Each re-authentication replaces the connection's groups, and a change of settings does not disturb them.
 func TestGroupsOfAConnection(t *testing.T) {
 	t.Parallel()
-	settings, sign := signer(t)
-	b := startWeb(t, append(settings, "listener.name.sasl_plaintext.oauthbearer."+groupsClaim, "super.users=User:ANONYMOUS;Group:admins")...)
-	createGroupACLs(t, b.root, "allow team create orders", "deny interns create orders")
-	if warning, err := b.root.GroupACLsWarning(t.Context()); warning != "" || err != nil {
+	settings, sign := harness.NewSigner(t)
+	b := harness.StartWeb(t, append(settings, "listener.name.sasl_plaintext.oauthbearer."+groupsClaim,
+		"super.users=User:ANONYMOUS;Group:admins")...)
+	createGroupACLs(t, b.Root, "allow team create orders", "deny interns create orders")
+	if warning, err := b.Root.GroupACLsWarning(t.Context()); warning != "" || err != nil {
 		t.Errorf("%q, %v", warning, err)
 	}
-	c := dial(t, b.saslAddr)
+	c := harness.Dial(t, b.SASLEndpoint)
 	for i, x := range []struct {
 		groups  any
 		allowed bool
@@ -62,40 +64,40 @@ func TestGroupsOfAConnection(t *testing.T) {
 		{[]string{"team", "interns"}, false}, {[]string{"staff", "team"}, true}, {nil, false}, {"team", true}, {"Team", false},
 		{[]string{"admins", "interns"}, true}, {[]string{}, false},
 	} {
-		if !c.presentToken(sign(map[string]any{"groups": x.groups})) {
+		if !presentToken(c, sign(map[string]any{"groups": x.groups})) {
 			t.Fatalf("a token with the groups %v is refused", x.groups)
 		}
-		if _, err := b.root.AlterSettings(t.Context(), admin.Resource{},
+		if _, err := b.Root.AlterSettings(t.Context(), admin.Resource{},
 			map[string]string{"log.retention.ms": fmt.Sprint(1e9 + int64(i))}, nil, false); err != nil {
 			t.Fatal(err)
 		}
-		if code := c.mayCreate("orders"); (code == wire.CodeNone) != x.allowed {
+		if code := validateCreate(c, "orders"); (code == wire.CodeNone) != x.allowed {
 			t.Errorf("a member of %v: %v", x.groups, code)
 		}
 	}
-	b.wantLog("authenticated", "audit.groups=interns,team")
-	b.wantLog("access denied", "denied by: deny Group:interns create")
-	if c.presentToken(sign(map[string]any{"_claim_names": map[string]string{"groups": "src1"}})) {
+	b.WantLog("authenticated", "audit.groups=interns,team")
+	b.WantLog("access denied", "denied by: deny Group:interns create")
+	if presentToken(c, sign(map[string]any{"_claim_names": map[string]string{"groups": "src1"}})) {
 		t.Error("a token whose groups are unknown is accepted")
 	}
-	b.wantLog("authentication failed", "beyond 200 groups", "user=alice")
-	if strings.Contains(b.logs.String(), "matches no request") {
-		t.Errorf("the broker warns of valid ACLs:\n%s", b.logs)
+	b.WantLog("authentication failed", "beyond 200 groups", "user=alice")
+	if strings.Contains(b.Logs.String(), "matches no request") {
+		t.Errorf("the broker warns of valid ACLs:\n%s", b.Logs)
 	}
 }
 
 // Without the setting, stored ACLs for groups stay without effect, and the broker and the admin client say so.
 func TestGroupsAreOffByDefault(t *testing.T) {
 	t.Parallel()
-	settings, sign := signer(t)
-	b := startWeb(t, settings...)
-	createGroupACLs(t, b.root, "allow team create orders")
-	b.wantLog("ACL matches no request", "sasl.oauthbearer.groups.claim.name")
-	if warning, err := b.root.GroupACLsWarning(t.Context()); !strings.Contains(warning, "no listener sets") || err != nil {
+	settings, sign := harness.NewSigner(t)
+	b := harness.StartWeb(t, settings...)
+	createGroupACLs(t, b.Root, "allow team create orders")
+	b.WantLog("ACL matches no request", "sasl.oauthbearer.groups.claim.name")
+	if warning, err := b.Root.GroupACLsWarning(t.Context()); !strings.Contains(warning, "no listener sets") || err != nil {
 		t.Errorf("%q, %v", warning, err)
 	}
-	c := dial(t, b.saslAddr)
-	if !c.presentToken(sign(map[string]any{"groups": "team"})) || c.mayCreate("orders") != wire.CodeTopicAuthorizationFailed {
+	c := harness.Dial(t, b.SASLEndpoint)
+	if !presentToken(c, sign(map[string]any{"groups": "team"})) || validateCreate(c, "orders") != wire.CodeTopicAuthorizationFailed {
 		t.Error("the token is refused, or its group counts")
 	}
 }
@@ -103,45 +105,45 @@ func TestGroupsAreOffByDefault(t *testing.T) {
 // Groups count on every broker, so also where it asks the controller, a partition's leader or the registry's leader.
 func TestGroupsInCluster(t *testing.T) {
 	t.Parallel()
-	settings, sign := signer(t)
-	c := newCluster(t, memDir, append(settings, anyWeb, groupsClaim, "super.users=User:ANONYMOUS",
+	settings, sign := harness.NewSigner(t)
+	c := harness.NewCluster(t, harness.MemDir, append(settings, harness.AnyWeb, groupsClaim, "super.users=User:ANONYMOUS",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,BROKERS:PLAINTEXT")...)
 	for i, port := range freeport.Find(t, 3) {
-		c.sets[i] = append(c.sets[i], fmt.Sprintf("listeners=%s,SASL_PLAINTEXT://127.0.0.1:%d", c.members[i].Listeners(), port))
+		c.Settings[i] = append(c.Settings[i], fmt.Sprintf("listeners=%s,SASL_PLAINTEXT://127.0.0.1:%d", c.Members[i].Listeners(), port))
 	}
-	c.startAll()
-	root := connect(t, c.brokers[0].addr)
-	webBroker{&saslBroker{inProcess: c.brokers[0]}, root}.topic("orders", "first-record")
+	c.StartAll()
+	root := harness.Connect(t, c.Brokers[0].Endpoint)
+	harness.WebBroker{SASLBroker: &harness.SASLBroker{Broker: c.Brokers[0]}, Root: root}.SeedTopic("orders", "first-record")
 	createGroupACLs(t, root, "allow team all orders", "allow team create fresh", "deny interns create fresh",
 		"deny interns read orders", "deny interns write orders")
-	for _, b := range c.brokers {
+	for _, b := range c.Brokers {
 		testenv.Eventually(t, "the broker has the topic and the ACLs", func() bool {
-			team := b.visitor().with("Authorization", "Bearer "+sign(map[string]any{"groups": "team"}))
-			return strings.Contains(team.get("/console/topics/orders").text(), "first-record")
+			team := b.Visitor().With("Authorization", "Bearer "+sign(map[string]any{"groups": "team"}))
+			return strings.Contains(team.Get("/console/topics/orders").Text(), "first-record")
 		})
 		for _, groups := range [][]string{{"team"}, {"team", "interns"}, {"staff"}} {
 			allowed, token := slices.Equal(groups, []string{"team"}), sign(map[string]any{"groups": groups})
-			conn, v := dial(t, b.Address("SASL_PLAINTEXT").String()), b.visitor().with("Authorization", "Bearer "+token)
-			if !conn.presentToken(token) {
+			conn, v := harness.Dial(t, b.Address("SASL_PLAINTEXT").String()), b.Visitor().With("Authorization", "Bearer "+token)
+			if !presentToken(conn, token) {
 				t.Fatal("the token is refused")
 			}
 			status := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[allowed]
-			if code := conn.mayCreate("fresh"); (code == wire.CodeNone) != allowed {
+			if code := validateCreate(conn, "fresh"); (code == wire.CodeNone) != allowed {
 				t.Errorf("%v creates a topic: %v", groups, code)
 			}
-			v.get("/console/topics/orders/records/0/0/value").want(status)
-			if found := strings.Contains(v.get("/console/topics/orders").text(), "first-record"); found != allowed {
+			v.Get("/console/topics/orders/records/0/0/value").Want(status)
+			if found := strings.Contains(v.Get("/console/topics/orders").Text(), "first-record"); found != allowed {
 				t.Errorf("%v finds the record: %t", groups, found)
 			}
-			var registered webPage
+			var registered harness.WebPage
 			testenv.Eventually(t, "the registry has a leader", func() bool {
-				registered = v.with("Content-Type", "application/json").send(http.MethodPost, "/subjects/orders-value/versions", `{"schema": "\"int\""}`)
+				registered = v.With("Content-Type", "application/json").Send(http.MethodPost, "/subjects/orders-value/versions", `{"schema": "\"int\""}`)
 				return registered.StatusCode < http.StatusInternalServerError
 			})
-			registered.want(status)
+			registered.Want(status)
 		}
 	}
 	check := "/console/access/check?user=alice&operation=read&resource=topic&name=orders&groups="
-	c.brokers[0].visitor().get(check+"team").want(http.StatusOK, "allowed by: allow Group:team")
-	c.brokers[0].visitor().get(check+"team%3B+interns").want(http.StatusOK, "denied by: deny Group:interns", "--member-of interns")
+	c.Brokers[0].Visitor().Get(check+"team").Want(http.StatusOK, "allowed by: allow Group:team")
+	c.Brokers[0].Visitor().Get(check+"team%3B+interns").Want(http.StatusOK, "denied by: deny Group:interns", "--member-of interns")
 }

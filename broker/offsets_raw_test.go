@@ -3,6 +3,7 @@ package broker_test
 import (
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -10,12 +11,12 @@ import (
 // OffsetCommit and OffsetFetch support member epochs from version 9 and topic IDs from version 10.
 func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	id, unknown := c.topicID("t"), wire.UUID{1, 2, 3}
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	id, unknown := topicIDOf(c, "t"), wire.UUID{1, 2, 3}
 	var joined wire.ConsumerGroupHeartbeatResponse
-	c.call(1, joinRequest("g", "m", "t"), &joined)
+	c.Call(1, harness.ConsumerJoinRequest("g", "m", "t"), &joined)
 	for name, one := range map[string]struct {
 		version int16
 		req     wire.OffsetCommitRequest
@@ -39,7 +40,7 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		"to an unknown group, with generations": {8,
 			wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeIllegalGeneration},
 	} {
-		if got := c.commit(one.version, &one.req, one.id, 7); got != one.want {
+		if got := commitOffset(c, one.version, &one.req, one.id, 7); got != one.want {
 			t.Errorf("%s: %v, want %v", name, got, one.want)
 		}
 	}
@@ -58,7 +59,7 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 			wire.CodeStaleMemberEpoch},
 		"by a non-member": {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &x, MemberEpoch: 1}, wire.CodeUnknownMemberID},
 	} {
-		got := c.fetched(one.version, one.req)
+		got := fetchedOffsets(c, one.version, one.req)
 		switch {
 		case got.ErrorCode != one.want:
 			t.Errorf("%s: %+v, want %v", name, got, one.want)
@@ -70,7 +71,7 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		}
 	}
 	asked[0].TopicID = unknown
-	if got := c.fetched(10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1,
+	if got := fetchedOffsets(c, 10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1,
 		Topics: asked}); got.ErrorCode != 0 || got.Topics[0].TopicID != unknown ||
 		got.Topics[0].Partitions[0].ErrorCode != wire.CodeUnknownTopicID || got.Topics[0].Partitions[0].CommittedOffset != -1 {
 		t.Errorf("an unknown id: %+v", got)
@@ -80,17 +81,17 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 // OffsetFetch supports require_stable (KIP-447) from version 7.
 func TestPendingOffsetsAreUnstable(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	txn := "x"
 	var init wire.InitProducerIDResponse
-	c.call(4, &wire.InitProducerIDRequest{TransactionalID: &txn, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &init)
+	c.Call(4, &wire.InitProducerIDRequest{TransactionalID: &txn, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &init)
 	var added wire.AddOffsetsToTxnResponse
-	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+	c.Call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
 		ProducerEpoch: init.ProducerEpoch, GroupID: "g"}, &added)
 	var pending wire.TxnOffsetCommitResponse
-	c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+	c.Call(3, &wire.TxnOffsetCommitRequest{TransactionalID: txn, ProducerID: init.ProducerID,
 		ProducerEpoch: init.ProducerEpoch, GroupID: "g", GenerationID: -1,
 		Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t",
 			Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &pending)
@@ -98,9 +99,9 @@ func TestPendingOffsetsAreUnstable(t *testing.T) {
 		t.Fatalf("%+v %+v %+v", init, added, pending)
 	}
 	at := func(v int16, stable bool) (wire.ErrorCode, int64) {
-		asked := []wire.OffsetFetchRequestTopic{{Name: "t", TopicID: c.topicID("t"), PartitionIndexes: []int32{0}}}
+		asked := []wire.OffsetFetchRequestTopic{{Name: "t", TopicID: topicIDOf(c, "t"), PartitionIndexes: []int32{0}}}
 		var resp wire.OffsetFetchResponse
-		c.call(v, &wire.OffsetFetchRequest{GroupID: "g", Topics: asked, RequireStable: stable,
+		c.Call(v, &wire.OffsetFetchRequest{GroupID: "g", Topics: asked, RequireStable: stable,
 			Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", MemberEpoch: -1, Topics: asked}}}, &resp)
 		if v >= 8 {
 			resp.Topics = resp.Groups[0].Topics
@@ -117,7 +118,7 @@ func TestPendingOffsetsAreUnstable(t *testing.T) {
 		}
 	}
 	var ended wire.EndTxnResponse
-	if c.call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+	if c.Call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
 		ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended); ended.ErrorCode != 0 {
 		t.Fatalf("%+v", ended)
 	}

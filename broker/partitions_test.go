@@ -6,20 +6,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestDeleteRecords(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
-	c.create("t", 3)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 3)
 	var made wire.CreateTopicsResponse
-	c.call(7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "compact", NumPartitions: 1, ReplicationFactor: 1,
-		Configs: []wire.CreateTopicsRequestConfig{{Name: "cleanup.policy", Value: ptr("compact")}}}}}, &made)
-	cl := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c.Call(7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "compact", NumPartitions: 1, ReplicationFactor: 1,
+		Configs: []wire.CreateTopicsRequestConfig{{Name: "cleanup.policy", Value: new("compact")}}}}}, &made)
+	cl := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range 12 {
 		if err := cl.ProduceSync(t.Context(),
 			&kgo.Record{Topic: "t", Partition: int32(i % 3), Value: []byte{byte(i)}}).FirstErr(); err != nil {
@@ -28,7 +29,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	ask := func(version int16, topic string, parts ...wire.DeleteRecordsRequestPartition) []wire.DeleteRecordsResponsePartition {
 		var resp wire.DeleteRecordsResponse
-		c.call(version, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic,
+		c.Call(version, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic,
 			Partitions: parts}}, TimeoutMs: 1000}, &resp)
 		if len(resp.Topics) != 1 || resp.Topics[0].Name != topic {
 			t.Fatalf("%+v", resp)
@@ -56,9 +57,9 @@ func TestDeleteRecords(t *testing.T) {
 	if got := ask(2, "compact", at(0, 0))[0]; got != is(0, -1, wire.CodePolicyViolation) {
 		t.Errorf("%+v", got)
 	}
-	b.stop()
-	b = start(t, dir)
-	c = dial(t, b.addr)
+	b.Stop()
+	b = harness.Start(t, dir)
+	c = harness.Dial(t, b.Endpoint)
 	if got := ask(2, "t", at(0, 1), at(1, -1)); !slices.Equal(got, []out{is(0, 2, 0), is(1, 4, 0)}) {
 		t.Errorf("after a restart: %+v", got)
 	}
@@ -66,14 +67,14 @@ func TestDeleteRecords(t *testing.T) {
 
 func TestCreatePartitions(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	type topic = wire.CreatePartitionsRequestTopic
 	type on = wire.CreatePartitionsRequestAssignment
 	ask := func(version int16, validateOnly bool, topics ...topic) []wire.CreatePartitionsResponseResult {
 		var resp wire.CreatePartitionsResponse
-		c.call(version, &wire.CreatePartitionsRequest{Topics: topics, TimeoutMs: 1000, ValidateOnly: validateOnly}, &resp)
+		c.Call(version, &wire.CreatePartitionsRequest{Topics: topics, TimeoutMs: 1000, ValidateOnly: validateOnly}, &resp)
 		return resp.Results
 	}
 	for v := int16(0); v <= 3; v++ {
@@ -110,7 +111,7 @@ func TestCreatePartitions(t *testing.T) {
 		got[0].Name != "t" || got[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("%+v", got)
 	}
-	cl := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 6, Value: []byte("x")}).FirstErr(); err != nil {
 		t.Error(err)
 	}
@@ -120,10 +121,10 @@ func TestCreatePartitions(t *testing.T) {
 func TestDescribeTopicPartitionsPages(t *testing.T) {
 	t.Parallel()
 	const most = 9 // the broker's cap on the requested limit
-	b := start(t, memDir(t), fmt.Sprint("max.request.partition.size.limit=", most))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t), fmt.Sprint("max.request.partition.size.limit=", most))
+	c := harness.Dial(t, b.Endpoint)
 	for i, name := range []string{"c", "a", "b", "d"} {
-		c.create(name, int32(i+1))
+		c.CreateTopic(name, int32(i+1))
 	}
 	const wantSome = "b0 b1 b2 bad topic! c0 none! "
 	for limit := int32(1); limit < 12; limit++ {
@@ -137,7 +138,7 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 			var got strings.Builder
 			for pages := 0; ; pages++ {
 				var resp wire.DescribeTopicPartitionsResponse
-				c.call(0, req, &resp)
+				c.Call(0, req, &resp)
 				n := int32(0)
 				for _, x := range resp.Topics {
 					if x.ErrorCode != wire.CodeNone {
@@ -168,7 +169,7 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 	}
 	var resp wire.DescribeTopicPartitionsResponse
 	ask := func(limit int32, at *wire.DescribeTopicPartitionsCursor) {
-		c.call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: limit, Cursor: at}, &resp)
+		c.Call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: limit, Cursor: at}, &resp)
 	}
 	ask(0, nil) // at least one, or paging would not advance
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
@@ -190,9 +191,9 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 
 func TestReassignmentsOfOneBroker(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	for v := int16(0); v <= 1; v++ {
 		req := new(wire.AlterPartitionReassignmentsRequest)
 		req.Default()
@@ -204,7 +205,7 @@ func TestReassignmentsOfOneBroker(t *testing.T) {
 				move(0, []int32{1}), move(1, nil), move(1, []int32{2}), move(1, []int32{}), move(1, []int32{1, 1}),
 				move(2, []int32{1}), move(-1, nil)}}}
 		var resp wire.AlterPartitionReassignmentsResponse
-		c.call(v, req, &resp)
+		c.Call(v, req, &resp)
 		var got []wire.ErrorCode
 		for _, p := range resp.Topics[0].Partitions {
 			got = append(got, p.ErrorCode)
@@ -216,20 +217,20 @@ func TestReassignmentsOfOneBroker(t *testing.T) {
 		}
 	}
 	var resp wire.ListPartitionReassignmentsResponse
-	if c.call(0, &wire.ListPartitionReassignmentsRequest{}, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 {
+	if c.Call(0, &wire.ListPartitionReassignmentsRequest{}, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 {
 		t.Errorf("%+v", resp)
 	}
 }
 
 func TestElectLeaders(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	for v := int16(0); v <= 2; v++ {
 		for kind := range min(int8(v), 1) + 1 {
 			var resp wire.ElectLeadersResponse
-			c.call(v, &wire.ElectLeadersRequest{ElectionType: kind,
+			c.Call(v, &wire.ElectLeadersRequest{ElectionType: kind,
 				Topics: []wire.ElectLeadersRequestTopic{{Name: "t", Partitions: []int32{0, 1}},
 					{Name: "none", Partitions: []int32{0}}}}, &resp)
 			if resp.ErrorCode != 0 || len(resp.Topics) != 2 || resp.Topics[0].Partitions[0].ErrorCode != wire.CodeElectionNotNeeded ||
@@ -237,13 +238,13 @@ func TestElectLeaders(t *testing.T) {
 				resp.Topics[1].Partitions[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
 				t.Errorf("version %d: %+v", v, resp)
 			}
-			if c.call(v, &wire.ElectLeadersRequest{ElectionType: kind}, &resp); resp.ErrorCode != 0 || len(resp.Topics) != 0 {
+			if c.Call(v, &wire.ElectLeadersRequest{ElectionType: kind}, &resp); resp.ErrorCode != 0 || len(resp.Topics) != 0 {
 				t.Errorf("version %d, all: %+v", v, resp)
 			}
 		}
 	}
 	var resp wire.ElectLeadersResponse
-	if c.call(2, &wire.ElectLeadersRequest{ElectionType: 7}, &resp); resp.ErrorCode != wire.CodeInvalidRequest {
+	if c.Call(2, &wire.ElectLeadersRequest{ElectionType: 7}, &resp); resp.ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("%+v", resp)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -56,7 +57,7 @@ func issueServer(t *testing.T, dir, name, host string) (path string) {
 }
 
 // admits reports whether a broker's inter-broker listener responds to a client with the certificate in a PEM file.
-func admits(t *testing.T, b *inProcess, host, path string, roots *x509.CertPool) bool {
+func admits(t *testing.T, b *harness.Broker, host, path string, roots *x509.CertPool) bool {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(path, path)
 	if err != nil {
@@ -67,7 +68,7 @@ func admits(t *testing.T, b *inProcess, host, path string, roots *x509.CertPool)
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	_ = raw.SetDeadline(time.Now().Add(testTimeout))
+	_ = raw.SetDeadline(time.Now().Add(harness.Timeout))
 	conn := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: roots, Certificates: []tls.Certificate{pair}})
 	if _, err = conn.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{}, &wire.APIVersionsRequest{})); err == nil {
 		_, err = wire.ReadFrame(conn, 1<<20, nil)
@@ -79,10 +80,10 @@ func admits(t *testing.T, b *inProcess, host, path string, roots *x509.CertPool)
 // and broker 3 knows only broker 2, so it must admit the controller before it has any metadata.
 func TestBrokersWithOwnCertificates(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	c := newCluster(t, memDir)
+	dir, trusting := harness.NewCerts(t)
+	c := harness.NewCluster(t, harness.MemDir)
 	var addresses, overrides, files []string
-	for i, m := range c.members {
+	for i, m := range c.Members {
 		_, port, _ := strings.Cut(m.Peer, ":")
 		host := fmt.Sprintf("kafka-%d.test", i+1)
 		addresses = append(addresses, host+":"+port)
@@ -90,13 +91,13 @@ func TestBrokersWithOwnCertificates(t *testing.T) {
 		files = append(files, issueServer(t, dir, fmt.Sprint("broker-", i+1), host))
 	}
 	for i, bootstrap := range []string{"", addresses[0], addresses[1]} {
-		c.sets[i] = append(c.sets[i], "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL",
+		c.Settings[i] = append(c.Settings[i], "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL",
 			"ssl.keystore.location="+files[i], "tls.ca.file="+filepath.Join(dir, certs.CAFile),
 			"advertised.listeners=BROKERS://"+addresses[i], "controller.quorum.bootstrap.servers="+bootstrap,
 			"inter.broker.address.overrides="+strings.Join(overrides, ","))
 	}
 	const advice = "streambus config set --all-brokers inter.broker.allowed.hosts="
-	second, err := config.Load(config.Sources{Set: c.sets[1]})
+	second, err := config.Load(config.Sources{Set: c.Settings[1]})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,30 +105,30 @@ func TestBrokersWithOwnCertificates(t *testing.T) {
 		t.Errorf("config check of broker 2: %q, %v", warnings, err)
 	}
 
-	c.start(0)
-	first := c.brokers[0]
+	c.Start(0)
+	first := c.Brokers[0]
 	if admits(t, first, "kafka-1.test", files[1], trusting.RootCAs) {
 		t.Error("an unknown host is admitted")
 	}
-	first.wantLog("admits brokers only", "CN=broker-2", advice)
+	first.WantLog("admits brokers only", "CN=broker-2", advice)
 	change := func(set map[string]string, unset ...string) {
-		if _, err := connect(t, first.addr).AlterSettings(t.Context(), admin.Resource{}, set, unset, false); err != nil {
+		if _, err := harness.Connect(t, first.Endpoint).AlterSettings(t.Context(), admin.Resource{}, set, unset, false); err != nil {
 			t.Fatal(err)
 		}
 	}
 	change(map[string]string{"inter.broker.allowed.hosts": "kafka-2.test,kafka-3.test"})
-	c.start(1)
-	c.start(2)
+	c.Start(1)
+	c.Start(2)
 	if t.Failed() {
 		t.FailNow()
 	}
 
 	// Registered brokers need no setting, which is also how a cluster passes a rolling upgrade.
 	change(nil, "inter.broker.allowed.hosts")
-	c.brokers[1].stop()
-	c.start(1)
+	c.Brokers[1].Stop()
+	c.Start(1)
 	renewed, alice := issueServer(t, dir, "renewed", "kafka-3.test"), issueServer(t, dir, "alice", "alice.apps.test")
-	for i, b := range c.brokers {
+	for i, b := range c.Brokers {
 		host := fmt.Sprintf("kafka-%d.test", i+1)
 		if !admits(t, b, host, renewed, trusting.RootCAs) {
 			t.Errorf("%s rejects a new certificate of a registered broker", host)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
@@ -19,7 +20,7 @@ import (
 // there once, and the cluster accepts writes.
 func TestPowerCutsOfACluster(t *testing.T) {
 	t.Parallel()
-	seed, n := testenv.Seed(*cutSeed), max(*cuts/5, 1)
+	seed, n := testenv.Seed(*harness.CutSeed), max(*cuts/5, 1)
 	if *cuts < 0 {
 		n = 100
 	}
@@ -38,26 +39,24 @@ func TestPowerCutsOfACluster(t *testing.T) {
 func cutCluster(t *testing.T, seed uint64, all bool) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	off := make(chan struct{}) // closed when the power is gone
-	disks, fs := make([]*cutDisk, 3), make([]disk.FS, 3)
+	disks, fs := make([]*harness.CutDisk, 3), make([]disk.FS, 3)
 	for i := range disks {
-		disks[i] = &cutDisk{inner: disk.NewMem(), rng: rand.New(rand.NewPCG(seed, uint64(i)))}
-		fs[i] = victim.Around(disks[i].inner, disks[i].around)
+		disks[i] = &harness.CutDisk{Inner: disk.NewMem(), Rng: rand.New(rand.NewPCG(seed, uint64(i)))}
+		fs[i] = victim.Around(disks[i].Inner, disks[i].Around)
 	}
-	c := startClusterOn(t, fs)
-	ctx := within(t, 2*testTimeout)
-	createReplicated(t, kadm.NewClient(c.client()), 3, cutTopic)
+	c := harness.StartClusterOn(t, fs)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	harness.CreateReplicated(t, kadm.NewClient(c.Client()), 3, cutTopic)
 	first := disks[rng.IntN(3)]
-	first.off = func() {
+	first.Off = func() {
 		for _, d := range disks {
 			if all {
-				d.cut()
+				d.Cut()
 			}
 		}
 		close(off)
 	}
-	first.step.Lock()
-	first.count, first.at = 0, 1+rng.IntN(400)
-	first.step.Unlock()
+	first.CutAt(1 + rng.IntN(400))
 
 	w := &writer{ctx: ctx, acked: map[string]bool{}}
 	if all {
@@ -79,8 +78,8 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 		case <-ctx.Done():
 		}
 		for i, d := range disks {
-			if d.dead() {
-				c.brokers[i].stop()
+			if d.Dead() {
+				c.Brokers[i].Stop()
 			}
 		}
 	})
@@ -92,10 +91,10 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 	}
 	var wg sync.WaitGroup
 	for i, d := range disks {
-		if d.dead() {
+		if d.Dead() {
 			wg.Go(func() {
-				c.disks[i] = d.left
-				c.start(i)
+				c.Disks[i] = d.Survivor()
+				c.Start(i)
 			})
 		}
 	}
@@ -106,7 +105,7 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 	w.write(c, func() bool { return true })
 
 	seen := map[string]int{}
-	reader := c.client(kgo.ConsumeTopics(cutTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader := c.Client(kgo.ConsumeTopics(cutTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for exhausted := len(w.acked); exhausted > 0; {
 		fetches := reader.PollFetches(ctx)
 		if ctx.Err() != nil {
@@ -132,13 +131,7 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 	if lost > 0 {
 		t.Errorf("%d of %d acknowledged records are lost", lost, len(w.acked))
 	}
-	t.Logf("%d acknowledged, %d seen, cut at operation %d", len(w.acked), len(seen), first.at)
-}
-
-func (d *cutDisk) dead() bool {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.left != nil
+	t.Logf("%d acknowledged, %d seen, cut at operation %d", len(w.acked), len(seen), first.At)
 }
 
 func over(c chan struct{}) bool {
@@ -159,8 +152,8 @@ type writer struct {
 }
 
 // write produces batches of ten until enough returns true, then one more, and waits for all of them.
-func (w *writer) write(c *testCluster, enough func() bool) {
-	cl := c.client(kgo.DefaultProduceTopic(cutTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+func (w *writer) write(c *harness.Cluster, enough func() bool) {
+	cl := c.Client(kgo.DefaultProduceTopic(cutTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	defer cl.Close()
 	defer context.AfterFunc(w.ctx, cl.Close)() // otherwise an idempotent client never abandons a record in flight
 	for last := false; !last && w.ctx.Err() == nil; {

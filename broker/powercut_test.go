@@ -8,10 +8,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
@@ -22,60 +22,10 @@ import (
 )
 
 var (
-	cutSeed = flag.Uint64("broker.cutseed", 0, "seed for the data that survives a power cut; 0: fixed, or fresh in a nightly run")
 	cutStep = flag.Int("broker.cutstep", 0, "cut the power at this operation only; 0: see broker.cuts")
 	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15),
 		"number of evenly spread power cuts for each protocol, and five times those of a cluster; -1: at each of about 500 operations")
 )
-
-// cutDisk is an in-memory disk that loses power at its nth mutating operation. Later operations fail, and left holds
-// the surviving state, which must contain everything acknowledged.
-type cutDisk struct {
-	inner *disk.Mem
-	at    int
-	off   context.CancelFunc // called when the power goes
-
-	mu    sync.RWMutex // write-locked while left is captured, so that no operation is in flight
-	count int          // guarded by step
-	step  sync.Mutex
-	left  *disk.Mem // guarded by mu
-	rng   *rand.Rand
-}
-
-// around intercepts each operation.
-func (d *cutDisk) around(c *victim.Call, do func() error) error {
-	switch c.Op {
-	case "read", "size", "readdir", "open", "free", "lock", "map", "close":
-		return d.alive(do)
-	}
-	d.step.Lock()
-	d.count++
-	now := d.count == d.at
-	d.step.Unlock()
-	if now {
-		d.cut()
-		d.off()
-	}
-	return d.alive(do)
-}
-
-// cut cuts the power.
-func (d *cutDisk) cut() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.left == nil {
-		d.left = d.inner.Crash(d.rng, []float64{0, 0.5, 1}[d.rng.IntN(3)])
-	}
-}
-
-func (d *cutDisk) alive(do func() error) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	if d.left != nil {
-		return errExpected
-	}
-	return do()
-}
 
 // promises records what the broker acknowledged.
 type promises struct {
@@ -96,7 +46,7 @@ const (
 // group has a member. It covers both transaction protocols.
 func TestPowerCutAtEveryStep(t *testing.T) {
 	t.Parallel()
-	seed, cuts := testenv.Seed(*cutSeed), *cuts
+	seed, cuts := testenv.Seed(*harness.CutSeed), *cuts
 	if testing.Short() {
 		cuts = min(cuts, 2)
 	}
@@ -131,25 +81,23 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 // runCut runs the workload once, cuts the power at operation at (0: never), and checks the result. It returns the
 // number of operations.
 func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
-	d := &cutDisk{inner: disk.NewMem(), off: cancel, rng: rand.New(rand.NewPCG(seed, 1))}
-	b := startWith(t, broker.Options{FS: victim.Around(d.inner, d.around)}, "/data", fastHeartbeats...)
-	adm := b.admin()
+	d := &harness.CutDisk{Inner: disk.NewMem(), Off: cancel, Rng: rand.New(rand.NewPCG(seed, 1))}
+	b := harness.StartWith(t, broker.Options{FS: victim.Around(d.Inner, d.Around)}, "/data", harness.FastHeartbeats...)
+	adm := b.Admin()
 	for topic, partitions := range map[string]int32{cutTopic: 2, "in": 1} {
 		if _, err := adm.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
 			t.Fatal(err)
 		}
 	}
-	d.step.Lock()
-	d.count, d.at = 0, at // exclude the setup
-	d.step.Unlock()
+	d.CutAt(at) // exclude the setup
 	var acked promises
 	opts := []kgo.Opt{kgo.TransactionalID("cut"), kgo.RecordPartitioner(kgo.ManualPartitioner())}
 	if protocol < 2 {
-		opts = append(opts, kgo.MaxVersions(maxProduce(11)))
+		opts = append(opts, kgo.MaxVersions(harness.MaxProduceVersion(11)))
 	}
-	c := b.client(opts...)
+	c := b.Client(opts...)
 	for n := range int64(cutTransactions) {
 		if acked.ended = append(acked.ended, cutTransaction(ctx, t, c, n)); acked.ended[n] == unknown {
 			break
@@ -159,7 +107,7 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 			break
 		}
 		acked.plain = n + 1
-		if resp, err := heartbeatKIP848(ctx, b.client(), acked.member, acked.epoch); err == nil {
+		if resp, err := heartbeatKIP848(ctx, b.Client(), acked.member, acked.epoch); err == nil {
 			acked.member, acked.epoch = *resp.MemberID, resp.MemberEpoch
 		} else {
 			break
@@ -170,15 +118,13 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 		t.Fatalf("no power cut, but %+v", acked)
 	}
 	c.Close()
-	b.stop()
-	d.mu.Lock()
-	left := d.left
-	d.mu.Unlock()
+	b.Stop()
+	left := d.Survivor()
 	if left == nil { // the workload finished first
-		left = d.inner
+		left = d.Inner
 	}
 	afterCut(t, left, acked)
-	return d.count
+	return d.Steps()
 }
 
 // cutTransaction runs the nth transaction; every third is aborted.
@@ -280,10 +226,10 @@ func heartbeatKIP848(ctx context.Context, c *kgo.Client, member string, epoch in
 // acknowledgements.
 func afterCut(t *testing.T, left *disk.Mem, acked promises) {
 	t.Helper()
-	b := startWith(t, broker.Options{FS: left}, "/data", fastHeartbeats...)
-	defer b.stop()
-	ctx := within(t, testTimeout)
-	successor := b.client(kgo.TransactionalID("cut"))
+	b := harness.StartWith(t, broker.Options{FS: left}, "/data", harness.FastHeartbeats...)
+	defer b.Stop()
+	ctx := harness.Context(t)
+	successor := b.Client(kgo.TransactionalID("cut"))
 	if err := successor.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +237,7 @@ func afterCut(t *testing.T, left *disk.Mem, acked promises) {
 		t.Fatalf("the transactional id cannot be taken over: %v", err)
 	}
 	seen := map[string]int{}
-	for _, v := range readAll(t, b, cutTopic, kgo.ReadCommitted()) {
+	for _, v := range harness.ReadAll(t, b, cutTopic, kgo.ReadCommitted()) {
 		seen[v]++
 	}
 	offset := int64(-1) // the expected offset of the group "copy"
@@ -316,20 +262,20 @@ func afterCut(t *testing.T, left *disk.Mem, acked promises) {
 		t.Errorf("the group \"plain\" is at %d; acknowledged %d, requested %d", at, acked.plain, acked.asked)
 	}
 	if acked.member != "" {
-		resp, err := heartbeatKIP848(ctx, b.client(), acked.member, acked.epoch)
+		resp, err := heartbeatKIP848(ctx, b.Client(), acked.member, acked.epoch)
 		if err != nil || resp.MemberEpoch < acked.epoch {
 			t.Errorf("the member %s of epoch %d is not known any more: %v %+v", acked.member, acked.epoch, err, resp)
 		}
 	}
-	if err := commitPlain(ctx, b.admin(), 100); err != nil { // the broker works
+	if err := commitPlain(ctx, b.Admin(), 100); err != nil { // the broker works
 		t.Error(err)
 	}
 }
 
 // offsetOf returns a group's committed offset for in/0, or -1.
-func offsetOf(ctx context.Context, t *testing.T, b *inProcess, group string) int64 {
+func offsetOf(ctx context.Context, t *testing.T, b *harness.Broker, group string) int64 {
 	t.Helper()
-	offsets, err := b.admin().FetchOffsets(ctx, group)
+	offsets, err := b.Admin().FetchOffsets(ctx, group)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -338,3 +284,12 @@ func offsetOf(ctx context.Context, t *testing.T, b *inProcess, group string) int
 	}
 	return -1
 }
+
+// outcome is what a producer was told about its transaction.
+type outcome string
+
+const (
+	committed outcome = "committed"
+	aborted   outcome = "aborted"
+	unknown   outcome = "unknown"
+)

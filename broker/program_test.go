@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -21,7 +22,7 @@ import (
 // output runs the program to completion.
 func output(t *testing.T, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), args...)
+	cmd := exec.CommandContext(harness.Context(t), testenv.Program(t, "streambus"), args...)
 	cmd.Env = append(os.Environ(), env...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -140,10 +141,10 @@ func TestVersionJSON(t *testing.T) {
 func TestLockedDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	first := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
-	first.waitReady()
-	second := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
-	if code := second.wait(); code != 75 {
+	first := harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
+	first.WaitReady()
+	second := harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
+	if code := second.WaitExit(); code != 75 {
 		t.Errorf("exit code %d, want 75", code)
 	}
 	for _, want := range []string{dir, fmt.Sprint(first.Pid()), "--data-dir"} {
@@ -156,25 +157,25 @@ func TestLockedDirectory(t *testing.T) {
 func TestTermDrainsAndKeepsEverything(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
-	p.waitReady()
+	p := harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
+	p.WaitReady()
 	p.Signal(syscall.SIGHUP) // must not stop the broker
-	c := client(t, p.addr, kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
+	c := harness.Client(t, p.Endpoint, kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	if err := c.ProduceSync(t.Context(), kgo.StringRecord("kept")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	consumer := client(t, p.addr, kgo.ConsumeTopics("a")) // starts a long poll
-	consumer.PollFetches(within(t, 0))
+	consumer := harness.Client(t, p.Endpoint, kgo.ConsumeTopics("a")) // starts a long poll
+	consumer.PollFetches(harness.Within(t, 0))
 	p.Signal(syscall.SIGTERM)
-	if code := p.wait(); code != 0 {
+	if code := p.WaitExit(); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, p.Log)
 	}
-	again := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
-	again.waitReady()
+	again := harness.SpawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
+	again.WaitReady()
 	if !strings.Contains(again.Log.String(), "recovery=clean") {
 		t.Errorf("the restart had to replay:\n%s", again.Log)
 	}
-	got := client(t, again.addr, kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
+	got := harness.Client(t, again.Endpoint, kgo.ConsumeTopics("a")).PollFetches(harness.Context(t))
 	if recs := got.Records(); len(recs) != 1 || string(recs[0].Value) != "kept" {
 		t.Errorf("%d records, %v", len(recs), got.Err())
 	}

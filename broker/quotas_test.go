@@ -3,11 +3,10 @@ package broker_test
 import (
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -16,12 +15,12 @@ import (
 // Each request uses its own connection, because a throttled connection is muted.
 func TestMutationsHaveAQuota(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	var set wire.AlterClientQuotasResponse
-	c.call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
-		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: ptr("raw")}},
+	c.Call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
+		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: new("raw")}},
 		Ops:    []wire.AlterClientQuotasRequestOp{{Key: "controller_mutation_rate", Value: 0.01}},
 	}}}, &set)
 	if set.Entries[0].ErrorCode != wire.CodeNone {
@@ -29,7 +28,7 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	}
 	create := func(version int16, name string, validateOnly bool) wire.CreateTopicsResponse {
 		var resp wire.CreateTopicsResponse
-		dial(t, b.addr).call(version,
+		harness.Dial(t, b.Endpoint).Call(version,
 			&wire.CreateTopicsRequest{ValidateOnly: validateOnly,
 				Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 3, ReplicationFactor: 1}}}, &resp)
 		return resp
@@ -49,7 +48,7 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	}
 	grow := func(version int16, n int32) wire.CreatePartitionsResponse {
 		var resp wire.CreatePartitionsResponse
-		dial(t, b.addr).call(version,
+		harness.Dial(t, b.Endpoint).Call(version,
 			&wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: n}}}, &resp)
 		return resp
 	}
@@ -65,7 +64,7 @@ func TestMutationsHaveAQuota(t *testing.T) {
 			req = &wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestTopic{{Name: &name}}}
 		}
 		var resp wire.DeleteTopicsResponse
-		dial(t, b.addr).call(version, req, &resp)
+		harness.Dial(t, b.Endpoint).Call(version, req, &resp)
 		return resp
 	}
 	for v := int16(5); v <= 6; v++ {
@@ -77,12 +76,12 @@ func TestMutationsHaveAQuota(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	var all wire.MetadataResponse
-	if dial(t, b.addr).call(12, &wire.MetadataRequest{}, &all); len(all.Topics) != 2 {
+	if harness.Dial(t, b.Endpoint).Call(12, &wire.MetadataRequest{}, &all); len(all.Topics) != 2 {
 		t.Errorf("%d topics, want first and old", len(all.Topics))
 	}
 	all = wire.MetadataResponse{}
-	dial(t, b.addr).call(12, &wire.MetadataRequest{AllowAutoTopicCreation: true,
-		Topics: []wire.MetadataRequestTopic{{Name: ptr("needed")}}}, &all)
+	harness.Dial(t, b.Endpoint).Call(12, &wire.MetadataRequest{AllowAutoTopicCreation: true,
+		Topics: []wire.MetadataRequestTopic{{Name: new("needed")}}}, &all)
 	if all.Topics[0].ErrorCode != wire.CodeNone || all.ThrottleTimeMs <= 0 {
 		t.Errorf("an auto-created topic: %v, %d ms", all.Topics[0].ErrorCode, all.ThrottleTimeMs)
 	}
@@ -90,18 +89,18 @@ func TestMutationsHaveAQuota(t *testing.T) {
 
 func TestDeleteTopicsRules(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("a", 1)
-	c.create("b", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("a", 1)
+	c.CreateTopic("b", 1)
 	var all wire.MetadataResponse
-	c.call(12, &wire.MetadataRequest{}, &all)
+	c.Call(12, &wire.MetadataRequest{}, &all)
 	a, id := "a", all.Topics[1].TopicID
 	type in = wire.DeleteTopicsRequestTopic
 	var resp wire.DeleteTopicsResponse
 	ask := func(topics ...in) {
 		resp = wire.DeleteTopicsResponse{}
-		c.call(6, &wire.DeleteTopicsRequest{Topics: topics}, &resp)
+		c.Call(6, &wire.DeleteTopicsRequest{Topics: topics}, &resp)
 	}
 	ask(in{Name: &a}, in{TopicID: all.Topics[0].TopicID}, in{}, in{Name: &a, TopicID: id}, in{TopicID: wire.UUID{9}}, in{TopicID: id})
 	var got []wire.ErrorCode
@@ -128,29 +127,29 @@ func TestDeleteTopicsRules(t *testing.T) {
 // client's fetches are empty on every connection.
 func TestBytesHaveAQuota(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	dial(t, b.addr).create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	harness.Dial(t, b.Endpoint).CreateTopic("t", 1)
 	var set wire.AlterClientQuotasResponse
-	dial(t, b.addr).call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
-		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: ptr("raw")}},
+	harness.Dial(t, b.Endpoint).Call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
+		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: new("raw")}},
 		Ops:    []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}, {Key: "consumer_byte_rate", Value: 1000}},
 	}}}, &set)
 	if set.Entries[0].ErrorCode != wire.CodeNone {
 		t.Fatalf("%+v", set)
 	}
-	records := built(-1, 0, 0, strings.Repeat("x", 100_000))
+	records := harness.Batch(-1, 0, 0, strings.Repeat("x", 100_000))
 	var produced wire.ProduceResponse
-	dial(t, b.addr).call(9, produceRequest("t", 0, records), &produced)
+	harness.Dial(t, b.Endpoint).Call(9, harness.ProduceRequest("t", 0, records), &produced)
 	if produced.ThrottleTimeMs <= 0 || produced.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 		t.Errorf("produced: %+v", produced)
 	}
 	var fetched wire.FetchResponse
-	dial(t, b.addr).call(11, fetchRequest("t", 0, 0), &fetched)
+	harness.Dial(t, b.Endpoint).Call(11, harness.FetchRequest("t", 0, 0), &fetched)
 	if fetched.ThrottleTimeMs <= 0 || len(fetched.Topics[0].Partitions[0].Records) != len(records) {
 		t.Errorf("fetched: throttled for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
 	}
 	fetched.Reset()
-	dial(t, b.addr).call(11, fetchRequest("t", 0, 0), &fetched)
+	harness.Dial(t, b.Endpoint).Call(11, harness.FetchRequest("t", 0, 0), &fetched)
 	if fetched.ThrottleTimeMs <= 0 || len(fetched.Topics) != 0 {
 		t.Errorf("fetched again: throttled for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
 	}
@@ -159,45 +158,36 @@ func TestBytesHaveAQuota(t *testing.T) {
 // At 1,000 bytes/s, a response holds at most the default window's ten seconds of data.
 func TestFetchIsLimitedToTheQuotaWindow(t *testing.T) {
 	t.Parallel()
-	c := dial(t, start(t, memDir(t)).addr)
-	c.create("t", 1)
-	records := built(-1, 0, 0, strings.Repeat("x", 3000))
+	c := harness.Dial(t, harness.Start(t, harness.MemDir(t)).Endpoint)
+	c.CreateTopic("t", 1)
+	records := harness.Batch(-1, 0, 0, strings.Repeat("x", 3000))
 	for range 20 {
-		c.call(9, produceRequest("t", 0, records), new(wire.ProduceResponse))
+		c.Call(9, harness.ProduceRequest("t", 0, records), new(wire.ProduceResponse))
 	}
-	c.call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
-		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: ptr("raw")}},
+	c.Call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
+		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: new("raw")}},
 		Ops:    []wire.AlterClientQuotasRequestOp{{Key: "consumer_byte_rate", Value: 1000}},
 	}}}, new(wire.AlterClientQuotasResponse))
 	var fetched wire.FetchResponse
-	c.call(11, fetchRequest("t", 0, 0), &fetched)
+	c.Call(11, harness.FetchRequest("t", 0, 0), &fetched)
 	if n := len(fetched.Topics[0].Partitions[0].Records); n < 3*len(records) || n > 10_000 || fetched.ThrottleTimeMs != 0 {
 		t.Errorf("%d bytes, throttled for %d ms; want three batches of %d bytes and no throttling", n, fetched.ThrottleTimeMs, len(records))
-	}
-}
-
-// throttles counts how often a franz-go client is throttled.
-type throttles struct{ n atomic.Int32 }
-
-func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
-	if d > 0 {
-		h.n.Add(1)
 	}
 }
 
 // An operator sets and removes a quota, and a franz-go producer is throttled in between.
 func TestQuotaThrottlesProducer(t *testing.T) {
 	t.Parallel()
-	b, ctx := start(t, memDir(t)), within(t, testTimeout)
-	dial(t, b.addr).create("t", 1)
-	a := connect(t, b.addr)
+	b, ctx := harness.Start(t, harness.MemDir(t)), harness.Context(t)
+	harness.Dial(t, b.Endpoint).CreateTopic("t", 1)
+	a := harness.Connect(t, b.Endpoint)
 	produce := func(client string) int32 {
-		h := &throttles{}
-		c := b.client(kgo.ClientID(client), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
+		h := &harness.ThrottleCounter{}
+		c := b.Client(kgo.ClientID(client), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
 		if err := c.ProduceSync(ctx, kgo.SliceRecord([]byte(strings.Repeat("x", 100_000)))).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		return h.n.Load()
+		return h.N.Load()
 	}
 	backfill := admin.Entity{"client-id": "backfill"}
 	if rows, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil,

@@ -1,6 +1,12 @@
 package broker_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m, raceTests...) }
 
 // raceTests are the scenarios that every change runs under the race detector. Together they should start each of a
 // broker's goroutines beside those that it shares state with: add one with a new subsystem.

@@ -3,117 +3,15 @@ package broker_test
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 )
-
-// rawConn is a connection that sends and receives raw protocol frames.
-type rawConn struct {
-	net.Conn
-	t    *testing.T
-	next int32
-}
-
-func dial(t *testing.T, addr string) *rawConn {
-	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return &rawConn{Conn: c, t: t}
-}
-
-// Read and Write renew the deadline on each call, because a test may send thousands of requests.
-func (c *rawConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(testTimeout)) // the read reports any error
-	return c.Conn.Read(b)
-}
-
-func (c *rawConn) Write(b []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(testTimeout))
-	return c.Conn.Write(b)
-}
-
-// send writes a request and returns its correlation ID.
-func (c *rawConn) send(version int16, m wire.Message) int32 {
-	c.t.Helper()
-	c.next++
-	h := wire.RequestHeader{Key: m.Key(), Version: version, CorrelationID: c.next, ClientID: "raw", HasClientID: true}
-	c.bytes(wire.AppendRequestFrame(nil, h, m))
-	return c.next
-}
-
-func (c *rawConn) bytes(b []byte) {
-	c.t.Helper()
-	if _, err := c.Write(b); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// recv reads the response to a request of that key, version and correlation id.
-func (c *rawConn) recv(version int16, corr int32, m wire.Message) {
-	c.t.Helper()
-	frame, err := wire.ReadFrame(c, 64<<20, nil)
-	if err != nil {
-		c.t.Fatalf("%v %d: %v", m.Key(), version, err)
-	}
-	got, body, err := wire.DecodeResponseHeader(frame, m.Key(), version)
-	if err != nil || got != corr {
-		c.t.Fatalf("%v %d: response %d, want %d; %v", m.Key(), version, got, corr, err)
-	}
-	if err := wire.Decode(m, version, body); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *rawConn) call(version int16, req, resp wire.Message) {
-	c.t.Helper()
-	c.recv(version, c.send(version, req), resp)
-}
-
-// closed waits for the broker to close the connection without a response.
-func (c *rawConn) closed() {
-	c.t.Helper()
-	b, err := io.ReadAll(c)
-	if err != nil && !errors.Is(err, syscall.ECONNRESET) || len(b) > 0 {
-		c.t.Errorf("the broker responded with %x, %v; want it to close", b, err)
-	}
-}
-
-func (c *rawConn) create(topic string, partitions int32) {
-	c.t.Helper()
-	var resp wire.CreateTopicsResponse
-	c.call(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: topic, NumPartitions: partitions,
-		ReplicationFactor: 1}}}, &resp)
-	if e := resp.Topics[0].ErrorCode; e != wire.CodeNone {
-		c.t.Fatal(e)
-	}
-}
-
-func produceRequest(topic string, partition int32, records []byte) *wire.ProduceRequest {
-	return &wire.ProduceRequest{Acks: -1, TimeoutMs: 1000, Topics: []wire.ProduceRequestTopic{
-		{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: partition, Records: records}}}}}
-}
-
-func fetchRequest(topic string, partition int32, offset int64) *wire.FetchRequest {
-	r := new(wire.FetchRequest)
-	r.Default()
-	r.MinBytes, r.MaxWaitMs = 1, int32(forever.Milliseconds())
-	p := wire.FetchRequestPartition{}
-	p.Default()
-	p.PartitionIndex, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
-	r.Topics = []wire.FetchRequestTopic{{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{p}}}
-	return r
-}
 
 func hex(n int32, rest ...byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(n)), rest...)
@@ -145,25 +43,25 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			// one broker each, because these log lines are rate-limited
-			b := start(t, memDir(t), "socket.request.max.bytes=1048588")
-			good := dial(t, b.addr)
-			good.create("t", 1)
-			before := len(b.logs.String())
-			bad := dial(t, b.addr)
-			bad.bytes(c.send)
+			b := harness.Start(t, harness.MemDir(t), "socket.request.max.bytes=1048588")
+			good := harness.Dial(t, b.Endpoint)
+			good.CreateTopic("t", 1)
+			before := len(b.Logs.String())
+			bad := harness.Dial(t, b.Endpoint)
+			bad.SendBytes(c.send)
 			if c.half {
 				if err := bad.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			bad.closed()
-			logged := b.logs.String()[before:]
+			bad.WantClosed()
+			logged := b.Logs.String()[before:]
 			// other lines may be logged meanwhile
 			if !strings.Contains(logged, c.wantText) || c.wantText != "" && strings.Count(logged, " remote=") != 1 {
 				t.Errorf("logged, want one line about the client with %q:\n%s", c.wantText, logged)
 			}
 			var resp wire.MetadataResponse
-			if good.call(1, &wire.MetadataRequest{}, &resp); len(resp.Topics) == 0 {
+			if good.Call(1, &wire.MetadataRequest{}, &resp); len(resp.Topics) == 0 {
 				t.Error("another connection gets an empty response")
 			}
 		})
@@ -172,17 +70,17 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 
 func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.bytes(hex(10, 0, 18, 0, 99, 0, 0, 0, 42, 0, 0))
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.SendBytes(hex(10, 0, 18, 0, 99, 0, 0, 0, 42, 0, 0))
 	var resp wire.APIVersionsResponse
-	c.recv(0, 42, &resp)
+	c.Recv(0, 42, &resp)
 	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 ||
 		resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 5}) {
 		t.Errorf("%+v", resp)
 	}
 	// the connection stays usable
-	c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1.0")}, &resp)
+	c.Call(3, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1.0")}, &resp)
 	levels := map[string]int16{}
 	for _, f := range resp.FinalizedFeatures {
 		levels[string(f.Name)] = f.MaxVersionLevel
@@ -197,7 +95,7 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 		}
 	}
 	for name, bad := range map[string][]byte{"no name": {}, "a space": []byte("a b")} {
-		if c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")},
+		if c.Call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")},
 			&resp); resp.ErrorCode != wire.CodeInvalidRequest {
 			t.Errorf("%s: %v", name, resp.ErrorCode)
 		}
@@ -206,69 +104,69 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 
 func TestResponsesInOrderAndNoneWaitsForAnother(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	f := c.send(11, fetchRequest("t", 0, 0)) // blocks forever unless the produce request behind it is started
-	p := c.send(9, produceRequest("t", 0, built(-1, 0, 0, "v")))
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	f := c.Send(11, harness.FetchRequest("t", 0, 0)) // blocks forever unless the produce request behind it is started
+	p := c.Send(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "v")))
 	var sent []int32
 	for range 40 {
-		sent = append(sent, c.send(1, &wire.MetadataRequest{}))
+		sent = append(sent, c.Send(1, &wire.MetadataRequest{}))
 	}
 	var fetched wire.FetchResponse
-	c.recv(11, f, &fetched)
+	c.Recv(11, f, &fetched)
 	if got := fetched.Topics[0].Partitions[0]; got.HighWatermark != 1 || len(got.Records) == 0 {
 		t.Errorf("%+v", got)
 	}
 	var produced wire.ProduceResponse
-	c.recv(9, p, &produced)
+	c.Recv(9, p, &produced)
 	var m wire.MetadataResponse
 	for _, corr := range sent {
-		c.recv(1, corr, &m)
+		c.Recv(1, corr, &m)
 	}
 }
 
 func TestInvalidAcks(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	req := produceRequest("t", 0, built(-1, 0, 0, "v"))
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	req := harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "v"))
 	req.Acks = 2
 	var resp wire.ProduceResponse
-	if c.call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeInvalidRequiredAcks {
+	if c.Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeInvalidRequiredAcks {
 		t.Errorf("acks 2: %+v", resp)
 	}
 	req.Acks = 0
-	c.send(9, req) // no response
+	c.Send(9, req) // no response
 	var m wire.MetadataResponse
-	c.call(1, &wire.MetadataRequest{}, &m)
-	bad := produceRequest("nowhere", 0, built(-1, 0, 0, "v"))
+	c.Call(1, &wire.MetadataRequest{}, &m)
+	bad := harness.ProduceRequest("nowhere", 0, harness.Batch(-1, 0, 0, "v"))
 	bad.Acks = 0
-	c.send(9, bad)
-	c.closed()
+	c.Send(9, bad)
+	c.WantClosed()
 }
 
 func TestFetchRules(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	var produced wire.ProduceResponse
-	one := built(-1, 0, 0, strings.Repeat("x", 1000))
+	one := harness.Batch(-1, 0, 0, strings.Repeat("x", 1000))
 	for i := range int32(6) {
-		c.call(9, produceRequest("t", i%2, bytes.Clone(one)), &produced)
+		c.Call(9, harness.ProduceRequest("t", i%2, bytes.Clone(one)), &produced)
 	}
 	var resp wire.FetchResponse
 	part := func(i int) wire.FetchResponsePartition { return resp.Topics[0].Partitions[i] }
 	both := func(change func(r *wire.FetchRequest)) {
 		t.Helper()
-		r := fetchRequest("t", 0, 0)
+		r := harness.FetchRequest("t", 0, 0)
 		r.Topics[0].Partitions = append(r.Topics[0].Partitions, r.Topics[0].Partitions[0])
 		r.Topics[0].Partitions[1].PartitionIndex = 1
 		change(r)
 		resp.Reset()
-		c.call(11, r, &resp)
+		c.Call(11, r, &resp)
 	}
 	both(func(*wire.FetchRequest) {})
 	if len(part(0).Records) != 3*len(one) || len(part(1).Records) != 3*len(one) || part(0).HighWatermark != 3 ||
@@ -322,51 +220,51 @@ func TestFetchRules(t *testing.T) {
 
 func TestFencedLeaderEpoch(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	dial(t, b.addr).create("t", 1)
-	b.stop()
-	b = start(t, dir) // a restart bumps the epoch
-	r := fetchRequest("t", 0, 0)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	harness.Dial(t, b.Endpoint).CreateTopic("t", 1)
+	b.Stop()
+	b = harness.Start(t, dir) // a restart bumps the epoch
+	r := harness.FetchRequest("t", 0, 0)
 	r.Topics[0].Partitions[0].CurrentLeaderEpoch = 0
 	var resp wire.FetchResponse
-	if dial(t, b.addr).call(11, r, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeFencedLeaderEpoch {
+	if harness.Dial(t, b.Endpoint).Call(11, r, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeFencedLeaderEpoch {
 		t.Errorf("%+v", resp)
 	}
 }
 
 func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000, ProtocolType: "sr",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: "v0", Metadata: []byte("me")}}}
 	var resp wire.JoinGroupResponse
-	if c.call(4, join, &resp); resp.ErrorCode != wire.CodeMemberIDRequired || !strings.HasPrefix(resp.MemberID, "raw-") {
+	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeMemberIDRequired || !strings.HasPrefix(resp.MemberID, "raw-") {
 		t.Fatalf("v4: %+v", resp)
 	}
 	join.MemberID = resp.MemberID
-	if c.call(4, join, &resp); resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID ||
+	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID ||
 		resp.GenerationID != 1 || string(resp.Members[0].Metadata) != "me" {
 		t.Fatalf("v4 with the id: %+v", resp)
 	}
 	join.GroupID, join.MemberID = "g3", ""
-	if c.call(3, join, &resp); resp.ErrorCode != wire.CodeNone || resp.MemberID == "" {
+	if c.Call(3, join, &resp); resp.ErrorCode != wire.CodeNone || resp.MemberID == "" {
 		t.Errorf("v3: %+v", resp)
 	}
 	join.GroupID = ""
-	if c.call(4, join, &resp); resp.ErrorCode != wire.CodeInvalidGroupID {
+	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeInvalidGroupID {
 		t.Errorf("no group: %+v", resp)
 	}
 	var beat wire.HeartbeatResponse
-	if c.call(3, &wire.HeartbeatRequest{GroupID: "nobody", MemberID: "x"}, &beat); beat.ErrorCode != wire.CodeUnknownMemberID {
+	if c.Call(3, &wire.HeartbeatRequest{GroupID: "nobody", MemberID: "x"}, &beat); beat.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("heartbeat to no group: %+v", beat)
 	}
 	var left wire.LeaveGroupResponse
-	if c.call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left); left.ErrorCode != wire.CodeUnknownMemberID {
+	if c.Call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left); left.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v1 of a non-member: %+v", left)
 	}
-	if c.call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}},
+	if c.Call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}},
 		&left); left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v4 of a non-member: %+v", left)
 	}
@@ -374,36 +272,36 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 
 func TestShutdownCompletesParkedRequests(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", forever.Milliseconds()))
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	f := c.send(11, fetchRequest("t", 0, 0))
-	j := c.send(0, &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, ProtocolType: "x",
+	b := harness.Start(t, harness.MemDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", harness.Forever.Milliseconds()))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	f := c.Send(11, harness.FetchRequest("t", 0, 0))
+	j := c.Send(0, &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, ProtocolType: "x",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}})
-	simple := dial(t, b.addr) // commits succeed until the join has started, and with it the fetch before it
+	simple := harness.Dial(t, b.Endpoint) // commits succeed until the join has started, and with it the fetch before it
 	commit := new(wire.OffsetCommitRequest)
 	commit.Default()
 	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{}}}}
 	for committed := new(wire.OffsetCommitResponse); ; {
-		if simple.call(8, commit, committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+		if simple.Call(8, commit, committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 			break
 		}
 	}
-	b.stop() // closes connections whose requests do not complete in time
+	b.Stop() // closes connections whose requests do not complete in time
 	var fetched wire.FetchResponse
-	c.recv(11, f, &fetched)
+	c.Recv(11, f, &fetched)
 	var joined wire.JoinGroupResponse
-	if c.recv(0, j, &joined); joined.ErrorCode != wire.CodeCoordinatorNotAvailable {
+	if c.Recv(0, j, &joined); joined.ErrorCode != wire.CodeCoordinatorNotAvailable {
 		t.Errorf("%+v", joined)
 	}
-	c.closed()
+	c.WantClosed()
 }
 
 func TestOffsetCommitRules(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	commit := func(version int16, change func(*wire.OffsetCommitRequest)) wire.ErrorCode {
 		t.Helper()
 		req := new(wire.OffsetCommitRequest)
@@ -413,7 +311,7 @@ func TestOffsetCommitRules(t *testing.T) {
 			Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5, CommittedLeaderEpoch: -1}}}}
 		change(req)
 		var resp wire.OffsetCommitResponse
-		c.call(version, req, &resp)
+		c.Call(version, req, &resp)
 		return resp.Topics[0].Partitions[0].ErrorCode
 	}
 	long := strings.Repeat("m", 4097)
@@ -437,7 +335,7 @@ func TestOffsetCommitRules(t *testing.T) {
 		}
 	}
 	var got wire.OffsetFetchResponse
-	c.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{
+	c.Call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{
 		{GroupID: "g"}, {GroupID: "nobody"},
 		{GroupID: "nobody", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}}, &got)
 	if p := got.Groups[0].Topics[0].Partitions[0]; p.CommittedOffset != 5 || p.ErrorCode != 0 {
@@ -453,13 +351,13 @@ func TestOffsetCommitRules(t *testing.T) {
 
 func TestMetadataVersions(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "auto.create.topics.enable=true")
-	c := dial(t, b.addr)
-	c.create("t", 2)
+	b := harness.Start(t, harness.MemDir(t), "auto.create.topics.enable=true")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 2)
 	var resp wire.MetadataResponse
 	ask := func(version int16, req *wire.MetadataRequest) []wire.MetadataResponseTopic {
 		t.Helper()
-		c.call(version, req, &resp)
+		c.Call(version, req, &resp)
 		if len(resp.Brokers) != 1 || version >= 2 && (resp.ClusterID == nil || len(*resp.ClusterID) != 22) {
 			t.Errorf("version %d: %+v", version, resp)
 		}
@@ -504,11 +402,11 @@ func TestMetadataVersions(t *testing.T) {
 
 func TestFindCoordinatorVersions(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
 	for v := int16(0); v <= 6; v++ {
 		var resp wire.FindCoordinatorResponse
-		c.call(v, &wire.FindCoordinatorRequest{CoordinatorKey: "g", CoordinatorKeys: []string{"g", ""}}, &resp)
+		c.Call(v, &wire.FindCoordinatorRequest{CoordinatorKey: "g", CoordinatorKeys: []string{"g", ""}}, &resp)
 		switch {
 		case v < 4 && (resp.ErrorCode != 0 || resp.NodeID != 1 || resp.Host != "127.0.0.1"):
 			t.Errorf("version %d: %+v", v, resp)
@@ -521,14 +419,14 @@ func TestFindCoordinatorVersions(t *testing.T) {
 // librdkafka 2.16 requests metadata for all topics with a four-byte null instead of a one-byte one.
 func TestTrailingRequestBytesAreIgnored(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
-	c.create("t", 1)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
 	body := []byte{0, 0, 0, 0, 1, 0, 0}
 	frame := append([]byte{0, 3, 0, 13, 0, 0, 0, 42, 0, 1, 'c', 0}, body...)
-	c.bytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+	c.SendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 	var resp wire.MetadataResponse
-	if c.recv(13, 42, &resp); len(resp.Topics) != 1 {
+	if c.Recv(13, 42, &resp); len(resp.Topics) != 1 {
 		t.Errorf("%+v", resp)
 	}
 }

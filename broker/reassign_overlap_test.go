@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -14,15 +15,15 @@ import (
 // TestOverlappingReassignments starts reassignments while others are in progress.
 func TestOverlappingReassignments(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, 2*testTimeout)
-	a := connect(t, c.brokers[0].addr)
+	c := harness.StartCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	a := harness.Connect(t, c.Brokers[0].Endpoint)
 	if _, err := a.CreateTopics(ctx,
 		admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"min.insync.replicas": "1"}}, "slow"); err != nil {
 		t.Fatal(err)
 	}
 	for range 4 {
-		if err := c.client().ProduceSync(ctx, &kgo.Record{Topic: "slow", Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
+		if err := c.Client().ProduceSync(ctx, &kgo.Record{Topic: "slow", Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -27,15 +28,15 @@ type throttleFixture struct {
 }
 
 func newThrottleFixture(t *testing.T) throttleFixture {
-	c := startCluster(t)
-	f, ctx := throttleFixture{t, connect(t, c.brokers[0].addr)}, within(t, testTimeout)
+	c := harness.StartCluster(t)
+	f, ctx := throttleFixture{t, harness.Connect(t, c.Brokers[0].Endpoint)}, harness.Context(t)
 	if _, err := f.a.CreateTopics(ctx, admin.NewTopic{Partitions: 2, Replication: 1}, "t"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := f.a.Reassign(ctx, admin.ReassignOptions{}, "t", nil, []int32{1}); err != nil {
 		t.Fatal(err)
 	}
-	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for i := range int32(8) {
 		if err := cl.ProduceSync(ctx,
 			&kgo.Record{Topic: "t", Partition: i % 2, Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
@@ -81,7 +82,7 @@ func (f throttleFixture) await(rate, replicas string) {
 // start runs a throttled reassignment of one partition to broker 2. end interrupts it, or waits until it notices that
 // another has replaced it.
 func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt bool)) {
-	ctx, cancel := context.WithCancel(within(f.T, testTimeout))
+	ctx, cancel := context.WithCancel(harness.Context(f.T))
 	started, result := make(chan struct{}, 1), make(chan error, 1)
 	go func() {
 		_, err := f.a.Reassign(ctx, admin.ReassignOptions{Throttle: rate, Progress: func(int, int) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/wire"
 )
@@ -22,13 +23,13 @@ func TestRebuildMetadata(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	for i := range 3 {
-		b := start(t, dir)
-		c := dial(t, b.addr)
+		b := harness.Start(t, dir)
+		c := harness.Dial(t, b.Endpoint)
 		if i == 0 {
-			c.create("t", 2)
+			c.CreateTopic("t", 2)
 		}
-		c.put("t")
-		b.stop()
+		putRecords(c, "t")
+		b.Stop()
 	}
 	if _, err := broker.RebuildMetadata(t.Context(), dir); err == nil {
 		t.Error("intact metadata was rebuilt")
@@ -36,7 +37,7 @@ func TestRebuildMetadata(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")); err != nil {
 		t.Fatal(err)
 	}
-	c, err := config.Load(config.Sources{DataDir: dir, Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, small...)})
+	c, err := config.Load(config.Sources{DataDir: dir, Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, harness.SmallDisk...)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,12 +50,12 @@ func TestRebuildMetadata(t *testing.T) {
 	if err != nil || len(found) != 1 || found[0] != (broker.FoundTopic{Topic: "t", Partitions: 2}) {
 		t.Fatalf("%v, %v", found, err)
 	}
-	b := start(t, dir)
-	raw := dial(t, b.addr)
-	if p := raw.put("t"); p.ErrorCode != wire.CodeNone || p.BaseOffset != 3 {
+	b := harness.Start(t, dir)
+	raw := harness.Dial(t, b.Endpoint)
+	if p := putRecords(raw, "t"); p.ErrorCode != wire.CodeNone || p.BaseOffset != 3 {
 		t.Errorf("%+v, want offset 3", p)
 	}
-	if _, epoch := raw.latest("t"); epoch < 3 {
+	if _, epoch := raw.Latest("t"); epoch < 3 {
 		t.Errorf("leader epoch %d is reused", epoch)
 	}
 }

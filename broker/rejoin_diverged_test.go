@@ -10,12 +10,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // lostValue is acknowledged in the topic "later", which only the third broker's snapshot has.
@@ -23,16 +23,16 @@ const lostValue = "a record of the lost history"
 
 // startDiverged restores three machines from snapshots taken at different times, and starts the two older ones. The third
 // has a topic that their quorum lacks. Its creation is the last metadata entry, so no stored commit index covers it.
-func startDiverged(t *testing.T) *orders {
-	c := startOrders(t, []int32{1, 2, 3})
-	c.write()
-	first, second := c.snapshot(0), c.snapshot(1)
-	createReplicated(t, c.brokers[2].admin(), 1, "later")
-	cl := c.client(kgo.DefaultProduceTopic("later"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	must(t, cl.ProduceSync(within(t, testTimeout), kgo.StringRecord(lostValue)).FirstErr())
+func startDiverged(t *testing.T) *harness.OrdersCluster {
+	c := harness.StartOrders(t, []int32{1, 2, 3})
+	c.Write()
+	first, second := c.Snapshot(0), c.Snapshot(1)
+	harness.CreateReplicated(t, c.Brokers[2].Admin(), 1, "later")
+	cl := c.Client(kgo.DefaultProduceTopic("later"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord(lostValue)).FirstErr())
 	cl.Close()
-	c.replaceDisks(first, second, c.snapshot(2))
-	c.startSome(0, 1)
+	c.ReplaceDisks(first, second, c.Snapshot(2))
+	c.StartSome(0, 1)
 	return c
 }
 
@@ -42,19 +42,19 @@ func startDiverged(t *testing.T) *orders {
 func TestDivergedMemberRejoins(t *testing.T) {
 	t.Parallel()
 	c := startDiverged(t)
-	dir := c.dirs[2]
-	mem := diskOf(dir).(*disk.Mem)
-	must(t, mem.Remove(path.Join(dir, "member"))) // as after an upgrade; the rejoin must write it first
-	must(t, mem.SyncDir(dir))
-	crashes := c.recordCrashes(2, mem)
-	c.wantLostValueSetAside("without a crash")
-	c.brokers[2].wantLog("committed entries that the quorum")
-	c.await(3)
-	c.verify()
+	dir := c.Dirs[2]
+	mem := harness.DiskOf(dir).(*disk.Mem)
+	harness.Must(t, mem.Remove(path.Join(dir, "member"))) // as after an upgrade; the rejoin must write it first
+	harness.Must(t, mem.SyncDir(dir))
+	crashes := recordCrashes(c, 2, mem)
+	wantLostValueSetAside(c, "without a crash")
+	c.Brokers[2].WantLog("committed entries that the quorum")
+	c.AwaitISR(3)
+	c.Verify()
 
 	for _, x := range crashes {
 		fs := x.recovered(t, dir)
-		for log, value := range map[string]string{"orders-0": c.acked[len(c.acked)-1], "later-0": lostValue} {
+		for log, value := range map[string]string{"orders-0": c.Acked[len(c.Acked)-1], "later-0": lostValue} {
 			if !logHolds(fs, path.Join(dir, log), value) && !setAsideHolds(fs, dir, log, value) {
 				t.Fatalf("a crash before %s loses records of %s", x.before, log)
 			}
@@ -75,72 +75,72 @@ func TestDivergedMemberRejoins(t *testing.T) {
 	if replaced < 0 || kept <= replaced {
 		t.Fatalf("the metadata log is replaced at operation %d, and the next log is set aside at %d", replaced, kept)
 	}
-	createReplicated(t, c.brokers[0].admin(), 1, "later")
+	harness.CreateReplicated(t, c.Brokers[0].Admin(), 1, "later")
 	for n, x := range crashes {
 		if n == replaced || n == kept || *cuts < 0 || n > 0 && n%testenv.Size(len(crashes), 15) == 0 {
-			c.brokers[2].stop()
-			memDisks.Store(dir, x.disk)
-			c.start(2)
-			c.wantLostValueSetAside("after a crash before " + x.before)
+			c.Brokers[2].Stop()
+			harness.MemDisks.Store(dir, x.disk)
+			c.Start(2)
+			wantLostValueSetAside(c, "after a crash before "+x.before)
 		}
 	}
-	c.await(3)
-	c.verify()
+	c.AwaitISR(3)
+	c.Verify()
 }
 
 // Both histories give the same leader epoch and offset to different records. Epochs cannot reveal that, so the diverged
 // replica must not join the ISR as it is.
 func TestDivergedReplicaStartsOver(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1, 2, 3})
-	c.write()
+	c := harness.StartOrders(t, []int32{1, 2, 3})
+	c.Write()
 	const epoch = 6 // above those that a restart of all brokers takes
 	writeInEpoch := func(value string) {
-		cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer cl.Close()
 		adm := kadm.NewClient(cl)
 		testenv.Eventually(t, "the leader epoch is reached", func() bool {
-			m, err := adm.Metadata(within(t, testTimeout), "orders")
+			m, err := adm.Metadata(harness.Context(t), "orders")
 			at := m.Topics["orders"].Partitions[0]
 			if err != nil || at.Leader < 0 || at.LeaderEpoch >= epoch {
 				return err == nil && at.Leader > 0
 			}
 			var req kadm.AlterPartitionAssignmentsReq
 			req.Assign("orders", 0, map[bool][]int32{true: {2, 1, 3}, false: {1, 2, 3}}[at.Leader == 1])
-			_, _ = adm.AlterPartitionAssignments(within(t, testTimeout), req) // repeated until it works
-			_, _ = adm.ElectLeaders(within(t, testTimeout), kadm.ElectPreferredReplica, nil)
+			_, _ = adm.AlterPartitionAssignments(harness.Context(t), req) // repeated until it works
+			_, _ = adm.ElectLeaders(harness.Context(t), kadm.ElectPreferredReplica, nil)
 			return false
 		})
-		must(t, cl.ProduceSync(within(t, testTimeout), kgo.StringRecord(value)).FirstErr())
+		harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord(value)).FirstErr())
 	}
-	first, second := c.snapshot(0), c.snapshot(1)
+	first, second := c.Snapshot(0), c.Snapshot(1)
 	writeInEpoch(lostValue)
-	c.replaceDisks(first, second, c.snapshot(2))
-	c.startSome(0, 1)
-	c.await(2)
+	c.ReplaceDisks(first, second, c.Snapshot(2))
+	c.StartSome(0, 1)
+	c.AwaitISR(2)
 	const value = "a record of the quorum's history"
 	writeInEpoch(value)
-	c.acked = append(c.acked, value)
+	c.Acked = append(c.Acked, value)
 
-	c.start(2)
-	c.await(3)
-	c.brokers[2].stop()
-	fs, dir := diskOf(c.dirs[2]), c.dirs[2]
+	c.Start(2)
+	c.AwaitISR(3)
+	c.Brokers[2].Stop()
+	fs, dir := harness.DiskOf(c.Dirs[2]), c.Dirs[2]
 	if log := path.Join(dir, "orders-0"); logHolds(fs, log, lostValue) || !logHolds(fs, log, value) {
 		t.Error("the replica has joined the ISR with other records than its leader")
 	}
 	if !setAsideHolds(fs, dir, "orders-0", lostValue) {
 		t.Error("the record of the lost history was not kept")
 	}
-	c.verify()
+	c.Verify()
 }
 
 // wantLostValueSetAside fails unless the third broker has lostValue in set-aside/, and in no live log.
-func (c *orders) wantLostValueSetAside(when string) {
-	c.t.Helper()
-	fs, dir := diskOf(c.dirs[2]), c.dirs[2]
+func wantLostValueSetAside(c *harness.OrdersCluster, when string) {
+	c.T.Helper()
+	fs, dir := harness.DiskOf(c.Dirs[2]), c.Dirs[2]
 	if live, kept := logHolds(fs, path.Join(dir, "later-0"), lostValue), setAsideHolds(fs, dir, "later-0", lostValue); live || !kept {
-		c.t.Fatalf("%s, the lost topic's record is in a live log: %t; set aside: %t", when, live, kept)
+		c.T.Fatalf("%s, the lost topic's record is in a live log: %t; set aside: %t", when, live, kept)
 	}
 }
 
@@ -176,15 +176,15 @@ func (x crash) recovered(t *testing.T, dir string) disk.FS {
 	if err != nil {
 		t.Fatalf("after a crash before %s: %v", x.before, err)
 	}
-	must(t, e.Close())
+	harness.Must(t, e.Close())
 	return fs
 }
 
 // recordCrashes starts a broker on mem, and returns a crash for each operation that changed the disk meanwhile.
-func (c *orders) recordCrashes(i int, mem *disk.Mem) (all []crash) {
+func recordCrashes(c *harness.OrdersCluster, i int, mem *disk.Mem) (all []crash) {
 	var mu sync.Mutex
 	rng, started := rand.New(rand.NewPCG(testenv.Seed(0), 0)), false
-	c.disks[i] = disk.Inject(mem, func(op disk.Op, name string) error {
+	c.Disks[i] = disk.Inject(mem, func(op disk.Op, name string) error {
 		mu.Lock()
 		defer mu.Unlock()
 		switch op {
@@ -196,9 +196,9 @@ func (c *orders) recordCrashes(i int, mem *disk.Mem) (all []crash) {
 		}
 		return nil
 	})
-	c.start(i)
+	c.Start(i)
 	mu.Lock()
 	defer mu.Unlock()
-	c.disks[i], started = nil, true
+	c.Disks[i], started = nil, true
 	return all
 }

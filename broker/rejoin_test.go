@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
@@ -20,38 +21,38 @@ import (
 )
 
 // corruptMetadata flips a bit in the metadata log of a stopped broker.
-func (c *orders) corruptMetadata(i int) {
-	flip(c.t, diskOf(c.dirs[i]), logFiles(c.t, c.dirs[i], "__cluster_metadata-0", ".log")[0], 200)
+func corruptMetadata(c *harness.OrdersCluster, i int) {
+	harness.FlipBit(c.T, harness.DiskOf(c.Dirs[i]), harness.LogFiles(c.T, c.Dirs[i], "__cluster_metadata-0", ".log")[0], 200)
 }
 
 // A broker with a corrupt metadata log keeps its only replica of one topic, but not its log of a topic that was deleted.
 func TestCorruptMetadataIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1})
-	c.write()
-	adm := c.brokers[2].admin()
-	createReplicated(t, adm, 1, "deleted")
-	c.brokers[0].stop()
+	c := harness.StartOrders(t, []int32{1})
+	c.Write()
+	adm := c.Brokers[2].Admin()
+	harness.CreateReplicated(t, adm, 1, "deleted")
+	c.Brokers[0].Stop()
 	testenv.Eventually(t, "the topic is deleted", func() bool {
-		_, _ = adm.DeleteTopic(within(t, testTimeout), "deleted") // the controller may be changing
-		all, err := adm.ListTopics(within(t, testTimeout))
+		_, _ = adm.DeleteTopic(harness.Context(t), "deleted") // the controller may be changing
+		all, err := adm.ListTopics(harness.Context(t))
 		return err == nil && !all.Has("deleted")
 	})
-	c.corruptMetadata(0)
-	c.start(0)
-	c.await(1)
-	c.verify()
-	fs := diskOf(c.dirs[0])
-	if _, err := fs.ReadDir(path.Join(c.dirs[0], "deleted-0")); err == nil {
+	corruptMetadata(c, 0)
+	c.Start(0)
+	c.AwaitISR(1)
+	c.Verify()
+	fs := harness.DiskOf(c.Dirs[0])
+	if _, err := fs.ReadDir(path.Join(c.Dirs[0], "deleted-0")); err == nil {
 		t.Error("it still has the deleted topic's log")
 	}
-	kept := logFiles(t, c.dirs[0], "set-aside", "")
-	if len(kept) != 1 || len(logFiles(t, c.dirs[0], path.Join("set-aside", path.Base(kept[0])), ".log")) == 0 {
+	kept := harness.LogFiles(t, c.Dirs[0], "set-aside", "")
+	if len(kept) != 1 || len(harness.LogFiles(t, c.Dirs[0], path.Join("set-aside", path.Base(kept[0])), ".log")) == 0 {
 		t.Errorf("it has kept %v, want the corrupt metadata log", kept)
 	}
-	c.brokers[0].stop()
-	c.start(0)
-	if c.await(1); strings.Contains(c.brokers[0].logs.String(), "set a log aside") {
+	c.Brokers[0].Stop()
+	c.Start(0)
+	if c.AwaitISR(1); strings.Contains(c.Brokers[0].Logs.String(), "set a log aside") {
 		t.Error("the next start replaces the metadata log again")
 	}
 }
@@ -59,14 +60,14 @@ func TestCorruptMetadataIsReplaced(t *testing.T) {
 // Without a controller, nothing shows that the other brokers have the metadata.
 func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1})
-	c.replaceDisks(nil, nil, nil)
-	c.corruptMetadata(0)
-	settings, err := config.Load(config.Sources{DataDir: c.dirs[0], Set: slices.Concat(small, c.sets[0])})
+	c := harness.StartOrders(t, []int32{1})
+	c.ReplaceDisks(nil, nil, nil)
+	corruptMetadata(c, 0)
+	settings, err := config.Load(config.Sources{DataDir: c.Dirs[0], Set: slices.Concat(harness.SmallDisk, c.Settings[0])})
 	if err != nil {
 		t.Fatal(err)
 	}
-	fs, logs := diskOf(c.dirs[0]), &launch.Log{}
+	fs, logs := harness.DiskOf(c.Dirs[0]), &launch.Log{}
 	o := broker.Options{Config: settings, FS: fs, Logger: slog.New(slog.NewTextHandler(logs, nil))}
 	ctx, cancel := context.WithCancel(t.Context())
 	failed := make(chan error)
@@ -76,11 +77,11 @@ func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 	if err := <-failed; err == nil || !strings.Contains(err.Error(), "wait for a controller") {
 		t.Errorf("without a quorum: %v", err)
 	}
-	flip(t, fs, path.Join(c.dirs[0], "member"), 20)
+	harness.FlipBit(t, fs, path.Join(c.Dirs[0], "member"), 20)
 	if _, err := broker.New(t.Context(), o); !errors.Is(err, engine.ErrCorrupt) || !strings.Contains(err.Error(), "empty data directory") {
 		t.Errorf("with a corrupt member file: %v", err)
 	}
-	if _, err := fs.ReadDir(path.Join(c.dirs[0], "set-aside")); err == nil {
+	if _, err := fs.ReadDir(path.Join(c.Dirs[0], "set-aside")); err == nil {
 		t.Error("it has replaced its metadata log")
 	}
 }
@@ -88,52 +89,52 @@ func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 // The controller notices a member that returns from an old snapshot. That member rejoins, and catches up.
 func TestRolledBackMemberRejoins(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1, 2, 3})
-	c.write()
-	i := int(awaitController(t, c.client())) % 3 // not the controller, which must remember what it had
-	old := c.snapshot(i)
-	createReplicated(t, kadm.NewClient(c.client()), 1, "later")
-	c.write()
-	c.brokers[i].stop()
-	memDisks.Store(c.dirs[i], old)
-	c.start(i)
-	c.brokers[i].wantLog("set a log aside", "__cluster_metadata-0")
-	awaitFullISR(t, kadm.NewClient(c.client()), "later")
-	c.await(3)
-	c.verify()
+	c := harness.StartOrders(t, []int32{1, 2, 3})
+	c.Write()
+	i := int(harness.AwaitController(t, c.Client())) % 3 // not the controller, which must remember what it had
+	old := c.Snapshot(i)
+	harness.CreateReplicated(t, kadm.NewClient(c.Client()), 1, "later")
+	c.Write()
+	c.Brokers[i].Stop()
+	harness.MemDisks.Store(c.Dirs[i], old)
+	c.Start(i)
+	c.Brokers[i].WantLog("set a log aside", "__cluster_metadata-0")
+	harness.AwaitFullISR(t, kadm.NewClient(c.Client()), "later")
+	c.AwaitISR(3)
+	c.Verify()
 }
 
 // A broker that starts a year ahead leads a partition, and expires only what the others would.
 func TestWrongClockExpiresNothingEarly(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10")
-	c.write()
-	c.brokers[0].stop()
-	faults, own := failpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
-	c.failpoints[0] = own
-	c.start(0)
-	faults.recv()
-	c.brokers[0].wantLog("clock is ahead of the other brokers'")
-	c.await(1)
-	faults.skew(year)
-	c.verify()
-	faults.skew(0)
-	c.brokers[0].wantLog("clock is no longer ahead")
-	c.verify()
+	c := harness.StartOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10")
+	c.Write()
+	c.Brokers[0].Stop()
+	faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
+	c.Failpoints[0] = own
+	c.Start(0)
+	faults.Recv()
+	c.Brokers[0].WantLog("clock is ahead of the other brokers'")
+	c.AwaitISR(1)
+	faults.Skew(year)
+	c.Verify()
+	faults.Skew(0)
+	c.Brokers[0].WantLog("clock is no longer ahead")
+	c.Verify()
 }
 
 // A running leader's clock jumps by less than an hour.
 func TestSmallClockJumpExpiresNothing(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "log.retention.ms=1800000")
-	c.brokers[0].stop()
-	faults, own := failpoints(t, healthy)
-	c.failpoints[0] = own
-	c.start(0)
-	faults.recv()
-	c.await(1)
-	c.write()
-	faults.skew(50 * time.Minute)
-	c.brokers[0].wantLog("clock is ahead of the other brokers'")
-	c.verify()
+	c := harness.StartOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "log.retention.ms=1800000")
+	c.Brokers[0].Stop()
+	faults, own := harness.NewFailpoints(t, harness.NoFault)
+	c.Failpoints[0] = own
+	c.Start(0)
+	faults.Recv()
+	c.AwaitISR(1)
+	c.Write()
+	faults.Skew(50 * time.Minute)
+	c.Brokers[0].WantLog("clock is ahead of the other brokers'")
+	c.Verify()
 }

@@ -9,21 +9,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/batch"
 )
 
 // A follower returns when its leader no longer has its next offset: one log was trimmed to the middle of a batch, and
 // the other was mostly compacted away.
 func TestReplicasAreByteIdentical(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	ctx := within(t, 2*testTimeout)
-	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	c := harness.StartCluster(t)
+	ctx := harness.Within(t, 2*harness.Timeout)
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
 	some := func(s string) *string { return &s }
 	settings := map[string]map[string]*string{
@@ -60,7 +60,7 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 		lead[topic] = d.Partitions[0].Leader
 	}
 	stopped := 1 + slices.IndexFunc([]int32{1, 2, 3}, func(b int32) bool { return b != lead["trimmed"] && b != lead["compacted"] })
-	c.brokers[stopped-1].stop()
+	c.Brokers[stopped-1].Stop()
 	for topic := range settings {
 		produce(topic, 50, 1000)
 	}
@@ -74,10 +74,10 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, _ := dirs.Lookup(c.dirs[lead["compacted"]-1], "compacted", 0)
+		p, _ := dirs.Lookup(c.Dirs[lead["compacted"]-1], "compacted", 0)
 		size = p.Size
 	}
-	c.start(stopped - 1)
+	c.Start(stopped - 1)
 	for topic, leader := range lead { // ask the leader: the returning broker's metadata may be stale
 		for isr := 0; isr < 3; time.Sleep(20 * time.Millisecond) {
 			r := kmsg.NewPtrMetadataRequest()
@@ -89,14 +89,14 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 			isr = len(m.Topics[0].Partitions[0].ISR)
 		}
 	}
-	for _, b := range c.brokers {
-		b.stop()
+	for _, b := range c.Brokers {
+		b.Stop()
 	}
-	want, got := stored(t, c.dirs[lead["trimmed"]-1], "trimmed-0"), stored(t, c.dirs[stopped-1], "trimmed-0")
+	want, got := stored(t, c.Dirs[lead["trimmed"]-1], "trimmed-0"), stored(t, c.Dirs[stopped-1], "trimmed-0")
 	if !bytes.Equal(got, want) || len(got) == 0 {
 		t.Errorf("the follower has %d bytes, the leader %d", len(got), len(want))
 	}
-	want, got = stored(t, c.dirs[lead["compacted"]-1], "compacted-0"), stored(t, c.dirs[stopped-1], "compacted-0")
+	want, got = stored(t, c.Dirs[lead["compacted"]-1], "compacted-0"), stored(t, c.Dirs[stopped-1], "compacted-0")
 	if w, g := newest(t, want), newest(t, got); len(g) != 7 || !maps.Equal(g, w) || len(got) > 30_000 { // both keep compacting
 		t.Errorf("the compacted follower has %d bytes and %v, the leader %d and %v", len(got), g, len(want), w)
 	}
@@ -125,7 +125,7 @@ func newest(t *testing.T, all []byte) map[string]string {
 // stored returns the bytes of a log in a stopped broker's data directory.
 func stored(t *testing.T, dir, log string) (all []byte) {
 	t.Helper()
-	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: diskOf(dir), CommitFileBytes: 16 << 20})
+	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: harness.DiskOf(dir), CommitFileBytes: 16 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,23 +14,23 @@ import (
 // leader change it may fetch too early, and producers wait until it retries.
 func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	cl := c.client()
+	c := harness.StartCluster(t)
+	cl := c.Client()
 	adm := kadm.NewClient(cl)
-	createReplicated(t, adm, 1, "orders")
+	harness.CreateReplicated(t, adm, 1, "orders")
 	// so that all brokers have the topic
-	if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+	if err := cl.ProduceSync(harness.Context(t), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	m, err := adm.Metadata(within(t, testTimeout), "orders")
+	m, err := adm.Metadata(harness.Context(t), "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	topic := m.Topics["orders"]
 	leader := topic.Partitions[0].Leader
-	conn := dial(t, c.members[leader-1].Peer)
+	conn := harness.Dial(t, c.Members[leader-1].Peer)
 	fetch := func(session, epoch int32) int32 {
-		return conn.send(17, &wire.FetchRequest{
+		return conn.Send(17, &wire.FetchRequest{
 			ReplicaID: leader%3 + 1, MaxWaitMs: 3_600_000, MinBytes: 1, MaxBytes: 1000, SessionEpoch: session,
 			Topics: []wire.FetchRequestTopic{
 				{TopicID: wire.UUID(topic.ID),
@@ -41,7 +42,7 @@ func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	time.Sleep(200 * time.Millisecond) // let the first fetch start waiting
 	fetch(1, topic.Partitions[0].LeaderEpoch+1)
 	var got wire.FetchResponse
-	conn.recv(17, waits, &got)
+	conn.Recv(17, waits, &got)
 	if len(got.Topics) != 1 || got.Topics[0].Partitions[0].ErrorCode != wire.CodeUnknownLeaderEpoch {
 		t.Errorf("%+v", got)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
@@ -43,7 +44,7 @@ func (d *gatedDisk) around(c *victim.Call, do func() error) error {
 		<-d.released
 	}
 	if d.broken.Load() && (c.Op == "sync" || c.Op == "write") {
-		return errExpected
+		return harness.ErrInjected
 	}
 	err := do()
 	if slices.ContainsFunc(c.Bufs, func(b []byte) bool { return bytes.Contains(b, []byte(unflushedValue)) }) {
@@ -58,9 +59,9 @@ func (d *gatedDisk) around(c *victim.Call, do func() error) error {
 // followerAhead is a cluster whose broker 1 leads a partition that broker 2 follows. Offset 0 is committed. The follower
 // has flushed offset 1, while the leader's flush of it is held.
 type followerAhead struct {
-	*testCluster
+	*harness.Cluster
 	gates    [3]*gatedDisk
-	producer *rawConn
+	producer *harness.RawConn
 	pending  int32 // the correlation ID of the produce request for offset 1
 }
 
@@ -70,10 +71,10 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 		c.gates[i] = newGatedDisk()
 		disks[i] = victim.Around(c.gates[i].mem, c.gates[i].around)
 	}
-	c.testCluster = startClusterOn(t, disks, longSession, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
+	c.Cluster = harness.StartClusterOn(t, disks, harness.LongSession, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	t.Cleanup(c.gates[0].release)
-	cl := c.client()
+	cl := c.Client()
 	testenv.Eventually(t, "three brokers vote", func() bool {
 		r := kmsg.NewPtrDescribeQuorumRequest()
 		r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
@@ -94,8 +95,8 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 	c.awaitValues(1, "committed")
 
 	c.gates[0].hold.Store(true)
-	c.producer = dial(t, c.brokers[0].addr)
-	c.pending = c.producer.send(9, produceValue(unflushedValue))
+	c.producer = harness.Dial(t, c.Brokers[0].Endpoint)
+	c.pending = c.producer.Send(9, produceValue(unflushedValue))
 	testenv.Eventually(t, "the follower has flushed the record", c.gates[1].flushed.Load)
 	for i := range 2 {
 		if got := c.values(i); !slices.Equal(got, []string{"committed"}) {
@@ -108,17 +109,17 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 func produceValue(value string) *wire.ProduceRequest {
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte(value))
-	r := produceRequest("t", 0, b.Batch())
-	r.Acks, r.TimeoutMs = -1, int32(forever.Milliseconds())
+	r := harness.ProduceRequest("t", 0, b.Batch())
+	r.Acks, r.TimeoutMs = -1, int32(harness.Forever.Milliseconds())
 	return r
 }
 
 // produce writes a value with acks=all through a broker, as soon as that broker knows that it leads a full ISR.
 func (c *followerAhead) produce(i int, value string) {
-	conn := dial(c.t, c.brokers[i].addr)
-	testenv.Eventually(c.t, value+" is acknowledged", func() bool {
+	conn := harness.Dial(c.T, c.Brokers[i].Endpoint)
+	testenv.Eventually(c.T, value+" is acknowledged", func() bool {
 		var got wire.ProduceResponse
-		conn.call(9, produceValue(value), &got)
+		conn.Call(9, produceValue(value), &got)
 		return got.Topics[0].Partitions[0].ErrorCode == wire.CodeNone
 	})
 }
@@ -126,19 +127,19 @@ func (c *followerAhead) produce(i int, value string) {
 // acknowledged waits for the response to the held record.
 func (c *followerAhead) acknowledged() bool {
 	var got wire.ProduceResponse
-	c.producer.recv(9, c.pending, &got)
+	c.producer.Recv(9, c.pending, &got)
 	return got.Topics[0].Partitions[0].ErrorCode == wire.CodeNone
 }
 
 // values returns what a consumer in a broker's rack reads from that broker.
 func (c *followerAhead) values(i int) (all []string) {
-	conn := dial(c.t, c.brokers[i].addr)
+	conn := harness.Dial(c.T, c.Brokers[i].Endpoint)
 	defer conn.Close()
 	for offset := int64(0); ; {
-		r := fetchRequest("t", 0, offset)
+		r := harness.FetchRequest("t", 0, offset)
 		r.MaxWaitMs, r.RackID = 0, []byte{'r', 'a', 'c', 'k', '-', byte('1' + i)}
 		var got wire.FetchResponse
-		conn.call(12, r, &got)
+		conn.Call(12, r, &got)
 		run := got.Topics[0].Partitions[0].Records
 		if len(run) == 0 {
 			return all
@@ -146,7 +147,7 @@ func (c *followerAhead) values(i int) (all []string) {
 		for len(run) > 0 {
 			b, err := batch.First(run)
 			if err != nil {
-				c.t.Fatal(err)
+				c.T.Fatal(err)
 			}
 			b.Each(func(r batch.Record) bool { all = append(all, string(r.Value)); return true })
 			run, offset = run[len(b):], int64(b.NextOffset())
@@ -156,18 +157,18 @@ func (c *followerAhead) values(i int) (all []string) {
 
 // awaitValues waits until a broker shows as many records as wanted, and compares them.
 func (c *followerAhead) awaitValues(i int, want ...string) {
-	c.t.Helper()
-	testenv.Eventually(c.t, "the records are committed", func() bool { return len(c.values(i)) >= len(want) })
+	c.T.Helper()
+	testenv.Eventually(c.T, "the records are committed", func() bool { return len(c.values(i)) >= len(want) })
 	if got := c.values(i); !slices.Equal(got, want) {
-		c.t.Fatalf("broker %d has %q, want %q", i+1, got, want)
+		c.T.Fatalf("broker %d has %q, want %q", i+1, got, want)
 	}
 }
 
 // awaitLeader waits until broker 3 knows of a leader and of an ISR of the given size.
 func (c *followerAhead) awaitLeader(leader int32, isr int) {
-	adm := kadm.NewClient(c.brokers[2].client())
-	testenv.Eventually(c.t, "the partition has the wanted leader and ISR", func() bool {
-		m, err := adm.Metadata(c.t.Context(), "t")
+	adm := kadm.NewClient(c.Brokers[2].Client())
+	testenv.Eventually(c.T, "the partition has the wanted leader and ISR", func() bool {
+		m, err := adm.Metadata(c.T.Context(), "t")
 		p, ok := m.Topics["t"].Partitions[0]
 		return err == nil && ok && p.Leader == leader && len(p.ISR) == isr
 	})
@@ -176,10 +177,10 @@ func (c *followerAhead) awaitLeader(leader int32, isr int) {
 // cutPower stops a broker, and leaves only what it had flushed for its next start.
 func (c *followerAhead) cutPower(i int) {
 	d := c.gates[i]
-	c.disks[i] = d.mem.Crash(rand.New(rand.NewPCG(1, 1)), 0) // with 0, no seed keeps an unflushed sector
+	c.Disks[i] = d.mem.Crash(rand.New(rand.NewPCG(1, 1)), 0) // with 0, no seed keeps an unflushed sector
 	d.broken.Store(true)
 	d.release()
-	c.brokers[i].stop()
+	c.Brokers[i].Stop()
 }
 
 // TestReplicationDuringLeaderFlush lets a follower flush a record before its leader, and then ends the leader's flush in
@@ -206,7 +207,7 @@ func TestReplicationDuringLeaderFlush(t *testing.T) {
 		}
 		c.cutPower(0)
 		c.awaitLeader(2, 1)
-		c.start(0)
+		c.Start(0)
 		c.produce(1, "next")
 		// The new leader may have kept the record, which was never acknowledged, but both replicas must agree.
 		want := c.values(1)
@@ -220,9 +221,9 @@ func TestReplicationDuringLeaderFlush(t *testing.T) {
 		c := startFollowerAhead(t)
 		c.cutPower(1)
 		c.cutPower(0)
-		c.start(0)
+		c.Start(0)
 		c.awaitLeader(1, 1)
-		c.start(1)
+		c.Start(1)
 		c.produce(0, "next")
 		c.awaitValues(0, "committed", "next")
 		c.awaitValues(1, "committed", "next")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/tools/testenv"
@@ -19,13 +20,13 @@ import (
 func TestRestoredSettingsSurviveReset(t *testing.T) {
 	t.Parallel()
 	const key = "log.retention.ms"
-	store, ctx := faultyDir(t), within(t, testTimeout)
-	old := startTiered(t, memDir(t), store, append(slices.Clone(eagerBackups), key+"=-1", "offsets.retention.minutes=99999")...)
-	must(t, connect(t, old.addr).AwaitBackup(ctx, nil))
-	old.stop()
+	store, ctx := harness.FaultyDir(t), harness.Context(t)
+	old := harness.StartTiered(t, harness.MemDir(t), store, append(slices.Clone(eagerBackups), key+"=-1", "offsets.retention.minutes=99999")...)
+	harness.Must(t, harness.Connect(t, old.Endpoint).AwaitBackup(ctx, nil))
+	old.Stop()
 	b, _ := restored(t, store, func(*restore.Options) {}, key+"=3600000")
-	createWith(t, b.adm, "t", 1)
-	operator := connect(t, b.addr)
+	harness.CreateTopic(t, b.Adm, "t", 1)
+	operator := harness.Connect(t, b.Endpoint)
 	want := func(when, value, source string) {
 		t.Helper()
 		got, err := operator.Settings(ctx, admin.Resource{Topic: "t"}, false, "retention.ms")
@@ -38,69 +39,69 @@ func TestRestoredSettingsSurviveReset(t *testing.T) {
 	}
 	replace := func(settings ...kadm.AlterConfig) {
 		t.Helper()
-		results, err := b.adm.AlterBrokerConfigsState(ctx, settings)
-		must(t, errors.Join(err, results[0].Err))
+		results, err := b.Adm.AlterBrokerConfigsState(ctx, settings)
+		harness.Must(t, errors.Join(err, results[0].Err))
 	}
 	replace(kadm.AlterConfig{Name: "offsets.retention.minutes", Value: new("99999")})
 	want("after AlterConfigs", "-1", "STATIC_BROKER_CONFIG")
 	if listed, err := operator.Settings(ctx, admin.Resource{}, true); err != nil || len(listed) != 1 {
 		t.Errorf("a tool that has declared one setting finds %v, %v", listed, err)
 	}
-	results, err := b.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: key}})
-	must(t, errors.Join(err, results[0].Err))
+	results, err := b.Adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: key}})
+	harness.Must(t, errors.Join(err, results[0].Err))
 	want("after IncrementalAlterConfigs", "-1", "STATIC_BROKER_CONFIG")
 	_, err = operator.AlterSettings(ctx, admin.Resource{}, nil, []string{key}, false)
-	must(t, err)
+	harness.Must(t, err)
 	want("after config unset", "3600000", "STATIC_BROKER_CONFIG")
 }
 
 // The first broker of a restored cluster serves reads, but acknowledges one copy only if the operator chooses that.
 func TestRestoredClusterHonoursMinISR(t *testing.T) {
 	t.Parallel()
-	for name, resolve := range map[string]func(*testCluster){
-		"another broker joins": func(c *testCluster) { c.start(1) },
-		"the operator chooses a smaller cluster": func(c *testCluster) {
+	for name, resolve := range map[string]func(*harness.Cluster){
+		"another broker joins": func(c *harness.Cluster) { c.Start(1) },
+		"the operator chooses a smaller cluster": func(c *harness.Cluster) {
 			unset := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "remote.restore.brokers"}}
-			_, err := c.brokers[0].admin().AlterBrokerConfigs(within(c.t, testTimeout), unset)
-			must(c.t, err)
+			_, err := c.Brokers[0].Admin().AlterBrokerConfigs(harness.Context(c.T), unset)
+			harness.Must(c.T, err)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			store, ctx := new(buckettest.Memory), within(t, 2*testTimeout)
-			c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "remote.storage.url=/bucket",
+			store, ctx := new(buckettest.Memory), harness.Within(t, 2*harness.Timeout)
+			c := harness.NewCluster(t, harness.MemDir, append(slices.Clone(harness.EagerTiering), "remote.storage.url=/bucket",
 				"remote.backup.interval.ms=20", "min.insync.replicas=2")...)
-			c.bucket = store
-			c.startAll()
-			cl := c.client(manualPartitions)
-			createWith(t, kadm.NewClient(cl), "t", 1)
-			produceNumbered(t, cl, "t", 0, 0, 10)
-			must(t, connect(t, c.brokers[0].addr).AwaitBackup(ctx, nil))
+			c.Bucket = store
+			c.StartAll()
+			cl := c.Client(harness.ManualPartitions)
+			harness.CreateTopic(t, kadm.NewClient(cl), "t", 1)
+			harness.ProduceNumbered(t, cl, "t", 0, 0, 10)
+			harness.Must(t, harness.Connect(t, c.Brokers[0].Endpoint).AwaitBackup(ctx, nil))
 			cl.Close()
-			for _, b := range c.brokers {
-				b.stop()
+			for _, b := range c.Brokers {
+				b.Stop()
 			}
-			c.dirs = []string{memDir(t), memDir(t), memDir(t)}
-			_, err := restore.Run(ctx, restoreOptions(store, c.dirs[0]))
-			must(t, err)
-			c.start(0)
+			c.Dirs = []string{harness.MemDir(t), harness.MemDir(t), harness.MemDir(t)}
+			_, err := restore.Run(ctx, restoreOptions(store, c.Dirs[0]))
+			harness.Must(t, err)
+			c.Start(0)
 
-			wantNumbered(t, c.brokers[0].client(kgo.ConsumeTopics("t")), 0, 10)
+			harness.WantNumbered(t, c.Brokers[0].Client(kgo.ConsumeTopics("t")), 0, 10)
 			const factor = "remote.restore.replication.factor" // which a topic manager neither sees nor removes
-			manager, topic := connect(t, c.brokers[0].addr), admin.Resource{Topic: "t"}
+			manager, topic := harness.Connect(t, c.Brokers[0].Endpoint), admin.Resource{Topic: "t"}
 			_, err = manager.AlterSettings(ctx, topic, nil, []string{factor}, false)
-			must(t, err)
+			harness.Must(t, err)
 			if got, err := manager.Settings(ctx, topic, false, factor); err != nil || got[0].Value != "3" || got[0].Source != "DEFAULT_CONFIG" {
 				t.Errorf("the former replication factor: %v, %v", got, err)
 			}
-			_, err = c.brokers[0].admin().AlterBrokerConfigsState(ctx, nil) // nor does one that resets the cluster-wide settings
-			must(t, err)
-			once := c.brokers[0].client(kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
+			_, err = c.Brokers[0].Admin().AlterBrokerConfigsState(ctx, nil) // nor does one that resets the cluster-wide settings
+			harness.Must(t, err)
+			once := c.Brokers[0].Client(kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
 			write := func() error { return once.ProduceSync(ctx, kgo.StringRecord("new")).FirstErr() }
 			if err := write(); !errors.Is(err, kerr.NotEnoughReplicas) {
 				t.Errorf("a write with one broker: %v", err)
 			}
-			o, err := connect(t, c.brokers[0].addr).Overview(ctx)
+			o, err := harness.Connect(t, c.Brokers[0].Endpoint).Overview(ctx)
 			if all := strings.Join(o.Remarks, "\n"); err != nil || !strings.Contains(all, "1 of 3 brokers are up, and 0 of 1 partitions") {
 				t.Errorf("the overview says %q, %v", all, err)
 			}

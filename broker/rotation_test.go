@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/server/override"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
@@ -39,67 +40,58 @@ func mountSecret(t *testing.T, path, dir string) {
 }
 
 // startWithSecrets starts a cluster with inter-broker TLS. Each broker has its own mount of the files in dir.
-func startWithSecrets(t *testing.T, dir string, set ...string) (c *testCluster, mounts []string) {
+func startWithSecrets(t *testing.T, dir string, set ...string) (c *harness.Cluster, mounts []string) {
 	t.Helper()
-	c = newCluster(t, memDir, append(set, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", withProbes)...)
-	for i := range c.sets {
+	c = harness.NewCluster(t, harness.MemDir, append(set, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", withProbes)...)
+	for i := range c.Settings {
 		at := filepath.Join(t.TempDir(), "secret")
 		mountSecret(t, at, dir)
 		mounts = append(mounts, at)
-		c.sets[i] = append(c.sets[i], "tls.cert.file="+filepath.Join(at, certs.ServerFile),
+		c.Settings[i] = append(c.Settings[i], "tls.cert.file="+filepath.Join(at, certs.ServerFile),
 			"tls.key.file="+filepath.Join(at, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(at, certs.CAFile))
 	}
-	return c.startAll(), mounts
+	return c.StartAll(), mounts
 }
 
-// awaitReason waits until /readyz has this status, and lists the reason or not.
-func (b *inProcess) awaitReason(status int, reason string, listed bool) {
-	b.t.Helper()
-	testenv.Eventually(b.t, "/readyz agrees about "+reason, func() bool {
-		code, body := get(b.t, b.HTTPAddr(), "/readyz")
-		return code == status && strings.Contains(body, `"`+reason+`"`) == listed
-	})
-}
-
-func (b *inProcess) metric(sample string) string {
-	b.t.Helper()
-	_, body := get(b.t, b.HTTPAddr(), "/metrics")
-	return value(b.t, body, sample)
+func metricOf(b *harness.Broker, sample string) string {
+	b.T.Helper()
+	_, body := harness.HTTPGet(b.T, b.HTTPAddr(), "/metrics")
+	return harness.Sample(b.T, body, sample)
 }
 
 // awaitRemark waits until `streambus cluster` has a remark with this text, or has none.
-func (b *inProcess) awaitRemark(text string, listed bool) {
-	b.t.Helper()
-	adm := connect(b.t, b.addr)
-	testenv.Eventually(b.t, "the remarks agree about "+text, func() bool {
-		o, err := adm.Overview(b.t.Context())
+func awaitRemark(b *harness.Broker, text string, listed bool) {
+	b.T.Helper()
+	adm := harness.Connect(b.T, b.Endpoint)
+	testenv.Eventually(b.T, "the remarks agree about "+text, func() bool {
+		o, err := adm.Overview(b.T.Context())
 		return err == nil && slices.ContainsFunc(o.Remarks, func(r string) bool { return strings.Contains(r, text) }) == listed
 	})
 }
 
-func hasKeyring(b *inProcess) bool {
-	_, err := disk.ReadFile(diskOf(b.dir), filepath.Join(b.dir, "inter-broker.keyring"), 1<<20)
+func hasKeyring(b *harness.Broker) bool {
+	_, err := disk.ReadFile(harness.DiskOf(b.Dir), filepath.Join(b.Dir, "inter-broker.keyring"), 1<<20)
 	return err == nil
 }
 
 // Each broker gets a new certificate, key and CA at another moment, with restarts in between. Then the old CA is revoked.
 func TestClusterReplacesCA(t *testing.T) {
 	t.Parallel()
-	old, trustingOld := newCerts(t)
-	next, _ := newCerts(t)
+	old, trustingOld := harness.NewCerts(t)
+	next, _ := harness.NewCerts(t)
 	// A broker that starts must not apply this period before it has read the dynamic one.
 	c, mounts := startWithSecrets(t, old, "inter.broker.ca.grace.ms=1")
 	setGrace := func(ms string) {
 		t.Helper()
-		adm := connect(t, c.brokers[0].addr)
+		adm := harness.Connect(t, c.Brokers[0].Endpoint)
 		testenv.Eventually(t, "the grace period is set", func() bool { // a revocation may close the connection of its response
 			_, err := adm.AlterSettings(t.Context(), admin.Resource{}, map[string]string{"inter.broker.ca.grace.ms": ms}, nil, false)
 			return err == nil
 		})
 	}
 	setGrace("3600000")
-	for i, b := range c.brokers {
-		adm := connect(t, b.addr)
+	for i, b := range c.Brokers {
+		adm := harness.Connect(t, b.Endpoint)
 		testenv.Eventually(t, "the broker has the period", func() bool {
 			all, err := adm.Settings(t.Context(), admin.Resource{Broker: strconv.Itoa(i + 1)}, true, "inter.broker.ca.grace.ms")
 			return err == nil && len(all) == 1 && all[0].Value == "3600000"
@@ -108,42 +100,43 @@ func TestClusterReplacesCA(t *testing.T) {
 			t.Errorf("broker %d stores the key that it uses", i+1)
 		}
 	}
-	cl := c.client(kgo.DefaultProduceTopic("orders"))
-	createReplicated(t, kadm.NewClient(cl), 3, "orders")
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
+	harness.CreateReplicated(t, kadm.NewClient(cl), 3, "orders")
 	restart := func(i int) {
 		t.Helper()
-		c.brokers[i].stop()
-		c.start(i)
-		if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
+		c.Brokers[i].Stop()
+		c.Start(i)
+		if err := cl.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		awaitFullISR(t, kadm.NewClient(cl), "orders")
+		harness.AwaitFullISR(t, kadm.NewClient(cl), "orders")
 	}
 	const until = `streambus_tls_replaced_ca_expiry_timestamp_seconds{listener="BROKERS"}`
 	mountSecret(t, mounts[0], next)
-	c.brokers[0].Reload()
-	c.brokers[0].wantLog("the inter-broker CA was replaced", "until=")
-	stated := c.brokers[0].metric(until)
+	c.Brokers[0].Reload()
+	c.Brokers[0].WantLog("the inter-broker CA was replaced", "until=")
+	stated := metricOf(c.Brokers[0], until)
 	mountSecret(t, mounts[1], next)
 	restart(1) // it has not reloaded
 	restart(2) // it has the old files
 	restart(0)
-	if got := c.brokers[0].metric(until); got != stated || got == "0" {
+	if got := metricOf(c.Brokers[0], until); got != stated || got == "0" {
 		t.Errorf("the old CA is trusted until %s, and after a restart until %s", stated, got)
 	}
-	c.brokers[0].awaitReason(200, "replaced_ca_trusted", true)
+	c.Brokers[0].AwaitReason(200, "replaced_ca_trusted", true)
 	mountSecret(t, mounts[2], next)
-	c.brokers[2].Reload()
+	c.Brokers[2].Reload()
 
 	impostor := trustingOld.Clone()
-	impostor.Certificates = []tls.Certificate{pairOf(t, filepath.Join(old, certs.ServerFile), filepath.Join(old, certs.ServerKeyFile))}
-	open, err := tls.Dial("tcp", c.brokers[0].Address("BROKERS").String(), impostor)
+	impostor.Certificates = []tls.Certificate{harness.LoadKeyPair(t, filepath.Join(old, certs.ServerFile),
+		filepath.Join(old, certs.ServerKeyFile))}
+	open, err := tls.Dial("tcp", c.Brokers[0].Address("BROKERS").String(), impostor)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer open.Close()
 	responds := func(c *tls.Conn) bool {
-		_ = c.SetDeadline(time.Now().Add(testTimeout))
+		_ = c.SetDeadline(time.Now().Add(harness.Timeout))
 		_, err := c.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{}, &wire.APIVersionsRequest{}))
 		if err == nil {
 			_, err = wire.ReadFrame(c, 1<<20, nil)
@@ -156,15 +149,15 @@ func TestClusterReplacesCA(t *testing.T) {
 	setGrace("0")
 	testenv.Eventually(t, "the connection of the old CA is closed", func() bool { return !responds(open) })
 	impostor.InsecureSkipVerify = true // only the broker may fail the handshake
-	for i, b := range c.brokers {
-		b.awaitReason(200, "replaced_ca_trusted", false)
+	for i, b := range c.Brokers {
+		b.AwaitReason(200, "replaced_ca_trusted", false)
 		if conn, err := tls.Dial("tcp", b.Address("BROKERS").String(), impostor); err == nil {
 			if responds(conn) {
 				t.Errorf("broker %d admits the revoked CA", i+1)
 			}
 			conn.Close()
 		}
-		b.wantLog("the grace period of a replaced inter-broker CA has ended")
+		b.WantLog("the grace period of a replaced inter-broker CA has ended")
 		if hasKeyring(b) {
 			t.Errorf("broker %d keeps its keys", i+1)
 		}
@@ -175,17 +168,17 @@ func TestClusterReplacesCA(t *testing.T) {
 // A broker that cannot join because of its certificate reloads the files while it waits.
 func TestWaitingBrokerReloadsCertificate(t *testing.T) {
 	t.Parallel()
-	dir, _ := newCerts(t)
-	unrelated, _ := newCerts(t)
+	dir, _ := harness.NewCerts(t)
+	unrelated, _ := harness.NewCerts(t)
 	c, mounts := startWithSecrets(t, dir, "inter.broker.ca.grace.ms=0")
-	c.brokers[2].stop()
+	c.Brokers[2].Stop()
 	mountSecret(t, mounts[2], unrelated)
 	started := make(chan error, 1)
 	go func() {
-		_, err := tryStart(t.Context(), t, broker.Options{}, c.dirs[2], c.sets[2]...)
+		_, err := harness.TryStart(t.Context(), t, broker.Options{}, c.Dirs[2], c.Settings[2]...)
 		started <- err
 	}()
-	c.brokers[0].wantLog("TLS handshake", "certificate")
+	c.Brokers[0].WantLog("TLS handshake", "certificate")
 	mountSecret(t, mounts[2], dir)
 	if err := <-started; err != nil {
 		t.Fatal(err)
@@ -208,39 +201,39 @@ func TestExpiredCertificateShowsInHealth(t *testing.T) {
 	}
 	renew(time.Now())
 	c, _ := startWithSecrets(t, dir)
-	b := c.brokers[1]
+	b := c.Brokers[1]
 	// The others keep their certificates until they reload, and then refuse the expired file.
 	const expired = `streambus_tls_certificate_expired{listener="BROKERS"}`
 	testenv.Eventually(t, "a certificate is loaded just before it expires", func() bool {
 		until := renew(time.Now().UTC().AddDate(0, 0, -825).Add(2 * time.Second))
 		b.Reload()
-		return strings.Contains(b.logs.String(), "until="+until.UTC().Format(time.RFC3339))
+		return strings.Contains(b.Logs.String(), "until="+until.UTC().Format(time.RFC3339))
 	})
-	b.awaitReason(200, "certificate_expired", true)
+	b.AwaitReason(200, "certificate_expired", true)
 	b.Reload()
-	b.wantLog("level=ERROR", "TLS certificate has expired", "listener=BROKERS")
-	b.awaitReason(200, "certificate_reload_failed", true)
-	c.brokers[0].awaitRemark("new TLS connections on listener BROKERS fail", true)
-	if got := b.metric(expired); got != "1" {
+	b.WantLog("level=ERROR", "TLS certificate has expired", "listener=BROKERS")
+	b.AwaitReason(200, "certificate_reload_failed", true)
+	awaitRemark(c.Brokers[0], "new TLS connections on listener BROKERS fail", true)
+	if got := metricOf(b, expired); got != "1" {
 		t.Errorf("%s is %s", expired, got)
 	}
-	err := connect(t, c.brokers[0].addr).CanStop(t.Context(), 1, admin.StopOptions{})
+	err := harness.Connect(t, c.Brokers[0].Endpoint).CanStop(t.Context(), 1, admin.StopOptions{})
 	if !errors.Is(err, admin.ErrUnsafeToStop) || !strings.Contains(err.Error(), "expired at") {
 		t.Errorf("can-stop: %v", err)
 	}
 
 	renew(time.Now())
-	for _, b := range c.brokers {
+	for _, b := range c.Brokers {
 		b.Reload()
-		b.awaitReason(200, "certificate_expired", false)
+		b.AwaitReason(200, "certificate_expired", false)
 	}
-	c.brokers[0].awaitRemark("certificate", false)
+	awaitRemark(c.Brokers[0], "certificate", false)
 }
 
 // A provider that needs a bearer token and has its own CA, as Kubernetes does, while both files rotate.
 func TestSigningKeysFromProtectedEndpoint(t *testing.T) {
 	t.Parallel()
-	settings, token := issuer(t)
+	settings, token := harness.NewIssuer(t)
 	keys, err := os.ReadFile(strings.TrimPrefix(settings[1], "sasl.oauthbearer.jwks.endpoint.url=file://"))
 	if err != nil {
 		t.Fatal(err)
@@ -255,7 +248,7 @@ func TestSigningKeysFromProtectedEndpoint(t *testing.T) {
 		_, _ = w.Write(keys)
 	}))
 	defer provider.Close()
-	dir, _ := newCerts(t)
+	dir, _ := harness.NewCerts(t)
 	caFile, tokenFile := filepath.Join(dir, certs.CAFile), filepath.Join(dir, "token")
 	put := func(path string, content []byte) {
 		t.Helper()
@@ -265,30 +258,30 @@ func TestSigningKeysFromProtectedEndpoint(t *testing.T) {
 	}
 	put(tokenFile, []byte("dummy-1\n"))
 	settings[1] = "sasl.oauthbearer.jwks.endpoint.url=" + provider.URL
-	b := startSASL(t, memDir(t), append(settings, withProbes, "sasl.oauthbearer.jwks.endpoint.refresh.ms=1000",
+	b := harness.StartSASL(t, harness.MemDir(t), append(settings, withProbes, "sasl.oauthbearer.jwks.endpoint.refresh.ms=1000",
 		"sasl.oauthbearer.jwks.ca.file="+caFile, "sasl.oauthbearer.jwks.token.file="+tokenFile)...)
 	const count = `streambus_oauth_signing_keys{listener="SASL_PLAINTEXT"}`
-	b.awaitReason(503, "signing_keys_missing", true)
-	b.wantLog("there are no signing keys", "unknown authority")
-	if got := b.metric(count); got != "0" {
+	b.AwaitReason(503, "signing_keys_missing", true)
+	b.WantLog("there are no signing keys", "unknown authority")
+	if got := metricOf(b.Broker, count); got != "0" {
 		t.Errorf("%s is %s", count, got)
 	}
 
 	put(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))
-	b.awaitRemark("no signing keys: unexpected HTTP status 401", true)
+	awaitRemark(b.Broker, "no signing keys: unexpected HTTP status 401", true)
 	put(tokenFile, []byte("dummy-2"))
-	b.awaitReason(200, "signing_keys_missing", false)
+	b.AwaitReason(200, "signing_keys_missing", false)
 
 	accepted.Store("Bearer dummy-3")
-	b.awaitReason(200, "signing_keys_stale", true)
-	if err := b.authenticate(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
+	b.AwaitReason(200, "signing_keys_stale", true)
+	if err := b.Authenticate(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
 		t.Error(err)
 	}
-	if got, failed := b.metric(count), b.metric(`streambus_oauth_refresh_failed{listener="SASL_PLAINTEXT"}`); got != "1" || failed != "1" {
+	if got, failed := metricOf(b.Broker, count), metricOf(b.Broker, `streambus_oauth_refresh_failed{listener="SASL_PLAINTEXT"}`); got != "1" || failed != "1" {
 		t.Errorf("%s keys, refresh failed: %s", got, failed)
 	}
-	if strings.Contains(b.logs.String(), "dummy-") {
-		t.Errorf("the log has the bearer token:\n%s", b.logs)
+	if strings.Contains(b.Logs.String(), "dummy-") {
+		t.Errorf("the log has the bearer token:\n%s", b.Logs)
 	}
 }
 
@@ -296,12 +289,13 @@ func TestFailedBucketCheckShowsInHealth(t *testing.T) {
 	t.Parallel()
 	store := buckettest.Wrap(new(buckettest.Memory))
 	repair := store.Inject(buckettest.Fault{Ops: buckettest.Put, Fail: true})
-	b := startOverridden(t, override.Parts{Bucket: store}, broker.Options{}, memDir(t), withProbes, "remote.storage.url=file://"+t.TempDir())
-	b.awaitReason(200, "bucket_check_failed", true)
-	b.awaitRemark(buckettest.ErrInjected.Error(), true)
-	if got := b.metric("streambus_bucket_check_failed"); got != "1" {
+	b := harness.StartOverridden(t, override.Parts{Bucket: store}, broker.Options{}, harness.MemDir(t), withProbes,
+		"remote.storage.url=file://"+t.TempDir())
+	b.AwaitReason(200, "bucket_check_failed", true)
+	awaitRemark(b, buckettest.ErrInjected.Error(), true)
+	if got := metricOf(b, "streambus_bucket_check_failed"); got != "1" {
 		t.Errorf("streambus_bucket_check_failed is %s", got)
 	}
 	repair()
-	b.awaitReason(200, "bucket_check_failed", false)
+	b.AwaitReason(200, "bucket_check_failed", false)
 }

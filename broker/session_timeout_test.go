@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,23 +24,23 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 	for name, controls := range map[string]bool{"a broker": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, memDir,
+			c := harness.NewCluster(t, harness.MemDir,
 				"controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")
 			links := make([]*link, 3)
 			var servers []string
 			for i := range links {
-				links[i] = newLink(t, c.members[i].Peer)
+				links[i] = newLink(t, c.Members[i].Peer)
 				servers = append(servers, links[i].Addr().String())
 			}
 			for i := range links {
-				c.sets[i] = append(c.sets[i], "advertised.listeners=BROKERS://"+servers[i],
+				c.Settings[i] = append(c.Settings[i], "advertised.listeners=BROKERS://"+servers[i],
 					"controller.quorum.bootstrap.servers="+strings.Join(servers, ","))
 			}
-			c.startAll()
-			ctx := within(t, testTimeout)
-			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+			c.StartAll()
+			ctx := harness.Context(t)
+			cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 			adm := kadm.NewClient(cl)
-			createReplicated(t, adm, 3, "orders")
+			harness.CreateReplicated(t, adm, 3, "orders")
 			const each = 30
 			produce := func(from int) {
 				t.Helper()
@@ -53,25 +54,25 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 
 			var victim int
 			testenv.Eventually(t, "the victim leads a partition", func() bool {
-				if victim = int(awaitController(t, cl)) - 1; !controls {
+				if victim = int(harness.AwaitController(t, cl)) - 1; !controls {
 					victim = (victim + 1) % 3
 				}
-				return slices.ContainsFunc(awaitFullISR(t, adm, "orders"),
+				return slices.ContainsFunc(harness.AwaitFullISR(t, adm, "orders"),
 					func(p kadm.PartitionDetail) bool { return int(p.Leader) == victim+1 })
 			})
 			links[victim].silent.Store(true)
-			c.brokers[victim].stop()
+			c.Brokers[victim].Stop()
 			produce(each)
 			testenv.Eventually(t, "a controller has logged that the session expired", func() bool {
-				logs := c.brokers[(victim+1)%3].logs.String() + c.brokers[(victim+2)%3].logs.String()
+				logs := c.Brokers[(victim+1)%3].Logs.String() + c.Brokers[(victim+2)%3].Logs.String()
 				return regexp.MustCompile(fmt.Sprintf(`its session has expired.* broker=%d`, victim+1)).MatchString(logs)
 			})
 
 			links[victim].silent.Store(false)
-			c.start(victim)
-			awaitFullISR(t, adm, "orders")
+			c.Start(victim)
+			harness.AwaitFullISR(t, adm, "orders")
 			seen := map[string]int{}
-			for _, value := range values(t, c.client(kgo.ConsumeTopics("orders")), 2*each) {
+			for _, value := range harness.ReadValues(t, c.Client(kgo.ConsumeTopics("orders")), 2*each) {
 				seen[value]++
 			}
 			for n := range 2 * each {

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/brokertest"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,7 +50,7 @@ func eachShareSide(b *testing.B, f func(b *testing.B, addr string)) {
 // keys out of the given number, or none.
 func fillQueue(b *testing.B, addr string, partitions int32, records, size, keys int) (topic string, c *kgo.Client) {
 	topic = fmt.Sprint("bench-", time.Now().UnixNano())
-	c = quickClient(context.Background(), b, []string{addr}, kgo.ProducerBatchMaxBytes(16<<10),
+	c = harness.QuickClient(context.Background(), b, []string{addr}, kgo.ProducerBatchMaxBytes(16<<10),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	b.Cleanup(func() {
 		_, _ = kadm.NewClient(c).DeleteTopic(context.Background(), topic) // only to free the disk
@@ -83,7 +84,7 @@ func BenchmarkShare_Throughput(b *testing.B) {
 					group := fmt.Sprint("bench-", time.Now().UnixNano())
 					opts, finish := []kgo.Opt{kgo.ConsumerGroup(group), kgo.DisableAutoCommit()}, (*kgo.Client).CommitUncommittedOffsets
 					if kind == "share" {
-						configureShareGroup(b, admin, group, "share.auto.offset.reset=earliest")
+						harness.ConfigureShareGroup(b, admin, group, "share.auto.offset.reset=earliest")
 						opts, finish = []kgo.Opt{kgo.ShareGroup(group)}, acceptAll
 					}
 					elapsed += drainQueue(b, addr, consumers, records, append(opts, kgo.ConsumeTopics(topic)), finish)
@@ -102,13 +103,13 @@ func acceptAll(c *kgo.Client, ctx context.Context) error {
 
 func drainQueue(b *testing.B, addr string, consumers int, records int64, opts []kgo.Opt,
 	finish func(*kgo.Client, context.Context) error) time.Duration {
-	ctx, done := context.WithTimeout(b.Context(), testTimeout)
+	ctx, done := context.WithTimeout(b.Context(), harness.Timeout)
 	defer done()
 	began, ended := sync.OnceValue(time.Now), sync.OnceValue(time.Now)
 	var total atomic.Int64
 	var running sync.WaitGroup
 	for range consumers {
-		c := quickClient(ctx, b, []string{addr}, opts...)
+		c := harness.QuickClient(ctx, b, []string{addr}, opts...)
 		running.Go(func() {
 			defer c.Close()
 			for ctx.Err() == nil {
@@ -145,7 +146,7 @@ func startWorkers(b *testing.B, addrs []string, name string, size int, opts ...k
 	b.Cleanup(func() { cancel(); running.Wait() })
 	pool := &workerPool{size: size}
 	for range size {
-		c := quickClient(ctx, b, addrs, append(opts, kgo.ShareGroup(name), kgo.ConsumeTopics(name))...)
+		c := harness.QuickClient(ctx, b, addrs, append(opts, kgo.ShareGroup(name), kgo.ConsumeTopics(name))...)
 		running.Go(func() {
 			defer c.Close()
 			start := sync.OnceFunc(func() { pool.started.Add(1) })
@@ -185,7 +186,7 @@ func (p *workerPool) report(b *testing.B, jobs int64) {
 func BenchmarkShare_Workers(b *testing.B) {
 	eachShareSide(b, func(b *testing.B, addr string) {
 		topic, admin := fillQueue(b, addr, 1, 400_000, 100, 0)
-		configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
+		harness.ConfigureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
 		startWorkers(b, []string{addr}, topic, 200, oneAtATime...).measure(b, 3*time.Second)
 	})
 }
@@ -195,7 +196,7 @@ func BenchmarkShare_Workers(b *testing.B) {
 func BenchmarkShare_Ordered(b *testing.B) {
 	addr := startOnDisk(b)
 	topic, admin := fillQueue(b, addr, 1, 200_000, 100, 10_000)
-	configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest", "share.delivery.order=key", "share.fetch.max.records=1")
+	harness.ConfigureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest", "share.delivery.order=key", "share.fetch.max.records=1")
 	startWorkers(b, []string{addr}, topic, 100, oneAtATime...).measure(b, 10*time.Second)
 }
 
@@ -204,9 +205,9 @@ func BenchmarkShare_Ordered(b *testing.B) {
 func BenchmarkShare_Burst(b *testing.B) {
 	const workers, burst = 6, 2400
 	c := brokertest.Start(b, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 6))
-	admin := quickClient(b.Context(), b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	admin := harness.QuickClient(b.Context(), b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer admin.Close()
-	configureShareGroup(b, admin, "jobs", "share.auto.offset.reset=earliest", "share.fetch.max.records=1")
+	harness.ConfigureShareGroup(b, admin, "jobs", "share.auto.offset.reset=earliest", "share.fetch.max.records=1")
 	pool := startWorkers(b, c.Addrs(), "jobs", workers)
 	for b.Loop() {
 		b.StopTimer()
@@ -256,12 +257,12 @@ func resumeQueue(b *testing.B, coordinator bool) (longest time.Duration) {
 	for id := range 3 {
 		defer c.Broker(id + 1).Kill()
 	}
-	ctx, cancel := context.WithTimeout(b.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(b.Context(), harness.Timeout)
 	defer cancel()
-	admin := quickClient(ctx, b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(1<<10))
+	admin := harness.QuickClient(ctx, b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(1<<10))
 	defer admin.Close()
 	group, index := groupCoordinatedApart(b, c, kadm.NewClient(admin))
-	configureShareGroup(b, admin, group, "share.auto.offset.reset=earliest")
+	harness.ConfigureShareGroup(b, admin, group, "share.auto.offset.reset=earliest")
 	const before, after = 5000, 200
 	jobs := make([]*kgo.Record, 2*before)
 	for i := range jobs {
@@ -275,7 +276,7 @@ func resumeQueue(b *testing.B, coordinator bool) (longest time.Duration) {
 		victim = c.Leader("__consumer_offsets", index)
 	}
 	var confirmed atomic.Int64
-	worker := quickClient(ctx, b, c.Addrs(), kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(1),
+	worker := harness.QuickClient(ctx, b, c.Addrs(), kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(1),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) {
 			if r.Ok() {
 				confirmed.Add(1)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/brokertest"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +18,7 @@ import (
 func TestShareDeadLetterSetting(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 1))
-	cl := quickClient(t.Context(), t, c.Addrs())
+	cl := harness.QuickClient(t.Context(), t, c.Addrs())
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(t.Context(), 1, -1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")},
@@ -61,8 +62,8 @@ func TestShareDeadLetterSetting(t *testing.T) {
 	refused("a", "dlq.a_b", "cannot be created")
 
 	consume("a", "jobs")
-	configureShareGroup(t, cl, "a", "errors.deadletterqueue.topic.name=dlq.jobs")
-	configureShareGroup(t, cl, "new", "errors.deadletterqueue.topic.name=dlq.later")
+	harness.ConfigureShareGroup(t, cl, "a", "errors.deadletterqueue.topic.name=dlq.jobs")
+	harness.ConfigureShareGroup(t, cl, "new", "errors.deadletterqueue.topic.name=dlq.later")
 	for _, want := range []string{"group=a dead_letter_topic=dlq.jobs reason=consumed", "group=new dead_letter_topic=dlq.later reason=missing"} {
 		testenv.Eventually(t, "the log has "+want, func() bool { return strings.Contains(c.Logs(), want) })
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,45 +13,16 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/brokertest"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// quickClient returns a franz-go client that retries without delay. The caller closes it.
-func quickClient(ctx context.Context, t testing.TB, addrs []string, opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addrs...), kgo.WithContext(ctx), kgo.UnknownTopicRetries(-1),
-		kgo.ProducerLinger(0), kgo.MetadataMinAge(10 * time.Millisecond), kgo.RequestTimeoutOverhead(testTimeout),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond })}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// configureShareGroup sets a group's settings, given as key=value.
-func configureShareGroup(t testing.TB, c *kgo.Client, group string, settings ...string) {
-	t.Helper()
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
-	for _, s := range settings {
-		key, value, _ := strings.Cut(s, "=")
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
-	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
-	resp, err := req.RequestWith(t.Context(), c)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // shareLag returns a group's lag in partition 0 of its only topic, or -1.
 func shareLag(ctx context.Context, c *kgo.Client, group string) int64 {
@@ -91,7 +61,7 @@ func newWorkQueue(t *testing.T, c *kgo.Client, group string) *workQueue {
 }
 
 func (q *workQueue) configure(c *kgo.Client) {
-	configureShareGroup(q.t, c, q.group, "share.auto.offset.reset=earliest", "share.delivery.count.limit=10",
+	harness.ConfigureShareGroup(q.t, c, q.group, "share.auto.offset.reset=earliest", "share.delivery.count.limit=10",
 		"errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
 }
 
@@ -101,7 +71,7 @@ func (q *workQueue) produce(c *kgo.Client, n int) {
 	for i := range n {
 		all = append(all, &kgo.Record{Topic: "jobs", Value: []byte(strconv.Itoa(q.produced + i))})
 	}
-	if err := c.ProduceSync(within(q.t, testTimeout), all...).FirstErr(); err != nil {
+	if err := c.ProduceSync(harness.Context(q.t), all...).FirstErr(); err != nil {
 		q.t.Fatal(err)
 	}
 	q.produced += n
@@ -126,7 +96,7 @@ func (q *workQueue) start(ctx context.Context, workers int, addrs ...string) (st
 	var running sync.WaitGroup
 	for range workers {
 		var failed atomic.Bool
-		c := quickClient(ctx, q.t, addrs, kgo.ShareGroup(q.group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond),
+		c := harness.QuickClient(ctx, q.t, addrs, kgo.ShareGroup(q.group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond),
 			kgo.ShareMaxRecords(5), kgo.ShareMaxRecordsStrict(), // so that it fetches only during a poll
 			kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) { failed.CompareAndSwap(false, !r.Ok()) }))
 		running.Go(func() {
@@ -183,8 +153,8 @@ func (q *workQueue) work(ctx context.Context, c *kgo.Client, failed *atomic.Bool
 // dead letter (S10).
 func (q *workQueue) check(addrs ...string) {
 	q.t.Helper()
-	ctx := within(q.t, testTimeout)
-	c := quickClient(ctx, q.t, addrs, kgo.ConsumeTopics("dlq.jobs"))
+	ctx := harness.Context(q.t)
+	c := harness.QuickClient(ctx, q.t, addrs, kgo.ConsumeTopics("dlq.jobs"))
 	defer c.Close()
 	testenv.Eventually(q.t, "the group has no lag", func() bool { return shareLag(ctx, c, q.group) == 0 })
 	letters := map[string]bool{}
@@ -231,7 +201,7 @@ func groupCoordinatedApart(t testing.TB, c *brokertest.Cluster, adm *kadm.Client
 func TestShareFailover(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators)
-	cl := quickClient(t.Context(), t, c.Addrs())
+	cl := harness.QuickClient(t.Context(), t, c.Addrs())
 	defer cl.Close()
 	q := newWorkQueue(t, cl, "unused")
 	var index int
@@ -252,9 +222,9 @@ func TestShareFailover(t *testing.T) {
 		q.produce(cl, 50)
 		q.check(c.Addrs()...)
 		c.Restart()
-		awaitFullISR(t, kadm.NewClient(cl), "jobs")
-		awaitFullISR(t, kadm.NewClient(cl), "dlq.jobs")
-		awaitFullISR(t, kadm.NewClient(cl), "__consumer_offsets")
+		harness.AwaitFullISR(t, kadm.NewClient(cl), "jobs")
+		harness.AwaitFullISR(t, kadm.NewClient(cl), "dlq.jobs")
+		harness.AwaitFullISR(t, kadm.NewClient(cl), "__consumer_offsets")
 	}
 	launch.CheckLog(t, c.Logs())
 }
@@ -263,10 +233,10 @@ func TestShareFailover(t *testing.T) {
 func TestShareDeadLettersResume(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators)
-	cl := quickClient(t.Context(), t, c.Addrs())
+	cl := harness.QuickClient(t.Context(), t, c.Addrs())
 	defer cl.Close()
 	q := newWorkQueue(t, cl, "workers")
-	configureShareGroup(t, cl, q.group, "errors.deadletterqueue.topic.name=dlq.missing")
+	harness.ConfigureShareGroup(t, cl, q.group, "errors.deadletterqueue.topic.name=dlq.missing")
 	q.produce(cl, 8)
 	stop := q.start(t.Context(), 1, c.Addrs()...)
 	testenv.Eventually(t, "only the dead letters are left", func() bool { return shareLag(t.Context(), cl, q.group) == 2 })
@@ -284,10 +254,11 @@ func wantShareLeaderHint(t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
 	}
 	testenv.Eventually(t, "a follower names the leader", func() bool { // a busy machine may move the leader
 		leader := c.Leader("jobs", 0).ID()
-		m := rawShareMember{rawConn: dial(t, c.Broker(leader%3+1).Addr()), group: "g", id: "a", topic: wire.UUID(topics["jobs"].ID)}
+		m := harness.RawShareMember{RawConn: harness.Dial(t, c.Broker(leader%3+1).Addr()), Group: "g", ID: "a",
+			Topic: wire.UUID(topics["jobs"].ID)}
 		defer m.Close()
 		var resp wire.ShareFetchResponse
-		m.call(2, m.request(0), &resp)
+		m.Call(2, m.NextRequest(0), &resp)
 		p := resp.Topics[0].Partitions[0]
 		return p.ErrorCode == wire.CodeNotLeaderOrFollower && int(p.CurrentLeader.LeaderID) == leader && len(resp.NodeEndpoints) == 1
 	})
@@ -296,7 +267,7 @@ func wantShareLeaderHint(t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
 // TestSharePowerCut cuts a broker's power at disk operations all over the life of a queue.
 func TestSharePowerCut(t *testing.T) {
 	t.Parallel()
-	seed, cuts := testenv.Seed(*cutSeed), testenv.Size(6, 60)
+	seed, cuts := testenv.Seed(*harness.CutSeed), testenv.Size(6, 60)
 	if testing.Short() {
 		cuts = 2
 	}
@@ -315,25 +286,21 @@ func cutQueue(t *testing.T, seed uint64, at int) (steps int) {
 	const jobs = 60
 	ctx, off := context.WithCancel(t.Context())
 	defer off()
-	d := &cutDisk{inner: disk.NewMem(), off: off, rng: rand.New(rand.NewPCG(seed, 1))}
-	b := startWith(t, broker.Options{FS: victim.Around(d.inner, d.around)}, "/data", "offsets.topic.num.partitions=1")
-	q := newWorkQueue(t, b.client(), "workers")
-	q.produce(b.client(), jobs)
-	d.step.Lock()
-	d.count, d.at = 0, at // exclude the setup
-	d.step.Unlock()
-	stop := q.start(ctx, 1, b.addr)
+	d := &harness.CutDisk{Inner: disk.NewMem(), Off: off, Rng: rand.New(rand.NewPCG(seed, 1))}
+	b := harness.StartWith(t, broker.Options{FS: victim.Around(d.Inner, d.Around)}, "/data", "offsets.topic.num.partitions=1")
+	q := newWorkQueue(t, b.Client(), "workers")
+	q.produce(b.Client(), jobs)
+	d.CutAt(at) // exclude the setup
+	stop := q.start(ctx, 1, b.Endpoint)
 	testenv.Eventually(t, "the power is cut, or the jobs are done", func() bool { return ctx.Err() != nil || q.finished() == jobs })
-	d.cut()
+	d.Cut()
 	stop()
-	d.step.Lock()
-	steps = d.count
-	d.step.Unlock()
-	b.stop()
+	steps = d.Steps()
+	b.Stop()
 
-	b = startWith(t, broker.Options{FS: d.left}, "/data")
-	defer q.start(t.Context(), 1, b.addr)()
-	q.check(b.addr)
+	b = harness.StartWith(t, broker.Options{FS: d.Survivor()}, "/data")
+	defer q.start(t.Context(), 1, b.Endpoint)()
+	q.check(b.Endpoint)
 	return steps
 }
 
@@ -342,7 +309,7 @@ func cutQueue(t *testing.T, seed uint64, at int) (steps int) {
 func TestShareLogLosesItsTail(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Set("log.flush.interval.messages=1000000"))
-	cl := quickClient(t.Context(), t, c.Addrs(), kgo.DisableIdempotentWrite())
+	cl := harness.QuickClient(t.Context(), t, c.Addrs(), kgo.DisableIdempotentWrite())
 	defer cl.Close()
 	q := newWorkQueue(t, cl, "workers")
 	q.produced = 1 // so that no job is rejected

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +31,7 @@ type failedQueue struct {
 // newFailedQueue produces jobs to a new topic with two partitions, and rejects them all.
 func newFailedQueue(t *testing.T, addr, name string, copies bool, jobs ...*kgo.Record) failedQueue {
 	t.Helper()
-	q := failedQueue{t, connect(t, addr), name}
+	q := failedQueue{t, harness.Connect(t, addr), name}
 	_, err := q.root.CreateTopics(t.Context(), admin.NewTopic{Partitions: 2, Replication: 1}, name)
 	q.must(err)
 	_, err = q.root.CreateTopics(t.Context(), admin.NewTopic{Partitions: 1, Replication: 1,
@@ -39,12 +40,13 @@ func newFailedQueue(t *testing.T, addr, name string, copies bool, jobs ...*kgo.R
 	_, err = q.root.AlterSettings(t.Context(), admin.Resource{Group: name}, map[string]string{"share.auto.offset.reset": "earliest",
 		"errors.deadletterqueue.topic.name": "dlq." + name, "errors.deadletterqueue.copy.record.enable": fmt.Sprint(copies)}, nil, false)
 	q.must(err)
-	worker := client(t, addr, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.DefaultProduceTopic(name), kgo.ProducerBatchMaxBytes(16<<20),
+	worker := harness.Client(t, addr, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.DefaultProduceTopic(name),
+		kgo.ProducerBatchMaxBytes(16<<20),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	defer worker.Close()
 	for i, job := range jobs { // one at a time, so that the letters are in this order
 		q.must(worker.ProduceSync(t.Context(), job).FirstErr())
-		got := worker.PollFetches(within(t, testTimeout))
+		got := worker.PollFetches(harness.Context(t))
 		q.must(got.Err())
 		worker.MarkAcks(kgo.AckReject, got.Records()...)
 		q.must(worker.FlushAcks(t.Context()))
@@ -88,7 +90,7 @@ func (q failedQueue) records(topic string) (all []*kgo.Record) {
 // TestShareRedrive checks that every kind of job returns unchanged, with and without a copy in its letter.
 func TestShareRedrive(t *testing.T) {
 	t.Parallel()
-	b := start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
+	b := harness.Start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	largest := make([]byte, 1048400) // just below max.message.bytes
 	rand.Read(largest)
 	content := func(r *kgo.Record) string {
@@ -105,7 +107,7 @@ func TestShareRedrive(t *testing.T) {
 			{Value: bytes.Repeat([]byte(`{"id": 1, "name": "row"}`), 100_000)},
 			{Value: largest},
 		}
-		q := newFailedQueue(t, b.addr, fmt.Sprint("copies-", copies), copies, jobs...)
+		q := newFailedQueue(t, b.Endpoint, fmt.Sprint("copies-", copies), copies, jobs...)
 		if letters := q.records("dlq." + q.name); copies && (!bytes.Equal(letters[5].Value, jobs[5].Value) || !bytes.Equal(letters[6].Value, largest)) {
 			t.Error("a large job has no exact dead letter")
 		}
@@ -126,7 +128,7 @@ func TestShareRedrive(t *testing.T) {
 			}
 		}
 	}
-	producer := b.client(kgo.ProducerBatchMaxBytes(16<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	producer := b.Client(kgo.ProducerBatchMaxBytes(16<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.copies-true", Value: make([]byte, 1<<20+100)}).FirstErr(); err == nil ||
 		!strings.Contains(err.Error(), kerr.MessageTooLarge.Message) {
 		t.Errorf("a producer may use the headroom of dead letters: %v", err)
@@ -136,20 +138,20 @@ func TestShareRedrive(t *testing.T) {
 // A letter that cannot be redriven stays pending, and holds back no other.
 func TestShareRedriveFailures(t *testing.T) {
 	t.Parallel()
-	b := start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
+	b := harness.Start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	large := make([]byte, 5000)
 	rand.Read(large)
-	q := newFailedQueue(t, b.addr, "jobs", false, &kgo.Record{Value: []byte("deleted")}, &kgo.Record{Value: large}, &kgo.Record{Value: []byte("fine")})
+	q := newFailedQueue(t, b.Endpoint, "jobs", false, &kgo.Record{Value: []byte("deleted")}, &kgo.Record{Value: large}, &kgo.Record{Value: []byte("fine")})
 	limit := func(bytes string) {
 		_, err := q.root.AlterSettings(t.Context(), admin.Resource{Topic: "jobs"}, map[string]string{"max.message.bytes": bytes}, nil, false)
 		q.must(err)
 	}
 	limit("1000")
-	_, err := b.admin().DeleteRecords(t.Context(), offsetsOfJobs(1))
+	_, err := b.Admin().DeleteRecords(t.Context(), offsetsOfJobs(1))
 	q.must(err)
 	duplicate, forged := q.records("dlq.jobs")[2], q.records("dlq.jobs")[2]
 	forged.Headers[0].Value = []byte("payments")
-	q.must(b.client().ProduceSync(t.Context(), duplicate, forged, &kgo.Record{Topic: "dlq.jobs", Value: []byte("no letter")}).FirstErr())
+	q.must(b.Client().ProduceSync(t.Context(), duplicate, forged, &kgo.Record{Topic: "dlq.jobs", Value: []byte("no letter")}).FirstErr())
 	q.redrive(admin.RedriveOptions{}, "0:0 failed:, 0:1 failed:, 0:2 redriven, 0:3 duplicate, 0:4 failed:")
 	limit("10000")
 	q.redrive(admin.RedriveOptions{Max: 1}, "0:0 failed:, 0:1 redriven")
@@ -160,19 +162,19 @@ func TestShareRedriveFailures(t *testing.T) {
 	t.Log("the receipts do not cover the letters of a recreated topic")
 	_, err = q.root.DeleteTopics(t.Context(), false, "jobs", "dlq.jobs")
 	q.must(err)
-	q = newFailedQueue(t, b.addr, "jobs", true, &kgo.Record{Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
+	q = newFailedQueue(t, b.Endpoint, "jobs", true, &kgo.Record{Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
 	q.redrive(admin.RedriveOptions{}, "0:0 redriven, 0:1 redriven")
 }
 
 // Redrives at the same time produce each job once, and warn of what would change the order of its key.
 func TestShareRedriveConcurrently(t *testing.T) {
 	t.Parallel()
-	b := start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
+	b := harness.Start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	var jobs []*kgo.Record
 	for i := range 8 { // all in one partition, as before the second was added
 		jobs = append(jobs, &kgo.Record{Key: fmt.Append(nil, i)})
 	}
-	q := newFailedQueue(t, b.addr, "jobs", true, jobs...)
+	q := newFailedQueue(t, b.Endpoint, "jobs", true, jobs...)
 	var running sync.WaitGroup
 	for range 4 {
 		running.Go(func() {
@@ -186,7 +188,7 @@ func TestShareRedriveConcurrently(t *testing.T) {
 	}
 
 	t.Log("a redrive that was killed long ago holds up no other")
-	q.must(b.client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Timestamp: time.Now().Add(-time.Hour),
+	q.must(b.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Timestamp: time.Now().Add(-time.Hour),
 		Value: []byte(`{"claim": "killed", "seconds": 60}`)}).FirstErr())
 	q.redrive(admin.RedriveOptions{Again: true, Max: 1}, "0:0 redriven")
 
@@ -200,7 +202,7 @@ func TestShareRedriveConcurrently(t *testing.T) {
 	}
 
 	t.Log("a redrive that times out behind another says so, as the console's does after 20 s")
-	q.must(b.client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Value: []byte(`{"claim": "held", "seconds": 60}`)}).FirstErr())
+	q.must(b.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Value: []byte(`{"claim": "held", "seconds": 60}`)}).FirstErr())
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	_, err = q.root.Redrive(timedOut{ctx}, admin.RedriveOptions{Group: q.name, Again: true, Warn: func(text string) {
@@ -231,27 +233,27 @@ func offsetsOfJobs(at int64) (all kadm.Offsets) {
 // The console and group describe show a queue without workers, and the console redrives what it has previewed.
 func TestConsoleQueue(t *testing.T) {
 	t.Parallel()
-	b := start(t, testenv.MemDir(t), anyWeb, anyHTTP, "offsets.topic.num.partitions=1")
-	q := newFailedQueue(t, b.addr, "jobs", true, &kgo.Record{Key: []byte("<b>"), Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
-	v, form := b.visitor(), formURL("redrive", "group", "jobs")
-	v.shows("/console/group?name=jobs", "Redrive dead letters")
-	page := v.post(form, "letters", "0:0").want(http.StatusOK, `jobs-0, offset 0, key "<b>"`, "group redrive jobs --letters 0:0")
-	plan := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(page.html)
-	v.post(form, "plan", html.UnescapeString(plan[1])).want(http.StatusSeeOther)
+	b := harness.Start(t, testenv.MemDir(t), harness.AnyWeb, harness.AnyHTTP, "offsets.topic.num.partitions=1")
+	q := newFailedQueue(t, b.Endpoint, "jobs", true, &kgo.Record{Key: []byte("<b>"), Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
+	v, form := b.Visitor(), harness.FormURL("redrive", "group", "jobs")
+	v.Shows("/console/group?name=jobs", "Redrive dead letters")
+	page := v.Post(form, "letters", "0:0").Want(http.StatusOK, `jobs-0, offset 0, key "<b>"`, "group redrive jobs --letters 0:0")
+	plan := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(page.HTML)
+	v.Post(form, "plan", html.UnescapeString(plan[1])).Want(http.StatusSeeOther)
 	q.redrive(admin.RedriveOptions{DryRun: true}, "0:1 pending")
 
 	old := time.Now().Add(-6 * 24 * time.Hour)
-	q.must(b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "jobs", Timestamp: old}).FirstErr())
-	_, err := b.admin().DeleteRecords(t.Context(), offsetsOfJobs(3))
+	q.must(b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "jobs", Timestamp: old}).FirstErr())
+	_, err := b.Admin().DeleteRecords(t.Context(), offsetsOfJobs(3))
 	q.must(err)
-	v.shows("/console/group?name=jobs", "has lost 1 record", "jobs-0 has used 85 % of the topic's retention", "Lag 1 ")
+	v.Shows("/console/group?name=jobs", "has lost 1 record", "jobs-0 has used 85 % of the topic's retention", "Lag 1 ")
 	lags, err := q.root.Lags(t.Context(), "jobs")
 	q.must(err)
 	if got := q.root.ShareLags(t.Context(), lags)[0]; got.Lag != 1 || got.Lost != 1 || got.OldestSeconds/3600 != 6*24 {
 		t.Errorf("group describe shows %+v", got)
 	}
 	const labels = `{group="jobs",partition="0",topic="jobs"} `
-	_, metrics := get(t, b.HTTPAddr(), "/metrics")
+	_, metrics := harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
 	for _, sample := range []string{"lost_records_total 1\n", "group_lost_records_total" + labels + "1\n", "group_lag" + labels + "1\n",
 		"group_oldest_unfinished_age_seconds" + labels + "518", "group_retention_used_ratio" + labels + "0.857"} {
 		if !strings.Contains(metrics, "\nstreambus_share_"+sample) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,14 +17,14 @@ import (
 func TestShrinkToOne(t *testing.T) {
 	t.Parallel()
 	members := launch.NewCluster(freeport.Find(t, 4))
-	first := start(t, memDir(t), members[0].Settings()...)
-	second := start(t, memDir(t), members[1].Settings(members[0].Peer)...)
-	c := connect(t, second.addr)
-	ctx := within(t, testTimeout)
+	first := harness.Start(t, harness.MemDir(t), members[0].Settings()...)
+	second := harness.Start(t, harness.MemDir(t), members[1].Settings(members[0].Peer)...)
+	c := harness.Connect(t, second.Endpoint)
+	ctx := harness.Context(t)
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "before"); err != nil {
 		t.Fatal(err)
 	}
-	group := kadm.NewClient(client(t, second.addr))
+	group := kadm.NewClient(harness.Client(t, second.Endpoint))
 	testenv.Eventually(t, "a group has an offset", func() bool {
 		return group.CommitAllOffsets(ctx, "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "before"})) == nil
 	})
@@ -33,7 +34,7 @@ func TestShrinkToOne(t *testing.T) {
 	if err := c.CanStop(ctx, 1, admin.StopOptions{Leaving: true}); err != nil {
 		t.Fatal(err)
 	}
-	first.stop()
+	first.Stop()
 	testenv.Eventually(t, "the broker is unregistered", func() bool {
 		_, err := c.Unregister(ctx, 1)
 		return err == nil

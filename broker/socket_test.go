@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,18 +36,18 @@ func TestSocket(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]string{"short": t.TempDir(), "long": filepath.Join(t.TempDir(), strings.Repeat("long", 40))} {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, dir, "listeners=SASL_PLAINTEXT://127.0.0.1:0")
+			b := harness.Start(t, dir, "listeners=SASL_PLAINTEXT://127.0.0.1:0")
 			socket := filepath.Join(dir, broker.SocketName)
 			if s, err := os.Stat(socket); err != nil || s.Mode() != os.ModeSocket|0o600 {
 				t.Fatalf("%v, %v", s.Mode(), err)
 			}
 			through := bySocket(dir)
-			ctx := within(t, testTimeout)
-			adm := kadm.NewClient(b.client(through))
+			ctx := harness.Context(t)
+			adm := kadm.NewClient(b.Client(through))
 			if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 				t.Error(err)
 			}
-			if err := b.client(through).ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
+			if err := b.Client(through).ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 				t.Error(err)
 			}
 			done, err := adm.AlterUserSCRAMs(ctx, nil,
@@ -54,15 +55,15 @@ func TestSocket(t *testing.T) {
 			if err = errors.Join(err, done.Error()); err != nil {
 				t.Error(err)
 			}
-			alice := b.client(kgo.SASL(mechanisms("", "alice", "wonder")[0]), kgo.RequestRetries(0))
+			alice := b.Client(kgo.SASL(harness.Mechanisms("", "alice", "wonder")[0]), kgo.RequestRetries(0))
 			if _, err := kadm.NewClient(alice).CreateTopic(ctx, 1, 1, nil, "u"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 				t.Errorf("alice, who has no ACL, creates a topic: %v", err)
 			}
-			if !strings.Contains(b.logs.String(), `audit.principal=Unix:`) || !strings.Contains(b.logs.String(),
+			if !strings.Contains(b.Logs.String(), `audit.principal=Unix:`) || !strings.Contains(b.Logs.String(),
 				"audit.principal=User:alice") {
-				t.Errorf("the log does not identify the socket's client:\n%s", b.logs)
+				t.Errorf("the log does not identify the socket's client:\n%s", b.Logs)
 			}
-			b.stop()
+			b.Stop()
 			if _, err := os.Lstat(socket); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the socket is still there: %v", err)
 			}
@@ -81,19 +82,19 @@ func TestKilledBrokersSocket(t *testing.T) {
 	}
 	ln.(*net.UnixListener).SetUnlinkOnClose(false)
 	ln.Close()
-	b := start(t, dir)
+	b := harness.Start(t, dir)
 	c, err := net.Dial("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
-	b.stop()
+	b.Stop()
 
 	if err := os.WriteFile(socket, []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b = start(t, dir)
-	if text, err := os.ReadFile(socket); string(text) != "mine" || !strings.Contains(b.logs.String(), "cannot create the Unix socket") {
-		t.Errorf("%q, %v; log:\n%s", text, err, b.logs)
+	b = harness.Start(t, dir)
+	if text, err := os.ReadFile(socket); string(text) != "mine" || !strings.Contains(b.Logs.String(), "cannot create the Unix socket") {
+		t.Errorf("%q, %v; log:\n%s", text, err, b.Logs)
 	}
 }

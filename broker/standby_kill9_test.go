@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -47,7 +48,7 @@ func (l *standbyLoad) start(s *site, seed uint64) (stop func()) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		running.Go(func() {
 			for ctx.Err() == nil { // a new client after each error
-				c := quickClient(ctx, s.t, s.addrs, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+				c := harness.QuickClient(ctx, s.t, s.addrs, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 				closed := context.AfterFunc(ctx, c.Close)
 				for step(c, random) == nil && ctx.Err() == nil {
 					time.Sleep(10 * time.Millisecond)
@@ -176,7 +177,7 @@ func (l *standbyLoad) check(t *testing.T, primary, standby *site, dir string) {
 		if topic != "jobs" {
 			continue
 		}
-		ctx, worker := within(t, testTimeout), primary.client(workerOptions...)
+		ctx, worker := harness.Context(t), primary.client(workerOptions...)
 		for n := range present {
 			for ; !l.worked[n]; l.work(ctx, worker) {
 				if ctx.Err() != nil {
@@ -196,26 +197,26 @@ func TestStandbySwitches(t *testing.T) {
 	seed := testenv.Seed(*standbySeed)
 	t.Log("seed", seed)
 	random, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
-	clusters := map[*site]*processCluster{}
-	startAll := func(c *processCluster) {
-		for i := range c.procs {
-			c.start(i)
+	clusters := map[*site]*harness.ProcessCluster{}
+	startAll := func(c *harness.ProcessCluster) {
+		for i := range c.Procs {
+			c.Start(i)
 		}
-		for _, p := range c.procs {
-			p.waitReady()
+		for _, p := range c.Procs {
+			p.WaitReady()
 		}
 	}
 	spawnSite := func() *site {
-		c := newProcessCluster(t, "default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.num.partitions=3",
+		c := harness.NewProcessCluster(t, "default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.num.partitions=3",
 			"transaction.state.log.num.partitions=3", "log.retention.check.interval.ms=200",
 			"group.share.min.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
 			"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500")
-		c.dirs = []string{testenv.MemDir(t), testenv.MemDir(t), testenv.MemDir(t)}
+		c.Dirs = []string{testenv.MemDir(t), testenv.MemDir(t), testenv.MemDir(t)}
 		if seed&2 != 0 { // half of the seeds
-			c.sets = append(c.sets, "remote.storage.url="+testenv.MemDir(t), "remote.upload.interval.ms=1000", "log.local.retention.ms=1")
+			c.Settings = append(c.Settings, "remote.storage.url="+testenv.MemDir(t), "remote.upload.interval.ms=1000", "log.local.retention.ms=1")
 		}
 		startAll(c)
-		s := newSite(t, c.seeds()...)
+		s := newSite(t, c.Seeds()...)
 		clusters[s] = c
 		return s
 	}
@@ -224,7 +225,7 @@ func TestStandbySwitches(t *testing.T) {
 	primary.must(err)
 	primary.create(nil, "jobs")
 	primary.create(map[string]string{"cleanup.policy": "compact", "segment.ms": "500", "min.cleanable.dirty.ratio": "0.01"}, "table")
-	configureShareGroup(t, primary.client(), "workers", "share.auto.offset.reset=earliest")
+	harness.ConfigureShareGroup(t, primary.client(), "workers", "share.auto.offset.reset=earliest")
 
 	load := &standbyLoad{acked: map[string][]int{}, aborted: map[int]bool{}, worked: map[int]bool{}}
 	stopLoad := load.start(primary, random.Uint64())
@@ -248,7 +249,7 @@ func TestStandbySwitches(t *testing.T) {
 			primary.committed("ledger") // waits until the abandoned transaction has timed out
 			standby.takeOver(primary)
 		} else {
-			for _, p := range clusters[primary].procs {
+			for _, p := range clusters[primary].Procs {
 				p.Kill()
 			}
 			stopLoad()
@@ -277,6 +278,6 @@ func TestStandbySwitches(t *testing.T) {
 	primary.committed("ledger")
 	once := standbyOptions
 	once.Until = true
-	standby.must(standby.Mirror(within(t, testTimeout), primary.Client, once))
+	standby.must(standby.Mirror(harness.Context(t), primary.Client, once))
 	load.check(t, primary, standby, dir)
 }

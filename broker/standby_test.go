@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,7 +36,7 @@ type site struct {
 var standbyOptions = admin.MirrorOptions{ACLs: true, Quotas: true}
 
 func newSite(t *testing.T, addrs ...string) *site {
-	c, err := admin.Connect(admin.Options{Brokers: addrs, Timeout: testTimeout / 4})
+	c, err := admin.Connect(admin.Options{Brokers: addrs, Timeout: harness.Timeout / 4})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func newSite(t *testing.T, addrs ...string) *site {
 }
 
 func startSite(t *testing.T, set ...string) *site {
-	return newSite(t, start(t, memDir(t), set...).addr)
+	return newSite(t, harness.Start(t, harness.MemDir(t), set...).Endpoint)
 }
 
 func (s *site) must(err error) {
@@ -57,7 +58,7 @@ func (s *site) must(err error) {
 }
 
 func (s *site) client(opts ...kgo.Opt) *kgo.Client {
-	c := quickClient(s.ctx, s.t, s.addrs, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	c := harness.QuickClient(s.ctx, s.t, s.addrs, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	s.t.Cleanup(c.Close)
 	return c
 }
@@ -72,7 +73,7 @@ func (s *site) create(settings map[string]string, topics ...string) {
 func (s *site) send(c *kgo.Client, topic string, values ...string) {
 	s.t.Helper()
 	for _, v := range values {
-		s.must(c.ProduceSync(within(s.t, testTimeout), &kgo.Record{Topic: topic, Key: []byte(v), Value: []byte(v)}).FirstErr())
+		s.must(c.ProduceSync(harness.Context(s.t), &kgo.Record{Topic: topic, Key: []byte(v), Value: []byte(v)}).FirstErr())
 	}
 }
 
@@ -84,7 +85,7 @@ func (s *site) write(topic string, values ...string) {
 // begin leaves a transaction open, and returns the function that ends it.
 func (s *site) begin(id, topic string, values ...string) (end func(kgo.TransactionEndTry)) {
 	s.t.Helper()
-	c := s.client(kgo.TransactionalID(id), kgo.TransactionTimeout(forever))
+	c := s.client(kgo.TransactionalID(id), kgo.TransactionTimeout(harness.Forever))
 	s.must(c.BeginTransaction())
 	s.send(c, topic, values...)
 	return func(try kgo.TransactionEndTry) {
@@ -116,7 +117,7 @@ func (s *site) committed(topic string) (all []*kgo.Record) {
 	c := s.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(100*time.Millisecond))
 	defer c.Close()
-	for ctx := within(s.t, testTimeout); len(left) > 0; s.must(ctx.Err()) {
+	for ctx := harness.Context(s.t); len(left) > 0; s.must(ctx.Err()) {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
 				all = append(all, r)
@@ -181,7 +182,7 @@ func (s *site) follow(source *site) (status func() admin.MirrorStatus, stop func
 
 func (s *site) takeOver(source *site) {
 	s.t.Helper()
-	_, err := s.Cutover(within(s.t, testTimeout), source.Client, standbyOptions)
+	_, err := s.Cutover(harness.Context(s.t), source.Client, standbyOptions)
 	s.must(err)
 }
 
@@ -193,13 +194,13 @@ func (s *site) forceTakeOver(source *site) {
 	defer lost.Close()
 	o := standbyOptions
 	o.Force = true
-	_, err = s.Cutover(within(s.t, testTimeout), lost, o)
+	_, err = s.Cutover(harness.Context(s.t), lost, o)
 	s.must(err)
 }
 
 // reverse returns a line for each topic: its name, the action, and the unmirrored, aborted and history records.
 func (s *site) reverse(source *site, o admin.ReverseOptions) (string, error) {
-	rows, err := s.ReverseMirror(within(s.t, testTimeout), source.Client, standbyOptions, o)
+	rows, err := s.ReverseMirror(harness.Context(s.t), source.Client, standbyOptions, o)
 	var lines []string
 	for _, r := range rows {
 		lines = append(lines, fmt.Sprintf("%s %s %d/%d/%d", r.Topic, r.Action, r.Unmirrored, r.Aborted, r.History))
@@ -275,7 +276,7 @@ func TestStandbyReverse(t *testing.T) {
 			abort(kgo.TryAbort)
 		}
 	}
-	_, err = a.ReverseMirror(within(t, testTimeout), b.Client, o, admin.ReverseOptions{})
+	_, err = a.ReverseMirror(harness.Context(t), b.Client, o, admin.ReverseOptions{})
 	wantError(t, err, "topic stray is kept, and is not ready to be mirrored: it has diverged")
 	o.Until, o.Topics = true, []string{"stray"}
 	wantError(t, a.Mirror(a.ctx, b.Client, o), "is being reversed")
@@ -315,20 +316,20 @@ func TestStandbyReverse(t *testing.T) {
 func TestStandbyReverseAfterTruncation(t *testing.T) {
 	t.Parallel()
 	data, earlier, dir := t.TempDir(), t.TempDir(), t.TempDir()
-	run := func(data string) (*inProcess, *site) {
-		broker := start(t, data)
-		return broker, newSite(t, broker.addr)
+	run := func(data string) (*harness.Broker, *site) {
+		broker := harness.Start(t, data)
+		return broker, newSite(t, broker.Endpoint)
 	}
 	broker, a := run(data)
 	a.create(nil, "t")
 	a.write("t", "one")
-	broker.stop()
+	broker.Stop()
 	a.must(os.CopyFS(earlier, os.DirFS(data)))
 	broker, a = run(data)
 	a.write("t", "two", "three")
 	b := startSite(t)
 	b.takeOver(a)
-	broker.stop()
+	broker.Stop()
 
 	_, a = run(earlier)
 	a.write("t", "other", "another")
@@ -406,9 +407,9 @@ func TestStandbyOfAMigratedCluster(t *testing.T) {
 // While the source is down, the status ages. When it returns, the offsets follow again (Strimzi 5533).
 func TestStandbyOutlastsItsSource(t *testing.T) {
 	t.Parallel()
-	data, listener := memDir(t), fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", freeport.Find(t, 1)[0])
-	source := start(t, data, listener)
-	a, b := newSite(t, source.addr), startSite(t)
+	data, listener := harness.MemDir(t), fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", freeport.Find(t, 1)[0])
+	source := harness.Start(t, data, listener)
+	a, b := newSite(t, source.Endpoint), startSite(t)
 	a.create(nil, "t")
 	a.write("t", "one", "two")
 	a.commit("g", "t", 1)
@@ -420,13 +421,13 @@ func TestStandbyOutlastsItsSource(t *testing.T) {
 		return len(s.Topics) == 1 && s.Topics[0].Error == "" && s.Topics[0].CaughtUp.After(since) && s.OffsetsCaughtUp.After(since)
 	}
 	testenv.Eventually(t, "the standby is current, and lacks a user", func() bool { return current(time.Time{}) && status().MissingUsers == 1 })
-	source.stop()
+	source.Stop()
 	stopped := time.Now()
 	testenv.Eventually(t, "the topic fails", func() bool { return status().Topics[0].Error != "" })
 	if s := status(); s.Topics[0].CaughtUp.After(stopped) || s.OffsetsCaughtUp.After(stopped) {
 		t.Errorf("without a source the status is %+v", s)
 	}
-	start(t, data, listener)
+	harness.Start(t, data, listener)
 	a.commit("g", "t", 2)
 	testenv.Eventually(t, "the offset follows", func() bool { return b.offset("g", "t") == 2 && current(stopped) })
 }
@@ -435,28 +436,28 @@ func TestStandbyOutlastsItsSource(t *testing.T) {
 // failover, the former primary's schema registry follows the standby's, and its lost schema is named and saved.
 func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 	t.Parallel()
-	data, dir := memDir(t), t.TempDir()
-	primary, standby := start(t, data, withRegistry), start(t, memDir(t), withRegistry)
-	a, b := newSite(t, primary.addr), newSite(t, standby.addr)
+	data, dir := harness.MemDir(t), t.TempDir()
+	primary, standby := harness.Start(t, data, harness.AnyWeb), harness.Start(t, harness.MemDir(t), harness.AnyWeb)
+	a, b := newSite(t, primary.Endpoint), newSite(t, standby.Endpoint)
 	a.create(nil, "empty", "t")
 	a.write("t", "one")
 	a.commit("g", "t", 3) // to the standby, it is ahead of the records
 	a.commit("g", "empty", 3)
-	primary.registry().want("POST /subjects/a/versions", avroBody("A"), 0, `"id":1,`)
+	primary.Registry().Want("POST /subjects/a/versions", harness.AvroBody("A"), 0, `"id":1,`)
 	status, stop := b.follow(a)
 	testenv.Eventually(t, "the standby is current", func() bool {
 		return b.offset("g", "t") == 1 && b.offset("g", "empty") == 0 && len(status().Topics) == 3 &&
 			!slices.ContainsFunc(status().Topics, func(r admin.MirrorRow) bool { return r.CaughtUp.IsZero() })
 	})
 	stop()
-	primary.registry().want("POST /subjects/lost/versions", avroBody("Lost"), 0, `"id":2,`)
-	primary.stop()
+	primary.Registry().Want("POST /subjects/lost/versions", harness.AvroBody("Lost"), 0, `"id":2,`)
+	primary.Stop()
 	b.forceTakeOver(a)
-	standby.registry().want("POST /subjects/b/versions", avroBody("B"), 0, `"id":1000002,`)
+	standby.Registry().Want("POST /subjects/b/versions", harness.AvroBody("B"), 0, `"id":1000002,`)
 
-	primary = start(t, data, withRegistry)
-	a = newSite(t, primary.addr)
-	primary.registry().want("GET /schemas/ids/2", "", 0, "Lost")
+	primary = harness.Start(t, data, harness.AnyWeb)
+	a = newSite(t, primary.Endpoint)
+	primary.Registry().Want("GET /schemas/ids/2", "", 0, "Lost")
 	o, notes := standbyOptions, ""
 	o.Show = func(_ []admin.MirrorRow, more []string) { notes += strings.Join(more, "\n") }
 	if _, err := a.ReverseMirror(a.ctx, b.Client, o, admin.ReverseOptions{Save: dir}); err != nil || !strings.Contains(notes, "the IDs [2]") {
@@ -467,7 +468,7 @@ func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 	}
 	a.follow(b)
 	testenv.Eventually(t, "the registry follows", func() bool {
-		_, subjects, _ := primary.registry().try("GET /subjects", "")
+		_, subjects, _ := primary.Registry().Try("GET /subjects", "")
 		return strings.Contains(subjects, `["a","b"]`)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
@@ -15,56 +16,56 @@ import (
 func TestElectionFacts(t *testing.T) {
 	t.Parallel()
 	for name, x := range map[string]struct {
-		happens func(c *orders) // to broker 1, which is stopped before and afterwards
+		happens func(c *harness.OrdersCluster) // to broker 1, which is stopped before and afterwards
 		differs func(*control.Log)
 	}{
-		"intact": {func(*orders) {}, func(*control.Log) {}},
-		"corrupt": {func(c *orders) {
-			segment := logFiles(c.t, c.dirs[0], "orders-0", ".log")[0]
-			content, err := disk.ReadFile(diskOf(c.dirs[0]), segment, 1<<20)
+		"intact": {func(*harness.OrdersCluster) {}, func(*control.Log) {}},
+		"corrupt": {func(c *harness.OrdersCluster) {
+			segment := harness.LogFiles(c.T, c.Dirs[0], "orders-0", ".log")[0]
+			content, err := disk.ReadFile(harness.DiskOf(c.Dirs[0]), segment, 1<<20)
 			if err != nil {
-				c.t.Fatal(err)
+				c.T.Fatal(err)
 			}
-			flip(c.t, diskOf(c.dirs[0]), segment, len(content)/2)
+			harness.FlipBit(c.T, harness.DiskOf(c.Dirs[0]), segment, len(content)/2)
 		}, func(l *control.Log) { l.Partial = true }},
 		"in its initial sync": {beginInitialSync, func(l *control.Log) { l.Partial = true }},
-		"missing": {func(c *orders) { removeLog(c.t, c.dirs[0], "orders-0") },
+		"missing": {func(c *harness.OrdersCluster) { harness.RemoveLog(c.T, c.Dirs[0], "orders-0") },
 			func(l *control.Log) { *l = control.Log{Offline: true} }},
-		"rolled back": {func(c *orders) {
-			old := c.snapshot(0) // of a clean shutdown, so only the quorum can tell that it is old
-			c.start(0)
-			createReplicated(c.t, c.brokers[0].admin(), 1, "later")
-			c.brokers[0].stop()
-			memDisks.Store(c.dirs[0], old)
+		"rolled back": {func(c *harness.OrdersCluster) {
+			old := c.Snapshot(0) // of a clean shutdown, so only the quorum can tell that it is old
+			c.Start(0)
+			harness.CreateReplicated(c.T, c.Brokers[0].Admin(), 1, "later")
+			c.Brokers[0].Stop()
+			harness.MemDisks.Store(c.Dirs[0], old)
 		}, func(l *control.Log) { l.Suspect = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startOrders(t, []int32{1}, "min.insync.replicas=1")
-			c.add(memDir(t))
-			adm := c.brokers[1].admin()
-			reassign(t, adm, "orders", 1, 4)
-			epoch := c.await(2).LeaderEpoch
-			c.write()
+			c := harness.StartOrders(t, []int32{1}, "min.insync.replicas=1")
+			c.Add(harness.MemDir(t))
+			adm := c.Brokers[1].Admin()
+			harness.Reassign(t, adm, "orders", 1, 4)
+			epoch := c.AwaitISR(2).LeaderEpoch
+			c.Write()
 			var start kadm.Offsets
 			start.AddOffset("orders", 0, 1, -1)
-			if deleted, err := adm.DeleteRecords(within(t, testTimeout), start); err != nil || deleted.Error() != nil {
+			if deleted, err := adm.DeleteRecords(harness.Context(t), start); err != nil || deleted.Error() != nil {
 				t.Fatal(deleted, err)
 			}
-			want := c.brokers[0].ElectionReport("orders")
+			want := c.Brokers[0].ElectionReport("orders")
 			if int32(want.LastEpoch) != epoch || want != (control.Log{LastEpoch: want.LastEpoch, Start: 1, End: 3, Committed: 3}) {
 				t.Fatalf("in leader epoch %d, the leader reports %+v", epoch, want)
 			}
-			c.brokers[0].stop()
-			c.write()
-			c.brokers[3].stop()
+			c.Brokers[0].Stop()
+			c.Write()
+			c.Brokers[3].Stop()
 
 			x.happens(c)
-			c.start(0)
+			c.Start(0)
 			x.differs(&want)
 			var got control.Log
 			testenv.Eventually(t, "broker 1 reports", func() bool {
-				got = c.brokers[0].ElectionReport("orders")
+				got = c.Brokers[0].ElectionReport("orders")
 				return got != control.Log{}
 			})
 			if got != want {
@@ -75,17 +76,17 @@ func TestElectionFacts(t *testing.T) {
 }
 
 // beginInitialSync leaves broker 1's log as a stop during its initial sync does.
-func beginInitialSync(c *orders) {
-	fs := diskOf(c.dirs[0])
-	e, err := engine.Open(c.t.Context(), engine.Options{FS: fs, Dir: c.dirs[0], CommitFileBytes: engine.CommitFileBytes(fs, c.dirs[0])})
+func beginInitialSync(c *harness.OrdersCluster) {
+	fs := harness.DiskOf(c.Dirs[0])
+	e, err := engine.Open(c.T.Context(), engine.Options{FS: fs, Dir: c.Dirs[0], CommitFileBytes: engine.CommitFileBytes(fs, c.Dirs[0])})
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	l, err := e.OpenLog("orders-0", engine.LogOptions{Replicated: true})
 	if err == nil {
 		err = engine.ReplicaOf(l).BeginInitialSync(0)
 	}
 	if closed := e.Close(); err != nil || closed != nil {
-		c.t.Fatal(err, closed)
+		c.T.Fatal(err, closed)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 )
 
 // A Type=notify unit is notified when the broker is ready, after recovery, and when shutdown begins.
@@ -18,7 +20,7 @@ func TestSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(harness.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	receive := func() string {
@@ -31,16 +33,16 @@ func TestSystemd(t *testing.T) {
 		return string(b[:n])
 	}
 	t.Setenv("NOTIFY_SOCKET", socket)
-	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	p := harness.SpawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	if s := receive(); s != "READY=1" {
 		t.Errorf("first %q", s)
 	}
-	p.waitReady()
+	p.WaitReady()
 	p.Signal(syscall.SIGTERM)
 	if s := receive(); s != "STOPPING=1" {
 		t.Errorf("then %q", s)
 	}
-	if code := p.wait(); code != 0 {
+	if code := p.WaitExit(); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, p.Log)
 	}
 }

@@ -10,12 +10,13 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 )
 
 // TestFilesWithByteOrderMarks saves every file of a broker and a client with a byte-order mark and CR line endings.
 func TestFilesWithByteOrderMarks(t *testing.T) {
 	t.Parallel()
-	dir, _ := newCerts(t)
+	dir, _ := harness.NewCerts(t)
 	if _, err := certs.Client(dir, "alice", time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -34,13 +35,13 @@ func TestFilesWithByteOrderMarks(t *testing.T) {
 		return save(name, string(text))
 	}
 	ca := resave(certs.CAFile)
-	b := start(t, memDir(t), "listeners=SASL_SSL://127.0.0.1:0", "listener.name.sasl_ssl.ssl.client.auth=required",
+	b := harness.Start(t, harness.MemDir(t), "listeners=SASL_SSL://127.0.0.1:0", "listener.name.sasl_ssl.ssl.client.auth=required",
 		"tls.cert.file="+resave(certs.ServerFile), "tls.key.file="+resave(certs.ServerKeyFile), "tls.ca.file="+ca,
 		"bootstrap.user.file="+save("users", "alice:secret\nbob:other\n"),
 		"http.listeners=http://127.0.0.1:0", "http.token.file="+save("token", "abc\n"))
 
 	c, err := admin.Connect(admin.Options{
-		Brokers: []string{b.addr}, Timeout: testTimeout, CAFile: ca, CertFile: resave("alice.pem"), KeyFile: resave("alice.key"),
+		Brokers: []string{b.Endpoint}, Timeout: harness.Timeout, CAFile: ca, CertFile: resave("alice.pem"), KeyFile: resave("alice.key"),
 		User: "alice", PasswordFile: save("password", "secret\n"),
 	})
 	if err != nil {

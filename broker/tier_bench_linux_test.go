@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/brokertest"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/server/override"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -64,7 +65,8 @@ type benchClient struct {
 }
 
 func newBenchClient(b *testing.B, addrs ...string) benchClient {
-	cl := quickClient(b.Context(), b, addrs, manualPartitions, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(256))
+	cl := harness.QuickClient(b.Context(), b, addrs, harness.ManualPartitions, kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MaxBufferedRecords(256))
 	b.Cleanup(cl.Close)
 	return benchClient{cl, b, addrs, kadm.NewClient(cl)}
 }
@@ -113,7 +115,7 @@ func (c benchClient) await(topic string, partitions int, timestamp, want int64) 
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
 			kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: -1, Timestamp: timestamp})
 	}
-	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(harness.Timeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		resp, err := req.RequestWith(c.b.Context(), c)
 		if c.must(err); !slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.ListOffsetsResponseTopicPartition) bool {
 			return p.Offset != want
@@ -126,9 +128,9 @@ func (c benchClient) await(topic string, partitions int, timestamp, want int64) 
 
 // backlog creates a topic with records that are not uploaded, and returns how many each partition has.
 func (c benchClient) backlog(partitions int) (each int64) {
-	createWith(c.b, c.adm, "t", int32(partitions), "remote.log.copy.disable=true")
-	createWith(c.b, c.adm, "probe", 1)
-	c.await("probe", 1, earliestUpload, c.fill("probe", 1, 1)) // uploads have begun
+	harness.CreateTopic(c.b, c.adm, "t", int32(partitions), "remote.log.copy.disable=true")
+	harness.CreateTopic(c.b, c.adm, "probe", 1)
+	c.await("probe", 1, harness.EarliestUpload, c.fill("probe", 1, 1)) // uploads have begun
 	return c.fill("t", partitions, *tierMiB)
 }
 
@@ -154,8 +156,8 @@ func BenchmarkTier_Upload(b *testing.B) {
 		c := benchBroker(b, store)
 		end := c.backlog(1)
 		took := timed(func() {
-			c.must(alterWith(b, c.adm, "t", "remote.log.copy.disable=false"))
-			c.await("t", 1, earliestUpload, end)
+			c.must(harness.AlterTopic(b, c.adm, "t", "remote.log.copy.disable=false"))
+			c.await("t", 1, harness.EarliestUpload, end)
 		})
 		object := slices.Repeat([]byte{1}, format.MaxObjectBytes)
 		reportRates(b, took, timed(func() {
@@ -178,9 +180,9 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 	store := buckettest.Wrap(bucket.Dir(b.TempDir()))
 	sides, latencies := []benchClient{benchBroker(b, store), benchBroker(b, nil)}, make([][]time.Duration, 2)
 	for _, c := range sides {
-		createWith(b, c.adm, "t", partitions)
+		harness.CreateTopic(b, c.adm, "t", partitions)
 	}
-	sides[0].await("t", partitions, earliestUpload, sides[0].fill("t", partitions, 8)) // uploads have begun
+	sides[0].await("t", partitions, harness.EarliestUpload, sides[0].fill("t", partitions, 8)) // uploads have begun
 	sides[1].fill("t", partitions, 8)
 	defer store.Inject(buckettest.Fault{Ops: buckettest.Put, Hang: true})()
 	value := make([]byte, 1<<10)
@@ -201,7 +203,7 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 // history. It reports the median times until the new replica is in sync. Followers never call the store.
 func BenchmarkTier_ReplaceReplica(b *testing.B) {
 	cluster := brokertest.Start(b, brokertest.Brokers(3), brokertest.OnDisk(),
-		brokertest.Set(append([]string{"remote.storage.url=" + b.TempDir(), "min.insync.replicas=1"}, eagerTiering...)...))
+		brokertest.Set(append([]string{"remote.storage.url=" + b.TempDir(), "min.insync.replicas=1"}, harness.EagerTiering...)...))
 	c, names := newBenchClient(b, cluster.Addrs()...), []string{"short", "long"}
 	assign := func(topic string, brokers ...int32) {
 		var to kadm.AlterPartitionAssignmentsReq
@@ -215,10 +217,10 @@ func BenchmarkTier_ReplaceReplica(b *testing.B) {
 		}
 	}
 	for n, topic := range names {
-		createWith(b, c.adm, topic, 1)
+		harness.CreateTopic(b, c.adm, topic, 1)
 		assign(topic, 1)
-		c.await(topic, 1, earliestLocal, c.fill(topic, 1, max(*tierMiB/100, 1)*[]int{1, 100}[n]))
-		c.must(alterWith(b, c.adm, topic, "local.retention.ms=-1", "remote.log.copy.disable=true"))
+		c.await(topic, 1, harness.EarliestLocal, c.fill(topic, 1, max(*tierMiB/100, 1)*[]int{1, 100}[n]))
+		c.must(harness.AlterTopic(b, c.adm, topic, "local.retention.ms=-1", "remote.log.copy.disable=true"))
 		c.fill(topic, 1, *tierMiB/10)
 	}
 	took := make([][]time.Duration, 2)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -53,11 +54,11 @@ type replay struct {
 func newReplay(b *testing.B, store *buckettest.Faulty, partitions int) replay {
 	r := replay{benchClient: benchBroker(b, store), store: store, partitions: partitions, frame: make([]byte, 64<<20)}
 	r.end = r.backlog(partitions)
-	createWith(b, r.adm, "u", int32(partitions), "remote.log.copy.disable=true")
+	harness.CreateTopic(b, r.adm, "u", int32(partitions), "remote.log.copy.disable=true")
 	r.fill("u", partitions, *tierMiB)
 	for _, topic := range []string{"t", "u"} {
-		r.must(alterWith(b, r.adm, topic, "remote.log.copy.disable=false", "local.retention.ms=1"))
-		r.await(topic, partitions, earliestLocal, r.end)
+		r.must(harness.AlterTopic(b, r.adm, topic, "remote.log.copy.disable=false", "local.retention.ms=1"))
+		r.await(topic, partitions, harness.EarliestLocal, r.end)
 	}
 	objects, err := bucket.Objects(b.Context(), store, format.TopicsDir)
 	r.must(err)
@@ -98,7 +99,7 @@ func (r replay) measure(b *testing.B) {
 
 // consume reads the second topic with franz-go.
 func (r replay) consume() {
-	consumer := quickClient(r.b.Context(), r.b, r.addrs, kgo.ConsumeTopics("u"), kgo.DisableFetchCRCValidation())
+	consumer := harness.QuickClient(r.b.Context(), r.b, r.addrs, kgo.ConsumeTopics("u"), kgo.DisableFetchCRCValidation())
 	defer consumer.Close()
 	for left := int(r.end) * r.partitions; left > 0; {
 		fetches := consumer.PollFetches(r.b.Context())
@@ -113,7 +114,7 @@ func (r replay) fetch() {
 	r.must(err)
 	defer conn.Close()
 	const version = 12
-	req := fetchRequest("t", 0, 0)
+	req := harness.FetchRequest("t", 0, 0)
 	req.MinBytes, req.MaxBytes, req.MaxWaitMs = 1, 50<<20, 500
 	asked := slices.Repeat(req.Topics[0].Partitions, r.partitions)
 	for n := range asked {

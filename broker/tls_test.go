@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -22,49 +21,28 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// newCerts creates certificates as `streambus tls init` does, and a client configuration that trusts them.
-func newCerts(t *testing.T) (dir string, trusting *tls.Config) {
-	t.Helper()
-	dir = t.TempDir()
-	if _, err := certs.Init(dir, nil, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	ca, err := os.ReadFile(filepath.Join(dir, certs.CAFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	trusting = &tls.Config{RootCAs: x509.NewCertPool()}
-	trusting.RootCAs.AppendCertsFromPEM(ca)
-	return dir, trusting
-}
-
-// overTLS returns the settings of a broker with a TLS listener.
-func overTLS(dir string) []string {
-	return []string{"listeners=SSL://127.0.0.1:0", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
-		"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile)}
-}
-
 // Records make a round trip over TLS. A new certificate applies to new connections, and open ones stay up.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	b := start(t, memDir(t), overTLS(dir)...)
-	c := b.client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
+	dir, trusting := harness.NewCerts(t)
+	b := harness.Start(t, harness.MemDir(t), harness.OverTLS(dir)...)
+	c := b.Client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
 		kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	value := bytes.Repeat([]byte("0123456789abcdef"), 50_000)
 	for range 5 {
-		if err := c.ProduceSync(within(t, testTimeout), &kgo.Record{Value: value}).FirstErr(); err != nil {
-			t.Fatalf("%v\n%s", err, b.logs)
+		if err := c.ProduceSync(harness.Context(t), &kgo.Record{Value: value}).FirstErr(); err != nil {
+			t.Fatalf("%v\n%s", err, b.Logs)
 		}
 	}
 	for n := 0; n < 5; {
-		fetched := c.PollFetches(within(t, testTimeout))
+		fetched := c.PollFetches(harness.Context(t))
 		if err := fetched.Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -75,68 +53,55 @@ func TestTLS(t *testing.T) {
 		}
 	}
 
-	open, err := tls.Dial("tcp", b.addr, trusting)
+	open, err := tls.Dial("tcp", b.Endpoint, trusting)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer open.Close()
-	newer, trustingNewer := newCerts(t)
+	newer, trustingNewer := harness.NewCerts(t)
 	for _, f := range []string{certs.ServerFile, certs.ServerKeyFile} {
 		if err := os.Rename(filepath.Join(newer, f), filepath.Join(dir, f)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	b.Reload()
-	if !strings.Contains(b.logs.String(), "TLS certificate reloaded") {
-		t.Errorf("the reload is not logged:\n%s", b.logs)
+	if !strings.Contains(b.Logs.String(), "TLS certificate reloaded") {
+		t.Errorf("the reload is not logged:\n%s", b.Logs)
 	}
-	if _, err := tls.Dial("tcp", b.addr, trusting); err == nil {
+	if _, err := tls.Dial("tcp", b.Endpoint, trusting); err == nil {
 		t.Error("a new connection got the old certificate")
 	}
-	again, err := tls.Dial("tcp", b.addr, trustingNewer)
+	again, err := tls.Dial("tcp", b.Endpoint, trustingNewer)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer again.Close()
 	for _, conn := range []*tls.Conn{open, again} {
-		if err := apiVersions(conn); err != nil {
+		if err := harness.SendAPIVersions(conn); err != nil {
 			t.Errorf("after the change: %v", err)
 		}
 	}
 }
 
-// apiVersions sends the smallest possible request.
-func apiVersions(c net.Conn) error {
-	if _, err := c.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}); err != nil {
-		return err
-	}
-	size := make([]byte, 4)
-	if _, err := io.ReadFull(c, size); err != nil {
-		return err
-	}
-	_, err := io.ReadFull(c, make([]byte, binary.BigEndian.Uint32(size)))
-	return err
-}
-
 // The broker picks up a new certificate without a signal.
 func TestCertificateFilesAreReloaded(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	b := start(t, memDir(t), overTLS(dir)...)
-	newer, trustingNewer := newCerts(t)
+	dir, trusting := harness.NewCerts(t)
+	b := harness.Start(t, harness.MemDir(t), harness.OverTLS(dir)...)
+	newer, trustingNewer := harness.NewCerts(t)
 	for _, f := range []string{certs.ServerFile, certs.ServerKeyFile} {
 		if err := os.Rename(filepath.Join(newer, f), filepath.Join(dir, f)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	testenv.Eventually(t, "the new certificate is in use", func() bool {
-		c, err := tls.Dial("tcp", b.addr, trustingNewer)
+		c, err := tls.Dial("tcp", b.Endpoint, trustingNewer)
 		if err == nil {
 			c.Close()
 		}
 		return err == nil
 	})
-	if _, err := tls.Dial("tcp", b.addr, trusting); err == nil {
+	if _, err := tls.Dial("tcp", b.Endpoint, trusting); err == nil {
 		t.Error("the old certificate is still in use")
 	}
 }
@@ -144,18 +109,18 @@ func TestCertificateFilesAreReloaded(t *testing.T) {
 // A misconfigured client fails quickly, and the broker's log says how to fix it.
 func TestMisconfiguredTLSClients(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	_, untrusted := newCerts(t)
-	b := start(t, memDir(t), append(overTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
+	dir, trusting := harness.NewCerts(t)
+	_, untrusted := harness.NewCerts(t)
+	b := harness.Start(t, harness.MemDir(t), append(harness.OverTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
 	clear := b.Address("PLAINTEXT").String()
 
 	t.Run("plaintext on the TLS port", func(t *testing.T) {
-		c, err := net.Dial("tcp", b.addr)
+		c, err := net.Dial("tcp", b.Endpoint)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		_ = c.SetDeadline(time.Now().Add(testTimeout))
+		_ = c.SetDeadline(time.Now().Add(harness.Timeout))
 		if _, err := c.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}); err != nil {
 			t.Fatal(err)
 		}
@@ -163,33 +128,33 @@ func TestMisconfiguredTLSClients(t *testing.T) {
 		if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
 			t.Errorf("response %x, %v; want a close without any bytes", got, err)
 		}
-		b.wantLog("set security.protocol=SSL")
+		b.WantLog("set security.protocol=SSL")
 	})
 	t.Run("TLS on a plaintext port", func(t *testing.T) {
 		if _, err := tls.Dial("tcp", clear, trusting); err == nil {
 			t.Error("the handshake succeeded")
 		}
-		b.wantLog("set security.protocol=PLAINTEXT")
+		b.WantLog("set security.protocol=PLAINTEXT")
 	})
 	t.Run("unknown CA", func(t *testing.T) {
 		var unknown x509.UnknownAuthorityError
-		if _, err := tls.Dial("tcp", b.addr, untrusted); !errors.As(err, &unknown) {
+		if _, err := tls.Dial("tcp", b.Endpoint, untrusted); !errors.As(err, &unknown) {
 			t.Errorf("%v", err)
 		}
-		b.wantLog("give it the CA's certificate")
+		b.WantLog("give it the CA's certificate")
 	})
 	t.Run("wrong host name", func(t *testing.T) {
 		other := trusting.Clone()
 		other.ServerName = "kafka.example"
 		var name x509.HostnameError
-		if _, err := tls.Dial("tcp", b.addr, other); !errors.As(err, &name) {
+		if _, err := tls.Dial("tcp", b.Endpoint, other); !errors.As(err, &name) {
 			t.Errorf("%v", err)
 		}
-		b.wantLog("a host name that the certificate lists")
+		b.WantLog("a host name that the certificate lists")
 	})
 	t.Run("a browser", func(t *testing.T) {
-		web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
-		resp, err := web.Get("https://" + b.addr)
+		web := &http.Client{Timeout: harness.Timeout, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
+		resp, err := web.Get("https://" + b.Endpoint)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -201,23 +166,23 @@ func TestMisconfiguredTLSClients(t *testing.T) {
 	t.Run("an old version", func(t *testing.T) {
 		old := trusting.Clone()
 		old.MinVersion, old.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
-		if _, err := tls.Dial("tcp", b.addr, old); err == nil {
+		if _, err := tls.Dial("tcp", b.Endpoint, old); err == nil {
 			t.Error("TLS 1.1 is accepted")
 		}
-		b.wantLog("TLS handshake: tls: client offered only unsupported versions")
+		b.WantLog("TLS handshake: tls: client offered only unsupported versions")
 	})
 }
 
 // Remote clients can read metrics over TLS with the token. The metrics include the certificate's expiry.
 func TestMetricsOverTLS(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
+	dir, trusting := harness.NewCerts(t)
 	token := filepath.Join(dir, "token")
 	if err := os.WriteFile(token, []byte("let me in"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	set := append(overTLS(dir), "http.listeners=https://:0")
-	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: append(small, set...)})
+	set := append(harness.OverTLS(dir), "http.listeners=https://:0")
+	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: append(harness.SmallDisk, set...)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,8 +191,8 @@ func TestMetricsOverTLS(t *testing.T) {
 		!strings.Contains(err.Error(), "http.token.file") {
 		t.Errorf("a public listener starts without a token: %v", err)
 	}
-	b := start(t, memDir(t), append(set, "http.token.file="+token)...)
-	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
+	b := harness.Start(t, harness.MemDir(t), append(set, "http.token.file="+token)...)
+	web := &http.Client{Timeout: harness.Timeout, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(path, authorization string) (int, string) {
 		r, err := http.NewRequestWithContext(t.Context(), "GET", "https://localhost:"+port+path, nil)
@@ -252,7 +217,7 @@ func TestMetricsOverTLS(t *testing.T) {
 	if code, _ := ask("/metrics", "Bearer x"); code != 401 {
 		t.Errorf("/metrics with a wrong token: %d", code)
 	}
-	if _, err := tls.Dial("tcp", b.addr, trusting); err != nil {
+	if _, err := tls.Dial("tcp", b.Endpoint, trusting); err != nil {
 		t.Fatal(err)
 	}
 	var metrics string
@@ -262,14 +227,15 @@ func TestMetricsOverTLS(t *testing.T) {
 			t.Fatalf("/metrics: %d %s", code, body)
 		}
 		metrics = body
-		return value(t, metrics, `streambus_tls_handshakes_total{listener="SSL",result="done"}`) != "0"
+		return harness.Sample(t, metrics, `streambus_tls_handshakes_total{listener="SSL",result="done"}`) != "0"
 	})
-	end, err := strconv.ParseFloat(value(t, metrics,
+	end, err := strconv.ParseFloat(harness.Sample(t, metrics,
 		`streambus_tls_certificate_expiry_timestamp_seconds{listener="SSL",role="server"}`), 64)
 	if days := time.Until(time.Unix(int64(end), 0)).Hours() / 24; err != nil || days < 824 || days > 826 {
 		t.Errorf("the certificate expires in %v days, %v", days, err)
 	}
-	lifetime, err := strconv.ParseFloat(value(t, metrics, `streambus_tls_certificate_lifetime_seconds{listener="SSL",role="server"}`), 64)
+	lifetime, err := strconv.ParseFloat(harness.Sample(t, metrics,
+		`streambus_tls_certificate_lifetime_seconds{listener="SSL",role="server"}`), 64)
 	if days := lifetime / (24 * 3600); err != nil || days < 824 || days > 827 {
 		t.Errorf("the certificate has a lifetime of %v days, %v", days, err)
 	}
@@ -278,44 +244,17 @@ func TestMetricsOverTLS(t *testing.T) {
 		`streambus_tls_handshakes_total{listener="SSL",result="failed"}`: "0",
 		`streambus_tls_reload_failed{listener="SSL"}`:                    "0", `streambus_tls_reload_failed{listener="http"}`: "0",
 	} {
-		if got := value(t, metrics, sample); got != want {
+		if got := harness.Sample(t, metrics, sample); got != want {
 			t.Errorf("%s is %s, want %s", sample, got, want)
 		}
 	}
 }
 
-// startMTLS starts a broker that requires client certificates, and returns a function that configures a client with a
-// named one.
-func startMTLS(t *testing.T, set ...string) (b *inProcess, dir string, as func(name string) *tls.Config) {
-	t.Helper()
-	dir, trusting := newCerts(t)
-	b = start(t, memDir(t), append(append(overTLS(dir), "ssl.client.auth=required",
-		"tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
-	return b, dir, func(name string) *tls.Config {
-		made, err := certs.Client(dir, name, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := trusting.Clone()
-		c.Certificates = []tls.Certificate{pairOf(t, filepath.Join(dir, made[0]), filepath.Join(dir, made[1]))}
-		return c
-	}
-}
-
-func pairOf(t *testing.T, cert, key string) tls.Certificate {
-	t.Helper()
-	pair, err := tls.LoadX509KeyPair(cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pair
-}
-
 // mayCreate returns the result of a client's attempt to create a topic.
-func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
+func mayCreate(t *testing.T, b *harness.Broker, as *tls.Config, topic string) error {
 	t.Helper()
-	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t,
-		testTimeout), 1, 1, nil, topic)
+	_, err := kadm.NewClient(b.Client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(harness.Within(t,
+		harness.Timeout), 1, 1, nil, topic)
 	return err
 }
 
@@ -323,7 +262,7 @@ func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
 // one from another CA, is rejected.
 func TestMutualTLSPrincipals(t *testing.T) {
 	t.Parallel()
-	b, _, as := startMTLS(t)
+	b, _, as := harness.StartMTLS(t)
 	if err := mayCreate(t, b, as("admin"), "t"); err != nil {
 		t.Errorf("a super user may not create a topic: %v", err)
 	}
@@ -332,70 +271,70 @@ func TestMutualTLSPrincipals(t *testing.T) {
 			t.Errorf("%q may create a topic: %v", name, err)
 		}
 	}
-	b.wantLog(`User:CN=admin2`)
-	_, trusting := newCerts(t)
+	b.WantLog(`User:CN=admin2`)
+	_, trusting := harness.NewCerts(t)
 	trusting.InsecureSkipVerify = true // the broker's check is under test
-	if c, err := tls.Dial("tcp", b.addr, trusting); err == nil {
-		if err = apiVersions(c); err == nil {
+	if c, err := tls.Dial("tcp", b.Endpoint, trusting); err == nil {
+		if err = harness.SendAPIVersions(c); err == nil {
 			t.Error("a client without a certificate is served")
 		}
 		c.Close()
 	}
-	b.wantLog("the client sent no certificate, but ssl.client.auth=required (trusted issuers: CN=StreamBus-CA-")
-	other, _ := newCerts(t)
+	b.WantLog("the client sent no certificate, but ssl.client.auth=required (trusted issuers: CN=StreamBus-CA-")
+	other, _ := harness.NewCerts(t)
 	made, err := certs.Client(other, "admin", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	trusting.Certificates = []tls.Certificate{pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))}
+	trusting.Certificates = []tls.Certificate{harness.LoadKeyPair(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))}
 	// Go's client only sends a certificate from a CA that the broker requests; other clients send any.
 	trusting.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &trusting.Certificates[0], nil }
-	if c, err := tls.Dial("tcp", b.addr, trusting); err == nil {
-		if err = apiVersions(c); err == nil {
+	if c, err := tls.Dial("tcp", b.Endpoint, trusting); err == nil {
+		if err = harness.SendAPIVersions(c); err == nil {
 			t.Error("an admin certificate from another CA is accepted")
 		}
 		c.Close()
 	}
-	b.wantLog("is not trusted (trusted issuers: CN=StreamBus-CA-")
+	b.WantLog("is not trusted (trusted issuers: CN=StreamBus-CA-")
 }
 
 // Mapping rules turn subjects into users, and a subject that matches no rule is rejected.
 func TestMappedNames(t *testing.T) {
 	t.Parallel()
-	b, _, as := startMTLS(t, "ssl.principal.mapping.rules=RULE:CN=([a-z]+)/$1/U", "super.users=User:ALICE")
+	b, _, as := harness.StartMTLS(t, "ssl.principal.mapping.rules=RULE:CN=([a-z]+)/$1/U", "super.users=User:ALICE")
 	if err := mayCreate(t, b, as("alice"), "t"); err != nil {
 		t.Errorf("CN=alice is not ALICE: %v", err)
 	}
-	c, err := tls.Dial("tcp", b.addr, as("bob2"))
+	c, err := tls.Dial("tcp", b.Endpoint, as("bob2"))
 	if err == nil {
-		if err = apiVersions(c); err == nil {
+		if err = harness.SendAPIVersions(c); err == nil {
 			t.Error("a client whose subject matches no rule is served")
 		}
 		c.Close()
 	}
-	b.wantLog("no rule in ssl.principal.mapping.rules maps the client certificate")
+	b.WantLog("no rule in ssl.principal.mapping.rules maps the client certificate")
 }
 
 // A client whose CA is no longer trusted is rejected on its next connection, despite its session cache.
 func TestTrustIsNotResumed(t *testing.T) {
 	t.Parallel()
-	b, dir, as := startMTLS(t)
+	b, dir, as := harness.StartMTLS(t)
 	client := as("admin")
 	client.ClientSessionCache = tls.NewLRUClientSessionCache(10)
 	connect := func() error {
-		c, err := tls.Dial("tcp", b.addr, client)
+		c, err := tls.Dial("tcp", b.Endpoint, client)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		return apiVersions(c)
+		return harness.SendAPIVersions(c)
 	}
 	for range 2 {
 		if err := connect(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	other, _ := newCerts(t)
+	other, _ := harness.NewCerts(t)
 	if err := os.Rename(filepath.Join(other, certs.CAFile), filepath.Join(dir, certs.CAFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -409,8 +348,8 @@ func TestTrustIsNotResumed(t *testing.T) {
 // topic's bytes.
 func TestConnectionsDoNotLeakBytes(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	b := start(t, memDir(t), append(overTLS(dir), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")...)
+	dir, trusting := harness.NewCerts(t)
+	b := harness.Start(t, harness.MemDir(t), append(harness.OverTLS(dir), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")...)
 	const records = 40
 	var readers sync.WaitGroup
 	for i, listener := range []string{"SSL", "PLAINTEXT", "SSL", "PLAINTEXT", "SSL"} {
@@ -420,21 +359,21 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 			if listener == "SSL" {
 				return kgo.DialTLSConfig(trusting)
 			}
-			return kgo.DialTimeout(testTimeout)
+			return kgo.DialTimeout(harness.Timeout)
 		}
-		producer := client(t, b.Address(listener).String(), transport(), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation())
+		producer := harness.Client(t, b.Address(listener).String(), transport(), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation())
 		for range records {
 			producer.Produce(t.Context(), &kgo.Record{Value: value}, nil)
 		}
-		if err := producer.Flush(within(t, testTimeout)); err != nil {
+		if err := producer.Flush(harness.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		readers.Go(func() {
 			for range 3 { // from the beginning
-				c := client(t, b.Address(listener).String(), transport(), kgo.ConsumeTopics(topic),
+				c := harness.Client(t, b.Address(listener).String(), transport(), kgo.ConsumeTopics(topic),
 					kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
 				for n := 0; n < records; {
-					fetched := c.PollFetches(within(t, testTimeout))
+					fetched := c.PollFetches(harness.Context(t))
 					if err := fetched.Err(); err != nil {
 						t.Error(err)
 						return
@@ -456,34 +395,34 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 // and no record is lost.
 func TestFromPlaintextToTLS(t *testing.T) {
 	t.Parallel()
-	data := memDir(t)
-	dir, trusting := newCerts(t)
-	secure := append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile))
+	data := harness.MemDir(t)
+	dir, trusting := harness.NewCerts(t)
+	secure := append(harness.OverTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile))
 	made, err := certs.Client(dir, "alice", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	trusting.Certificates = []tls.Certificate{pairOf(t, filepath.Join(dir, made[0]), filepath.Join(dir, made[1]))}
-	write := func(b *inProcess, listener string, o ...kgo.Opt) {
+	trusting.Certificates = []tls.Certificate{harness.LoadKeyPair(t, filepath.Join(dir, made[0]), filepath.Join(dir, made[1]))}
+	write := func(b *harness.Broker, listener string, o ...kgo.Opt) {
 		t.Helper()
-		c := client(t, b.Address(listener).String(), append(o, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())...)
-		if err := c.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
+		c := harness.Client(t, b.Address(listener).String(), append(o, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())...)
+		if err := c.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatalf("%s: %v", listener, err)
 		}
 		c.Close()
 	}
-	b := start(t, data)
+	b := harness.Start(t, data)
 	write(b, "PLAINTEXT")
-	b.stop()
-	b = start(t, data, append(secure, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "allow.everyone.if.no.acl.found=true")...)
+	b.Stop()
+	b = harness.Start(t, data, append(secure, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "allow.everyone.if.no.acl.found=true")...)
 	write(b, "PLAINTEXT")
 	write(b, "SSL", kgo.DialTLSConfig(trusting))
-	b.stop()
-	b = start(t, data, append(secure, "super.users=User:CN=alice")...)
+	b.Stop()
+	b = harness.Start(t, data, append(secure, "super.users=User:CN=alice")...)
 	write(b, "SSL", kgo.DialTLSConfig(trusting))
-	c := b.client(kgo.DialTLSConfig(trusting), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	c := b.Client(kgo.DialTLSConfig(trusting), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for n := 0; n < 4; {
-		fetched := c.PollFetches(within(t, testTimeout))
+		fetched := c.PollFetches(harness.Context(t))
 		if err := fetched.Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -495,17 +434,18 @@ func TestFromPlaintextToTLS(t *testing.T) {
 // broker reads.
 func TestSecretsAreNotExposed(t *testing.T) {
 	t.Parallel()
-	dir, trusting := newCerts(t)
-	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2",
+	dir, trusting := harness.NewCerts(t)
+	b := harness.Start(t, harness.MemDir(t), append(harness.OverTLS(dir), harness.AnyHTTP, "ssl.keystore.password=hunter2",
+		"ssl.key.password=hunter2",
 		"listener.name.ssl.ssl.truststore.password=hunter2")...)
-	adm := kadm.NewClient(b.client(kgo.DialTLSConfig(trusting)))
+	adm := kadm.NewClient(b.Client(kgo.DialTLSConfig(trusting)))
 	described, err := adm.DescribeBrokerConfigs(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, metrics := get(t, b.HTTPAddr(), "/metrics")
+	_, metrics := harness.HTTPGet(t, b.HTTPAddr(), "/metrics")
 	b.Reload()
-	for what, text := range map[string]string{"the log": b.logs.String(),
+	for what, text := range map[string]string{"the log": b.Logs.String(),
 		"DescribeConfigs": fmt.Sprintf("%+v", described), "/metrics": metrics} {
 		if strings.Contains(text, "hunter2") || len(text) < 100 {
 			t.Errorf("%s is empty or contains the password:\n%s", what, text)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -16,11 +17,11 @@ import (
 // record is processed once.
 func TestTransactionsSurviveCoordinatorFailover(t *testing.T) {
 	t.Parallel()
-	c := spawnCluster(t)
-	ctx := within(t, forever)
-	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := harness.SpawnCluster(t)
+	ctx := harness.Within(t, harness.Forever)
+	producer := c.Client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
-	createReplicated(t, adm, 3, "in", "out")
+	harness.CreateReplicated(t, adm, 3, "in", "out")
 	w := &worker{c: c}
 	w.open(ctx)
 	defer func() { w.session.Close() }()
@@ -32,21 +33,21 @@ func TestTransactionsSurviveCoordinatorFailover(t *testing.T) {
 			}
 		}
 		if round > 0 {
-			c.start(round - 1)
-			c.procs[round-1].waitReady()
+			c.Start(round - 1)
+			c.Procs[round-1].WaitReady()
 			for _, topic := range []string{"in", "out", "__consumer_offsets", "__transaction_state"} {
-				c.awaitFullISR(adm, topic)
+				c.AwaitFullISR(adm, topic)
 			}
 		}
 		if round < 3 {
-			c.procs[round].Kill()
+			c.Procs[round].Kill()
 		}
 		for w.done < (round+1)*each && ctx.Err() == nil {
 			w.work(ctx)
 		}
 	}
 	seen := map[string]int{}
-	consumer := c.client(kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	consumer := c.Client(kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for n := 0; n < 4*each && ctx.Err() == nil; {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++; n++ })
@@ -62,7 +63,7 @@ const workers = "workers" // per group
 
 // worker reads "in" and writes what it read to "out", in transactions.
 type worker struct {
-	c       *processCluster
+	c       *harness.ProcessCluster
 	session *kgo.GroupTransactSession
 	done    int // records whose transactions were committed
 }
@@ -70,11 +71,11 @@ type worker struct {
 // open starts a new session. It ends the previous session's open transaction, and the group's offsets then show how far
 // that got.
 func (w *worker) open(ctx context.Context) {
-	t := w.c.t
+	t := w.c.T
 	t.Helper()
 	var err error
 	w.session, err = kgo.NewGroupTransactSession(
-		kgo.SeedBrokers(w.c.seeds()...), kgo.TransactionalID("worker"), kgo.DefaultProduceTopic("out"),
+		kgo.SeedBrokers(w.c.Seeds()...), kgo.TransactionalID("worker"), kgo.DefaultProduceTopic("out"),
 		kgo.ConsumeTopics("in"), kgo.ConsumerGroup(workers), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 	)
@@ -86,7 +87,7 @@ func (w *worker) open(ctx context.Context) {
 			t.Logf("no producer id yet: %v", err)
 			continue
 		}
-		cl := w.c.client() // a client with a cached coordinator would keep asking the killed one
+		cl := w.c.Client() // a client with a cached coordinator would keep asking the killed one
 		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, workers)
 		cl.Close()
 		if err == nil {
@@ -104,7 +105,7 @@ func (w *worker) open(ctx context.Context) {
 
 // work processes the records of one poll.
 func (w *worker) work(ctx context.Context) {
-	t := w.c.t
+	t := w.c.T
 	t.Helper()
 	fetches := w.session.PollRecords(ctx, 20)
 	if err := fetches.Err(); err != nil { // not fatal; the poll may also have records

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,65 +29,23 @@ func transact(t *testing.T, c *kgo.Client, topic, value string, n int, end kgo.T
 			}
 		})
 	}
-	if err := c.Flush(within(t, testTimeout)); err != nil {
+	if err := c.Flush(harness.Context(t)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.EndTransaction(within(t, testTimeout), end); err != nil {
+	if err := c.EndTransaction(harness.Context(t), end); err != nil {
 		t.Fatal(value, err)
 	}
-}
-
-// readAll reads each partition to the end that is visible at the given isolation level.
-func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel) (out []string) {
-	t.Helper()
-	ctx := within(t, testTimeout)
-	adm := b.admin()
-	ends, err := adm.ListEndOffsets(ctx, topic)
-	for err == nil && level == kgo.ReadCommitted() { // markers are written after the response
-		var stable kadm.ListedOffsets
-		if stable, err = adm.ListCommittedOffsets(ctx, topic); err != nil || reflect.DeepEqual(stable, ends) {
-			break
-		}
-		time.Sleep(time.Millisecond)
-		ends, err = adm.ListEndOffsets(ctx, topic)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The position passes markers and aborted records without returning one, so reading ends at the next visible
-	// record.
-	c := b.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
-	at := map[int32]int64{}
-	done := func() bool {
-		ok := true
-		ends.Each(func(o kadm.ListedOffset) { ok = ok && at[o.Partition] >= o.Offset })
-		return ok
-	}
-	for !done() {
-		f := c.PollFetches(ctx)
-		if err := f.Err(); err != nil {
-			t.Fatalf("at %v of %v: %v", at, ends, err)
-		}
-		f.EachRecord(func(r *kgo.Record) {
-			at[r.Partition] = r.Offset + 1
-			if !r.Attrs.IsControl() {
-				out = append(out, string(r.Value))
-			}
-		})
-	}
-	slices.Sort(out)
-	return out
 }
 
 // A read_committed consumer sees committed transactions completely and aborted ones never, also after a restart.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	if _, err := b.admin().CreateTopic(within(t, testTimeout), 3, 1, nil, "ledger"); err != nil {
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	if _, err := b.Admin().CreateTopic(harness.Context(t), 3, 1, nil, "ledger"); err != nil {
 		t.Fatal(err)
 	}
-	c := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c := b.Client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	var want, all []string
 	for i := range 12 {
 		end, value := kgo.TryCommit, fmt.Sprintf("kept %02d", i)
@@ -106,10 +64,10 @@ func TestTransactions(t *testing.T) {
 	slices.Sort(all)
 	check := func(when string) {
 		t.Helper()
-		if got := readAll(t, b, "ledger", kgo.ReadCommitted()); !slices.Equal(got, want) {
+		if got := harness.ReadAll(t, b, "ledger", kgo.ReadCommitted()); !slices.Equal(got, want) {
 			t.Errorf("%s: a read_committed consumer sees %d of %d: %v", when, len(got), len(want), got)
 		}
-		if got := readAll(t, b, "ledger", kgo.ReadUncommitted()); !slices.Equal(got, all) {
+		if got := harness.ReadAll(t, b, "ledger", kgo.ReadUncommitted()); !slices.Equal(got, all) {
 			t.Errorf("%s: a read_uncommitted consumer sees %d of %d", when, len(got), len(all))
 		}
 	}
@@ -122,16 +80,16 @@ func TestTransactions(t *testing.T) {
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("gone 98")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	adm := b.admin()
-	described, err := adm.DescribeTransactions(within(t, testTimeout), "teller")
+	adm := b.Admin()
+	described, err := adm.DescribeTransactions(harness.Context(t), "teller")
 	if err != nil || described["teller"].State != "Ongoing" || len(described["teller"].Topics["ledger"]) != 1 {
 		t.Errorf("described as %+v, %v", described, err)
 	}
-	listed, err := adm.ListTransactions(within(t, testTimeout), nil, []string{"Ongoing"})
+	listed, err := adm.ListTransactions(harness.Context(t), nil, []string{"Ongoing"})
 	if err != nil || len(listed) != 1 || listed["teller"].ProducerID != described["teller"].ProducerID {
 		t.Errorf("listed as %+v, %v", listed, err)
 	}
-	writers, err := adm.DescribeProducers(within(t, testTimeout), kadm.TopicsSet{"ledger": {0: {}}})
+	writers, err := adm.DescribeProducers(harness.Context(t), kadm.TopicsSet{"ledger": {0: {}}})
 	if err != nil || len(writers.SortedProducers()) != 1 {
 		t.Fatalf("producers are %+v, %v", writers, err)
 	}
@@ -139,11 +97,11 @@ func TestTransactions(t *testing.T) {
 		p.CurrentTxnStartOffset < 0 || p.LastTimestamp < time.Now().Add(-time.Minute).UnixMilli() {
 		t.Errorf("the producer is %+v", p)
 	}
-	successor := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	successor := b.Client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	transact(t, successor, "ledger", "kept 99", 1, kgo.TryCommit)
 	err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("never")}).FirstErr()
 	if err == nil {
-		err = c.EndTransaction(within(t, testTimeout), kgo.TryCommit)
+		err = c.EndTransaction(harness.Context(t), kgo.TryCommit)
 	}
 	if !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
 		t.Errorf("the first producer is not fenced: %v", err)
@@ -152,21 +110,21 @@ func TestTransactions(t *testing.T) {
 	slices.Sort(want)
 	slices.Sort(all)
 	check("after a fence")
-	b.stop()
-	b = start(t, dir)
+	b.Stop()
+	b = harness.Start(t, dir)
 	check("after a restart")
 }
 
 // A group's offsets and its output commit atomically while members join and leave.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	ctx := within(t, testTimeout)
-	if _, err := b.admin().CreateTopics(ctx, 3, 1, nil, "in", "out"); err != nil {
+	b := harness.Start(t, harness.MemDir(t))
+	ctx := harness.Context(t)
+	if _, err := b.Admin().CreateTopics(ctx, 3, 1, nil, "in", "out"); err != nil {
 		t.Fatal(err)
 	}
 	const n = 600
-	feeder := b.client(kgo.DefaultProduceTopic("in"))
+	feeder := b.Client(kgo.DefaultProduceTopic("in"))
 	for i := range n {
 		feeder.Produce(ctx, kgo.StringRecord(fmt.Sprintf("%04d", i)), nil)
 	}
@@ -176,7 +134,7 @@ func TestExactlyOnce(t *testing.T) {
 	var copied atomic.Int64 // by transactions that are known to have committed
 	work := func(id string, least int) {
 		s, err := kgo.NewGroupTransactSession(
-			kgo.SeedBrokers(b.addr), kgo.TransactionalID(id), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
+			kgo.SeedBrokers(b.Endpoint), kgo.TransactionalID(id), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
 			kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.DefaultProduceTopic("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ProducerLinger(0),
 		)
@@ -211,7 +169,7 @@ func TestExactlyOnce(t *testing.T) {
 	}
 	<-both
 	<-both
-	got := readAll(t, b, "out", kgo.ReadCommitted())
+	got := harness.ReadAll(t, b, "out", kgo.ReadCommitted())
 	for i := range n {
 		if i >= len(got) || got[i] != fmt.Sprintf("%04d", i) {
 			t.Fatalf("%d records, want each of %d once; the first that is wrong is %d", len(got), n, i)
@@ -221,12 +179,3 @@ func TestExactlyOnce(t *testing.T) {
 		t.Errorf("%d records, want %d", len(got), n)
 	}
 }
-
-// outcome is what a producer was told about its transaction.
-type outcome string
-
-const (
-	committed outcome = "committed"
-	aborted   outcome = "aborted"
-	unknown   outcome = "unknown"
-)

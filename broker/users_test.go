@@ -5,20 +5,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/wire"
 )
 
 func TestClientQuotas(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
 	type part = wire.AlterClientQuotasRequestEntity
 	type op = wire.AlterClientQuotasRequestOp
 	alter := func(version int16, validateOnly bool, parts []part, ops ...op) wire.ErrorCode {
 		t.Helper()
 		var resp wire.AlterClientQuotasResponse
-		c.call(version, &wire.AlterClientQuotasRequest{ValidateOnly: validateOnly,
+		c.Call(version, &wire.AlterClientQuotasRequest{ValidateOnly: validateOnly,
 			Entries: []wire.AlterClientQuotasRequestEntry{{Entity: parts, Ops: ops}}}, &resp)
 		if len(resp.Entries) != 1 || len(resp.Entries[0].Entity) != len(parts) ||
 			(resp.Entries[0].ErrorCode == 0) != (resp.Entries[0].ErrorMessage == nil) {
@@ -26,7 +27,7 @@ func TestClientQuotas(t *testing.T) {
 		}
 		return resp.Entries[0].ErrorCode
 	}
-	user, any := part{EntityType: "user", EntityName: ptr("u")}, part{EntityType: "client-id"}
+	user, any := part{EntityType: "user", EntityName: new("u")}, part{EntityType: "client-id"}
 	rate := op{Key: "producer_byte_rate", Value: 1000}
 	for what, bad := range map[string]struct {
 		parts []part
@@ -34,10 +35,10 @@ func TestClientQuotas(t *testing.T) {
 		want  wire.ErrorCode
 	}{
 		"no entity":      {nil, rate, wire.CodeInvalidRequest},
-		"unknown entity": {[]part{{EntityType: "planet", EntityName: ptr("x")}}, rate, wire.CodeInvalidRequest},
+		"unknown entity": {[]part{{EntityType: "planet", EntityName: new("x")}}, rate, wire.CodeInvalidRequest},
 		"unknown key":    {[]part{user}, op{Key: "no_such", Value: 1}, wire.CodeInvalidRequest},
 		"negative":       {[]part{user}, op{Key: rate.Key, Value: -1}, wire.CodeInvalidRequest},
-		"ip with user": {[]part{user, {EntityType: "ip", EntityName: ptr("127.0.0.1")}},
+		"ip with user": {[]part{user, {EntityType: "ip", EntityName: new("127.0.0.1")}},
 			op{Key: "connection_creation_rate", Value: 1}, wire.CodeInvalidRequest},
 	} {
 		if got := alter(1, false, bad.parts, bad.op); got != bad.want {
@@ -50,7 +51,7 @@ func TestClientQuotas(t *testing.T) {
 	type component = wire.DescribeClientQuotasRequestComponent
 	list := func(version int16, strict bool, by ...component) string {
 		var resp wire.DescribeClientQuotasResponse
-		c.call(version, &wire.DescribeClientQuotasRequest{Components: by, Strict: strict}, &resp)
+		c.Call(version, &wire.DescribeClientQuotasRequest{Components: by, Strict: strict}, &resp)
 		if resp.ErrorCode != wire.CodeNone {
 			if resp.Entries != nil || resp.ErrorMessage == nil {
 				t.Errorf("%+v", resp)
@@ -93,9 +94,9 @@ func TestClientQuotas(t *testing.T) {
 				want   string
 			}{
 				{false, nil, "user=u producer_byte_rate:1000 request_percentage:12.5 ; user=u client-id=(default) producer_byte_rate:1000 ; "},
-				{true, []component{{EntityType: "user", Match: ptr("u")}}, "user=u producer_byte_rate:1000 request_percentage:12.5 ; "},
+				{true, []component{{EntityType: "user", Match: new("u")}}, "user=u producer_byte_rate:1000 request_percentage:12.5 ; "},
 				{false, []component{{EntityType: "client-id", MatchType: 1}}, "user=u client-id=(default) producer_byte_rate:1000 ; "},
-				{false, []component{{EntityType: "user", Match: ptr("v")}}, ""},
+				{false, []component{{EntityType: "user", Match: new("v")}}, ""},
 				{false, []component{{EntityType: "planet", MatchType: 2}}, "UNSUPPORTED_VERSION"},
 				{false, []component{{EntityType: "user", MatchType: 7}}, "INVALID_REQUEST"},
 			} {
@@ -104,9 +105,9 @@ func TestClientQuotas(t *testing.T) {
 				}
 			}
 		}
-		b.stop()
-		b = start(t, dir)
-		c = dial(t, b.addr)
+		b.Stop()
+		b = harness.Start(t, dir)
+		c = harness.Dial(t, b.Endpoint)
 	}
 	if got := alter(1, false, []part{user, any}, op{Key: rate.Key, Remove: true}); got != 0 || strings.Contains(list(1, false), "default") {
 		t.Errorf("%v, %q", got, list(1, false))
@@ -115,14 +116,14 @@ func TestClientQuotas(t *testing.T) {
 
 func TestScramUsers(t *testing.T) {
 	t.Parallel()
-	dir := memDir(t)
-	b := start(t, dir)
-	c := dial(t, b.addr)
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir)
+	c := harness.Dial(t, b.Endpoint)
 	type set = wire.AlterUserSCRAMCredentialsRequestUpsertion
 	type del = wire.AlterUserSCRAMCredentialsRequestDeletion
 	alter := func(sets []set, dels ...del) string {
 		var resp wire.AlterUserSCRAMCredentialsResponse
-		c.call(0, &wire.AlterUserSCRAMCredentialsRequest{Upsertions: sets, Deletions: dels}, &resp)
+		c.Call(0, &wire.AlterUserSCRAMCredentialsRequest{Upsertions: sets, Deletions: dels}, &resp)
 		var s strings.Builder
 		for _, r := range resp.Results {
 			fmt.Fprintf(&s, "%s:%v ", r.User, r.ErrorCode)
@@ -135,7 +136,7 @@ func TestScramUsers(t *testing.T) {
 			req.Users = append(req.Users, wire.DescribeUserSCRAMCredentialsRequestUser{Name: u})
 		}
 		var resp wire.DescribeUserSCRAMCredentialsResponse
-		c.call(0, req, &resp)
+		c.Call(0, req, &resp)
 		var s strings.Builder
 		for _, r := range resp.Results {
 			fmt.Fprintf(&s, "%s:%v", r.User, r.ErrorCode)
@@ -163,9 +164,9 @@ func TestScramUsers(t *testing.T) {
 		if got, want := list("a", "n"), "a:NONE 1*4096; n:RESOURCE_NOT_FOUND; "; got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
-		b.stop()
-		b = start(t, dir)
-		c = dial(t, b.addr)
+		b.Stop()
+		b = harness.Start(t, dir)
+		c = harness.Dial(t, b.Endpoint)
 	}
 	if got := list("a", "a"); got != "a:DUPLICATE_RESOURCE; " {
 		t.Errorf("%q", got)
@@ -173,7 +174,7 @@ func TestScramUsers(t *testing.T) {
 	if got := alter(nil, del{Name: "a", Mechanism: 1}); got != "a:NONE " || list() != "b:NONE 2*4096; " {
 		t.Errorf("%q, %q", got, list())
 	}
-	if strings.Contains(b.logs.String(), "0123456789abcdef") {
+	if strings.Contains(b.Logs.String(), "0123456789abcdef") {
 		t.Error("a salt is in the log")
 	}
 }
@@ -181,20 +182,20 @@ func TestScramUsers(t *testing.T) {
 // Without security, the security APIs return the responses that tools recognize as disabled.
 func TestWithoutSecurity(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
-	c := dial(t, b.addr)
+	b := harness.Start(t, harness.MemDir(t))
+	c := harness.Dial(t, b.Endpoint)
 	for v := int16(1); v <= 3; v++ {
 		var described wire.DescribeACLsResponse
 		req := new(wire.DescribeACLsRequest)
 		req.Default()
 		req.ResourceType, req.Operation, req.PermissionType = wire.ACLResourceAny, wire.ACLOperationAny, wire.ACLPermissionAny
-		c.call(v, req, &described)
+		c.Call(v, req, &described)
 		var created wire.CreateACLsResponse
 		creation := wire.CreateACLsRequestCreation{ResourceType: 2, ResourceName: "t", PatternType: 3,
 			Principal: "User:u", Host: "*", Operation: 3, PermissionType: 3}
-		c.call(v, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{creation, creation}}, &created)
+		c.Call(v, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{creation, creation}}, &created)
 		var deleted wire.DeleteACLsResponse
-		c.call(v, &wire.DeleteACLsRequest{Filters: []wire.DeleteACLsRequestFilter{{ResourceType: 1, PatternType: 1,
+		c.Call(v, &wire.DeleteACLsRequest{Filters: []wire.DeleteACLsRequestFilter{{ResourceType: 1, PatternType: 1,
 			Operation: 1, PermissionType: 1}}}, &deleted)
 		if described.ErrorCode != wire.CodeSecurityDisabled || described.ErrorMessage == nil ||
 			len(created.Results) != 2 || created.Results[1].ErrorCode != wire.CodeSecurityDisabled ||
@@ -204,17 +205,17 @@ func TestWithoutSecurity(t *testing.T) {
 	}
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.SASLHandshakeResponse
-		if c.call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")},
+		if c.Call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")},
 			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || len(resp.Mechanisms) > 0 {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.SASLAuthenticateResponse
-		if c.call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")},
+		if c.Call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")},
 			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || resp.ErrorMessage == nil {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
-	c.create("t", 1) // the connection stays usable
+	c.CreateTopic("t", 1) // the connection stays usable
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -29,9 +30,9 @@ type ledger struct {
 }
 
 func newLedger(t *testing.T, replicas int16, topic map[string]*string, set ...string) *ledger {
-	c := startCluster(t, append(set, "http.listeners=http://127.0.0.1:0")...)
-	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite())
-	l, ctx := &ledger{segmentedTopic: segmentedTopic{t: t, c: c, adm: kadm.NewClient(cl)}}, within(t, testTimeout)
+	c := harness.StartCluster(t, append(set, "http.listeners=http://127.0.0.1:0")...)
+	cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite())
+	l, ctx := &ledger{segmentedTopic: segmentedTopic{t: t, c: c, adm: kadm.NewClient(cl)}}, harness.Context(t)
 	if _, err := l.adm.CreateTopic(ctx, 1, replicas, topic, "orders"); err != nil {
 		t.Fatal(err)
 	}
@@ -40,16 +41,17 @@ func newLedger(t *testing.T, replicas int16, topic map[string]*string, set ...st
 			t.Fatal(err)
 		}
 	}
-	l.admin = connect(t, c.brokers[0].addr)
+	l.admin = harness.Connect(t, c.Brokers[0].Endpoint)
 	l.await(admin.ReplicasAgree, "")
 	return l
 }
 
 // forge gives a broker another last record, with valid checksums and the same leader epoch.
 func (l *ledger) forge(broker int32) {
-	t, dir := l.t, l.c.dirs[broker-1]
-	l.c.brokers[broker-1].stop()
-	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: diskOf(dir), CommitFileBytes: engine.CommitFileBytes(diskOf(dir), dir)})
+	t, dir := l.t, l.c.Dirs[broker-1]
+	l.c.Brokers[broker-1].Stop()
+	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: harness.DiskOf(dir),
+		CommitFileBytes: engine.CommitFileBytes(harness.DiskOf(dir), dir)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +67,8 @@ func (l *ledger) forge(broker int32) {
 	if err := errors.Join(err, appendErr, e.Close()); err != nil {
 		t.Fatal(err)
 	}
-	l.c.start(int(broker - 1))
-	l.admin = connect(t, l.c.brokers[broker-1].addr)
+	l.c.Start(int(broker - 1))
+	l.admin = harness.Connect(t, l.c.Brokers[broker-1].Endpoint)
 	testenv.Eventually(t, "all replicas are in sync", func() bool { p := l.partition(); return len(p.ISR) == len(p.Replicas) })
 }
 
@@ -74,15 +76,15 @@ func (l *ledger) forge(broker int32) {
 func (l *ledger) await(result, detail string) {
 	l.t.Helper()
 	testenv.Eventually(l.t, fmt.Sprintf("the result is %s: %s", result, detail), func() bool {
-		all, err := l.admin.VerifyReplicas(within(l.t, testTimeout), nil, "orders")
+		all, err := l.admin.VerifyReplicas(harness.Context(l.t), nil, "orders")
 		return err == nil && len(all) == 1 && all[0].Result == result && strings.Contains(all[0].Detail, detail)
 	})
 }
 
 // has reports whether a directory of a broker holds a value.
 func (l *ledger) has(broker int32, log, value string) bool {
-	fs := diskOf(l.c.dirs[broker-1])
-	dir := path.Join(l.c.dirs[broker-1], log)
+	fs := harness.DiskOf(l.c.Dirs[broker-1])
+	dir := path.Join(l.c.Dirs[broker-1], log)
 	entries, _ := fs.ReadDir(dir)
 	for _, e := range entries {
 		if e.Dir && l.has(broker, path.Join(log, e.Name), value) {
@@ -124,7 +126,7 @@ func TestOutvotedLeaderIsReplacedOnDemand(t *testing.T) {
 	leader := l.partition().Replicas[0]
 	l.forge(leader)
 	testenv.Eventually(t, "the forged replica leads", func() bool {
-		_, _ = l.admin.ElectLeaders(within(t, testTimeout), false, "orders") // the next round repeats it
+		_, _ = l.admin.ElectLeaders(harness.Context(t), false, "orders") // the next round repeats it
 		return l.partition().Leader == leader
 	})
 	l.await(admin.ReplicasDiffer, fmt.Sprintf("outvote broker %d within offsets 0 to 2", leader))
@@ -142,7 +144,7 @@ func TestOutvotedReplicaStaysWhileTheISRNeedsIt(t *testing.T) {
 		t.Fatalf("the replica was given up: %+v", p)
 	}
 	lower := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("2")}}
-	if _, err := l.adm.AlterTopicConfigs(within(t, testTimeout), lower, "orders"); err != nil {
+	if _, err := l.adm.AlterTopicConfigs(harness.Context(t), lower, "orders"); err != nil {
 		t.Fatal(err)
 	}
 	l.wantReplaced(follower)
@@ -160,9 +162,9 @@ func TestOutvotedReplicaStaysWithoutRoomForACopy(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, 3, nil, "replica.verification.interval.ms=0")
 	follower := l.partition().Replicas[2]
-	cramped := &crampedDisk{Mem: diskOf(l.c.dirs[follower-1]).(*disk.Mem)}
+	cramped := &crampedDisk{Mem: harness.DiskOf(l.c.Dirs[follower-1]).(*disk.Mem)}
 	cramped.free.Store(1 << 40)
-	memDisks.Store(l.c.dirs[follower-1], cramped)
+	harness.MemDisks.Store(l.c.Dirs[follower-1], cramped)
 	l.forge(follower)
 	cramped.free.Store(100)
 	l.await(admin.ReplicasDiffer, "outvote")
@@ -178,7 +180,7 @@ func TestOutvotedReplicaStaysWithoutRoomForACopy(t *testing.T) {
 func TestFollowersServeKafkasVerificationTool(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, 3, nil)
-	ctx, follower := within(t, testTimeout), l.c.client().Broker(int(l.partition().Replicas[2]))
+	ctx, follower := harness.Context(t), l.c.Client().Broker(int(l.partition().Replicas[2]))
 	topics, err := l.adm.ListTopics(ctx, "orders")
 	if err != nil {
 		t.Fatal(err)
@@ -206,31 +208,31 @@ func TestNothingIsDeletedWithoutAMajority(t *testing.T) {
 	right, wrong := replicas[0], replicas[1]
 	l.forge(wrong)
 	l.await(admin.ReplicasDiffer, "no majority")
-	leader := l.c.brokers[l.partition().Leader-1]
+	leader := l.c.Brokers[l.partition().Leader-1]
 	reported := func(partitions string) bool {
-		_, ready := get(t, leader.HTTPAddr(), "/readyz")
-		_, metrics := get(t, leader.HTTPAddr(), "/metrics")
-		return value(t, metrics, "streambus_partitions_divergent") == partitions &&
+		_, ready := harness.HTTPGet(t, leader.HTTPAddr(), "/readyz")
+		_, metrics := harness.HTTPGet(t, leader.HTTPAddr(), "/metrics")
+		return harness.Sample(t, metrics, "streambus_partitions_divergent") == partitions &&
 			strings.Contains(ready, "replicas of orders-0 have different contents") == (partitions != "0")
 	}
-	o, err := l.admin.Overview(within(t, testTimeout))
+	o, err := l.admin.Overview(harness.Context(t))
 	if !reported("1") || !strings.Contains(strings.Join(o.Remarks, " "), "have different contents") {
 		t.Errorf("the health, the metric or the overview does not show the difference: %v, %v", o.Remarks, err)
 	}
 	var shrink kadm.AlterPartitionAssignmentsReq
 	shrink.Assign("orders", 0, []int32{wrong})
-	if moves, err := l.adm.AlterPartitionAssignments(within(t, testTimeout), shrink); err != nil || moves.Error() != nil {
+	if moves, err := l.adm.AlterPartitionAssignments(harness.Context(t), shrink); err != nil || moves.Error() != nil {
 		t.Fatal(moves, err)
 	}
 	testenv.Eventually(t, "the reassignment is held", func() bool {
-		return strings.Contains(leader.logs.String(), "a reassignment keeps its old replicas until those that stay are verified")
+		return strings.Contains(leader.Logs.String(), "a reassignment keeps its old replicas until those that stay are verified")
 	})
 	if p := l.partition(); len(p.ISR) != 2 || !l.has(right, "orders-0", "right") || !l.has(wrong, "orders-0", "wrong") {
 		t.Fatalf("a replica was given up: %+v", p)
 	}
-	l.c.brokers[wrong-1].stop()
-	removeLog(t, l.c.dirs[wrong-1], "orders-0")
-	l.c.start(int(wrong - 1))
+	l.c.Brokers[wrong-1].Stop()
+	harness.RemoveLog(t, l.c.Dirs[wrong-1], "orders-0")
+	l.c.Start(int(wrong - 1))
 	testenv.Eventually(t, "the reassignment completes", func() bool { return slices.Equal(l.partition().Replicas, []int32{wrong}) })
 	testenv.Eventually(t, "the right record is kept", func() bool { return l.has(wrong, "orders-0", "right") && reported("0") })
 }
@@ -239,16 +241,17 @@ func TestNothingIsDeletedWithoutAMajority(t *testing.T) {
 func TestReassignmentVerifiesAboveTheLastStableOffset(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, 2, map[string]*string{"cleanup.policy": new("compact")})
-	open := l.c.client(kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
-	must(t, open.BeginTransaction())
-	produceRecords(t, open, kgo.KeyStringRecord("pending", "1"))
-	produceRecords(t, l.c.client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite()), kgo.KeyStringRecord("balance", "later"))
+	open := l.c.Client(kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	harness.Must(t, open.BeginTransaction())
+	harness.ProduceRecords(t, open, kgo.KeyStringRecord("pending", "1"))
+	harness.ProduceRecords(t, l.c.Client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite()),
+		kgo.KeyStringRecord("balance", "later"))
 	l.await(admin.ReplicasAgree, "")
 	right, wrong := l.partition().Replicas[0], l.partition().Replicas[1]
 	l.forge(wrong)
 	var shrink kadm.AlterPartitionAssignmentsReq
 	shrink.Assign("orders", 0, []int32{wrong})
-	if moves, err := l.adm.AlterPartitionAssignments(within(t, testTimeout), shrink); err != nil || moves.Error() != nil {
+	if moves, err := l.adm.AlterPartitionAssignments(harness.Context(t), shrink); err != nil || moves.Error() != nil {
 		t.Fatal(moves, err)
 	}
 	testenv.Eventually(t, "the reassignment is held or complete", func() bool {
@@ -265,13 +268,13 @@ func TestReassignmentRepairsTheReplicaThatStays(t *testing.T) {
 	o := newSegmentedTopic(t)
 	stays := o.partition().Replicas[2]
 	i := int(stays) - 1
-	testenv.Eventually(t, "the segments are sealed", func() bool { return len(logFiles(t, o.c.dirs[i], "orders-0", ".seal")) >= 3 })
-	o.c.brokers[i].stop()
+	testenv.Eventually(t, "the segments are sealed", func() bool { return len(harness.LogFiles(t, o.c.Dirs[i], "orders-0", ".seal")) >= 3 })
+	o.c.Brokers[i].Stop()
 	o.flip(i, 1, 70_000)
-	o.c.start(i)
+	o.c.Start(i)
 	var shrink kadm.AlterPartitionAssignmentsReq
 	shrink.Assign("orders", 0, []int32{stays})
-	if moves, err := o.adm.AlterPartitionAssignments(within(t, testTimeout), shrink); err != nil || moves.Error() != nil {
+	if moves, err := o.adm.AlterPartitionAssignments(harness.Context(t), shrink); err != nil || moves.Error() != nil {
 		t.Fatal(moves, err)
 	}
 	testenv.Eventually(t, "the reassignment completes", func() bool { return len(o.partition().Replicas) == 1 })

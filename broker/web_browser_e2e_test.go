@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/browser"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,7 +46,7 @@ func openTab(t *testing.T, page *browser.Page, address, user string) tab {
 	b := tab{t, page, "https://" + address}
 	b.must(page.Resize(1280, 800))
 	// The browser answers the challenge with the credentials in the URL, and remembers them as if they had been typed.
-	b.must(page.Navigate(fmt.Sprintf("https://%s:%s@%s/console/assets/icon.svg", user, webPassword, address)))
+	b.must(page.Navigate(fmt.Sprintf("https://%s:%s@%s/console/assets/icon.svg", user, harness.WebPassword, address)))
 	return b
 }
 
@@ -70,7 +71,7 @@ func (b tab) open(path string) {
 // until waits for an expression to be true.
 func (b tab) until(expression string) {
 	b.Helper()
-	for end := time.Now().Add(testTimeout / 2); b.eval("document.readyState === 'complete' && !!("+expression+")") != "true"; {
+	for end := time.Now().Add(harness.Timeout / 2); b.eval("document.readyState === 'complete' && !!("+expression+")") != "true"; {
 		if time.Now().After(end) {
 			b.Fatalf("never true: %s\non the page %s", expression, b.eval("location.href + document.body.innerText"))
 		}
@@ -124,12 +125,12 @@ func TestConsoleInBrowser(t *testing.T) {
 	refund := func() error {
 		carol := s.as("carol", "refund-tool")
 		defer carol.Close()
-		return carol.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "payments", Value: []byte("refund")}).FirstErr()
+		return carol.ProduceSync(harness.Context(t), &kgo.Record{Topic: "payments", Value: []byte("refund")}).FirstErr()
 	}
 	if refund() == nil {
 		t.Fatal("carol may already write")
 	}
-	console := openTab(t, page, s.brokers[0].WebAddr().String(), "alice")
+	console := openTab(t, page, s.Brokers[0].WebAddr().String(), "alice")
 	if *screenshots != "" {
 		s.generateTraffic()
 		time.Sleep(*warmUp)
@@ -239,11 +240,11 @@ func TestConsoleInBrowser(t *testing.T) {
 		b.sees("Broker 3 Online")
 		b.until(`document.querySelectorAll("[data-chart] canvas").length === 4`)
 		b.eval(`document.querySelector("td a").focus()`)
-		s.brokers[2].stop()
+		s.Brokers[2].Stop()
 		b.sees("Broker 3 is down", "Broker 3 Offline", "lacks the data of broker 3")
 		b.until(`document.activeElement.innerText === "Broker 1"`) // the refresh kept the focus
 		b.inspect("/degraded")
-		s.brokers[0].stop()
+		s.Brokers[0].Stop()
 		b.eval("page.refresh()")
 		b.sees("Not updated since")
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/console/observe"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -24,7 +25,7 @@ import (
 // consoleBench starts a broker with topics of one partition.
 func consoleBench(b *testing.B, dir string, topics []string, set ...string) (*broker.Broker, *admin.Client, *kgo.Client) {
 	c, err := config.Load(config.Sources{DataDir: dir,
-		Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "log.reserve.bytes=0", anyWeb}, set...)})
+		Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "log.reserve.bytes=0", harness.AnyWeb}, set...)})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -33,7 +34,7 @@ func consoleBench(b *testing.B, dir string, topics []string, set ...string) (*br
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = br.Close() })
-	root, err1 := admin.Connect(admin.Options{Brokers: []string{br.Addr().String()}, Timeout: testTimeout})
+	root, err1 := admin.Connect(admin.Options{Brokers: []string{br.Addr().String()}, Timeout: harness.Timeout})
 	producer, err2 := kgo.NewClient(kgo.SeedBrokers(br.Addr().String()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err1 != nil || err2 != nil {
 		b.Fatal(err1, err2)
@@ -62,7 +63,7 @@ func BenchmarkConsole_Sampling(b *testing.B) {
 				records = append(records, &kgo.Record{Topic: topics[i], Value: []byte("x")})
 			}
 			_, root, producer := consoleBench(b, testenv.MemDir(b), topics, "console.enable="+enable)
-			produceRecords(b, producer, records...)
+			harness.ProduceRecords(b, producer, records...)
 			for _, topic := range topics {
 				if err := root.ResetOffsets(b.Context(), "reader-of-"+topic, []admin.OffsetReset{{Topic: topic}}); err != nil {
 					b.Fatal(err)
@@ -88,7 +89,7 @@ func BenchmarkConsole_ProduceDuringSearch(b *testing.B) {
 		for i := range records {
 			records[i] = &kgo.Record{Topic: "haystack", Value: value}
 		}
-		produceRecords(b, producer, records...)
+		harness.ProduceRecords(b, producer, records...)
 	}
 	search := func(ctx context.Context) {
 		for ctx.Err() == nil {
@@ -111,7 +112,7 @@ func BenchmarkConsole_ProduceDuringSearch(b *testing.B) {
 			}
 			for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 				begin := time.Now()
-				produceRecords(b, producer, &kgo.Record{Topic: "orders", Value: value})
+				harness.ProduceRecords(b, producer, &kgo.Record{Topic: "orders", Value: value})
 				latencies[round%2] = append(latencies[round%2], time.Since(begin))
 			}
 			cancel()

@@ -10,25 +10,26 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // crawl calls check for every kind of page that links lead to, and so also covers pages that are added later. Each must
 // load, and refer only to the console.
-func (v *visitor) crawl(check func(webPage)) {
-	v.t.Helper()
+func crawl(v *harness.Visitor, check func(harness.WebPage)) {
+	v.T.Helper()
 	seen := map[string]bool{}
 	for queue := []string{"/console/"}; len(queue) > 0; queue = queue[1:] {
-		p := v.get(queue[0]).want(http.StatusOK)
+		p := v.Get(queue[0]).Want(http.StatusOK)
 		if !strings.HasPrefix(p.Header.Get("Content-Type"), "text/html") {
 			continue
 		}
 		check(p)
-		for _, link := range p.links() {
+		for _, link := range p.Links() {
 			u, err := url.Parse(link)
 			if err != nil || !strings.HasPrefix(link, "/console/") && !strings.HasPrefix(link, "#") {
-				v.t.Fatalf("%s refers to %q", queue[0], link)
+				v.T.Fatalf("%s refers to %q", queue[0], link)
 			}
 			kind := u.Path + " " + u.Query().Get("name")
 			if !seen[kind] && u.Path != "" && u.Path != "/console/login" {
@@ -42,111 +43,111 @@ func (v *visitor) crawl(check func(webPage)) {
 func TestConsoleShowsMarkupAsText(t *testing.T) {
 	t.Parallel()
 	const markup = "'\"><x-injected onload=alert(1)>\u202e\x1b"
-	b := startWeb(t)
-	b.topic("orders")
-	c := b.client(kgo.ClientID(markup), kgo.ConsumerGroup(markup+"/../"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	b := harness.StartWeb(t)
+	b.SeedTopic("orders")
+	c := b.Client(kgo.ClientID(markup), kgo.ConsumerGroup(markup+"/../"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(markup), Value: []byte(markup),
 		Headers: []kgo.RecordHeader{{Key: markup, Value: []byte(markup)}}}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.PollFetches(within(t, testTimeout)).Err(); err != nil {
+	if err := c.PollFetches(harness.Context(t)).Err(); err != nil {
 		t.Fatal(err)
 	}
-	b.commit("billing", "orders", 0)
-	b.commit("..", "orders", 0)
-	b.login(markup, "allow read group "+markup).get("/console/topics/orders/settings").want(http.StatusForbidden, "x-injected")
-	v := b.visitor()
-	v.post(formURL("set-quota"), "client-id", markup, "user", markup, "value", "1MB").want(http.StatusSeeOther)
+	b.SeedGroup("billing", "orders", 0)
+	b.SeedGroup("..", "orders", 0)
+	b.Login(markup, "allow read group "+markup).Get("/console/topics/orders/settings").Want(http.StatusForbidden, "x-injected")
+	v := b.Visitor()
+	v.Post(harness.FormURL("set-quota"), "client-id", markup, "user", markup, "value", "1MB").Want(http.StatusSeeOther)
 
 	escaped := 0
-	check := func(p webPage) {
-		if strings.Contains(p.html, "<x-injected") || strings.Contains(p.html, `'">`) || strings.ContainsAny(p.html, "\u202e\x1b") {
-			t.Errorf("%s has unescaped data: %s", p.Request.URL, p.html)
+	check := func(p harness.WebPage) {
+		if strings.Contains(p.HTML, "<x-injected") || strings.Contains(p.HTML, `'">`) || strings.ContainsAny(p.HTML, "\u202e\x1b") {
+			t.Errorf("%s has unescaped data: %s", p.Request.URL, p.HTML)
 		}
-		if strings.Contains(p.text(), `<x-injected onload=alert(1)>\u202e\x1b`) {
+		if strings.Contains(p.Text(), `<x-injected onload=alert(1)>\u202e\x1b`) {
 			escaped++
 		}
 	}
-	before := b.state()
-	v.crawl(check)
+	before := stateOf(b)
+	crawl(v, check)
 	for _, path := range []string{"/topics/" + url.PathEscape(markup), "/topics/missing", "/topics/missing/settings", "/brokers/" + url.PathEscape(markup),
-		"/topics?" + webQuery("q", markup, "sort", markup, "page", markup, "done", markup),
-		"/access/check?" + webQuery("user", markup, "operation", "read", "resource", "group", "name", markup)} {
-		check(v.get("/console" + path))
+		"/topics?" + harness.WebQuery("q", markup, "sort", markup, "page", markup, "done", markup),
+		"/access/check?" + harness.WebQuery("user", markup, "operation", "read", "resource", "group", "name", markup)} {
+		check(v.Get("/console" + path))
 	}
-	check(v.post(formURL("create-topic"), "name", markup, "settings", markup).want(http.StatusBadRequest))
-	check(v.post(formURL("produce", "topic", "missing"), "value", markup).want(http.StatusNotFound))
+	check(v.Post(harness.FormURL("create-topic"), "name", markup, "settings", markup).Want(http.StatusBadRequest))
+	check(v.Post(harness.FormURL("produce", "topic", "missing"), "value", markup).Want(http.StatusNotFound))
 	if escaped < 8 {
 		t.Errorf("only %d pages show the markup", escaped)
 	}
-	if after := b.state(); after != before {
+	if after := stateOf(b); after != before {
 		t.Errorf("browsing changed the cluster from\n%s\nto\n%s", before, after)
 	}
 
 	// Such names survive the way through a page's links.
-	for _, link := range v.get("/console/access/quotas").links() {
+	for _, link := range v.Get("/console/access/quotas").Links() {
 		if strings.Contains(link, "remove-quota") {
-			v.post(link).want(http.StatusSeeOther)
+			v.Post(link).Want(http.StatusSeeOther)
 		}
 	}
-	v.get("/console/access/quotas").want(http.StatusOK, "No quotas")
+	v.Get("/console/access/quotas").Want(http.StatusOK, "No quotas")
 }
 
 func TestConsoleForms(t *testing.T) {
 	t.Parallel()
-	b := startWeb(t)
-	v, id := b.visitor(), b.topic("orders", "a", "b", "c")
+	b := harness.StartWeb(t)
+	v, id := b.Visitor(), b.SeedTopic("orders", "a", "b", "c")
 	const maxInt64 = "9223372036854775807"
 
 	t.Run("64-bit integers", func(t *testing.T) {
-		v.post(formURL("topic-setting", "topic", "orders", "id", id, "key", "retention.bytes"), "value", maxInt64).want(303)
-		v.get("/console/topics/orders/settings?done=topic-setting").want(200, "The setting was changed.", maxInt64)
-		b.commit("far", "orders", 1<<63-1)
-		v.post(formURL("reset-offsets", "group", "far"), "to", "start").want(200, "9,223,372,036,854,775,807")
+		v.Post(harness.FormURL("topic-setting", "topic", "orders", "id", id, "key", "retention.bytes"), "value", maxInt64).Want(303)
+		v.Get("/console/topics/orders/settings?done=topic-setting").Want(200, "The setting was changed.", maxInt64)
+		b.SeedGroup("far", "orders", 1<<63-1)
+		v.Post(harness.FormURL("reset-offsets", "group", "far"), "to", "start").Want(200, "9,223,372,036,854,775,807")
 	})
 
 	t.Run("reset commits what the preview showed", func(t *testing.T) {
-		b.commit("billing", "orders", 1)
-		reset := formURL("reset-offsets", "group", "billing")
-		p := v.post(reset, "to", "end").want(200, "Lag after orders 0 1 3 0", "streambus group reset-offsets billing --to end --execute")
-		plan := html.UnescapeString(regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(p.html)[1])
-		v.post(formURL("produce", "topic", "orders"), "value", "d").want(303)
-		v.post(reset, "to", "end", "plan", plan).want(303)
-		if lags, err := b.root.Lags(t.Context(), "billing"); err != nil || lags[0].Committed != 3 || lags[0].Lag != 1 {
+		b.SeedGroup("billing", "orders", 1)
+		reset := harness.FormURL("reset-offsets", "group", "billing")
+		p := v.Post(reset, "to", "end").Want(200, "Lag after orders 0 1 3 0", "streambus group reset-offsets billing --to end --execute")
+		plan := html.UnescapeString(regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(p.HTML)[1])
+		v.Post(harness.FormURL("produce", "topic", "orders"), "value", "d").Want(303)
+		v.Post(reset, "to", "end", "plan", plan).Want(303)
+		if lags, err := b.Root.Lags(t.Context(), "billing"); err != nil || lags[0].Committed != 3 || lags[0].Lag != 1 {
 			t.Errorf("after the reset: %v, %v", lags, err)
 		}
-		v.post(reset, "to", "end", "plan", "orders").want(400, "malformed")
-		v.post(reset, "to", "yesterday").want(400, "invalid position")
+		v.Post(reset, "to", "end", "plan", "orders").Want(400, "malformed")
+		v.Post(reset, "to", "yesterday").Want(400, "invalid position")
 	})
 
 	t.Run("a stale page cannot change a re-created topic", func(t *testing.T) {
-		old := b.topic("again")
-		remove := formURL("delete-topic", "topic", "again", "id", old)
-		v.post(remove).want(400, "Type the topic's name")
-		v.post(remove, "confirm", "agai").want(400)
-		v.post(formURL("delete-topic", "topic", "again", "id", id), "confirm", "again").want(409)
-		v.post(remove, "confirm", "again").want(303)
-		b.topic("again", "kept")
-		v.post(remove, "confirm", "again").want(409, "created again")
-		v.post(formURL("trim-topic", "topic", "again", "id", old), "confirm", "again", "before", "end").want(409)
-		v.post(formURL("topic-setting", "topic", "again", "id", old, "key", "retention.ms"), "value", "1").want(409)
-		v.post(formURL("reset-offsets", "group", "billing"), "to", "end", "plan", "again "+old+" 0 0").want(409)
-		v.get("/console/topics/again/partitions").want(200, "Records 1 ")
+		old := b.SeedTopic("again")
+		remove := harness.FormURL("delete-topic", "topic", "again", "id", old)
+		v.Post(remove).Want(400, "Type the topic's name")
+		v.Post(remove, "confirm", "agai").Want(400)
+		v.Post(harness.FormURL("delete-topic", "topic", "again", "id", id), "confirm", "again").Want(409)
+		v.Post(remove, "confirm", "again").Want(303)
+		b.SeedTopic("again", "kept")
+		v.Post(remove, "confirm", "again").Want(409, "created again")
+		v.Post(harness.FormURL("trim-topic", "topic", "again", "id", old), "confirm", "again", "before", "end").Want(409)
+		v.Post(harness.FormURL("topic-setting", "topic", "again", "id", old, "key", "retention.ms"), "value", "1").Want(409)
+		v.Post(harness.FormURL("reset-offsets", "group", "billing"), "to", "end", "plan", "again "+old+" 0 0").Want(409)
+		v.Get("/console/topics/again/partitions").Want(200, "Records 1 ")
 	})
 
 	t.Run("produce preserves each byte", func(t *testing.T) {
-		b.topic("exact")
+		b.SeedTopic("exact")
 		for _, fields := range [][]string{
 			{"value", "plain"}, {"key", "k", "value", "a:b", "headers", "h=1\r\nh=2"}, {"key", "a:b", "value", "two\r\nlines"},
 			{"key", "gone", "tombstone", "on"}, {"key", "00", "key-encoding", "hex", "value", "ff 0a", "encoding", "hex"}, {},
 		} {
-			v.post(formURL("produce", "topic", "exact"), fields...).want(303)
+			v.Post(harness.FormURL("produce", "topic", "exact"), fields...).Want(303)
 		}
-		v.post(formURL("produce", "topic", "exact"), "value", "f", "encoding", "hex").want(400, "hexadecimal")
-		v.post(formURL("produce", "topic", "exact"), "partition", "1").want(400, "does not exist")
+		v.Post(harness.FormURL("produce", "topic", "exact"), "value", "f", "encoding", "hex").Want(400, "hexadecimal")
+		v.Post(harness.FormURL("produce", "topic", "exact"), "partition", "1").Want(400, "does not exist")
 		var got []string
-		for c := b.client(kgo.ConsumeTopics("exact")); len(got) < 6; {
-			fetches := c.PollFetches(within(t, testTimeout))
+		for c := b.Client(kgo.ConsumeTopics("exact")); len(got) < 6; {
+			fetches := c.PollFetches(harness.Context(t))
 			if err := fetches.Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -164,12 +165,14 @@ func TestConsoleForms(t *testing.T) {
 	})
 
 	t.Run("errors keep the input", func(t *testing.T) {
-		v.post(formURL("create-topic"), "name", "orders").want(400, "already exists", "streambus topic create orders")
-		v.post(formURL("create-topic"), "name", "wide", "replication", "70000").want(400, "from 0 to 32767")
-		v.post(formURL("create-topic"), "name", "x", "settings", "retention.mss=1").want(400, "retention.mss", "--config retention.mss=1")
-		v.post(formURL("create-topic")).want(400, "Name is required")
-		v.post(formURL("delete-topic"), "confirm", "").want(400, "lacks the parameter")
-		if p := v.post(formURL("create-user"), "user", "a\nb", "password", webPassword).want(400); strings.Contains(p.html, webPassword) {
+		v.Post(harness.FormURL("create-topic"), "name", "orders").Want(400, "already exists", "streambus topic create orders")
+		v.Post(harness.FormURL("create-topic"), "name", "wide", "replication", "70000").Want(400, "from 0 to 32767")
+		v.Post(harness.FormURL("create-topic"), "name", "x", "settings", "retention.mss=1").Want(400, "retention.mss",
+			"--config retention.mss=1")
+		v.Post(harness.FormURL("create-topic")).Want(400, "Name is required")
+		v.Post(harness.FormURL("delete-topic"), "confirm", "").Want(400, "lacks the parameter")
+		if p := v.Post(harness.FormURL("create-user"), "user", "a\nb", "password",
+			harness.WebPassword).Want(400); strings.Contains(p.HTML, harness.WebPassword) {
 			t.Error("the form repeats the password")
 		}
 	})
@@ -177,33 +180,33 @@ func TestConsoleForms(t *testing.T) {
 	t.Run("an ACL whose principal lacks its type can be deleted", func(t *testing.T) {
 		stored := admin.ACL{Principal: "spiffe://example.org/cart", Permission: "allow", Operation: "read", Resource: "topic",
 			Name: "orders", Pattern: "literal", Host: "*"}
-		if _, err := b.root.CreateACLs(t.Context(), []admin.ACL{stored}); err != nil {
+		if _, err := b.Root.CreateACLs(t.Context(), []admin.ACL{stored}); err != nil {
 			t.Fatal(err)
 		}
-		v.post(formURL("delete-acl", "principal", stored.Principal, "permission", "allow", "operation", "read", "resource", "topic",
+		v.Post(harness.FormURL("delete-acl", "principal", stored.Principal, "permission", "allow", "operation", "read", "resource", "topic",
 			"name", "orders", "pattern", "literal", "host", "*"))
-		if acls, err := b.root.ACLs(t.Context(), stored); err != nil || len(acls) > 0 {
+		if acls, err := b.Root.ACLs(t.Context(), stored); err != nil || len(acls) > 0 {
 			t.Errorf("%v, %v", acls, err)
 		}
 	})
 
 	t.Run("deleting an ACL deletes only one", func(t *testing.T) {
-		b.login("reader", "allow read topic orders", "allow write topic orders")
-		v.post(formURL("delete-acl", "principal", "User:reader", "permission", "allow", "operation", "any", "resource", "topic",
-			"name", "orders", "pattern", "literal", "host", "*")).want(400)
-		if acls, err := b.root.ACLs(t.Context(), admin.ACL{Principal: "User:reader"}); len(acls) != 2 {
+		b.Login("reader", "allow read topic orders", "allow write topic orders")
+		v.Post(harness.FormURL("delete-acl", "principal", "User:reader", "permission", "allow", "operation", "any", "resource", "topic",
+			"name", "orders", "pattern", "literal", "host", "*")).Want(400)
+		if acls, err := b.Root.ACLs(t.Context(), admin.ACL{Principal: "User:reader"}); len(acls) != 2 {
 			t.Errorf("%v, %v", acls, err)
 		}
 	})
 
 	t.Run("controls name the missing permission", func(t *testing.T) {
-		viewer := b.login("viewer", "allow describe topic orders")
-		viewer.get("/console/topics/orders/partitions").
-			want(200, "Produce (needs write on topic orders)", "Delete topic (needs delete on topic orders)", "Size –")
+		viewer := b.Login("viewer", "allow describe topic orders")
+		viewer.Get("/console/topics/orders/partitions").
+			Want(200, "Produce (needs write on topic orders)", "Delete topic (needs delete on topic orders)", "Size –")
 		for _, path := range []string{"/", "/brokers/1", "/topics", "/groups"} {
-			viewer.get("/console" + path).want(200)
+			viewer.Get("/console" + path).Want(200)
 		}
-		if denial := regexp.MustCompile(`access denied.*User:viewer.*`).FindString(b.logs.String()); denial != "" {
+		if denial := regexp.MustCompile(`access denied.*User:viewer.*`).FindString(b.Logs.String()); denial != "" {
 			t.Errorf("pages that refresh themselves fill the audit log: %s", denial)
 		}
 	})
@@ -215,11 +218,12 @@ func TestConsoleForms(t *testing.T) {
 		}
 		defer mock.Close()
 		address := "http://" + mock.Addr().String() + "/"
-		v.post(formURL("produce", "topic", "orders"), "key", address, "value", `{"$ref":"`+address+`"}`, "headers", "url="+address).want(303)
-		v.post(formURL("create-acl"), "principal", "x", "name", address, "host", mock.Addr().String())
-		v.post(formURL("create-topic"), "name", address).want(400)
-		v.get("/console/brokers/" + mock.Addr().String()).want(404)
-		v.get("/console/topics/orders?"+webQuery("q", `"`+address+`"`)).want(200, "1 match")
+		v.Post(harness.FormURL("produce", "topic", "orders"), "key", address, "value", `{"$ref":"`+address+`"}`, "headers",
+			"url="+address).Want(303)
+		v.Post(harness.FormURL("create-acl"), "principal", "x", "name", address, "host", mock.Addr().String())
+		v.Post(harness.FormURL("create-topic"), "name", address).Want(400)
+		v.Get("/console/brokers/" + mock.Addr().String()).Want(404)
+		v.Get("/console/topics/orders?"+harness.WebQuery("q", `"`+address+`"`)).Want(200, "1 match")
 		own, err := net.Dial("tcp", mock.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -236,48 +240,48 @@ func TestConsoleForms(t *testing.T) {
 	})
 
 	t.Run("oversized body", func(t *testing.T) {
-		v.post(formURL("produce", "topic", "orders"), "value", strings.Repeat("x", 2<<20)).want(413, "2 MiB")
+		v.Post(harness.FormURL("produce", "topic", "orders"), "value", strings.Repeat("x", 2<<20)).Want(413, "2 MiB")
 	})
 }
 
 // Any broker shows the whole cluster as the user, and says what it cannot show (W9).
 func TestConsoleInCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, anyWeb, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	c := harness.StartCluster(t, harness.AnyWeb, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true", "offsets.topic.num.partitions=3")
-	v := c.brokers[0].visitor()
-	v.post(formURL("create-topic"), "name", "orders", "partitions", "3").want(303)
+	v := c.Brokers[0].Visitor()
+	v.Post(harness.FormURL("create-topic"), "name", "orders", "partitions", "3").Want(303)
 	for _, partition := range []string{"0", "1", "2"} {
-		v.post(formURL("produce", "topic", "orders"), "value", "x", "partition", partition).want(303)
+		v.Post(harness.FormURL("produce", "topic", "orders"), "value", "x", "partition", partition).Want(303)
 	}
-	shows := func(v *visitor, path string, texts ...string) {
+	shows := func(v *harness.Visitor, path string, texts ...string) {
 		t.Helper()
 		for _, text := range texts {
-			testenv.Eventually(t, path+" shows "+text, func() bool { return strings.Contains(v.get(path).text(), text) })
+			testenv.Eventually(t, path+" shows "+text, func() bool { return strings.Contains(v.Get(path).Text(), text) })
 		}
 	}
-	for _, b := range c.brokers {
-		shows(b.visitor(), "/console/topics/orders/partitions", "Records 3 ", "Broker 1", "Broker 2", "Broker 3")
+	for _, b := range c.Brokers {
+		shows(b.Visitor(), "/console/topics/orders/partitions", "Records 3 ", "Broker 1", "Broker 2", "Broker 3")
 	}
 	shows(v, "/console/", "3 of 3 brokers online")
 
 	// The leader, not the broker with the console, enforces the ACLs.
 	for _, acl := range [][]string{{"operation", "describe"}, {"operation", "write", "permission", "deny"}} {
-		v.post(formURL("create-acl"), append(acl, "principal", "*", "name", "orders")...).want(303)
+		v.Post(harness.FormURL("create-acl"), append(acl, "principal", "*", "name", "orders")...).Want(303)
 	}
-	for _, b := range c.brokers {
-		shows(b.visitor(), "/console/topics/orders/partitions", "needs write on topic orders")
+	for _, b := range c.Brokers {
+		shows(b.Visitor(), "/console/topics/orders/partitions", "needs write on topic orders")
 	}
 	for _, partition := range []string{"0", "1", "2"} {
-		v.post(formURL("produce", "topic", "orders"), "value", "x", "partition", partition).want(403)
+		v.Post(harness.FormURL("produce", "topic", "orders"), "value", "x", "partition", partition).Want(403)
 	}
-	for _, b := range c.brokers {
-		b.wantLog("principal=User:ANONYMOUS", "listener=web", "write", "orders")
+	for _, b := range c.Brokers {
+		b.WantLog("principal=User:ANONYMOUS", "listener=web", "write", "orders")
 	}
 
-	c.brokers[2].stop()
+	c.Brokers[2].Stop()
 	shows(v, "/console/", "Broker 3 is down", "Broker 3 Offline", "lacks the data of broker 3")
 	shows(v, "/console/topics", "3 under-replicated")
 	shows(v, "/console/topics/orders/partitions", "3 out of sync")
-	v.get("/console/brokers/3").want(200, "Offline")
+	v.Get("/console/brokers/3").Want(200, "Offline")
 }

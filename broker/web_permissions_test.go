@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/console/web"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 )
 
 // A routeCase says what a route needs. These are the permissions of the Kafka requests that do the same
@@ -23,27 +24,27 @@ type routeCase struct {
 }
 
 // open requests a route that changes nothing.
-func (c routeCase) open(v *visitor) webPage {
+func (c routeCase) open(v *harness.Visitor) harness.WebPage {
 	if c.fields != nil {
-		return v.post(c.url, c.fields...)
+		return v.Post(c.url, c.fields...)
 	}
-	return v.get(c.url)
+	return v.Get(c.url)
 }
 
 // W1, W2, W11: a user with exactly the needed permissions succeeds, and a user with all but one of them does not.
 func TestConsolePermissions(t *testing.T) {
 	t.Parallel()
-	b := startWeb(t)
-	id, doomed := b.topic("orders", "first-record", "second-record"), b.topic("doomed")
-	b.commit("billing", "orders", 1)
-	b.commit("retired", "orders", 0)
-	b.commit("moved", "orders", 0)
-	newFailedQueue(t, b.addr, "jobs", true, &admin.Record{Value: []byte("job")})
+	b := harness.StartWeb(t)
+	id, doomed := b.SeedTopic("orders", "first-record", "second-record"), b.SeedTopic("doomed")
+	b.SeedGroup("billing", "orders", 1)
+	b.SeedGroup("retired", "orders", 0)
+	b.SeedGroup("moved", "orders", 0)
+	newFailedQueue(t, b.Endpoint, "jobs", true, &admin.Record{Value: []byte("job")})
 	const orderSchema = `{"type": "fixed", "name": "OrderID", "size": 1}`
-	b.login("author", "allow write topic orders").post(formURL("register-schema"), "subject", "orders-value", "schema", orderSchema).
-		want(http.StatusSeeOther)
-	b.login("victim", "allow read topic ledger")
-	if _, err := b.root.AlterQuotas(t.Context(), admin.Entity{"client-id": "backfill"}, map[string]float64{"producer_byte_rate": 1e6}, nil, false); err != nil {
+	b.Login("author", "allow write topic orders").Post(harness.FormURL("register-schema"), "subject", "orders-value", "schema", orderSchema).
+		Want(http.StatusSeeOther)
+	b.Login("victim", "allow read topic ledger")
+	if _, err := b.Root.AlterQuotas(t.Context(), admin.Entity{"client-id": "backfill"}, map[string]float64{"producer_byte_rate": 1e6}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	const (
@@ -57,7 +58,7 @@ func TestConsolePermissions(t *testing.T) {
 		return routeCase{pattern: "GET " + pattern, url: "/console" + url, shows: shows, needs: needs}
 	}
 	form := func(name, subjects, fields, logs string, needs ...string) routeCase {
-		return routeCase{pattern: "POST /forms/" + name, url: formURL(name, strings.Fields(subjects)...), needs: needs, logs: logs,
+		return routeCase{pattern: "POST /forms/" + name, url: harness.FormURL(name, strings.Fields(subjects)...), needs: needs, logs: logs,
 			fields: strings.FieldsFunc(fields, func(c rune) bool { return c == '|' })}
 	}
 	orders := "topic orders id " + id
@@ -103,7 +104,7 @@ func TestConsolePermissions(t *testing.T) {
 			"create topic dlq.jobs.redriven", "write topic dlq.jobs.redriven", "write topic jobs", "read topic dlq.jobs.redriven"),
 		form("register-schema", "", `subject|orders-key|schema|"int"`, "schema registered", "write topic orders"),
 		form("delete-schema", "subject orders-key", "permanent|on|confirm|orders-key", "deleted", "delete topic orders"),
-		form("create-user", "", "user|newcomer|password|"+webPassword, "credentials altered", alter),
+		form("create-user", "", "user|newcomer|password|"+harness.WebPassword, "credentials altered", alter),
 		form("password", "user newcomer", "password|another-password", "credentials altered", alter),
 		form("delete-user", "user newcomer", "confirm|newcomer", "credentials altered", alter),
 		form("create-acl", "", "principal|victim|operation|produce|name|ledger", "ACL created", alter),
@@ -119,12 +120,12 @@ func TestConsolePermissions(t *testing.T) {
 		}
 	}
 
-	lacking := map[string]*visitor{}
+	lacking := map[string]*harness.Visitor{}
 	for i, c := range cases {
 		var exact []string
 		before := ""
 		if c.shows == "" {
-			before = b.state()
+			before = stateOf(b)
 		}
 		for _, need := range c.needs {
 			exact = append(exact, "allow "+need)
@@ -133,48 +134,48 @@ func TestConsolePermissions(t *testing.T) {
 				if op, _, _ := strings.Cut(need, " topic "); op == "create" || op == "delete" {
 					acls = append(acls, "deny "+op+" cluster kafka-cluster") // which would also do
 				}
-				lacking[need] = b.login(fmt.Sprint("lacking", len(lacking)), acls...)
+				lacking[need] = b.Login(fmt.Sprint("lacking", len(lacking)), acls...)
 				if c.shows == "" {
-					before = b.state()
+					before = stateOf(b)
 				}
 			}
 			if c.shows == "" {
-				lacking[need].post(c.url, c.fields...).want(http.StatusForbidden, "The ACLs do not allow this")
-			} else if p := c.open(lacking[need]); strings.Contains(p.text(), c.shows) {
-				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.text())
+				lacking[need].Post(c.url, c.fields...).Want(http.StatusForbidden, "The ACLs do not allow this")
+			} else if p := c.open(lacking[need]); strings.Contains(p.Text(), c.shows) {
+				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.Text())
 			}
 		}
 		if c.shows != "" {
-			c.open(b.login(fmt.Sprint("exact", i), exact...)).want(http.StatusOK, c.shows)
+			c.open(b.Login(fmt.Sprint("exact", i), exact...)).Want(http.StatusOK, c.shows)
 			continue
 		}
-		b.visitor().get(c.url+"&"+webQuery(c.fields...)).want(http.StatusOK, "streambus ")
-		if b.state() != before {
-			t.Errorf("%s: a GET or a refused POST changed the cluster from\n%s\nto\n%s", c.url, before, b.state())
+		b.Visitor().Get(c.url+"&"+harness.WebQuery(c.fields...)).Want(http.StatusOK, "streambus ")
+		if stateOf(b) != before {
+			t.Errorf("%s: a GET or a refused POST changed the cluster from\n%s\nto\n%s", c.url, before, stateOf(b))
 		}
-		user := b.login(fmt.Sprint("exact", i), exact...)
-		before = b.state()
-		user.post(c.url, c.fields...).want(http.StatusSeeOther)
-		if b.state() == before && c.pattern != "POST /forms/password" {
+		user := b.Login(fmt.Sprint("exact", i), exact...)
+		before = stateOf(b)
+		user.Post(c.url, c.fields...).Want(http.StatusSeeOther)
+		if stateOf(b) == before && c.pattern != "POST /forms/password" {
 			t.Errorf("%s changed nothing", c.url)
 		}
 		if c.logs != "" {
-			b.wantLog(c.logs, fmt.Sprintf("principal=User:exact%d ", i), "listener=web")
+			b.WantLog(c.logs, fmt.Sprintf("principal=User:exact%d ", i), "listener=web")
 		}
 	}
 }
 
-// state describes all that a form can change, but for passwords.
-func (b webBroker) state() string {
-	b.t.Helper()
+// stateOf describes all that a form can change, but for passwords.
+func stateOf(b harness.WebBroker) string {
+	b.T.Helper()
 	var out strings.Builder
 	add := func(rows any, err error) {
 		if err != nil {
-			b.t.Fatal(err)
+			b.T.Fatal(err)
 		}
 		fmt.Fprintln(&out, rows)
 	}
-	ctx, c := b.t.Context(), connect(b.t, b.addr) // a new client has no cached metadata
+	ctx, c := b.T.Context(), harness.Connect(b.T, b.Endpoint) // a new client has no cached metadata
 	defer c.Close()
 	add(c.Topics(ctx, true))
 	add(c.Partitions(ctx, "orders"))

@@ -12,14 +12,16 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
 // populated starts a broker with n topics, and a group that reads each.
-func populated(t testing.TB, n int) (*visitor, *admin.Client) {
+func populated(t testing.TB, n int) (*harness.Visitor, *admin.Client) {
 	t.Helper()
-	c, err := config.Load(config.Sources{DataDir: "/data", Set: slices.Concat(small, []string{"listeners=PLAINTEXT://127.0.0.1:0", anyWeb})})
+	c, err := config.Load(config.Sources{DataDir: "/data", Set: slices.Concat(harness.SmallDisk,
+		[]string{"listeners=PLAINTEXT://127.0.0.1:0", harness.AnyWeb})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +34,7 @@ func populated(t testing.TB, n int) (*visitor, *admin.Client) {
 			t.Error(err)
 		}
 	})
-	root, err := admin.Connect(admin.Options{Brokers: []string{b.Addr().String()}, Timeout: testTimeout})
+	root, err := admin.Connect(admin.Options{Brokers: []string{b.Addr().String()}, Timeout: harness.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +51,7 @@ func populated(t testing.TB, n int) (*visitor, *admin.Client) {
 			t.Fatal(err)
 		}
 	}
-	return visit(t, b.WebAddr().String(), nil), root
+	return harness.Visit(t, b.WebAddr().String(), nil), root
 }
 
 // W12: a table has at most 100 rows, so a first load transfers under 150 KB whatever the size of the cluster.
@@ -61,22 +63,22 @@ func TestConsoleFirstLoad(t *testing.T) {
 	sparklines := regexp.MustCompile(`<svg class="sparkline".*?</svg>`)
 	const maxSparkline = 110 + 30*len("L100 19")
 	for _, path := range []string{"/console/?range=1h", "/console/topics", "/console/groups", "/console/brokers/1"} {
-		p := v.get(path).want(http.StatusOK)
-		size := len(sparklines.ReplaceAllString(p.html, "")) + strings.Count(p.html, `<span class="rate">`)*maxSparkline
-		for _, link := range slices.Compact(slices.Sorted(slices.Values(p.links()))) {
+		p := v.Get(path).Want(http.StatusOK)
+		size := len(sparklines.ReplaceAllString(p.HTML, "")) + strings.Count(p.HTML, `<span class="rate">`)*maxSparkline
+		for _, link := range slices.Compact(slices.Sorted(slices.Values(p.Links()))) {
 			if strings.Contains(link, "/assets/") {
-				size += len(v.with("Accept-Encoding", "gzip").get(link).want(http.StatusOK).html)
+				size += len(v.With("Accept-Encoding", "gzip").Get(link).Want(http.StatusOK).HTML)
 			}
 		}
-		if rows := strings.Count(p.html, "<tr>"); size > 150_000 || rows > 101 {
+		if rows := strings.Count(p.HTML, "<tr>"); size > 150_000 || rows > 101 {
 			t.Errorf("%s needs %d bytes and has %d rows", path, size, rows)
 		}
 		t.Logf("%s: %d bytes", path, size)
 	}
-	v.get("/console/topics?page=2").want(http.StatusOK, "events.0100", "101 to ", "Previous")
-	v.get("/console/groups?sort=-name").want(http.StatusOK, fmt.Sprintf("Behind reader-of-checkout.order-events.%04d", n-1))
-	v.get("/console/topics?q=EVENTS+0104&page=7").want(http.StatusOK, "Worst lag checkout.order-events.0104")
-	v.get("/console/topics?q=nothing").want(http.StatusOK, "Nothing matches")
+	v.Get("/console/topics?page=2").Want(http.StatusOK, "events.0100", "101 to ", "Previous")
+	v.Get("/console/groups?sort=-name").Want(http.StatusOK, fmt.Sprintf("Behind reader-of-checkout.order-events.%04d", n-1))
+	v.Get("/console/topics?q=EVENTS+0104&page=7").Want(http.StatusOK, "Worst lag checkout.order-events.0104")
+	v.Get("/console/topics?q=nothing").Want(http.StatusOK, "Nothing matches")
 }
 
 // BenchmarkConsole_Pages loads pages at 1,000 topics and 1,000 groups. The baseline lists both over the Kafka protocol.
@@ -97,7 +99,7 @@ func BenchmarkConsole_Pages(b *testing.B) {
 	} {
 		b.Run(page[0], func(b *testing.B) {
 			for b.Loop() {
-				if p := v.get("/console" + page[1]); p.StatusCode != http.StatusOK {
+				if p := v.Get("/console" + page[1]); p.StatusCode != http.StatusOK {
 					b.Fatal(p.Status)
 				}
 			}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -24,10 +25,10 @@ import (
 
 // shop is three brokers with TLS and users, and the topics, groups and clients of a small company.
 type shop struct {
-	*testCluster
+	*harness.Cluster
 	trusting *tls.Config
 	root     *admin.Client // as alice, a super user
-	clocks   []*faultInjector
+	clocks   []*harness.FaultInjector
 	billing  *kgo.Client // stuck at a record that it cannot parse
 	parsed   *kgo.Record // the last one before it
 }
@@ -35,27 +36,27 @@ type shop struct {
 const poisonRecord = `{"id":"o-1013","total":"twelve euros"`
 
 func startShop(t *testing.T) *shop {
-	dir, trusting := newCerts(t)
+	dir, trusting := harness.NewCerts(t)
 	var users strings.Builder
 	for _, user := range []string{"alice", "checkout", "billing", "analytics", "carol"} {
-		fmt.Fprintf(&users, "%s:%s\n", user, webPassword)
+		fmt.Fprintf(&users, "%s:%s\n", user, harness.WebPassword)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "users"), []byte(users.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{trusting: trusting, testCluster: newCluster(t, func(t *testing.T) string { return testenv.MemDir(t) }, "web.listeners=https://127.0.0.1:0", "super.users=User:alice",
+	s := &shop{trusting: trusting, Cluster: harness.NewCluster(t, func(t *testing.T) string { return testenv.MemDir(t) }, "web.listeners=https://127.0.0.1:0", "super.users=User:alice",
 		"listener.security.protocol.map=CLIENTS:SASL_SSL,BROKERS:PLAINTEXT", "bootstrap.user.file="+filepath.Join(dir, "users"),
 		"tls.cert.file="+filepath.Join(dir, certs.ServerFile), "tls.key.file="+filepath.Join(dir, certs.ServerKeyFile),
 		"offsets.topic.num.partitions=3")}
-	for i := range s.sets {
-		s.sets[i] = append(s.sets[i], "listeners="+strings.Replace(s.members[i].Listeners(), "PLAINTEXT://", "CLIENTS://", 1))
-		clock, own := failpoints(t, healthy)
-		s.clocks, s.failpoints[i] = append(s.clocks, clock), own
+	for i := range s.Settings {
+		s.Settings[i] = append(s.Settings[i], "listeners="+strings.Replace(s.Members[i].Listeners(), "PLAINTEXT://", "CLIENTS://", 1))
+		clock, own := harness.NewFailpoints(t, harness.NoFault)
+		s.clocks, s.Failpoints[i] = append(s.clocks, clock), own
 	}
-	s.startAll()
+	s.StartAll()
 	var err error
-	if s.root, err = admin.Connect(admin.Options{Brokers: []string{s.brokers[0].addr}, Timeout: testTimeout / 4,
-		CAFile: filepath.Join(dir, certs.CAFile), User: "alice", Password: webPassword}); err != nil {
+	if s.root, err = admin.Connect(admin.Options{Brokers: []string{s.Brokers[0].Endpoint}, Timeout: harness.Timeout / 4,
+		CAFile: filepath.Join(dir, certs.CAFile), User: "alice", Password: harness.WebPassword}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.root.Close)
@@ -64,15 +65,15 @@ func startShop(t *testing.T) *shop {
 }
 
 func (s *shop) must(_ any, err error) {
-	s.t.Helper()
+	s.T.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
 func (s *shop) as(user, clientID string, opts ...kgo.Opt) *kgo.Client {
-	return client(s.t, s.brokers[0].addr, append(opts, kgo.ClientID(clientID), kgo.DialTLSConfig(s.trusting),
-		kgo.SASL(scram.Auth{User: user, Pass: webPassword}.AsSha256Mechanism()))...)
+	return harness.Client(s.T, s.Brokers[0].Endpoint, append(opts, kgo.ClientID(clientID), kgo.DialTLSConfig(s.trusting),
+		kgo.SASL(scram.Auth{User: user, Pass: harness.WebPassword}.AsSha256Mechanism()))...)
 }
 
 func order(n int) *kgo.Record {
@@ -85,7 +86,7 @@ func order(n int) *kgo.Record {
 }
 
 func (s *shop) populate() {
-	ctx := s.t.Context()
+	ctx := s.T.Context()
 	s.must(s.root.CreateTopics(ctx, admin.NewTopic{Partitions: 6, Replication: 3, Settings: map[string]string{"retention.ms": "259200000"}}, "orders"))
 	s.must(s.root.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 3}, "clickstream", "payments", "shipments"))
 	s.must(s.root.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 3}, "invoices", "warehouse.inventory.stock-levels.compacted.v2"))
@@ -98,11 +99,12 @@ func (s *shop) populate() {
 	s.must(s.root.CreateACLs(ctx, acls))
 	s.must(s.root.AlterQuotas(ctx, admin.Entity{"user": "analytics"}, map[string]float64{"consumer_byte_rate": 50e6, "request_percentage": 200}, nil, false))
 
-	registry := visit(s.t, s.brokers[0].WebAddr().String(), s.trusting).as("alice", webPassword).with("Content-Type", "application/json")
+	registry := harness.Visit(s.T, s.Brokers[0].WebAddr().String(), s.trusting).As("alice",
+		harness.WebPassword).With("Content-Type", "application/json")
 	for _, added := range []string{"", `,{"name":"carrier","type":"string","default":""}`} {
 		schema := `{"type":"record","name":"Shipment","fields":[{"name":"order","type":"string"}` + added + `]}`
-		testenv.Eventually(s.t, "the schema is registered", func() bool {
-			return registry.send("POST", "/subjects/shipments-value/versions", fmt.Sprintf(`{"schema":%q}`, schema)).StatusCode == 200
+		testenv.Eventually(s.T, "the schema is registered", func() bool {
+			return registry.Send("POST", "/subjects/shipments-value/versions", fmt.Sprintf(`{"schema":%q}`, schema)).StatusCode == 200
 		})
 	}
 
@@ -119,7 +121,7 @@ func (s *shop) populate() {
 	s.billing = s.as("billing", "billing-2", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("invoices"), kgo.DisableAutoCommit())
 	var consumed []*kgo.Record
 	for len(consumed) < 3 {
-		fetches := s.billing.PollFetches(within(s.t, testTimeout))
+		fetches := s.billing.PollFetches(harness.Context(s.T))
 		s.must(nil, fetches.Err())
 		consumed = append(consumed, fetches.Records()...)
 	}
@@ -130,15 +132,15 @@ func (s *shop) populate() {
 // advance moves the brokers' clocks ahead, so that a test need not wait for a group to count as stuck.
 func (s *shop) advance(d time.Duration) {
 	for _, clock := range s.clocks {
-		clock.recv()
-		clock.send(fmt.Sprintf("delay=0s full=false skew=%s", d))
-		clock.recv()
+		clock.Recv()
+		clock.Send(fmt.Sprintf("delay=0s full=false skew=%s", d))
+		clock.Recv()
 	}
 }
 
 // generateTraffic produces and consumes at varying rates until the test ends, to fill the charts of the screenshots.
 func (s *shop) generateTraffic() {
-	ctx, cancel := context.WithCancel(s.t.Context())
+	ctx, cancel := context.WithCancel(s.T.Context())
 	var wg sync.WaitGroup
 	producer := s.as("checkout", "checkout-51be", kgo.ProducerLinger(20*time.Millisecond), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
 	for i, g := range [][]string{{"analytics-funnel", "clickstream", "orders"}, {"analytics-funnel", "clickstream", "orders"},
@@ -163,11 +165,11 @@ func (s *shop) generateTraffic() {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
-	s.t.Cleanup(func() {
+	s.T.Cleanup(func() {
 		cancel()
 		wg.Wait()
 	})
-	testenv.Eventually(s.t, "the groups have started", func() bool {
+	testenv.Eventually(s.T, "the groups have started", func() bool {
 		groups, _ := s.root.Groups(ctx)
 		return len(groups) == 4
 	})
