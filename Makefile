@@ -75,11 +75,12 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
 	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
 	$(addprefix broker/internal/,replicas/topics/admit security/acl security/aclclient security/certs) \
-	$(addprefix broker/internal/,testsupport/freeport tier/format tier/restore) \
+	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format tier/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
-CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...)))
+# The race tests of package broker are in broker/tests.
+CONCURRENT = $(filter-out ./broker $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...)))
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
@@ -202,13 +203,13 @@ benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchm
 benchmark-brokertest: ## an embedded broker's time to the first record against kfake, and its memory
 	$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
 benchmark-console: ## the console's pages, its search, and what both cost producers
-	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker ./broker/internal/console/search)
+	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker/tests/console ./broker/internal/console/search)
 benchmark-queues: ## share groups: throughput against a consumer group, pools of workers, and the pause of a failover
-	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker ./broker/internal/coordination/group)
+	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker/tests/groups ./broker/internal/coordination/group)
 benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
 	$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
 benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
-	$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
+	$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker/tests/tier -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
 
 .PHONY: benchmark-peers
 benchmark-peers: BENCHTIME ?= 1s
@@ -347,7 +348,7 @@ crash: CHAOS ?= 2000
 crash: export TEST_NIGHTLY := 1
 crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 CUTS=-1 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 PLANTED=-1 MODELS=10000 LEADERS=5000 CHAOS=2000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Shortage)Anywhere$$' -crash.states=$(CRASH_STATES) -shortage.states=$(LACKS)
-	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=$(CUTS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker/tests/durability -run '^TestPowerCut' -broker.cuts=$(CUTS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestCorruption|TestAdminOperations|TestForceQuorum|TestPipelining|TestBursts|TestFullDisks|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=$(PLANTED) -model.histories=$(MODELS)
@@ -362,7 +363,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
 	$(GO) test -count=1 -v -tags $(TAGS),clients -run 'ApacheAvro$$' ./wire/schema/avro
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
-	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker; installs them

@@ -5,7 +5,8 @@
 //	                       │                                       ▲
 //	                       └────▶ cluster ──▶ quorum            replication ◀── other brokers
 //
-// The components are under internal, with one directory per subsystem. docs/internals/packages.md lists them.
+// The components are under internal, with one directory per subsystem. docs/internals/packages.md lists them. The
+// tests that drive whole brokers from outside are under tests, with one directory per subject.
 //
 // # Types in this package
 //

@@ -1,73 +1,80 @@
-package broker_test
+package broker
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"net"
-	"strconv"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
-	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
-// Every response advertises the address of the listener that the client used, and that address works.
-func TestEachListenerHasItsAddress(t *testing.T) {
-	t.Parallel()
-	b := harness.Start(t, harness.MemDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0",
-		"listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
-		"advertised.listeners=OUTSIDE://localhost:0")
-	for name, host := range map[string]string{"INSIDE": "127.0.0.1", "OUTSIDE": "localhost"} {
-		t.Run(name, func(t *testing.T) {
-			at := b.Address(name).String()
-			_, port, _ := net.SplitHostPort(at)
-			c := harness.Client(t, at)
-			ctx := harness.Context(t)
-			advertised := map[string]string{}
-			add := func(key, host string, n int32) { advertised[key] = kgoAddr(host, n) }
-
-			m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
-			if err != nil || len(m.Brokers) != 1 {
-				t.Fatalf("Metadata: %+v, %v", m, err)
-			}
-			add("Metadata", m.Brokers[0].Host, m.Brokers[0].Port)
-			cluster, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, c)
-			if err != nil || len(cluster.Brokers) != 1 {
-				t.Fatalf("DescribeCluster: %+v, %v", cluster, err)
-			}
-			add("DescribeCluster", cluster.Brokers[0].Host, cluster.Brokers[0].Port)
-			find := kmsg.NewPtrFindCoordinatorRequest()
-			find.CoordinatorKeys = []string{"g"}
-			coordinator, err := find.RequestWith(ctx, c)
-			if err != nil || len(coordinator.Coordinators) != 1 {
-				t.Fatalf("FindCoordinator: %+v, %v", coordinator, err)
-			}
-			add("FindCoordinator", coordinator.Coordinators[0].Host, coordinator.Coordinators[0].Port)
-			quorum := kmsg.NewPtrDescribeQuorumRequest()
-			topic := kmsg.NewDescribeQuorumRequestTopic()
-			topic.Topic, topic.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{{}}
-			quorum.Topics = append(quorum.Topics, topic)
-			q, err := quorum.RequestWith(ctx, c)
-			if err != nil || len(q.Nodes) != 1 || len(q.Nodes[0].Listeners) != 1 || q.Nodes[0].Listeners[0].Name != name {
-				t.Fatalf("DescribeQuorum: %+v, %v", q, err)
-			}
-			add("DescribeQuorum", q.Nodes[0].Listeners[0].Host, int32(q.Nodes[0].Listeners[0].Port))
-
-			for key, addr := range advertised {
-				if addr != net.JoinHostPort(host, port) {
-					t.Errorf("%s advertises %s, want %s:%s", key, addr, host, port)
-				}
-			}
-			if _, err := kadm.NewClient(c).CreateTopic(ctx, 1, 1, nil, name); err != nil {
-				t.Fatal(err)
-			}
-			if err := c.ProduceSync(ctx, &kgo.Record{Topic: name, Value: []byte("x")}).FirstErr(); err != nil {
-				t.Error(err)
-			}
-		})
+// Neither principal mapping rules nor a certificate without a subject keep a broker out.
+func TestBrokersBypassPrincipalMapping(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := certs.Init(dir, nil, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:0", "listener.security.protocol.map=BROKERS:SSL",
+		"inter.broker.listener.name=BROKERS",
+		"tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
+		"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
+		"ssl.principal.mapping.rules=RULE:CN=([^,]+),OU=apps/$1/",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var d listeners
+	if err := d.check(c, false, time.Now); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.bind(); err != nil {
+		t.Fatal(err)
+	}
+	defer d.close()
+	addr, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").reloader.Identity().Certificate.Leaf
+	for want, x := range map[string]*x509.Certificate{
+		"CN=" + server.Subject.CommonName: server, "kafka-1": {RawSubject: []byte{0x30, 0}, DNSNames: []string{"kafka-1"}},
+	} {
+		if name, err := addr.User(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{x}}); err != nil || name != want {
+			t.Errorf("a broker whose certificate is of %s: %q, %v", want, name, err)
+		}
 	}
 }
 
-func kgoAddr(host string, port int32) string {
-	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+// The suggested flag keeps the other listeners' addresses.
+func TestBusyPortAmongSeveral(t *testing.T) {
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+	d := listeners{configured: []config.Listener{
+		{Name: "PLAINTEXT", Bind: config.Endpoint{Host: "127.0.0.1"}},
+		{Name: "BROKERS", Bind: config.Endpoint{Host: "127.0.0.1", Port: busy.Addr().(*net.TCPAddr).Port}},
+	}}
+	if err := d.bind(); err == nil || !strings.Contains(err.Error(), "--set listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:PORT") {
+		t.Error(err)
+	}
+}
+
+// The inter-broker listener is described as advertised to brokers, not to clients.
+func TestDescribeInterBrokerListener(t *testing.T) {
+	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
+		"listeners=PLAINTEXT://127.0.0.1:1,BROKERS://127.0.0.1:2",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, _, err := Describe(c)
+	if err != nil || len(lines) != 2 || !strings.HasSuffix(lines[0], "advertised to clients as 127.0.0.1:1") ||
+		!strings.HasSuffix(lines[1], "advertised to other brokers as 127.0.0.1:2") {
+		t.Errorf("%q, %v", lines, err)
+	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/registry"
 )
 
-// The API's behaviour is tested in package broker (schemas_test.go).
+// The API's behaviour is tested in broker/tests/protocol/schemas_test.go.
 
 func send(t testing.TB, method, url, body string) (status int, response string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))

@@ -99,7 +99,7 @@ func FlipBit(t *testing.T, fs disk.FS, path string, at int) {
 // ReleasedDir unpacks a data directory that a released version wrote before it was killed.
 func ReleasedDir(t *testing.T, commit string) (dir string) {
 	t.Helper()
-	f, err := os.Open(filepath.Join(testenv.Root(), "broker", "testdata", "released", commit+".tar.gz"))
+	f, err := os.Open(filepath.Join(testenv.Root(), "broker", "tests", "testdata", "released", commit+".tar.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}

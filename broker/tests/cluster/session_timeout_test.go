@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestSessionTimeoutFailsOver makes the leader of a partition vanish as a machine without power does: it announces
+// nothing, and no connection to it is refused. Only the session timeout, and for a controller the election timeout, can
+// tell the others. Both are those that ship. No acknowledged record is lost or duplicated, and the broker rejoins.
+func TestSessionTimeoutFailsOver(t *testing.T) {
+	t.Parallel()
+	for name, controls := range map[string]bool{"a broker": false, "the controller": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := harness.NewCluster(t, harness.MemDir,
+				"controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")
+			links := make([]*link, 3)
+			var servers []string
+			for i := range links {
+				links[i] = newLink(t, c.Members[i].Peer)
+				servers = append(servers, links[i].Addr().String())
+			}
+			for i := range links {
+				c.Settings[i] = append(c.Settings[i], "advertised.listeners=BROKERS://"+servers[i],
+					"controller.quorum.bootstrap.servers="+strings.Join(servers, ","))
+			}
+			c.StartAll()
+			ctx := harness.Context(t)
+			cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+			adm := kadm.NewClient(cl)
+			harness.CreateReplicated(t, adm, 3, "orders")
+			const each = 30
+			produce := func(from int) {
+				t.Helper()
+				for n := from; n < from+each; n++ {
+					if err := cl.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(n))).FirstErr(); err != nil {
+						t.Fatalf("record %d: %v", n, err)
+					}
+				}
+			}
+			produce(0)
+
+			var victim int
+			testenv.Eventually(t, "the victim leads a partition", func() bool {
+				if victim = int(harness.AwaitController(t, cl)) - 1; !controls {
+					victim = (victim + 1) % 3
+				}
+				return slices.ContainsFunc(harness.AwaitFullISR(t, adm, "orders"),
+					func(p kadm.PartitionDetail) bool { return int(p.Leader) == victim+1 })
+			})
+			links[victim].silent.Store(true)
+			c.Brokers[victim].Stop()
+			produce(each)
+			testenv.Eventually(t, "a controller has logged that the session expired", func() bool {
+				logs := c.Brokers[(victim+1)%3].Logs.String() + c.Brokers[(victim+2)%3].Logs.String()
+				return regexp.MustCompile(fmt.Sprintf(`its session has expired.* broker=%d`, victim+1)).MatchString(logs)
+			})
+
+			links[victim].silent.Store(false)
+			c.Start(victim)
+			harness.AwaitFullISR(t, adm, "orders")
+			seen := map[string]int{}
+			for _, value := range harness.ReadValues(t, c.Client(kgo.ConsumeTopics("orders")), 2*each) {
+				seen[value]++
+			}
+			for n := range 2 * each {
+				if times := seen[fmt.Sprint(n)]; times != 1 {
+					t.Errorf("record %d is there %d times", n, times)
+				}
+			}
+		})
+	}
+}
+
+// link is a TCP proxy in front of a broker's inter-broker listener. While it is silent it accepts connections, forwards
+// nothing and closes nothing.
+type link struct {
+	net.Listener
+	silent atomic.Bool
+}
+
+func newLink(t *testing.T, to string) *link {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &link{Listener: ln}
+	var running sync.WaitGroup
+	t.Cleanup(func() { // runs after the brokers have stopped, which closes their connections
+		ln.Close()
+		running.Wait()
+	})
+	running.Go(func() {
+		for {
+			conn, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { l.serve(conn, to) })
+		}
+	})
+	return l
+}
+
+func (l *link) serve(client net.Conn, to string) {
+	defer client.Close()
+	if server, err := net.Dial("tcp", to); err == nil {
+		var responses sync.WaitGroup
+		responses.Go(func() {
+			if l.forward(client, server); !l.silent.Load() {
+				client.Close()
+			}
+		})
+		l.forward(server, client)
+		server.Close()
+		responses.Wait()
+	}
+	// A machine that is back resets the connections from before, when the next packet arrives.
+	for buf := make([]byte, 32<<10); l.silent.Load(); {
+		if _, err := client.Read(buf); err != nil {
+			return
+		}
+	}
+}
+
+// forward copies until either side closes or the link goes silent.
+func (l *link) forward(to, from net.Conn) {
+	for buf := make([]byte, 32<<10); ; {
+		n, err := from.Read(buf)
+		if err != nil || l.silent.Load() {
+			return
+		}
+		if _, err := to.Write(buf[:n]); err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// All brokers stop, and the last to stop stays down. With the dynamic min.insync.replicas=2, the other two have every
+// acknowledged record and may lead. A controller that used the static value, 1, would elect no leader.
+func TestDynamicSettingsApplyToFirstElection(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, "min.insync.replicas=1")
+	cl := c.Client(kgo.DefaultProduceTopic("orders"))
+	adm, ctx := kadm.NewClient(cl), harness.Context(t)
+	two := "2"
+	if r, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "min.insync.replicas", Value: &two}}); err != nil || r[0].Err != nil {
+		t.Fatal(r, err)
+	}
+	harness.CreateReplicated(t, adm, 1, "orders")
+	if err := cl.ProduceSync(ctx, kgo.StringRecord("before")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	stopped := c.Brokers[2].Address("BROKERS").String()
+	for _, b := range c.Brokers {
+		b.Stop()
+	}
+	silent, err := net.Listen("tcp", stopped) // like a power failure, without controlled shutdown
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	var wg sync.WaitGroup
+	for i := range 2 {
+		wg.Go(func() { c.Start(i) })
+	}
+	wg.Wait()
+	if err := cl.ProduceSync(ctx, kgo.StringRecord("after")).FirstErr(); err != nil {
+		t.Error("two of three brokers are back, and produce fails: ", err)
+	}
+}
+
+// TestAlterOtherBrokerSettings appends to a list from the configuration file of a broker that is not the controller,
+// and alters that broker's settings while it is down.
+func TestAlterOtherBrokerSettings(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t)
+	m, err := kadm.NewClient(c.Client()).Metadata(harness.Context(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const key = "max.connections.per.ip.overrides"
+	i := int(m.Controller) % 3 // not the controller
+	c.Settings[i] = append(c.Settings[i], key+"=127.0.0.2:20, 127.0.0.5:50")
+	c.Brokers[i].Stop()
+	c.Start(i)
+	id, more := fmt.Sprint(i+1), "127.0.0.3:30"
+	adm := kadm.NewClient(c.Client())
+	testenv.Eventually(t, "accepted by the restarted broker", func() bool {
+		r, err := adm.AlterBrokerConfigs(harness.Context(t),
+			[]kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
+		return err == nil && r[0].Err == nil
+	})
+	has := func(want string) func() bool {
+		return func() bool {
+			s, err := harness.Connect(t, c.Brokers[i].Endpoint).Settings(harness.Context(t), admin.Resource{Broker: id}, false, key)
+			return err == nil && len(s) == 1 && s[0].Value == want
+		}
+	}
+	testenv.Eventually(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
+	c.Brokers[i].Stop()
+	other := harness.Connect(t, c.Brokers[(i+1)%3].Endpoint)
+	if _, err := other.AlterSettings(harness.Context(t), admin.Resource{Broker: id},
+		map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
+		t.Errorf("alter the settings of a broker that is down: %v", err)
+	}
+	r, err := kadm.NewClient(harness.Client(t, c.Brokers[(i+1)%3].Endpoint)).AlterBrokerConfigs(harness.Context(t),
+		[]kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
+	if err != nil || r[0].Err != nil {
+		t.Error("append to a cluster-wide setting: ", r, err)
+	}
+	c.Start(i)
+	testenv.Eventually(t, "changed while it was down", has("127.0.0.4:40"))
+}
+
+// Concurrent changes to one topic's settings all take effect.
+func TestConcurrentTopicSettingChanges(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t)
+	adm, ctx := kadm.NewClient(c.Client()), harness.Context(t)
+	harness.CreateReplicated(t, adm, 1, "orders")
+	const writers, changes = 6, 5
+	var wg sync.WaitGroup
+	for w := range writers {
+		adm := kadm.NewClient(c.Client()) // the requests of one connection would run in turn
+		wg.Go(func() {
+			for i := range changes {
+				change := kadm.AlterConfig{Op: kadm.AppendConfig, Name: throttledReplicas, Value: new(fmt.Sprintf("%d:%d", w, i))}
+				if r, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, "orders"); err != nil || r[0].Err != nil {
+					t.Error(r, err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	all, err := harness.Connect(t, c.Brokers[0].Endpoint).Settings(ctx, admin.Resource{Topic: "orders"}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(all, func(s admin.Setting) bool { return s.Key == throttledReplicas })
+	if i < 0 || strings.Count(all[i].Value, ":") != writers*changes {
+		t.Errorf("after %d appends to %s, the settings are %v", writers*changes, throttledReplicas, all)
+	}
+}

@@ -1,0 +1,174 @@
+package durability
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const year = 365 * 24 * time.Hour
+
+// startWithClock starts a broker whose clock can be skewed and which checks retention frequently.
+func startWithClock(t *testing.T, dir string) (*harness.FaultInjector, *harness.Broker) {
+	b, own := harness.NewFailpoints(t, harness.NoFault)
+	br := harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10",
+		"offsets.retention.check.interval.ms=10")
+	b.Recv()
+	return b, br
+}
+
+// Clock jumps of seconds to a year, forward and back, lose nothing: offsets stay in order, retention and offset expiry
+// delete nothing recent, members stay in their group, and an open transaction commits. As in Kafka, records get the
+// producer's timestamp or the broker's current time, even if that has gone backwards.
+func TestClockJumps(t *testing.T) {
+	t.Parallel()
+	dir := harness.MemDir(t)
+	b, br := startWithClock(t, dir)
+	br.CreateTopic("sent", "retention.ms=1800000", "message.timestamp.after.max.ms=9223372036854775807")
+	br.CreateTopic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
+	br.CreateTopic("aside", "message.timestamp.after.max.ms=9223372036854775807")
+	ctx := harness.Context(t)
+	adm := br.Admin()
+	var simple kadm.Offsets
+	simple.Add(kadm.Offset{Topic: "aside", Partition: 0, At: 7, LeaderEpoch: -1})
+	if err := adm.CommitAllOffsets(ctx, "simple", simple); err != nil {
+		t.Fatal(err)
+	}
+	var lost atomic.Int64
+	out := func(context.Context, *kgo.Client, map[string][]int32) { lost.Add(1) }
+	member := br.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("sent"), kgo.SessionTimeout(time.Minute),
+		kgo.HeartbeatInterval(50*time.Millisecond),
+		kgo.OnPartitionsLost(out), kgo.OnPartitionsRevoked(out), kgo.DisableAutoCommit())
+	writer := br.Client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("aside"), kgo.TransactionTimeout(time.Minute))
+	plain := br.Client(kgo.ConsumeTopics("sent", "appended"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+
+	var want []time.Time // the broker's time at each append
+	write := func(skew time.Duration) {
+		t.Helper()
+		for _, topic := range []string{"sent", "appended"} {
+			r := kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "%d ", len(want)), Timestamp: time.Now()}
+			if err := plain.ProduceSync(ctx, &r).FirstErr(); err != nil || r.Offset != int64(len(want)) {
+				t.Fatalf("%s, %v ahead: offset %d, want %d; %v", topic, skew, r.Offset, len(want), err)
+			}
+		}
+		want = append(want, time.Now().Add(skew))
+	}
+	write(0)
+	if member.PollFetches(ctx).NumRecords() == 0 {
+		t.Fatal("the member reads nothing")
+	}
+	skews := []time.Duration{5 * time.Second, -5 * time.Second, 50 * time.Minute, 3 * time.Hour, -3 * time.Hour, year, -year}
+	for _, skew := range skews {
+		if err := writer.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		if err := writer.ProduceSync(ctx, &kgo.Record{Value: []byte("in")}).FirstErr(); err != nil {
+			t.Fatalf("before the clock is %v ahead: %v", skew, err)
+		}
+		b.Skew(skew)
+		for range 3 {
+			write(skew)
+		}
+		if err := writer.ProduceSync(ctx, &kgo.Record{Value: []byte("in")}).FirstErr(); err != nil {
+			t.Errorf("with the clock %v ahead, in a transaction: %v", skew, err)
+		}
+		if err := writer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+			t.Errorf("with the clock %v ahead the transaction does not commit: %v", skew, err)
+		}
+		b.Skew(skew) // wait for another retention check
+		b.Skew(0)
+		write(0)
+		offsets, err := adm.FetchOffsets(ctx, "simple")
+		if o, ok := offsets.Lookup("aside", 0); err != nil || !ok || o.At != 7 {
+			t.Errorf("after the clock was %v ahead: committed offsets are %+v, %v", skew, o, err)
+		}
+	}
+	br.WantLog("the wall clock has jumped", "by=50m0s")
+	br.WantLog("retention follows the wall clock again")
+	if n := lost.Load(); n > 0 {
+		t.Errorf("the member lost its partitions %d times", n)
+	}
+	if got := harness.ReadAll(t, br, "aside", kgo.ReadCommitted()); len(got) != 2*len(skews) {
+		t.Errorf("%d records are committed, want %d", len(got), 2*len(skews))
+	}
+
+	seen := map[string]int{}
+	for seen["sent"] < len(want) || seen["appended"] < len(want) {
+		f := plain.PollFetches(ctx)
+		if err := f.Err(); err != nil {
+			t.Fatalf("%v of %d records: %v", seen, len(want), err)
+		}
+		f.EachRecord(func(r *kgo.Record) {
+			i := seen[r.Topic]
+			if seen[r.Topic]++; r.Offset != int64(i) || !strings.HasPrefix(string(r.Value), fmt.Sprint(i, " ")) {
+				t.Errorf("%s: record %d is at %d: %.10s", r.Topic, i, r.Offset, r.Value)
+				return
+			}
+			at := want[i]
+			if r.Topic == "sent" && i > 0 && time.Since(r.Timestamp) > 2*time.Minute ||
+				r.Topic == "appended" && at.Sub(r.Timestamp).Abs() > time.Minute {
+				t.Errorf("%s: record %d has the time %v, when the clock said %v", r.Topic, i, r.Timestamp, at)
+			}
+		})
+	}
+	// A timestamp lookup finds the first record that is not older, even if timestamps are out of order.
+	for _, ago := range []time.Duration{2 * year, 4 * time.Hour, time.Hour, -time.Hour, -4 * time.Hour, -2 * year} {
+		at := time.Now().Add(-ago)
+		first := int64(slices.IndexFunc(want, func(w time.Time) bool { return !w.Before(at) }))
+		if first < 0 {
+			first = int64(len(want))
+		}
+		if got, err := adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), "appended"); err != nil {
+			t.Error(err)
+		} else if o, _ := got.Lookup("appended", 0); o.Offset != first {
+			t.Errorf("the first record of the time %v is at %d, want %d", at, o.Offset, first)
+		}
+	}
+}
+
+// As in Kafka, records too far in the future are rejected until the clock is right. The broker cannot detect a clock
+// that was wrong at startup, but it keeps the records that look recent by it.
+func TestClockIsBehindAProducer(t *testing.T) {
+	t.Parallel()
+	dir := harness.MemDir(t)
+	b, br := startWithClock(t, dir)
+	br.CreateTopic("t")
+	c := br.Client()
+	produce := func() error {
+		return c.ProduceSync(harness.Context(t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
+	}
+	b.Skew(-50 * time.Minute)
+	if err := produce(); err != nil {
+		t.Errorf("within the hour: %v", err)
+	}
+	b.Skew(-2 * time.Hour)
+	if err := produce(); err != kerr.InvalidTimestamp {
+		t.Errorf("%v, want INVALID_TIMESTAMP", err)
+	}
+	b.Skew(0)
+	if err := produce(); err != nil {
+		t.Error(err)
+	}
+	br.Stop()
+	b, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
+	br = harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10")
+	b.Recv()
+	b.Skew(-year)
+	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
+		t.Errorf("%d records after a start with the clock a year behind, want 2", len(got))
+	}
+	b.Skew(0)
+	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
+		t.Errorf("%d records after the clock was corrected, want 2", len(got))
+	}
+}

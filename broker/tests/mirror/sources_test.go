@@ -1,0 +1,118 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// fakeSource starts a cluster with one record in the topic t, which group g has consumed. limits are its highest API
+// versions; -1 hides an API.
+func fakeSource(t *testing.T, limits map[kmsg.Key]int16) (*kfake.Cluster, *admin.Client) {
+	t.Helper()
+	versions := kversion.Tip()
+	for key, highest := range limits {
+		versions.SetMaxKeyVersion(int16(key), highest)
+	}
+	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.MaxVersions(versions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(source.Close)
+	c := harness.Client(t, source.ListenAddrs()[0])
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 1, -1)
+	if err := errors.Join(c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("old")}).FirstErr(),
+		kadm.NewClient(c).CommitAllOffsets(t.Context(), "g", offsets)); err != nil {
+		t.Fatal(err)
+	}
+	return source, harness.Connect(t, source.ListenAddrs()[0])
+}
+
+// The source offers the requests that identify topics by ID, but its metadata has no IDs.
+func TestMirrorWithoutTopicIDs(t *testing.T) {
+	t.Parallel()
+	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.Metadata: 9})
+	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
+	to := harness.Connect(t, b.Endpoint)
+	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 2, -1)
+	if err := errors.Join(b.Client().ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("new")}).FirstErr(),
+		b.Admin().CommitAllOffsets(ctx, "g", offsets), to.MirrorBack(ctx, from, admin.MirrorOptions{Until: true})); err != nil {
+		t.Fatal(err)
+	}
+	if got := harness.ReadValues(t, harness.Client(t, source.ListenAddrs()[0], kgo.ConsumeTopics("t")), 2); fmt.Sprint(got) != "[old new]" {
+		t.Errorf("the original cluster has %q", got)
+	}
+}
+
+// Without the source's settings, records are mirrored, but the cutover needs a waiver.
+func TestMirrorWithoutDescribeConfigs(t *testing.T) {
+	t.Parallel()
+	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.DescribeConfigs: -1, kmsg.DescribeACLs: -1})
+	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
+	to := harness.Connect(t, b.Endpoint)
+	if done, err := to.Cutover(ctx, from, admin.MirrorOptions{ACLs: true, Waive: []string{"access"}}); len(done) > 0 ||
+		!strings.Contains(fmt.Sprint(err), "setting t/*: the source does not describe") {
+		t.Fatalf("%v, %v", done, err)
+	}
+	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{ACLs: true, Waive: []string{"setting:t/*"}}); err != nil {
+		t.Fatal(err)
+	}
+	if end, _ := harness.Dial(t, b.Endpoint).Latest("t"); end != 1 {
+		t.Errorf("the log ends at %d", end)
+	}
+}
+
+// A source that lets everyone in has no ACLs to mirror, and the target must not lock its applications out.
+func TestMirrorProvesAccess(t *testing.T) {
+	t.Parallel()
+	source, target := harness.StartSASL(t, harness.MemDir(t), "allow.everyone.if.no.acl.found=true"), harness.StartSASL(t, harness.MemDir(t))
+	source.CreatePartitionedTopic("t", 1)
+	source.CreateUser("app", "secret", kadm.ScramSha512)
+	ctx, from, to, o := harness.Context(t), harness.Connect(t, source.Endpoint), harness.Connect(t, target.Endpoint),
+		admin.MirrorOptions{ACLs: true}
+	if done, err := to.Cutover(ctx, from, o); len(done) > 0 || !strings.Contains(fmt.Sprint(err), "access topic/t: no ACL") {
+		t.Fatalf("%v, %v", done, err)
+	}
+	if _, err := to.CreateACLs(ctx, []admin.ACL{{Principal: "User:app", Host: "*", Permission: "ALLOW", Operation: "ALL",
+		Resource: "TOPIC", Name: "t", Pattern: "LITERAL"}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := to.VerifyMirror(ctx, from, o); !strings.Contains(fmt.Sprint(err), "access user/app") {
+		t.Fatalf("without the user: %v", err)
+	}
+	target.CreateUser("app", "secret", kadm.ScramSha512)
+	if _, err := to.VerifyMirror(ctx, from, o); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A principal that may not read the target's ACLs and broker settings can mirror, but its cutover proves nothing.
+func TestMirrorCutoverNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	source := startSite(t)
+	target := startSite(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+	source.create(nil, "t")
+	_, err := target.CreateACLs(target.ctx, []admin.ACL{{Principal: "User:other", Host: "*", Permission: "ALLOW", Operation: "ALL",
+		Resource: "CLUSTER", Name: "kafka-cluster", Pattern: "LITERAL"}})
+	target.must(err)
+	done, err := target.Cutover(target.ctx, source.Client, admin.MirrorOptions{})
+	if text := fmt.Sprint(err); len(done) > 0 || !strings.Contains(text, "--waive access") || !strings.Contains(text, "--waive broker") {
+		t.Fatalf("%v, %v", done, err)
+	}
+	_, err = target.VerifyMirror(target.ctx, source.Client, admin.MirrorOptions{})
+	target.must(err)
+}
