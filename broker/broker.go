@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/registry"
@@ -180,7 +180,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1),
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
-		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: control.MaxClockSkew,
+		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: decisions.MaxClockSkew,
 	})
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
@@ -52,7 +52,7 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 	if b := peer.BrokerOf(i, self); b != nil {
 		node = b.ID
 	}
-	rules := control.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
+	rules := decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
 	if i, err = i.With(index, rules.ForceQuorum(i, node)...); err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -53,7 +53,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		return h
 	}
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
-	membership.OnConflict = func(conflict control.Objection) {
+	membership.OnConflict = func(conflict decisions.Objection) {
 		if m := b.health.replicas.Load(); m != nil { // else the follower objects again
 			m.ResolveConflict(conflict, b.diskRoom())
 		}
@@ -139,14 +139,14 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 }
 
 // electionPolicy returns the controller's rules under some broker settings.
-func electionPolicy(live *config.Live) control.Policy {
-	return control.Policy{
+func electionPolicy(live *config.Live) decisions.Policy {
+	return decisions.Policy{
 		MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
-		Autopilot: func() control.AutopilotSettings {
+		Autopilot: func() decisions.AutopilotSettings {
 			v := live.View()
-			return control.AutopilotSettings{
-				Mode:  control.AutopilotMode(v.Value("autopilot.mode").Raw),
+			return decisions.AutopilotSettings{
+				Mode:  decisions.AutopilotMode(v.Value("autopilot.mode").Raw),
 				Delay: config.Millis(v.Long("autopilot.delay.ms")), Rate: v.Long("autopilot.rate"),
 			}
 		},
@@ -161,11 +161,11 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Node: node, Logger: o.logger,
 			MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
 			MaxBytes: c.Int("replica.fetch.response.max.bytes"), PartitionBytes: c.Int("replica.fetch.max.bytes"),
-			Rate: func(at control.Partition) int64 {
+			Rate: func(at decisions.Partition) int64 {
 				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
-			MoveRate: func(at control.Partition) int64 { return moveRate(electionPolicy(live), store.Image(), node, at) },
-			Protects: func(at control.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
+			MoveRate: func(at decisions.Partition) int64 { return moveRate(electionPolicy(live), store.Image(), node, at) },
+			Protects: func(at decisions.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
 			Object:   o.cluster.Lifecycle.Object,
 		},
 		Dialer: o.calls.Dialer,

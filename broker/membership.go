@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -134,7 +134,7 @@ func (o *membership) await(ctx context.Context, index uint64) error {
 
 // PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are
 // open.
-func (o *membership) PrepareTransfer(ctx context.Context, all []control.Leadership) []bool {
+func (o *membership) PrepareTransfer(ctx context.Context, all []decisions.Leadership) []bool {
 	if o.handlers.Load() == nil {
 		return make([]bool, len(all))
 	}
@@ -142,7 +142,7 @@ func (o *membership) PrepareTransfer(ctx context.Context, all []control.Leadersh
 }
 
 // logs describes the local replicas for an election, if the topics are open.
-func (o *membership) logs(all []control.Leadership) map[control.Leadership]control.Log {
+func (o *membership) logs(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
 	if o.handlers.Load() == nil {
 		return nil
 	}
@@ -150,12 +150,12 @@ func (o *membership) logs(all []control.Leadership) map[control.Leadership]contr
 }
 
 // Writable implements lifecycle.Partitions.
-func (o *membership) Writable(p control.Partition) bool {
+func (o *membership) Writable(p decisions.Partition) bool {
 	return o.handlers.Load() != nil && o.topics.Writable(p)
 }
 
 // AbortTransfer implements lifecycle.Partitions.
-func (o *membership) AbortTransfer(all []control.Leadership) {
+func (o *membership) AbortTransfer(all []decisions.Leadership) {
 	if o.handlers.Load() != nil {
 		o.topics.AbortTransfer(all)
 	}

@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -26,13 +26,13 @@ func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 		Verification:  o.verificationMetrics,
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
-		Redundancy:    func(i *meta.Image) control.Redundancy { return redundancy(live.View(), i) },
+		Redundancy:    func(i *meta.Image) decisions.Redundancy { return redundancy(live.View(), i) },
 	}
 }
 
 // redundancy examines the partitions under the broker's current settings.
-func redundancy(v *config.View, i *meta.Image) control.Redundancy {
-	rules := control.Policy{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
+func redundancy(v *config.View, i *meta.Image) decisions.Redundancy {
+	rules := decisions.Policy{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
 	return rules.Redundancy(i, func(t *meta.Topic) int {
 		if topics.InternalReplicationFactor(v, t) > 0 { // it grows by itself
 			return 0

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
@@ -51,7 +51,7 @@ func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 }
 
 func restoreProgress(i *meta.Image) []problem.Problem {
-	p, ok := control.ProgressOfRestore(i)
+	p, ok := decisions.ProgressOfRestore(i)
 	if !ok {
 		return nil
 	}
@@ -59,7 +59,7 @@ func restoreProgress(i *meta.Image) []problem.Problem {
 		"factor back; those below min.insync.replicas reject writes with acks=all", p.Brokers, p.WantBrokers, p.Partitions-p.Short, p.Partitions)
 	if p.Brokers < p.WantBrokers {
 		message += "; start the other brokers, or accept a smaller cluster with `streambus config unset --all-brokers " +
-			control.RestoredBrokersKey + "`"
+			decisions.RestoredBrokersKey + "`"
 	}
 	return []problem.Problem{{Code: "restoring", Message: message}}
 }

@@ -3,7 +3,7 @@ package broker_test
 import (
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -17,9 +17,9 @@ func TestElectionFacts(t *testing.T) {
 	t.Parallel()
 	for name, x := range map[string]struct {
 		happens func(c *harness.OrdersCluster) // to broker 1, which is stopped before and afterwards
-		differs func(*control.Log)
+		differs func(*decisions.Log)
 	}{
-		"intact": {func(*harness.OrdersCluster) {}, func(*control.Log) {}},
+		"intact": {func(*harness.OrdersCluster) {}, func(*decisions.Log) {}},
 		"corrupt": {func(c *harness.OrdersCluster) {
 			segment := harness.LogFiles(c.T, c.Dirs[0], "orders-0", ".log")[0]
 			content, err := disk.ReadFile(harness.DiskOf(c.Dirs[0]), segment, 1<<20)
@@ -27,17 +27,17 @@ func TestElectionFacts(t *testing.T) {
 				c.T.Fatal(err)
 			}
 			harness.FlipBit(c.T, harness.DiskOf(c.Dirs[0]), segment, len(content)/2)
-		}, func(l *control.Log) { l.Partial = true }},
-		"in its initial sync": {beginInitialSync, func(l *control.Log) { l.Partial = true }},
+		}, func(l *decisions.Log) { l.Partial = true }},
+		"in its initial sync": {beginInitialSync, func(l *decisions.Log) { l.Partial = true }},
 		"missing": {func(c *harness.OrdersCluster) { harness.RemoveLog(c.T, c.Dirs[0], "orders-0") },
-			func(l *control.Log) { *l = control.Log{Offline: true} }},
+			func(l *decisions.Log) { *l = decisions.Log{Offline: true} }},
 		"rolled back": {func(c *harness.OrdersCluster) {
 			old := c.Snapshot(0) // of a clean shutdown, so only the quorum can tell that it is old
 			c.Start(0)
 			harness.CreateReplicated(c.T, c.Brokers[0].Admin(), 1, "later")
 			c.Brokers[0].Stop()
 			harness.MemDisks.Store(c.Dirs[0], old)
-		}, func(l *control.Log) { l.Suspect = true }},
+		}, func(l *decisions.Log) { l.Suspect = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,7 +53,7 @@ func TestElectionFacts(t *testing.T) {
 				t.Fatal(deleted, err)
 			}
 			want := c.Brokers[0].ElectionReport("orders")
-			if int32(want.LastEpoch) != epoch || want != (control.Log{LastEpoch: want.LastEpoch, Start: 1, End: 3, Committed: 3}) {
+			if int32(want.LastEpoch) != epoch || want != (decisions.Log{LastEpoch: want.LastEpoch, Start: 1, End: 3, Committed: 3}) {
 				t.Fatalf("in leader epoch %d, the leader reports %+v", epoch, want)
 			}
 			c.Brokers[0].Stop()
@@ -63,10 +63,10 @@ func TestElectionFacts(t *testing.T) {
 			x.happens(c)
 			c.Start(0)
 			x.differs(&want)
-			var got control.Log
+			var got decisions.Log
 			testenv.Eventually(t, "broker 1 reports", func() bool {
 				got = c.Brokers[0].ElectionReport("orders")
-				return got != control.Log{}
+				return got != decisions.Log{}
 			})
 			if got != want {
 				t.Errorf("broker 1 reports %+v, want %+v", got, want)

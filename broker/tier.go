@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -72,7 +72,7 @@ func (b *Broker) openTiering() (err error) {
 }
 
 // commitPointers implements tier.CommitFunc.
-func (b *Broker) commitPointers(ctx context.Context, all []control.PointerCommit) ([]string, error) {
+func (b *Broker) commitPointers(ctx context.Context, all []decisions.PointerCommit) ([]string, error) {
 	result, err := b.control.commitPointers(ctx, rpc.FromPointerCommits(all))
 	return result.Rejected, err
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -16,7 +16,7 @@ func (w *world) adminOperation() {
 
 // deleteRecords models topics.Manager.DeleteRecords.
 func (w *world) deleteRecords() {
-	at := control.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
+	at := decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)
 	if p == nil || p.replicas[at] == nil || !p.replicas[at].role.Leads() || p.replicas[at].core.HighWatermark() <= p.replicas[at].log.start {
 		return

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
-// TestAutopilot runs control.Autopilot while brokers are lost for long times and partitions grow, besides the common faults.
+// TestAutopilot runs decisions.Autopilot while brokers are lost for long times and partitions grow, besides the common faults.
 func TestAutopilot(t *testing.T) { seeds(t, autopilot) }
 
 const (
@@ -26,7 +26,7 @@ const (
 
 // fleet is what the autopilot's simulation adds to the world. The sizes are fictional: the logs stay small.
 type fleet struct {
-	mode   control.AutopilotMode
+	mode   decisions.AutopilotMode
 	disks  []int64                 // by broker
 	sizes  []int64                 // by partition
 	served map[int32]time.Duration // when each broker was last unfenced for a while
@@ -34,7 +34,7 @@ type fleet struct {
 }
 
 func newFleet(w *world) *fleet {
-	f := &fleet{mode: control.AutopilotAll, served: map[int32]time.Duration{}}
+	f := &fleet{mode: decisions.AutopilotAll, served: map[int32]time.Duration{}}
 	for range w.nodes {
 		f.disks = append(f.disks, gib*int64(10+w.rng.IntN(25)))
 	}
@@ -44,11 +44,11 @@ func newFleet(w *world) *fleet {
 	return f
 }
 
-func (f *fleet) settings() control.AutopilotSettings {
+func (f *fleet) settings() decisions.AutopilotSettings {
 	if f == nil {
-		return control.AutopilotSettings{Mode: control.AutopilotOff}
+		return decisions.AutopilotSettings{Mode: decisions.AutopilotOff}
 	}
-	return control.AutopilotSettings{Mode: f.mode, Delay: autopilotDelay}
+	return decisions.AutopilotSettings{Mode: f.mode, Delay: autopilotDelay}
 }
 
 // watchBrokers samples which brokers are unfenced. It counts only those that were for a second, which no controller misses.
@@ -62,9 +62,9 @@ func (w *world) watchBrokers(before *meta.Image) {
 	w.after(time.Second, nil, func() { w.watchBrokers(i) })
 }
 
-// pilotShell is the shell around control.Autopilot, and a part of a process.
+// pilotShell is the shell around decisions.Autopilot, and a part of a process.
 type pilotShell struct {
-	pilot     control.Autopilot
+	pilot     decisions.Autopilot
 	pilotTerm uint64
 	piloting  bool // a plan awaits its commit
 }
@@ -76,9 +76,9 @@ func (p *process) runAutopilot() {
 		return
 	}
 	if state.Term != p.pilotTerm {
-		p.pilot, p.pilotTerm = control.Autopilot{}, state.Term
+		p.pilot, p.pilotTerm = decisions.Autopilot{}, state.Term
 	}
-	o := control.Observation{Image: p.store.Image(), Now: p.monotonic(), Disks: w.disks(p)}
+	o := decisions.Observation{Image: p.store.Image(), Now: p.monotonic(), Disks: w.disks(p)}
 	if !p.pilot.Observe(w.policy(), o) {
 		return
 	}
@@ -97,13 +97,13 @@ func (p *process) runAutopilot() {
 }
 
 // disks returns the reports of the brokers that the controller can reach.
-func (w *world) disks(controller *process) map[int32]control.Disk {
-	all := map[int32]control.Disk{}
+func (w *world) disks(controller *process) map[int32]decisions.Disk {
+	all := map[int32]decisions.Disk{}
 	for _, n := range w.nodes {
 		if n.p == nil || n.p.paused > w.now || !w.connected(controller.n, n) {
 			continue
 		}
-		d := control.Disk{Total: w.fleet.disks[n.id-1], Sizes: map[control.Partition]int64{}}
+		d := decisions.Disk{Total: w.fleet.disks[n.id-1], Sizes: map[decisions.Partition]int64{}}
 		for at := range n.p.replicas {
 			d.Sizes[at], d.Used = w.fleet.sizes[at.Index], d.Used+w.fleet.sizes[at.Index]
 		}
@@ -113,12 +113,12 @@ func (w *world) disks(controller *process) map[int32]control.Disk {
 }
 
 // checkMoves checks A1 to A5 for a plan that was made in one image, and is committed in another.
-func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, started []control.Move) {
+func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, started []decisions.Move) {
 	if len(started) == 0 {
 		return
 	}
 	after, err := i.With(i.Index()+1, changes...)
-	if err != nil || w.fleet.mode == control.AutopilotOff {
+	if err != nil || w.fleet.mode == decisions.AutopilotOff {
 		w.failf("V51: the autopilot commits %+v in mode %s: %v", started, w.fleet.mode, err)
 	}
 	isDown := func(id int32) bool { return i.Registered[id].Fenced || i.Registered[id].ShuttingDown }
@@ -182,7 +182,7 @@ func (w *world) stressAutopilot() {
 	case 3:
 		f.sizes[w.rng.IntN(len(f.sizes))] = gib * int64(1+w.rng.IntN(6))
 	case 4:
-		f.mode = []control.AutopilotMode{control.AutopilotAll, control.AutopilotAll, control.AutopilotHeal, control.AutopilotOff}[w.rng.IntN(4)]
+		f.mode = []decisions.AutopilotMode{decisions.AutopilotAll, decisions.AutopilotAll, decisions.AutopilotHeal, decisions.AutopilotOff}[w.rng.IntN(4)]
 	case 5:
 		w.sleep(autopilotDelay)
 	}
@@ -204,7 +204,7 @@ func (w *world) lose(n *node, d time.Duration) {
 
 // finishAutopilot checks V56 and V57 in a healed cluster.
 func (w *world) finishAutopilot() {
-	w.fleet.mode = control.AutopilotAll
+	w.fleet.mode = decisions.AutopilotAll
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	w.expect(5*autopilotDelay, "the timer of lose expires", func() string {
 		if n.keepDown {
@@ -217,7 +217,7 @@ func (w *world) finishAutopilot() {
 	w.sleep(autopilotDelay + 2*w.limits.session)
 	w.expect(10*autopilotDelay, "V57: a dead broker's replicas are replaced", func() string {
 		p := w.controller()
-		if p == nil || w.hosts(n) && (p.pilot.Status().State != control.Blocked || w.canReplace(n)) {
+		if p == nil || w.hosts(n) && (p.pilot.Status().State != decisions.Blocked || w.canReplace(n)) {
 			return fmt.Sprintf("broker %d has a replica", n.id)
 		}
 		return ""

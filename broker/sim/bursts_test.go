@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
@@ -25,7 +25,7 @@ func (w *world) burst() {
 			}
 		})
 		w.sleep(w.between(0, 8*time.Millisecond))
-		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(),
+		p.replicas[decisions.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(),
 			Eligible: p.store.Image().EligibleForISR})
 	}
 	w.sleep(100 * time.Millisecond)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 )
 
 // skewClock restarts a broker with a wrong clock, or with a corrected one. At most one clock is ahead.
@@ -21,14 +21,14 @@ func (w *world) skewClock() {
 	w.tracef("the clock of broker %d is off by %v", n.id, n.skew)
 }
 
-// compareClocks is the shell around control.Clock. It greets the unfenced brokers, or all if that is inconclusive.
+// compareClocks is the shell around decisions.Clock. It greets the unfenced brokers, or all if that is inconclusive.
 func (p *process) compareClocks() {
 	w, i := p.w, p.store.Image()
 	for _, all := range []bool{false, true} {
-		var others []control.PeerClock
+		var others []decisions.PeerClock
 		for _, o := range w.nodes {
 			if b := i.Registered[o.id]; o != p.n && o.p != nil && b != nil && (all || !b.Fenced) && w.connected(p.n, o) {
-				others = append(others, control.PeerClock{Now: w.time().Add(o.skew), Skew: o.skew - p.n.skew})
+				others = append(others, decisions.PeerClock{Now: w.time().Add(o.skew), Skew: o.skew - p.n.skew})
 			}
 		}
 		limit, set, conclusive := p.clock.Compare(w.time().Add(p.n.skew), others, len(i.Registered))
@@ -44,7 +44,7 @@ func (p *process) compareClocks() {
 // checkExpiry checks V44 for a leader. A broker that has met no peer can only trust its own clock.
 func (p *process) checkExpiry() {
 	p.w.cover(wrongClockLeads, p.n.skew > time.Hour)
-	if p.comparedClocks && p.expirySkew > control.MaxClockSkew {
+	if p.comparedClocks && p.expirySkew > decisions.MaxClockSkew {
 		p.w.failf("V44: broker %d applies retention by a clock that is %v ahead", p.n.id, p.expirySkew)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -256,7 +256,7 @@ func (t *oracle) hasCompacted(n *node, l *log) bool {
 // absence crashes a leader with unreplicated records, and keeps it away while another replica moves to a broker that
 // then leads.
 func (w *world) absence() {
-	at := control.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
+	at := decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)
 	if p == nil || w.noKills {
 		return

@@ -7,18 +7,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
 
-// controllerShell is the shell around control.Sessions, Schedule and Policy, and a part of a process.
+// controllerShell is the shell around decisions.Sessions, Schedule and Policy, and a part of a process.
 type controllerShell struct {
 	pilotShell
-	sessions *control.Sessions
-	schedule control.Schedule
+	sessions *decisions.Sessions
+	schedule decisions.Schedule
 	exited   map[int32]int64 // the broker epochs of processes that it has seen exit
 
 	decisions    []decision
@@ -31,8 +31,8 @@ type controllerShell struct {
 }
 
 func newControllerShell(w *world, self int32) controllerShell {
-	c := controllerShell{sessions: control.NewSessions(self, w.limits.session), exited: map[int32]int64{},
-		schedule: control.Schedule{Rebalance: 5 * time.Second, Factor: func(*meta.Topic) int { return 0 }}}
+	c := controllerShell{sessions: decisions.NewSessions(self, w.limits.session), exited: map[int32]int64{},
+		schedule: decisions.Schedule{Rebalance: 5 * time.Second, Factor: func(*meta.Topic) int { return 0 }}}
 	if w.mode == adminOperations {
 		c.schedule.Factor = replicationFactor
 	}
@@ -105,7 +105,7 @@ func (p *process) startTransfers() {
 // fenceOutage fences the brokers that stopped together with this one, and then calls done.
 func (p *process) fenceOutage(done func(error)) {
 	w, before := p.w, p.store.Image()
-	if !control.AfterOutage(before, p.n.id, p.incarnation) {
+	if !decisions.AfterOutage(before, p.n.id, p.incarnation) {
 		done(nil)
 		return
 	}
@@ -148,11 +148,11 @@ func (p *process) handleRegister(b meta.Broker, respond func(error)) {
 // handleReady handles a broker's request to be unfenced.
 func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 	i := p.store.Image()
-	var leaderless map[int32][]control.Leadership
+	var leaderless map[int32][]decisions.Leadership
 	if b := i.Registered[id]; b != nil && b.Fenced {
 		leaderless = p.w.policy().Leaderless(i, id)
 	}
-	p.survey(i, leaderless, func(r control.Policy) {
+	p.survey(i, leaderless, func(r decisions.Policy) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
 			if p.sessions.Holds(r, i, id, epoch, p.monotonic()) {
 				return nil, nil
@@ -163,9 +163,9 @@ func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 }
 
 // handleObjections handles a follower's refusals to truncate committed records.
-func (p *process) handleObjections(id int32, epoch int64, all []control.Objection, respond func(error)) {
+func (p *process) handleObjections(id int32, epoch int64, all []decisions.Objection, respond func(error)) {
 	i := p.store.Image()
-	p.survey(i, control.Disputed(i, all), func(r control.Policy) {
+	p.survey(i, decisions.Disputed(i, all), func(r decisions.Policy) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
 			changes, _, err := r.Depose(i, id, epoch, all)
 			p.w.cover(deposed, len(changes) > 0)
@@ -187,7 +187,7 @@ func (p *process) runElections() {
 		return
 	}
 	p.electing = true
-	p.survey(i, leaderless, func(r control.Policy) {
+	p.survey(i, leaderless, func(r decisions.Policy) {
 		if len(r.Survey.Awaited) > 0 {
 			p.retryAt = w.now
 		}
@@ -200,7 +200,7 @@ func (p *process) runElections() {
 }
 
 // survey asks the running brokers about their replicas, and calls done with rules that have the answers.
-func (p *process) survey(i *meta.Image, partitions map[int32][]control.Leadership, done func(control.Policy)) {
+func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leadership, done func(decisions.Policy)) {
 	w, policy, open := p.w, p.w.policy(), 1
 	finish := func() {
 		if open--; open == 0 {
@@ -214,7 +214,7 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]control.Leadershi
 		w.request(p, w.nodes[id-1].p, func(respond func(any)) {
 			w.nodes[id-1].p.describeLogs(i.Index(), partitions[id], w.now+200*time.Millisecond, respond)
 		}, func(result any) {
-			logs, _ := result.(map[control.Leadership]control.Log)
+			logs, _ := result.(map[decisions.Leadership]decisions.Log)
 			w.tracef("controller %d surveys broker %d: %s", p.n.id, id, formatLogs(w, logs))
 			p.sessions.Answered(&policy.Survey, i.Registered[id], partitions[id], logs, p.monotonic())
 			finish()
@@ -224,12 +224,12 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]control.Leadershi
 }
 
 // describeLogs answers a survey once the replicas have their roles of a metadata index, or at the deadline.
-func (p *process) describeLogs(index uint64, all []control.Leadership, deadline time.Duration, respond func(any)) {
+func (p *process) describeLogs(index uint64, all []decisions.Leadership, deadline time.Duration, respond func(any)) {
 	if (p.applied == nil || p.applied.Index() < index) && p.w.now < deadline {
 		p.w.after(20*time.Millisecond, p, func() { p.describeLogs(index, all, deadline, respond) })
 		return
 	}
-	logs := map[control.Leadership]control.Log{}
+	logs := map[decisions.Leadership]decisions.Log{}
 	for _, at := range all {
 		switch r := p.replicas[at.Partition]; {
 		case r != nil && r.role.Epoch == at.Epoch:
@@ -237,18 +237,18 @@ func (p *process) describeLogs(index uint64, all []control.Leadership, deadline 
 			l.Suspect, l.Partial = r.log.suspect || l.Short, r.log.corrupt() || r.log.syncing || l.Short
 			logs[at] = l
 		case errors.Is(p.offline[at.Partition], engine.ErrCorrupt):
-			logs[at] = control.Log{Offline: true}
+			logs[at] = decisions.Log{Offline: true}
 		}
 	}
 	respond(logs)
 }
 
 // formatLogs formats the answer to a survey for the trace.
-func formatLogs(w *world, logs map[control.Leadership]control.Log) (s string) {
+func formatLogs(w *world, logs map[decisions.Leadership]decisions.Log) (s string) {
 	if !w.tracing {
 		return ""
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(logs), func(a, b control.Leadership) int { return a.Compare(b.Partition) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(logs), func(a, b decisions.Leadership) int { return a.Compare(b.Partition) }) {
 		s += fmt.Sprintf("partition %d %+v ", at.Index, logs[at])
 	}
 	return s

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -55,7 +55,7 @@ func (l *log) dropDamage() {
 // corrupt damages one partition on one or more brokers. It spares the last intact copy of a record, and a log on whose
 // word another is about to be emptied.
 func (w *world) corrupt() {
-	t := w.oracles[control.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}]
+	t := w.oracles[decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}]
 	for _, n := range w.nodes {
 		l := t.log(n.id)
 		if l == nil || len(l.entries) == 0 || w.noKills || w.chance(3) || slices.ContainsFunc(l.vouchesFor, t.awaitsReplacement) {
@@ -144,11 +144,11 @@ func (t *oracle) checkReassigned(was, at meta.Replicas) {
 // cannot be patched, while no intact leader can replace it.
 func (w *world) manualRepair() {
 	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
-		t := w.oracles[control.Partition{Topic: w.topic, Index: int32(index)}]
+		t := w.oracles[decisions.Partition{Topic: w.topic, Index: int32(index)}]
 		intact := slices.ContainsFunc(at.ISR, func(b int32) bool { return t.log(b) != nil && !t.log(b).damaged() })
 		for _, b := range at.Brokers {
 			n, l := w.nodes[b-1], t.log(b)
-			spare := w.policy().CanLeaveISR(w.newest, b, control.Leadership{Partition: t.at, Epoch: at.Epoch})
+			spare := w.policy().CanLeaveISR(w.newest, b, decisions.Leadership{Partition: t.at, Epoch: at.Epoch})
 			if n.p == nil || l == nil || !l.offline && !(l.corrupt() && l.unpatchable) || intact && (spare || b == at.Leader) {
 				continue
 			}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
@@ -18,7 +18,7 @@ func TestDemotions(t *testing.T) { seeds(t, demotions) }
 func (r *replica) setDemotions(i *meta.Image) {
 	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.mode == demotions {
 		demoted := i.DemotedBrokers()
-		r.step(partition.Demotions{Brokers: demoted, Awaited: control.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
+		r.step(partition.Demotions{Brokers: demoted, Awaited: decisions.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
 	}
 }
 

@@ -5,13 +5,13 @@
 // The simulator replaces the shells, which own the goroutines, locks, clocks and I/O, so it cannot find their bugs:
 //
 //	node_test.go             a machine and its process, around quorum.Core and meta.Store
-//	controller_test.go       the controller, around control.Sessions, Schedule and Policy
+//	controller_test.go       the controller, around decisions.Sessions, Schedule and Policy
 //	reconciler_test.go       following the metadata, around package reconcile
 //	replica_test.go          a replica, around partition.Core
 //	fetcher_test.go          a follower's connection, around replication.Core and partition.Receive
 //	session_test.go          the leader's end of it, around replication.Session
 //	repair_test.go           the repair of damaged replicas, around repair.Core
-//	clocks_test.go           wrong clocks, and the time of expiry, around control.Clock
+//	clocks_test.go           wrong clocks, and the time of expiry, around decisions.Clock
 //	compaction_test.go       the cleaner and the producer state of a compacted topic, around package memlog
 //	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
 //	offsets_test.go          the group coordinator, around group.Offsets, and consumers that commit offsets
@@ -33,7 +33,7 @@
 //	corruption_test.go       batches are damaged, and logs do not open: TestCorruption
 //	rollback_test.go         disks come back shortened, rolled back or without metadata: TestLostTails
 //	layout_test.go           brokers in racks are cordoned, drained and replaced, by package placement: TestLayoutChanges
-//	autopilot_test.go        control.Autopilot heals and balances, while brokers are lost and partitions grow: TestAutopilot
+//	autopilot_test.go        decisions.Autopilot heals and balances, while brokers are lost and partitions grow: TestAutopilot
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/engine/batch"
@@ -304,7 +304,7 @@ func (w *world) bootstrap(on ...int32) {
 		if len(on) > 0 {
 			var placed []meta.Placement
 			for n := range w.limits.partitions {
-				placed = append(placed, control.Assigned(i, int32(n), on))
+				placed = append(placed, decisions.Assigned(i, int32(n), on))
 			}
 			return meta.NewTopic(w.topic, "t", nil, placed...), nil
 		}
@@ -390,7 +390,7 @@ func (w *world) divergence(t *meta.Topic) string {
 		if at.Leader == meta.NoBroker || len(at.ISR) < len(at.Brokers) || len(at.Eligible) > 0 {
 			return fmt.Sprintf("partition %d: %+v", index, at)
 		}
-		key := control.Partition{Topic: t.ID, Index: int32(index)}
+		key := decisions.Partition{Topic: t.ID, Index: int32(index)}
 		lead := w.nodes[at.Leader-1].p.replicas[key]
 		for _, b := range at.Brokers {
 			r := w.nodes[b-1].p.replicas[key]
@@ -417,7 +417,7 @@ func (w *world) divergence(t *meta.Topic) string {
 // produce writes to a broker that considers itself the partition's leader, and returns its process, or nil if there is
 // none. all selects acks=all instead of acks=1.
 func (w *world) produce(index int32, all bool, done func(ok bool)) (asked *process) {
-	key := control.Partition{Topic: w.topic, Index: index}
+	key := decisions.Partition{Topic: w.topic, Index: index}
 	var leads []*replica
 	for _, n := range w.nodes {
 		if n.p != nil && n.p.replicas[key] != nil && n.p.replicas[key].role.Leads() {

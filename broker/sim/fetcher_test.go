@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
@@ -34,8 +34,8 @@ func (p *process) fetchSettings() *replication.Shared {
 		Settings: replication.Settings{
 			Node: p.n.id, MaxWait: 500 * time.Millisecond, Backoff: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 			MaxBytes: []int{200, 1 << 20}[w.rng.IntN(2)], PartitionBytes: []int{20, 150, 400}[w.rng.IntN(3)],
-			Rate:     func(control.Partition) int64 { return -1 },
-			Protects: func(at control.Partition) bool { return w.policy().ProtectsCommitted(p.store.Image(), at) },
+			Rate:     func(decisions.Partition) int64 { return -1 },
+			Protects: func(at decisions.Partition) bool { return w.policy().ProtectsCommitted(p.store.Image(), at) },
 			Object:   p.object,
 		},
 		LogChange: func(message, partition, reason string, args ...any) {
@@ -173,7 +173,7 @@ func (s *fetcher) run() {
 	req, f := s.core.Request(), s.session
 	for _, t := range req.Topics {
 		for _, in := range t.Partitions {
-			r := s.p.replicas[control.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
+			r := s.p.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
 			r.checkFetch(in)
 			r.reportedStart = batch.Offset(in.LogStartOffset)
 		}
@@ -211,7 +211,7 @@ func (s *fetcher) handleResponse(f *fetchSession, response *wire.FetchResponse) 
 	}
 	for _, t := range response.Topics {
 		for _, in := range t.Partitions {
-			r := s.p.replicas[control.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
+			r := s.p.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
 			s.p.w.cover(responseGap, r != nil && batch.Offset(in.Tags.Covers.From) > r.log.end)
 		}
 	}

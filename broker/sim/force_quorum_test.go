@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
@@ -88,7 +88,7 @@ func (n *node) forceQuorum() *meta.Image {
 	if err != nil {
 		fail(err)
 	}
-	policy := control.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
+	policy := decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
 	i, err := store.Image().With(index, policy.ForceQuorum(store.Image(), n.id)...)
 	if err == nil {
 		err = m.Restore(index, i.State(), parts)
@@ -103,7 +103,7 @@ func (n *node) forceQuorum() *meta.Image {
 // fork returns a function that rolls the oracle back to its current state. The values by epoch and offset are kept,
 // because no other record may ever reuse a position.
 func (w *world) fork() (back func()) {
-	newest, was := w.newest, map[control.Partition]oracle{}
+	newest, was := w.newest, map[decisions.Partition]oracle{}
 	for at, t := range w.oracles {
 		was[at] = *t
 	}

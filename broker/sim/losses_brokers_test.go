@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -117,7 +117,7 @@ var controllerLosses = []loss{
 		old := s.topic
 		s.topic = meta.NewUUID()
 		s.command(func(i *meta.Image) ([]meta.Change, error) {
-			again := meta.NewTopic(s.topic, "t", nil, control.Assigned(i, 0, []int32{s.c.id, s.a.id, s.b.id}))
+			again := meta.NewTopic(s.topic, "t", nil, decisions.Assigned(i, 0, []int32{s.c.id, s.a.id, s.b.id}))
 			return append([]meta.Change{meta.RemoveTopic(old)}, again...), nil
 		})
 		s.until("the new topic has a replica", func() bool { return s.newest.ByID.Get(s.topic) != nil && s.replica(s.a) != nil })

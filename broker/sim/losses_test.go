@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -28,7 +28,7 @@ func TestLosses(t *testing.T) {
 			s.bootstrap(s.a.id, s.b.id, s.c.id)
 			x.events(s)
 			s.heal()
-			if high := s.oracles[control.Partition{Topic: s.topic, Index: 0}].high; high == batch.Offset(0) {
+			if high := s.oracles[decisions.Partition{Topic: s.topic, Index: 0}].high; high == batch.Offset(0) {
 				t.Error("nothing was committed")
 			}
 		})
@@ -101,7 +101,7 @@ var replicationLosses = []loss{
 		s.start(s.b)
 		s.until("b has caught up", func() bool { r := s.replica(s.b); return r != nil && r.log.flushed == s.oracles[r.at].high })
 		r := s.replica(s.a)
-		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
+		at := decisions.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
 			ISR: append(slices.Clone(r.role.ISR), s.b.id)}
 		if slices.Contains(r.role.ISR, s.b.id) {
 			s.failf("b joined the ISR too early for this scenario")
@@ -207,7 +207,7 @@ var replicationLosses = []loss{
 		p := s.a.p
 		p.proposing = true // block the request
 		s.start(s.c)
-		at := control.Partition{Topic: s.topic, Index: 0}
+		at := decisions.Partition{Topic: s.topic, Index: 0}
 		s.until("the leader proposes the expansion", func() bool { return len(p.proposals[at].ISR) == 3 })
 		late := p.proposals[at]
 		delete(p.proposals, at)
@@ -361,14 +361,14 @@ var replicationLosses = []loss{
 	}},
 	{"KAFKA-20554: a leader resumes appends after its leadership transfer times out", 1, 0, func(s *scenario) {
 		s.write(2)
-		term, epoch, ready := control.LeadershipOf(s.replica(s.a).at, s.at()), s.newest.Registered[s.a.id].Epoch, false
+		term, epoch, ready := decisions.LeadershipOf(s.replica(s.a).at, s.at()), s.newest.Registered[s.a.id].Epoch, false
 		s.a.p.prepareTransfer(term, func(err error) { ready = err == nil })
 		s.until("the followers have caught up", func() bool { return ready })
 		s.wait(2 * time.Second)
 		s.b.p.paused, s.c.p.paused = s.now+500*time.Millisecond, s.now+500*time.Millisecond
 		s.writeLocal(s.a)
 		s.command(func(i *meta.Image) ([]meta.Change, error) {
-			return s.policy().Resign(i, s.a.id, epoch, []control.Leadership{term})
+			return s.policy().Resign(i, s.a.id, epoch, []decisions.Leadership{term})
 		})
 	}},
 	{"NATS 7567: one broker loses power while the others pause in turn", 2, 0, func(s *scenario) {

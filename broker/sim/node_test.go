@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
@@ -106,7 +106,7 @@ type process struct {
 	shuttingDown bool
 	stalled      bool // its disk is stalled
 
-	clock          control.Clock
+	clock          decisions.Clock
 	comparedClocks bool          // with at least one peer
 	expirySkew     time.Duration // by how much the time of expiry is ahead
 
@@ -114,9 +114,9 @@ type process struct {
 	reconciler
 	repair           *repair.Core
 	fetching         *replication.Shared
-	replicas         map[control.Partition]*replica
+	replicas         map[decisions.Partition]*replica
 	fetchers         map[route]*fetcher
-	proposals        map[control.Partition]proposal
+	proposals        map[decisions.Partition]proposal
 	proposing        bool // an ISR change request is in flight
 	coordinator      *txnCoordinator
 	groupCoordinator *groupCoordinator
@@ -135,12 +135,12 @@ func (n *node) start() {
 	w := n.w
 	p := &process{
 		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
-		replicas: map[control.Partition]*replica{}, fetchers: map[route]*fetcher{},
-		proposals: map[control.Partition]proposal{}, lastContact: w.now,
+		replicas: map[decisions.Partition]*replica{}, fetchers: map[route]*fetcher{},
+		proposals: map[decisions.Partition]proposal{}, lastContact: w.now,
 		controllerShell: newControllerShell(w, n.id),
 	}
-	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[control.Partition]error{}, p.fetchSettings()
-	p.approvals, p.repair, p.expirySkew = map[control.Partition]reconcile.Approval{}, repair.NewCore(n.id, false), n.skew
+	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[decisions.Partition]error{}, p.fetchSettings()
+	p.approvals, p.repair, p.expirySkew = map[decisions.Partition]reconcile.Approval{}, repair.NewCore(n.id, false), n.skew
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
@@ -454,7 +454,7 @@ func (p *process) register() {
 		p.reporting = false
 		switch {
 		// the session of an earlier incarnation with another disk has not expired
-		case errors.Is(err, control.ErrDuplicateBroker):
+		case errors.Is(err, decisions.ErrDuplicateBroker):
 			p.reporting = true
 			p.w.after(50*time.Millisecond, p, p.register)
 		case errors.Is(err, errTimeout):
@@ -499,18 +499,18 @@ func (p *process) stayUnfenced() {
 		}, respond})
 	}, func(err error) {
 		// its own metadata does not show that yet, and may never
-		if p.reporting = false; errors.Is(err, control.ErrNotRegistered) {
+		if p.reporting = false; errors.Is(err, decisions.ErrNotRegistered) {
 			p.register()
 		}
 	})
 }
 
 // object tells the controller about a leader that lacks committed records, as lifecycle.Lifecycle.Object does.
-func (p *process) object(o control.Objection) {
+func (p *process) object(o decisions.Objection) {
 	p.w.tracef("broker %d objects to truncating partition %d at %d", p.n.id, o.Index, o.Diverges)
 	if b := p.registered(p.store.Image()); b != nil {
 		p.call(2*time.Second, func(to *process, respond func(error)) {
-			to.handleObjections(p.n.id, b.Epoch, []control.Objection{o}, respond)
+			to.handleObjections(p.n.id, b.Epoch, []decisions.Objection{o}, respond)
 		}, func(error) {})
 	}
 }
@@ -541,8 +541,8 @@ func (p *process) stall(limit time.Duration) {
 	})
 }
 
-func (w *world) policy() control.Policy {
-	return control.Policy{
+func (w *world) policy() decisions.Policy {
+	return decisions.Policy{
 		Autopilot: w.fleet.settings,
 		MinISR:    func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
 		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -25,7 +25,7 @@ var committedOffsets = txn.TopicPartition{Topic: "offsets"}
 
 // runGroupCoordinator loads and unloads the group coordinator of this process.
 func (p *process) runGroupCoordinator() {
-	r := p.replicas[control.Partition{Topic: p.w.txns.topic, Index: 1}]
+	r := p.replicas[decisions.Partition{Topic: p.w.txns.topic, Index: 1}]
 	if p.groupCoordinator != nil && p.groupCoordinator.deposed() {
 		p.close()
 	}

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/engine/batch"
@@ -12,7 +12,7 @@ import (
 // oracle is the global history of a partition, against which every replica is checked.
 type oracle struct {
 	w             *world
-	at            control.Partition
+	at            decisions.Partition
 	name          string        // of its logs
 	seen          []entry       // the committed batches, as first exposed to consumers
 	seenIn        []batch.Epoch // the epoch in which each of them was committed
@@ -273,7 +273,7 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 			w.failf("V8, V9: %+v with %+v", at, x)
 		}
 	}
-	key := control.Partition{Topic: t.ID, Index: n}
+	key := decisions.Partition{Topic: t.ID, Index: n}
 	if w.oracles[key] == nil {
 		w.oracles[key] = &oracle{w: w, at: key, name: logName(t.Name, n), values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{}}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -132,7 +132,7 @@ func (r *replica) replicated(from batch.Offset) (all []entry) {
 }
 
 // flushed reports whether a broker's disk holds a batch.
-func (n *node) flushed(at control.Partition, e entry) bool {
+func (n *node) flushed(at decisions.Partition, e entry) bool {
 	topic := n.w.newest.ByID.Get(at.Topic)
 	if topic == nil {
 		return false

@@ -17,14 +17,14 @@ const (
 	demotion         = "broker/internal/replicas/partition/demotion.go"
 	position         = "broker/internal/replicas/partition/position.go"
 	progress         = "broker/internal/replicas/partition/progress.go"
-	brokers          = "broker/internal/cluster/control/brokers.go"
-	replicas         = "broker/internal/cluster/control/partitions.go"
-	exhausted        = "broker/internal/cluster/control/exhausted.go"
-	reassign         = "broker/internal/cluster/control/reassign.go"
-	elections        = "broker/internal/cluster/control/election.go"
-	sessions         = "broker/internal/cluster/control/sessions.go"
-	autopilotCore    = "broker/internal/cluster/control/autopilot.go"
-	autopilotPlan    = "broker/internal/cluster/control/autopilot_plan.go"
+	brokers          = "broker/internal/cluster/decisions/brokers.go"
+	replicas         = "broker/internal/cluster/decisions/partitions.go"
+	exhausted        = "broker/internal/cluster/decisions/exhausted.go"
+	reassign         = "broker/internal/cluster/decisions/reassign.go"
+	elections        = "broker/internal/cluster/decisions/election.go"
+	sessions         = "broker/internal/cluster/decisions/sessions.go"
+	autopilotCore    = "broker/internal/cluster/decisions/autopilot.go"
+	autopilotPlan    = "broker/internal/cluster/decisions/autopilot_plan.go"
 	repairCore       = "broker/internal/replicas/repair/core.go"
 	receive          = "broker/internal/replicas/partition/receive.go"
 	fetcherCore      = "broker/internal/replicas/replication/core.go"
@@ -67,7 +67,7 @@ var planted = []bug{
 			{core, "if !c.role.HasMinISR() { // a restored", "if false { // a restored"}}},
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller accepts ISR changes with a stale partition epoch",
-		[]edit{{"broker/internal/cluster/control/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
+		[]edit{{"broker/internal/cluster/decisions/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
 	{"a replica that is reassigned away and back keeps its fetch state",
 		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk stays electable",
@@ -87,7 +87,7 @@ var planted = []bug{
 	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
 		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
 	{"the controller accepts an expired leadership transfer",
-		[]edit{{"broker/internal/cluster/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
+		[]edit{{"broker/internal/cluster/decisions/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
 	{"a stale out-of-range response restarts the follower's log",
 		[]edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
 	{"a follower keeps fetching from its previous leader",
@@ -102,8 +102,8 @@ var planted = []bug{
 	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
 	{"a flapping broker is unfenced at once", []edit{{sessions, "s.damper.Hold(b, now) > 0 &&", "false &&"}}},
 	{"a reassignment that removes the leader never completes",
-		[]edit{{"broker/internal/cluster/control/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
-			{"broker/internal/cluster/control/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
+		[]edit{{"broker/internal/cluster/decisions/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
+			{"broker/internal/cluster/decisions/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
 	{"Raft votes are not persisted", []edit{{"broker/internal/cluster/quorum/core.go",
 		"len(records) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(records) > 0 ||",
 	}}},
@@ -153,7 +153,7 @@ var plantedCorruption = []bug{
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
 	{"an offline replica is never rebuilt", []edit{{reconcileReplica, "a != nil && !a.Outvoted {", "a != nil && false {"}}},
-	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/cluster/control/replicas.go", "		at.Epoch++\n", ""}}},
+	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/cluster/decisions/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
 // plantedLostTails are bugs that show when a disk comes back without records that it had flushed.
@@ -164,9 +164,9 @@ var plantedLostTails = []bug{
 	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
 	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
 	{"a broker expires data by the latest clock",
-		[]edit{{"broker/internal/cluster/control/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
+		[]edit{{"broker/internal/cluster/decisions/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
 	{"a leader that lacks committed records is not deposed",
-		[]edit{{"broker/internal/cluster/control/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
+		[]edit{{"broker/internal/cluster/decisions/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
 }
 
 // plantedReads are bugs in the engine's verification. The simulator has a model of that, which must notice them.
@@ -210,7 +210,7 @@ var plantedAdmin = []bug{
 // plantedForceQuorum are bugs that show when one broker forces a new quorum and the others rejoin.
 var plantedForceQuorum = []bug{
 	{"a forced quorum reuses leader epochs of the old quorum",
-		[]edit{{"broker/internal/cluster/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
+		[]edit{{"broker/internal/cluster/decisions/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
 	{"the voters of the old quorum elect a leader",
 		[]edit{{"broker/internal/cluster/quorum/generation.go", "return e.heard > GenerationOf(e.newest)", "return false"}}},
 }
@@ -288,7 +288,7 @@ const (
 	tierRound   = "broker/internal/tier/round.go"
 	tierLeader  = "broker/internal/tier/leader.go"
 	tierObject  = "broker/internal/tier/object.go"
-	tierCommits = "broker/internal/cluster/control/tiers.go"
+	tierCommits = "broker/internal/cluster/decisions/tiers.go"
 	tierTests   = "^TestTiering$" // in package tier
 )
 
@@ -324,7 +324,7 @@ const (
 // plantedBackup are bugs of backups, garbage collection and restore.
 var plantedBackup = []bug{
 	{"an upload in progress is collected", []edit{{backupGarbage, "format.Stamp(p.Manifest)) <= 0", "format.Stamp(p.Manifest)) <= 1"}}},
-	{"a deposed leader's orphans stay", []edit{{backupGarbage, "n.Stamp.Epoch < control", "n.Stamp.Epoch+1<<20 < control"}}},
+	{"a deposed leader's orphans stay", []edit{{backupGarbage, "n.Stamp.Epoch < decisions", "n.Stamp.Epoch+1<<20 < decisions"}}},
 	{"a deleted topic is collected while a backup has it", []edit{{backupGarbage, "return !deleted && horizon", "return deleted || horizon"}}},
 	{"expired backups outlive their objects", []edit{{backupLineage, "if n < at || own[at]", "if n < at-1 || own[at]"}}},
 	{"a copy counts as the same cluster", []edit{{backupLineage, " && (id.Nonce == nonce || uint32(id.Nonce) == uint32(nonce>>32))", " && nonce == nonce+0"}}},

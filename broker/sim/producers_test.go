@@ -3,7 +3,7 @@ package sim
 import (
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -146,7 +146,7 @@ func (r *replica) verifyTxn(id string, producer txn.Producer, part txn.TopicPart
 }
 
 // produceTxn handles a transactional produce request.
-func (p *process) produceTxn(at control.Partition, id string, x txnData, protocol int16, respond func(any)) {
+func (p *process) produceTxn(at decisions.Partition, id string, x txnData, protocol int16, respond func(any)) {
 	r := p.replicas[at]
 	if r == nil || !r.role.Leads() {
 		respond(partition.ErrNotLeader)
@@ -195,7 +195,7 @@ func (r *replica) appendGuarded(l *guard, x txnData, respond func(any)) {
 }
 
 // writeMarker models partition.Leader.AppendMarker and its caller.
-func (p *process) writeMarker(at control.Partition, x marker, respond func(any)) {
+func (p *process) writeMarker(at decisions.Partition, x marker, respond func(any)) {
 	r := p.replicas[at]
 	if r == nil || !r.role.Leads() {
 		respond(partition.ErrNotLeader)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
@@ -19,13 +19,13 @@ import (
 
 // reconciler is the shell around package reconcile, and a part of a process.
 type reconciler struct {
-	reconciling bool                        // a reconciliation is scheduled
-	opened      bool                        // the replicas have their roles
-	applied     *meta.Image                 // the last fully applied image, or nil
-	minISR      int                         // the setting in effect
-	topics      map[meta.UUID]*meta.Topic   // the versions that are fully in effect
-	offline     map[control.Partition]error // see reconcile.Result
-	approvals   map[control.Partition]reconcile.Approval
+	reconciling bool                          // a reconciliation is scheduled
+	opened      bool                          // the replicas have their roles
+	applied     *meta.Image                   // the last fully applied image, or nil
+	minISR      int                           // the setting in effect
+	topics      map[meta.UUID]*meta.Topic     // the versions that are fully in effect
+	offline     map[decisions.Partition]error // see reconcile.Result
+	approvals   map[decisions.Partition]reconcile.Approval
 }
 
 // reconcile applies the metadata to the replicas after a random delay, and ticks the leaders.
@@ -85,9 +85,9 @@ func (p *process) applyImage(i *meta.Image) error {
 	for _, t := range changed {
 		p.topics[t.ID] = t
 		for n, to := range t.Replicas {
-			at := control.Partition{Topic: t.ID, Index: int32(n)}
+			at := decisions.Partition{Topic: t.ID, Index: int32(n)}
 			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to,
-				control.EffectiveMinISR(to, p.minISR), p.offline[at])
+				decisions.EffectiveMinISR(to, p.minISR), p.offline[at])
 			if err != nil {
 				return err
 			}
@@ -139,7 +139,7 @@ func logName(topic string, index int32) string { return topic + "-" + strconv.It
 // localReplica implements reconcile.Replica.
 type localReplica struct {
 	p    *process
-	at   control.Partition
+	at   decisions.Partition
 	name string
 	to   meta.Replicas
 }
@@ -224,9 +224,9 @@ func (x localReplica) Delete() error {
 }
 
 // partitions returns the open partitions, sorted.
-func (p *process) partitions() []control.Partition { return sortedKeys(p.replicas) }
+func (p *process) partitions() []decisions.Partition { return sortedKeys(p.replicas) }
 
 // sortedKeys returns the keys of a map in a deterministic order.
-func sortedKeys[V any](m map[control.Partition]V) []control.Partition {
-	return slices.SortedFunc(maps.Keys(m), control.Partition.Compare)
+func sortedKeys[V any](m map[decisions.Partition]V) []decisions.Partition {
+	return slices.SortedFunc(maps.Keys(m), decisions.Partition.Compare)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
@@ -17,7 +17,7 @@ func (p *process) runRepair() {
 	var damaged []repair.Damaged
 	t := p.topics[p.w.topic]
 	for n := 0; t != nil && n < t.Partitions; n++ {
-		d := repair.Damaged{Partition: control.Partition{Topic: t.ID, Index: int32(n)}, At: t.Replicas[n]}
+		d := repair.Damaged{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, At: t.Replicas[n]}
 		d.Offline = errors.Is(p.offline[d.Partition], engine.ErrCorrupt)
 		if r := p.replicas[d.Partition]; r != nil && r.log.corrupt() {
 			d.HighWatermark = r.HighWatermark()
@@ -25,7 +25,7 @@ func (p *process) runRepair() {
 		} else if !d.Offline {
 			continue
 		}
-		d.CanLeaveISR = p.w.policy().CanLeaveISR(p.store.Image(), p.n.id, control.Leadership{Partition: d.Partition, Epoch: d.At.Epoch})
+		d.CanLeaveISR = p.w.policy().CanLeaveISR(p.store.Image(), p.n.id, decisions.Leadership{Partition: d.Partition, Epoch: d.At.Epoch})
 		damaged = append(damaged, d)
 	}
 	for _, a := range p.repair.Step(p.monotonic(), damaged) {
@@ -39,10 +39,10 @@ var actionNames = map[repair.Kind]string{repair.Patch: "patch", repair.Inspect: 
 
 func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 	w := p.w
-	ask := func(rule func(control.Policy, *meta.Image, int32, int64, []control.Leadership) ([]meta.Change, error)) {
+	ask := func(rule func(decisions.Policy, *meta.Image, int32, int64, []decisions.Leadership) ([]meta.Change, error)) {
 		if b := p.registered(p.store.Image()); b != nil && !w.noKills { // noKills: a disk was just lost
 			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return rule(w.policy(), i, p.n.id, b.Epoch, []control.Leadership{a.Leadership})
+				return rule(w.policy(), i, p.n.id, b.Epoch, []decisions.Leadership{a.Leadership})
 			}, func(error) {})
 		}
 	}
@@ -52,16 +52,16 @@ func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 	case repair.Inspect:
 		p.inspect(a)
 	case repair.ReportOffline:
-		ask(control.Policy.ReportOffline)
+		ask(decisions.Policy.ReportOffline)
 	case repair.Replace:
 		p.approvals[a.Partition] = reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch}
 		fallthrough
 	case repair.LeaveISR:
-		ask(control.Policy.LeaveISR)
+		ask(decisions.Policy.LeaveISR)
 	case repair.Transfer:
 		transfer := func(err error) {
 			if err == nil {
-				ask(func(r control.Policy, i *meta.Image, id int32, epoch int64, all []control.Leadership) ([]meta.Change, error) {
+				ask(func(r decisions.Policy, i *meta.Image, id int32, epoch int64, all []decisions.Leadership) ([]meta.Change, error) {
 					changes, err := r.ResignTo(i, id, epoch, all, a.Broker)
 					w.cover(corruptLeader, len(changes) > 0)
 					return changes, err
@@ -87,7 +87,7 @@ func (p *process) callBroker(id int32, handle func(to *process) any, done func(a
 }
 
 // patch asks the other replicas in turn for the quarantined batches, as engine.Replica.Repair does.
-func (p *process) patch(at control.Partition, sources []int32) {
+func (p *process) patch(at decisions.Partition, sources []int32) {
 	r := p.replicas[at]
 	switch {
 	case r == nil:

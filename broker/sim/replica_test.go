@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -15,7 +15,7 @@ import (
 // replica is a partition.Core and a model of the partition.Partition around it.
 type replica struct {
 	p       *process
-	at      control.Partition
+	at      decisions.Partition
 	name    string
 	log     *log
 	role    partition.Role
@@ -341,13 +341,13 @@ func (r *replica) wrote(end batch.Offset) {
 }
 
 type proposal struct {
-	control.Proposal
+	decisions.Proposal
 	failed func()
 }
 
 // propose queues an ISR change. As in lifecycle.Lifecycle.ProposeISR, changes are batched, with one request in flight.
 func (p *process) propose(r *replica, isr []int32) {
-	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
+	p.proposals[r.at] = proposal{decisions.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
 		ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
 	p.w.after(0, p, p.proposeAll)
 }
@@ -357,7 +357,7 @@ func (p *process) proposeAll() {
 		return
 	}
 	var all []proposal
-	ask := make([]control.Proposal, 0, len(p.proposals))
+	ask := make([]decisions.Proposal, 0, len(p.proposals))
 	for _, at := range sortedKeys(p.proposals) {
 		all, ask = append(all, p.proposals[at]), append(ask, p.proposals[at].Proposal)
 	}

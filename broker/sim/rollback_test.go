@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -191,7 +191,7 @@ func (t *oracle) failf(format string, args ...any) {
 }
 
 // noteSurvey records the elections for which no intact electable replica could be asked.
-func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]control.Leadership, asked []int32) {
+func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leadership, asked []int32) {
 	for _, terms := range partitions {
 		for _, term := range terms {
 			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]

@@ -7,7 +7,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -48,7 +48,7 @@ func (s *scenario) replica(n *node) *replica {
 	if n.p == nil {
 		return nil
 	}
-	return n.p.replicas[control.Partition{Topic: s.topic, Index: 0}]
+	return n.p.replicas[decisions.Partition{Topic: s.topic, Index: 0}]
 }
 
 // write produces batches with acks=all, and waits until each is acknowledged.
@@ -159,10 +159,10 @@ func (s *scenario) reconnect() { clear(s.cut) }
 func (s *scenario) command(f func(i *meta.Image) ([]meta.Change, error)) { s.controller().command(f) }
 
 // deliverProposal delivers a delayed ISR change to the controller.
-func (s *scenario) deliverProposal(from *node, p control.Proposal) {
+func (s *scenario) deliverProposal(from *node, p decisions.Proposal) {
 	epoch := s.newest.Registered[from.id].Epoch
 	s.command(func(i *meta.Image) ([]meta.Change, error) {
-		changes, _, err := s.policy().Alter(i, from.id, epoch, []control.Proposal{p})
+		changes, _, err := s.policy().Alter(i, from.id, epoch, []decisions.Proposal{p})
 		return changes, err
 	})
 	s.wait(100 * time.Millisecond)

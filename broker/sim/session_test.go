@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
@@ -142,7 +142,7 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 // The following methods implement replication.Host.
 
 func (f *fetchSession) Lookup(topic wire.UUID, index int32) (*replica, error) {
-	at := control.Partition{Topic: meta.UUID(topic), Index: index}
+	at := decisions.Partition{Topic: meta.UUID(topic), Index: index}
 	if r := f.p.replicas[at]; r != nil && f.p.offline[at] == nil {
 		return r, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
@@ -15,7 +15,7 @@ var errTransfer = errors.New("leadership transfer failed")
 
 // prepareTransfer models partition.Leader.PrepareTransfer. It does not block appends: the broker does that only to
 // spare producers an error, and safety must not depend on it.
-func (p *process) prepareTransfer(term control.Leadership, respond func(error)) {
+func (p *process) prepareTransfer(term decisions.Leadership, respond func(error)) {
 	r := p.replicas[term.Partition]
 	if r == nil || !r.role.Leads() || r.role.Epoch != term.Epoch || len(r.role.ISR) < 2 {
 		respond(errTransfer)
@@ -57,17 +57,17 @@ func once(respond func(error)) func(error) {
 }
 
 // electPreferred runs a preferred leader election for each partition.
-func (p *process) electPreferred(i *meta.Image, all []control.Partition) {
-	slices.SortFunc(all, control.Partition.Compare)
+func (p *process) electPreferred(i *meta.Image, all []decisions.Partition) {
+	slices.SortFunc(all, decisions.Partition.Compare)
 	for _, at := range all {
 		p.elect(i, at)
 	}
 }
 
 // elect drains the leader and elects the preferred replica, as controller.Controller.Elect does.
-func (p *process) elect(i *meta.Image, at control.Partition) {
+func (p *process) elect(i *meta.Image, at decisions.Partition) {
 	w, now := p.w, i.ByID.Get(at.Topic).Replicas[at.Index]
-	leader, term := w.nodes[now.Leader-1].p, control.LeadershipOf(at, now)
+	leader, term := w.nodes[now.Leader-1].p, decisions.LeadershipOf(at, now)
 	if leader == nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (p *process) elect(i *meta.Image, at control.Partition) {
 		}
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
 			t := i.ByID.Get(at.Topic)
-			if t == nil || control.LeadershipOf(at, t.Replicas[at.Index]) != term {
+			if t == nil || decisions.LeadershipOf(at, t.Replicas[at.Index]) != term {
 				return nil, nil
 			}
 			return w.policy().Elect(i, t, at.Index, false)
@@ -94,7 +94,7 @@ func (p *process) resign() {
 		if b == nil || t == nil || t.Replicas[at.Index].Leader != p.n.id {
 			continue
 		}
-		term := control.LeadershipOf(at, t.Replicas[at.Index])
+		term := decisions.LeadershipOf(at, t.Replicas[at.Index])
 		if p.shuttingDown {
 			term.Until = math.MaxInt32
 		}
@@ -103,7 +103,7 @@ func (p *process) resign() {
 				return
 			}
 			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return p.w.policy().Resign(i, p.n.id, b.Epoch, []control.Leadership{term})
+				return p.w.policy().Resign(i, p.n.id, b.Epoch, []decisions.Leadership{term})
 			}, func(error) {})
 		})
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/engine/batch"
@@ -176,7 +176,7 @@ func (c *txnClient) write(part int32, x txnData, tries int, done func(error)) {
 	w := c.w
 	to := w.leader(w.newest, w.topic, part)
 	c.try(to, tries, func(respond func(any)) {
-		to.produceTxn(control.Partition{Topic: w.topic, Index: part}, c.id, x, c.protocol, respond)
+		to.produceTxn(decisions.Partition{Topic: w.topic, Index: part}, c.id, x, c.protocol, respond)
 	}, func() { c.write(part, x, tries-1, done) }, done)
 }
 
@@ -251,9 +251,9 @@ func (w *world) unfinishedTxns() string {
 	if p := w.leader(w.newest, w.txns.topic, 1); p == nil || p.groupCoordinator == nil {
 		return "no group coordinator"
 	}
-	all := []control.Partition{{Topic: w.txns.topic, Index: 1}}
+	all := []decisions.Partition{{Topic: w.txns.topic, Index: 1}}
 	for n := range int32(w.limits.partitions) {
-		all = append(all, control.Partition{Topic: w.topic, Index: n})
+		all = append(all, decisions.Partition{Topic: w.topic, Index: n})
 	}
 	for _, at := range all {
 		p := w.leader(w.newest, at.Topic, at.Index)
@@ -273,7 +273,7 @@ func (w *world) unfinishedTxns() string {
 func (w *world) checkTxns() {
 	outcome := map[int]bool{}
 	for n := range int32(w.limits.partitions) {
-		log := w.leader(w.newest, w.topic, n).replicas[control.Partition{Topic: w.topic, Index: n}].log
+		log := w.leader(w.newest, w.topic, n).replicas[decisions.Partition{Topic: w.topic, Index: n}].log
 		open, by, last := map[batch.ProducerID][]txnData{}, map[batch.ProducerID]batch.Epoch{}, map[txn.Producer]int{}
 		there := map[int]map[uint64]bool{}
 		for _, e := range log.entries {

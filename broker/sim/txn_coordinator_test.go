@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/engine/batch"
@@ -49,7 +49,7 @@ func (w *world) txnLimits() txn.Limits {
 // runCoordinators loads, ticks and unloads the coordinators of this process.
 func (p *process) runCoordinators() {
 	p.runGroupCoordinator()
-	r := p.replicas[control.Partition{Topic: p.w.txns.topic}]
+	r := p.replicas[decisions.Partition{Topic: p.w.txns.topic}]
 	if o := p.coordinator; o != nil && o.deposed() {
 		p.coordinator = nil
 	}
@@ -169,9 +169,9 @@ func (o *txnCoordinator) write(f *txnEntry, m txn.Meta, later func(txn.Event)) {
 
 func (o *txnCoordinator) sendMarker(m txn.SendMarker, later func(txn.Event)) {
 	w := o.p.w
-	at := control.Partition{Topic: w.topic, Index: m.Partition.Partition}
+	at := decisions.Partition{Topic: w.topic, Index: m.Partition.Partition}
 	if m.Partition == committedOffsets {
-		at = control.Partition{Topic: w.txns.topic, Index: 1}
+		at = decisions.Partition{Topic: w.txns.topic, Index: 1}
 	}
 	to := w.leader(o.p.store.Image(), at.Topic, at.Index)
 	w.txns.markers++

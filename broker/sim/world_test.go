@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/engine/batch"
@@ -30,7 +30,7 @@ type world struct {
 	sums     map[uint64]uint64          // image checksums, by index
 	terms    map[uint64]quorum.Member   // the Raft leader of each term
 	members  map[quorum.Member]*journal // the disk of each Raft member
-	oracles  map[control.Partition]*oracle
+	oracles  map[decisions.Partition]*oracle
 	values   uint64         // batches produced; numbers their values
 	payloads map[uint64]any // the content of transactional and coordinator batches, by value
 
@@ -63,7 +63,7 @@ func newWorld(rng *rand.Rand, l limits) *world {
 	w := &world{
 		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{},
 		members: map[quorum.Member]*journal{}, encoded: map[entry]batch.Batch{},
-		oracles: map[control.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
+		oracles: map[decisions.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
 	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
@@ -30,7 +30,7 @@ type Options struct {
 	Election   time.Duration // controller.quorum.election.timeout.ms
 	Session    time.Duration // broker.session.timeout.ms
 	Rebalance  time.Duration // between checks for preferred leader elections; 0: never
-	Policy     control.Policy
+	Policy     decisions.Policy
 	Partitions lifecycle.Partitions
 	Logger     *slog.Logger
 
@@ -66,10 +66,10 @@ type Options struct {
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
 	// Rejoin says that the empty Store replaces a damaged one, so this broker never bootstraps.
 	Rejoin     bool
-	LimitTime  func(time.Time)         // see lifecycle.Options
-	OnConflict func(control.Objection) // likewise
+	LimitTime  func(time.Time)           // see lifecycle.Options
+	OnConflict func(decisions.Objection) // likewise
 	// Logs describes the local replicas that can take part in an election.
-	Logs func(all []control.Leadership) map[control.Leadership]control.Log
+	Logs func(all []decisions.Leadership) map[decisions.Leadership]decisions.Log
 }
 
 // Health is lifecycle.Health.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -105,7 +105,7 @@ func TestCutLinkMovesLeadership(t *testing.T) {
 	for n := 0; !slices.Equal(nodes[0].c.Controller.FlappingLeaders(), []int32{3}); n++ {
 		topic := meta.NewUUID()
 		if err := nodes[0].store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
-			return meta.NewTopic(topic, fmt.Sprint("t", n), nil, control.Assigned(i, 0, []int32{3, 2, 1})), nil
+			return meta.NewTopic(topic, fmt.Sprint("t", n), nil, decisions.Assigned(i, 0, []int32{3, 2, 1})), nil
 		}); err != nil {
 			t.Fatal(err)
 		}

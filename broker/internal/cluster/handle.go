@@ -49,13 +49,13 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		}
 	case rpc.CallYield:
 		return controller.Decoded(r.Body, func(terms rpc.Leaderships) (rpc.Message, error) {
-			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil
+			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Decisions())}, nil
 		})
 	case rpc.CallSurvey:
 		return controller.Decoded(r.Body, func(s rpc.Survey) (rpc.Message, error) { return c.logs(ctx, s), nil })
 	case rpc.CallResume:
 		return controller.Decoded(r.Body, func(terms rpc.Leaderships) (rpc.Message, error) {
-			c.o.Partitions.AbortTransfer(terms.Control())
+			c.o.Partitions.AbortTransfer(terms.Decisions())
 			return rpc.Empty{}, nil
 		})
 	case rpc.CallSchemaFetch, rpc.CallSchemaWrite:
@@ -94,7 +94,7 @@ func (c *Cluster) logs(ctx context.Context, s rpc.Survey) rpc.Logs {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	_ = c.awaitIndex(ctx, s.Index) // the controller asks again
-	all := s.All.Control()
+	all := s.All.Decisions()
 	return rpc.FromLogs(all, c.o.Logs(all))
 }
 

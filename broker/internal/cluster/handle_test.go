@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -16,12 +16,12 @@ import (
 // idle is a Partitions that leads nothing.
 type idle struct{}
 
-func (idle) PrepareTransfer(_ context.Context, all []control.Leadership) []bool {
+func (idle) PrepareTransfer(_ context.Context, all []decisions.Leadership) []bool {
 	return make([]bool, len(all))
 }
-func (idle) Writable(control.Partition) bool    { return false }
-func (idle) AbortTransfer([]control.Leadership) {}
-func (idle) Depose()                            {}
+func (idle) Writable(decisions.Partition) bool    { return false }
+func (idle) AbortTransfer([]decisions.Leadership) {}
+func (idle) Depose()                              {}
 
 // FuzzAnswer sends a controller arbitrary calls, as a newer or broken broker might. Each is rejected with a RemoteError
 // or does no harm.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -114,7 +114,7 @@ func (n *node) begin() {
 	o := Options{
 		Node: n.id, Listener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
 		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: longTimeout}, Election: longTimeout, Session: longTimeout,
-		Policy: control.Policy{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
+		Policy: decisions.Policy{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
 		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
 		},

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
@@ -39,10 +39,10 @@ type leader struct {
 	asked   int
 	then    func() // called after each Yield
 	until   int32  // the version up to which it has yielded
-	resumed []control.Leadership
+	resumed []decisions.Leadership
 }
 
-func (l *leader) PrepareTransfer(_ context.Context, all []control.Leadership) []bool {
+func (l *leader) PrepareTransfer(_ context.Context, all []decisions.Leadership) []bool {
 	l.asked, l.until = l.asked+1, all[0].Until
 	l.then()
 	ready := make([]bool, len(all))
@@ -52,9 +52,9 @@ func (l *leader) PrepareTransfer(_ context.Context, all []control.Leadership) []
 	return ready
 }
 
-func (l *leader) Writable(control.Partition) bool        { return !l.offline }
-func (l *leader) AbortTransfer(all []control.Leadership) { l.resumed = all }
-func (l *leader) Depose()                                {}
+func (l *leader) Writable(decisions.Partition) bool        { return !l.offline }
+func (l *leader) AbortTransfer(all []decisions.Leadership) { l.resumed = all }
+func (l *leader) Depose()                                  {}
 
 // newController returns the controller of two brokers. It leads the only partition, whose preferred leader is the other
 // broker.
@@ -80,7 +80,7 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	s.SetQuorum(&soleVoter{s.Member().Machine(), 1})
 	o := Options{
 		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
-		Policy: control.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
+		Policy: decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
 	}
 	for _, f := range tune {
 		f(&o)
@@ -106,7 +106,7 @@ func TestElectLate(t *testing.T) {
 	c, at := newController(t, l)
 	l.then = func() {
 		i := c.o.Store.Image()
-		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch,
+		p := decisions.Proposal{Partition: decisions.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch,
 			PartitionEpoch: at().PartitionEpoch, ISR: at().ISR}
 		var got rpc.AlterISRResult
 		request := rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}
@@ -115,7 +115,7 @@ func TestElectLate(t *testing.T) {
 		}
 	}
 	errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false)
-	if err != nil || !errors.Is(errs[0], control.ErrNoPreferred) || at().Leader != 1 || len(l.resumed) != 1 {
+	if err != nil || !errors.Is(errs[0], decisions.ErrNoPreferred) || at().Leader != 1 || len(l.resumed) != 1 {
 		t.Errorf("%v, %v; %+v; resumed %v", errs, err, at(), l.resumed)
 	}
 	l.then = func() {}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
@@ -15,7 +15,7 @@ import (
 
 // CommitFunc sends pointer commits to the controller, and returns when the local metadata has the result. rejected has
 // the reason for each commit, or "". After an error they may still take effect.
-type CommitFunc func(ctx context.Context, all []control.PointerCommit) (rejected []string, err error)
+type CommitFunc func(ctx context.Context, all []decisions.PointerCommit) (rejected []string, err error)
 
 const (
 	maxCommits    = 2000 // in one request
@@ -33,12 +33,12 @@ type commitQueue struct {
 }
 
 type pendingCommit struct {
-	control.PointerCommit
+	decisions.PointerCommit
 	done chan error // nil for one from enqueue
 }
 
-// commit waits for the result. Errors: control.ErrPointer, the controller's, the context's.
-func (q *commitQueue) commit(ctx context.Context, c control.PointerCommit) error {
+// commit waits for the result. Errors: decisions.ErrPointer, the controller's, the context's.
+func (q *commitQueue) commit(ctx context.Context, c decisions.PointerCommit) error {
 	done := make(chan error, 1)
 	q.add(pendingCommit{c, done})
 	select {
@@ -50,7 +50,7 @@ func (q *commitQueue) commit(ctx context.Context, c control.PointerCommit) error
 }
 
 // enqueue is commit for a caller that repeats it until the metadata shows the result.
-func (q *commitQueue) enqueue(c control.PointerCommit) { q.add(pendingCommit{PointerCommit: c}) }
+func (q *commitQueue) enqueue(c decisions.PointerCommit) { q.add(pendingCommit{PointerCommit: c}) }
 
 func (q *commitQueue) add(c pendingCommit) {
 	q.mu.Lock()
@@ -74,7 +74,7 @@ func (q *commitQueue) add(c pendingCommit) {
 // advanceStart implements topics.AdvanceStart.
 func (q *commitQueue) advanceStart(ctx context.Context, at meta.TierKey, epoch batch.Epoch, start batch.Offset) error {
 	switch err := q.commit(ctx, advanceStart(at, epoch, start)); {
-	case errors.Is(err, control.ErrPointer):
+	case errors.Is(err, decisions.ErrPointer):
 		return fmt.Errorf("%w: %w", partition.ErrNotLeader, err)
 	case err != nil:
 		return fmt.Errorf("%w: commit the log start offset: %v", context.DeadlineExceeded, err)
@@ -104,7 +104,7 @@ func (q *commitQueue) next() (some []pendingCommit) {
 }
 
 func (q *commitQueue) flush(ctx context.Context, some []pendingCommit) {
-	all := make([]control.PointerCommit, len(some))
+	all := make([]decisions.PointerCommit, len(some))
 	for n, c := range some {
 		all[n] = c.PointerCommit
 	}
@@ -128,8 +128,8 @@ func (q *commitQueue) flush(ctx context.Context, some []pendingCommit) {
 	}
 }
 
-// rejection is the text of the controller's control.ErrPointer.
+// rejection is the text of the controller's decisions.ErrPointer.
 type rejection string
 
 func (r rejection) Error() string { return string(r) }
-func (r rejection) Unwrap() error { return control.ErrPointer }
+func (r rejection) Unwrap() error { return decisions.ErrPointer }

@@ -27,7 +27,7 @@
 //	limits.go     concurrency, throttles, backoff, and what counts as an outage
 //	stats.go      counters for metrics
 //
-// Package format defines the objects, and control.CommitPointers decides about commits.
+// Package format defines the objects, and decisions.CommitPointers decides about commits.
 //
 // # Invariants
 //

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -115,15 +115,15 @@ func (m *Manager) checkMount(ctx context.Context) error {
 
 // commitChecked delays a manifest with new records until their schemas are uploaded. It rejects one whose objects may have
 // gone astray, so that they are uploaded again.
-func (m *Manager) commitChecked(ctx context.Context, c control.PointerCommit) error {
-	if c.Op != control.AdvanceStart {
-		if at, _ := m.image().Tiers.Pointer(c.Topic, c.Partition); c.Pointer.End > at.End || c.Op == control.Replace {
+func (m *Manager) commitChecked(ctx context.Context, c decisions.PointerCommit) error {
+	if c.Op != decisions.AdvanceStart {
+		if at, _ := m.image().Tiers.Pointer(c.Topic, c.Partition); c.Pointer.End > at.End || c.Op == decisions.Replace {
 			if err := m.awaitSchemas(ctx, c.Topic, m.schemasPatience()); err != nil {
 				return err
 			}
 		}
 		if err := m.checkMount(ctx); err != nil {
-			return fmt.Errorf("%w: %v", control.ErrPointer, err)
+			return fmt.Errorf("%w: %v", decisions.ErrPointer, err)
 		}
 	}
 	return m.commits.commit(ctx, c)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -47,8 +47,8 @@ type localLog interface {
 // uploader is what the leaders of a broker share.
 type uploader struct {
 	*Reader
-	commit      func(context.Context, control.PointerCommit) error // returns when the local image has the result
-	wallClock   func() time.Time                                   // for retention
+	commit      func(context.Context, decisions.PointerCommit) error // returns when the local image has the result
+	wallClock   func() time.Time                                     // for retention
 	puts        *semaphore
 	congestion  *congestion // gives puts its limit
 	throttle    *throttle
@@ -140,7 +140,7 @@ func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote
 
 // plan is the work of one round.
 type plan struct {
-	op      control.PointerOp
+	op      decisions.PointerOp
 	upload  bool // the records from the pointer's end
 	all     bool // including a last object that is not full
 	rewrite bool // the whole local log, in place of the manifest's objects
@@ -162,11 +162,11 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 	_, stable := l.log.Ends()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at) || l.log.TxnsHeld()
+	p.op, p.tidy = decisions.Extend, l.orphans || l.oldestDue(at) || l.log.TxnsHeld()
 	p.check = len(l.suspects) > 0 || l.expiring > l.checked
 	switch {
 	case l.diverged:
-		return plan{op: control.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}
+		return plan{op: decisions.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}
 	case l.tier.CopyDisabled, l.tier.Compact && !l.log.Settled(): // its records may have yielded to ones above the high watermark
 	case l.tier.Compact && start <= at.Start && stable >= at.End && now.Sub(l.rewritten) >= settings.UploadInterval &&
 		(at.Bytes > max(2*l.log.BytesFrom(start), minRewriteBytes) || l.erasureDue(at)):

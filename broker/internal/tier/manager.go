@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -204,7 +204,7 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 				}
 			case role.Leads() && live && m.disabled(image, t):
 				engine.ReplicaOf(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
-				m.commits.enqueue(control.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: control.Disable,
+				m.commits.enqueue(decisions.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: decisions.Disable,
 					Epoch: role.Epoch})
 			case t.Tier.Compact:
 				engine.ReplicaOf(p.Log()).SetUploaded(at.End)
@@ -304,7 +304,7 @@ func (m *Manager) settle(t *task, now time.Time) {
 		m.visit(t, t.tier, now, m.settings(), false)
 	default:
 		// these only mean that the partition or its pointer has changed, unless they persist
-		changed := errors.Is(err, control.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange) ||
+		changed := errors.Is(err, decisions.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange) ||
 			errors.Is(err, errUnsettled) || errors.Is(err, errChanged)
 		if (!changed || t.failures > 3) && now.Sub(m.warned) > time.Minute {
 			m.warned = now

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 )
 
@@ -18,7 +18,7 @@ func TestRequestsPerUpload(t *testing.T) {
 		l.store = store
 		for range rounds {
 			w.extend(l.log.end + 1)
-			if err := l.run(t.Context(), plan{op: control.Extend, upload: true, all: true}, time.Now(), 1); err != nil {
+			if err := l.run(t.Context(), plan{op: decisions.Extend, upload: true, all: true}, time.Now(), 1); err != nil {
 				t.Fatal(err)
 			}
 		}

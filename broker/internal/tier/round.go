@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
@@ -35,7 +35,7 @@ func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int)
 		return err
 	}
 	var d damage
-	if p.check && p.op != control.Replace || r.lost {
+	if p.check && p.op != decisions.Replace || r.lost {
 		if d, err = r.check(ctx); err != nil {
 			return err
 		} else if d.cause == nil {
@@ -116,8 +116,8 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 	return r, r.prune(ctx)
 }
 
-func advanceStart(at meta.TierKey, epoch batch.Epoch, start batch.Offset) control.PointerCommit {
-	return control.PointerCommit{TierKey: at, Op: control.AdvanceStart, Epoch: epoch, Pointer: meta.Pointer{Start: start}}
+func advanceStart(at meta.TierKey, epoch batch.Epoch, start batch.Offset) decisions.PointerCommit {
+	return decisions.PointerCommit{TierKey: at, Op: decisions.AdvanceStart, Epoch: epoch, Pointer: meta.Pointer{Start: start}}
 }
 
 // newStamp returns a stamp for an object of this round. Every attempt gets its own (R3).
@@ -218,13 +218,13 @@ func (l *leader) holdCompaction(all bool) (release func()) {
 }
 
 // rewrite uploads the whole compacted log in place of the manifest's objects.
-func (r *round) rewrite(ctx context.Context, op control.PointerOp, now time.Time) error {
+func (r *round) rewrite(ctx context.Context, op decisions.PointerOp, now time.Time) error {
 	r.mu.Lock()
 	r.rewritten = now
 	r.mu.Unlock()
 	from, cleaned := max(r.next.Start, r.log.Start()), r.log.Cleaned() // a compaction may end during the upload
 	_, stable := r.log.Ends()
-	if op == control.Extend && (stable < r.next.End || !r.log.Settled()) {
+	if op == decisions.Extend && (stable < r.next.End || !r.log.Settled()) {
 		return errUnsettled
 	}
 	done, _, err := r.uploadRange(ctx, from, stable, true, math.MaxInt)
@@ -232,7 +232,7 @@ func (r *round) rewrite(ctx context.Context, op control.PointerOp, now time.Time
 		return err
 	}
 	r.m.Cleaned = cleaned
-	if r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true; op == control.Replace {
+	if r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true; op == decisions.Replace {
 		r.logger.Warn("the compacted log has diverged from the bucket; replacing the remote log", "remote_end_offset", r.next.End)
 		r.m.Epochs, r.next.Start, r.next.End, r.next.LastEpoch = nil, from, from, batch.NoEpoch
 	}
@@ -279,7 +279,7 @@ func (r *round) spill(ctx context.Context, keep int) error {
 }
 
 // finish stores the manifest and commits the pointer (R3).
-func (r *round) finish(ctx context.Context, op control.PointerOp) error {
+func (r *round) finish(ctx context.Context, op decisions.PointerOp) error {
 	m := &r.m
 	if err := r.spill(ctx, format.MaxManifestObjects); err != nil {
 		return err
@@ -307,21 +307,21 @@ func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 	r.cache.drop(key{name: r.name.Manifest(format.Stamp(r.base))})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.orphans = false; op == control.Replace {
+	if r.orphans = false; op == decisions.Replace {
 		r.diverged, r.drained = false, 0
 	}
 	return nil
 }
 
 // commitManifest repeats the commit until the controller decides, so that its outage causes no second upload. Errors:
-// control.ErrPointer, errSchemasLate, the context's.
-func (r *round) commitManifest(ctx context.Context, op control.PointerOp) error {
+// decisions.ErrPointer, errSchemasLate, the context's.
+func (r *round) commitManifest(ctx context.Context, op decisions.PointerOp) error {
 	for failures := 1; ; failures++ {
-		err := r.commit(ctx, control.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next})
+		err := r.commit(ctx, decisions.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next})
 		switch {
 		case err == nil || r.pointer().Manifest == r.next.Manifest: // an earlier attempt may have taken effect
 			return nil
-		case errors.Is(err, control.ErrPointer) || errors.Is(err, errSchemasLate):
+		case errors.Is(err, decisions.ErrPointer) || errors.Is(err, errSchemasLate):
 			return err
 		}
 		if err := r.sleep(ctx, r.backoff(failures)); err != nil {

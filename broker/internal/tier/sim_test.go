@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -75,7 +75,7 @@ type world struct {
 
 	history []*record // all records of the current leader's lineage, including deleted and compacted ones
 	leaders []*simLeader
-	delayed []control.PointerCommit
+	delayed []decisions.PointerCommit
 	faults  float64 // the probability that a request fails
 	depth   int     // of nested steps
 	rebuilt bool    // a leader has taken its manifest for lost, and with it the remote leader epochs
@@ -305,15 +305,15 @@ func (w *world) round(l *simLeader) {
 	}
 	if p := l.plan(time.Now(), w.settings); p.due() {
 		l.rewrites = p.rewrite
-		if err := l.run(w.t.Context(), p, time.Now(), 1+w.rand.IntN(4)); err == nil && p.rewrite && p.op == control.Extend {
+		if err := l.run(w.t.Context(), p, time.Now(), 1+w.rand.IntN(4)); err == nil && p.rewrite && p.op == decisions.Extend {
 			w.seen["rewrite"]++
 		}
 	}
 }
 
 // propose is a leader's commit. It may be lost, take effect late, or take effect and report a failure.
-func (w *world) propose(_ context.Context, c control.PointerCommit) error {
-	if l := w.current(); c.Op == control.AdvanceStart && c.Epoch == l.epoch && !w.tier.Compact {
+func (w *world) propose(_ context.Context, c decisions.PointerCommit) error {
+	if l := w.current(); c.Op == decisions.AdvanceStart && c.Epoch == l.epoch && !w.tier.Compact {
 		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
 			w.violation("R5", "retention deletes up to %d, which leaves less than its limit", c.Pointer.Start)
 		}
@@ -331,9 +331,9 @@ func (w *world) propose(_ context.Context, c control.PointerCommit) error {
 	return context.DeadlineExceeded
 }
 
-func (w *world) commit(c control.PointerCommit) error {
+func (w *world) commit(c decisions.PointerCommit) error {
 	before := w.pointer()
-	changes, errs := control.CommitPointers(w.image, []control.PointerCommit{c})
+	changes, errs := decisions.CommitPointers(w.image, []decisions.PointerCommit{c})
 	if w.apply(changes); errs[0] != nil {
 		w.seen["rejected commit"]++
 		return errs[0]
@@ -347,10 +347,10 @@ func (w *world) commit(c control.PointerCommit) error {
 		w.violation("R5", "the pointer went back from %+v", before)
 	case at.End > max(before.End, at.Start, stable):
 		w.violation("R2", "uploaded above the last stable offset, %d", stable)
-	case c.Op == control.Replace:
+	case c.Op == decisions.Replace:
 		w.seen["replace"]++
 	}
-	if c.Op != control.AdvanceStart {
+	if c.Op != decisions.AdvanceStart {
 		w.checkBucket()
 	}
 	return nil

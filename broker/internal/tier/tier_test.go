@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
@@ -34,7 +34,7 @@ func calmWorld(t *testing.T, records, size int, objectBytes int64) *world {
 		w.history = append(w.history, r)
 	}
 	l.log.high = l.log.end
-	if err := l.run(t.Context(), plan{op: control.Extend, upload: true, all: true}, time.Now(), records); err != nil {
+	if err := l.run(t.Context(), plan{op: decisions.Extend, upload: true, all: true}, time.Now(), records); err != nil {
 		t.Fatal(err)
 	}
 	_ = l.log.Trim(l.log.end)
@@ -336,8 +336,8 @@ func (w *world) settle() {
 }
 
 // commitUnchecked commits a pointer without checking the bucket against it.
-func (w *world) commitUnchecked(_ context.Context, c control.PointerCommit) error {
-	changes, errs := control.CommitPointers(w.image, []control.PointerCommit{c})
+func (w *world) commitUnchecked(_ context.Context, c decisions.PointerCommit) error {
+	changes, errs := decisions.CommitPointers(w.image, []decisions.PointerCommit{c})
 	w.apply(changes)
 	return errs[0]
 }
@@ -355,7 +355,7 @@ func TestLostObjects(t *testing.T) {
 					log := w.current().log
 					w.extend(uploaded)
 					w.current().objectBytes = 3 * sizeOf(w.history[:1])
-					if err := w.current().run(t.Context(), plan{op: control.Extend, upload: true, all: true}, time.Now(), uploaded); err != nil {
+					if err := w.current().run(t.Context(), plan{op: decisions.Extend, upload: true, all: true}, time.Now(), uploaded); err != nil {
 						t.Fatal(err)
 					}
 					_ = log.Trim(local)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -332,7 +332,7 @@ func TestBackupOfACluster(t *testing.T) {
 	c.Start(2)
 	testenv.Eventually(t, "the cluster has its shape back", func() bool {
 		i := harness.AwaitBackup(t, store, nil).Image
-		return control.RestoredBrokers(i) == 0 && i.Generation() > 1 && control.RestoredFactor(i.Topics.Get("t")) == 0 &&
+		return decisions.RestoredBrokers(i) == 0 && i.Generation() > 1 && decisions.RestoredFactor(i.Topics.Get("t")) == 0 &&
 			!slices.ContainsFunc(i.Topics.Get("t").Replicas, func(at meta.Replicas) bool { return len(at.ISR) != 3 }) &&
 			i.ReplicaCounts[1].Replicas == 4 && i.ReplicaCounts[2].Replicas == 4 && i.ReplicaCounts[3].Replicas == 4
 	})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -18,11 +18,11 @@ type Reassignment struct {
 	Brokers   []int32
 }
 
-// Reassign starts reassignments. errs has the result of each: control's errors, meta.ErrNoTopic or meta.ErrCapacity. Of
-// two for one partition the last wins. err means that a decision could not be committed.
+// Reassign starts reassignments. errs has the result of each: an error of package decisions, meta.ErrNoTopic or
+// meta.ErrCapacity. Of two for one partition the last wins. err means that a decision could not be committed.
 func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFactor bool) (errs []error, err error) {
-	var admission control.MoveAdmission
-	return c.decideEach(ctx, "requested by an administrator", len(all), func(r control.Policy, i *meta.Image, n int) ([]meta.Change, error) {
+	var admission decisions.MoveAdmission
+	return c.decideEach(ctx, "requested by an administrator", len(all), func(r decisions.Policy, i *meta.Image, n int) ([]meta.Change, error) {
 		m := all[n]
 		t, err := findTopic(i, m.Topic, m.Partition)
 		if err != nil {
@@ -31,7 +31,7 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFacto
 		at := t.Replicas[m.Partition]
 		if factor := len(at.Brokers) - len(at.Adding); keepFactor && m.Brokers != nil && len(m.Brokers) != factor {
 			return nil, fmt.Errorf("%w: %s-%d has %d replicas, and the request does not allow changing that",
-				control.ErrFactor, m.Topic, m.Partition, factor)
+				decisions.ErrFactor, m.Topic, m.Partition, factor)
 		}
 		changes, err := r.Reassign(i, t, m.Partition, m.Brokers)
 		if err == nil && m.Brokers == nil {
@@ -58,9 +58,9 @@ func (c *Controller) Elect(ctx context.Context, all []Election, unclean bool) (e
 	return c.elect(ctx, all, unclean, "election requested by an administrator")
 }
 
-// Unregister removes a broker that is gone for good. Errors: those of control.Policy.Unregister.
+// Unregister removes a broker that is gone for good. Errors: those of decisions.Policy.Unregister.
 func (c *Controller) Unregister(ctx context.Context, id int32) error {
-	_, err := c.decide(ctx, fmt.Sprintf("broker %d was unregistered", id), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
+	_, err := c.decide(ctx, fmt.Sprintf("broker %d was unregistered", id), func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) {
 		return r.Unregister(i, id, c.o.Factor)
 	})
 	c.Wake() // it may have been a voter
@@ -77,10 +77,10 @@ func findTopic(i *meta.Image, topic string, partition int32) (*meta.Topic, error
 
 // decideEach commits n independent decisions, many in one entry.
 func (c *Controller) decideEach(ctx context.Context, reason string, n int,
-	f func(control.Policy, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
+	f func(decisions.Policy, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
 	errs := make([]error, n)
 	for begin := 0; begin < n; begin += maxPerEntry {
-		_, err := c.decide(ctx, reason, func(r control.Policy, i *meta.Image) (all []meta.Change, _ error) {
+		_, err := c.decide(ctx, reason, func(r decisions.Policy, i *meta.Image) (all []meta.Change, _ error) {
 			for at := begin; at < min(begin+maxPerEntry, n); at++ {
 				var changes []meta.Change
 				changes, errs[at] = f(r, i, at)

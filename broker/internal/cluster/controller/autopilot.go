@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -16,26 +16,26 @@ import (
 // autopilot is what the goroutine of runAutopilot shares with others.
 type autopilot struct {
 	mu        sync.Mutex
-	status    control.Status // the zero value on a broker that is not the controller
+	status    decisions.Status // the zero value on a broker that is not the controller
 	cancelled time.Time
-	disks     map[int32]control.Disk // the last reports; empty on a broker that is not the controller
+	disks     map[int32]decisions.Disk // the last reports; empty on a broker that is not the controller
 }
 
-// NearlyFull is control.Policy.NearlyFull.
+// NearlyFull is decisions.Policy.NearlyFull.
 func (c *Controller) NearlyFull(broker int32) bool {
 	c.autopilot.mu.Lock()
 	defer c.autopilot.mu.Unlock()
 	return c.autopilot.disks[broker].NearlyFull()
 }
 
-func (a *autopilot) setDisks(disks map[int32]control.Disk) {
+func (a *autopilot) setDisks(disks map[int32]decisions.Disk) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.disks = disks
 }
 
 // Autopilot returns what the autopilot is doing. The State is empty unless this broker is the controller.
-func (c *Controller) Autopilot() control.Status {
+func (c *Controller) Autopilot() decisions.Status {
 	c.autopilot.mu.Lock()
 	defer c.autopilot.mu.Unlock()
 	return c.autopilot.status
@@ -54,7 +54,7 @@ func (a *autopilot) lastCancelled() time.Time {
 	return a.cancelled
 }
 
-// runAutopilot runs a control.Autopilot for each term in which this broker leads the quorum, until ctx ends. It has a
+// runAutopilot runs a decisions.Autopilot for each term in which this broker leads the quorum, until ctx ends. It has a
 // goroutine of its own, because fencing must not wait for a plan.
 func (c *Controller) runAutopilot(ctx context.Context) {
 	if c.o.Policy.Autopilot == nil {
@@ -65,17 +65,17 @@ func (c *Controller) runAutopilot(ctx context.Context) {
 		if state := c.peers.Quorum().State(); state.Leads {
 			c.runAutopilotTerm(ctx, state.Term, interval)
 			c.autopilot.setDisks(nil)
-			c.setAutopilotStatus(control.Status{})
+			c.setAutopilotStatus(decisions.Status{})
 		}
 	}
 }
 
 func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval time.Duration) {
-	var core control.Autopilot
-	var disks map[int32]control.Disk
+	var core decisions.Autopilot
+	var disks map[int32]decisions.Disk
 	var asked time.Time
-	observe := func() control.Observation {
-		return control.Observation{Image: c.o.Store.Image(), Now: time.Now(), Disks: disks, Cancelled: c.autopilot.lastCancelled()}
+	observe := func() decisions.Observation {
+		return decisions.Observation{Image: c.o.Store.Image(), Now: time.Now(), Disks: disks, Cancelled: c.autopilot.lastCancelled()}
 	}
 	for pause := time.Duration(0); peers.Sleep(ctx, pause); {
 		if state := c.peers.Quorum().State(); !state.Leads || state.Term != term {
@@ -100,12 +100,12 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 
 // askDisks returns the reports of the live brokers that respond in time. A broker of an older release has an empty one,
 // which sets no limit: it is needed only to balance a restored cluster, and to say what the autopilot would do.
-func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int32]control.Disk {
+func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int32]decisions.Disk {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	all := map[int32]control.Disk{}
+	all := map[int32]decisions.Disk{}
 	for id, b := range c.o.Store.Image().Registered {
 		if b.Fenced {
 			continue
@@ -121,7 +121,7 @@ func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int3
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all[id] = d.Control()
+			all[id] = d.Decisions()
 		})
 	}
 	wg.Wait()
@@ -129,11 +129,11 @@ func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int3
 }
 
 // commitPlan starts a plan's moves, unless an administrator has cancelled a reassignment since it was made.
-func (c *Controller) commitPlan(ctx context.Context, plan control.Plan, cancelled time.Time) {
+func (c *Controller) commitPlan(ctx context.Context, plan decisions.Plan, cancelled time.Time) {
 	timeout, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
-	var started []control.Move
-	_, err := c.decide(timeout, "started by the autopilot", func(r control.Policy, i *meta.Image) (changes []meta.Change, _ error) {
+	var started []decisions.Move
+	_, err := c.decide(timeout, "started by the autopilot", func(r decisions.Policy, i *meta.Image) (changes []meta.Change, _ error) {
 		if started = nil; c.autopilot.lastCancelled().Equal(cancelled) {
 			changes, started = plan.Commit(r, i)
 		}
@@ -152,16 +152,16 @@ func (c *Controller) commitPlan(ctx context.Context, plan control.Plan, cancelle
 }
 
 // setAutopilotStatus publishes a status, and logs a change of the state or of what blocks the autopilot.
-func (c *Controller) setAutopilotStatus(s control.Status) {
+func (c *Controller) setAutopilotStatus(s decisions.Status) {
 	c.autopilot.mu.Lock()
 	old := c.autopilot.status
 	c.autopilot.status = s
 	c.autopilot.mu.Unlock()
 	switch {
-	case s == old, s.State == "", s.State == control.Idle && old.State == "":
-	case s.State == control.Blocked:
+	case s == old, s.State == "", s.State == decisions.Idle && old.State == "":
+	case s.State == decisions.Blocked:
 		c.o.Logger.Warn("the autopilot is blocked", "reason", s.Detail)
-	case s.State != old.State, s.State == control.Off:
+	case s.State != old.State, s.State == decisions.Off:
 		c.o.Logger.Info("the autopilot is "+string(s.State), "reason", s.Detail)
 	}
 }

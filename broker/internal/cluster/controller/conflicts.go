@@ -5,13 +5,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 )
 
 // conflictLifetime is how long a rejected objection counts. The follower repeats it after each fetch backoff.
 const conflictLifetime = 30 * time.Second
 
-// conflicts records the objections that this controller has rejected, for control.Policy.Conflicts. The zero value has
+// conflicts records the objections that this controller has rejected, for decisions.Policy.Conflicts. The zero value has
 // none.
 type conflicts struct {
 	mu       sync.Mutex
@@ -20,10 +20,10 @@ type conflicts struct {
 
 type brokerPartition struct {
 	broker    int32
-	partition control.Partition
+	partition decisions.Partition
 }
 
-func (c *conflicts) add(broker int32, all []control.Objection) {
+func (c *conflicts) add(broker int32, all []decisions.Objection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.rejected == nil {
@@ -36,7 +36,7 @@ func (c *conflicts) add(broker int32, all []control.Objection) {
 	}
 }
 
-func (c *conflicts) has(broker int32, p control.Partition) bool {
+func (c *conflicts) has(broker int32, p decisions.Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.rejected[brokerPartition{broker, p}]

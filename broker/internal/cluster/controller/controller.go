@@ -1,6 +1,6 @@
 // Package controller is what a broker does while it leads the metadata quorum: it fences and unfences brokers, elects
-// leaders, chooses voters, and serves the requests of brokers and administrators. It is the shell around package control,
-// which makes the decisions. On any other broker, its methods fail with meta.ErrNotController.
+// leaders, chooses voters, and serves the requests of brokers and administrators. It is the shell around the pure
+// package decisions. On any other broker, its methods fail with meta.ErrNotController.
 //
 //	controller.go  the loop, and committing a decision
 //	sessions.go    broker sessions: heartbeats, fencing, flap damping
@@ -15,7 +15,7 @@
 //	conflicts.go   the replicas that conflict with their leaders
 //	verified.go    leaders' reports that the replicas of a reassignment are verified
 //	admin.go       reassignments, elections and unregistering
-//	autopilot.go   running control.Autopilot
+//	autopilot.go   running decisions.Autopilot
 //	voters.go      the quorum's voters
 //	transfer.go    planned leadership transfers
 //	propagate.go   waiting until all brokers have applied a change
@@ -31,7 +31,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -42,7 +42,7 @@ type Options struct {
 	Peers      *peers.Peers
 	Detector   *peers.Detector
 	Store      *meta.Store
-	Policy     control.Policy
+	Policy     decisions.Policy
 	Partitions Partitions
 	Session    time.Duration         // broker.session.timeout.ms
 	Rebalance  time.Duration         // between checks for preferred leader elections; 0: never
@@ -87,7 +87,7 @@ type Controller struct {
 func New(o Options) *Controller {
 	c := &Controller{
 		o: o, peers: o.Peers, events: statelog.New(o.Logger), wake: make(chan struct{}, 1),
-		sessions: sessions{core: control.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
+		sessions: sessions{core: decisions.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
 		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
 	}
 	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
@@ -113,7 +113,7 @@ func (c *Controller) Run(ctx context.Context) {
 	defer transfers.Wait()
 	transfers.Go(func() { c.runElections(ctx) })
 	transfers.Go(func() { c.runAutopilot(ctx) })
-	schedule := control.Schedule{Rebalance: c.o.Rebalance, Factor: c.o.Factor}
+	schedule := decisions.Schedule{Rebalance: c.o.Rebalance, Factor: c.o.Factor}
 	schedule.Standby(time.Now())
 	for {
 		select {
@@ -157,10 +157,10 @@ func (c *Controller) Run(ctx context.Context) {
 // decide commits a decision, and logs the leader changes and reassignments in it with the reason. changed reports whether
 // the decision changed anything.
 func (c *Controller) decide(ctx context.Context, reason string,
-	f func(control.Policy, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
-	var transitions []control.Transition
+	f func(decisions.Policy, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
+	var transitions []decisions.Transition
 	policy := c.o.Policy
-	policy.Trace = func(t control.Transition) { transitions = append(transitions, t) }
+	policy.Trace = func(t decisions.Transition) { transitions = append(transitions, t) }
 	err = c.o.Store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
 		transitions = transitions[:0]
 		changes, err := f(policy, i)
@@ -177,10 +177,10 @@ func (c *Controller) decide(ctx context.Context, reason string,
 }
 
 // maintain is decide for the loop, which retries by itself.
-func (c *Controller) maintain(ctx context.Context, reason string, f func(control.Policy, *meta.Image) []meta.Change) {
+func (c *Controller) maintain(ctx context.Context, reason string, f func(decisions.Policy, *meta.Image) []meta.Change) {
 	timeout, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
-	_, err := c.decide(timeout, reason, func(r control.Policy, i *meta.Image) ([]meta.Change, error) { return f(r, i), nil })
+	_, err := c.decide(timeout, reason, func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) { return f(r, i), nil })
 	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil { // else it is the next controller's job
 		c.o.Logger.Warn("the controller could not commit a metadata change", "reason", reason, "err", err)
 	}

@@ -6,17 +6,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
-// outliers adds a lock and a clock to control.Outliers. The demotion itself is in the metadata, so a new controller loses
+// outliers adds a lock and a clock to decisions.Outliers. The demotion itself is in the metadata, so a new controller loses
 // only the evidence.
 type outliers struct {
 	mu      sync.Mutex
-	core    control.Outliers
-	verdict control.Verdict // the last one
+	core    decisions.Outliers
+	verdict decisions.Verdict // the last one
 }
 
 func (o *outliers) observe(i *meta.Image, s rpc.BrokerState) {
@@ -25,11 +25,11 @@ func (o *outliers) observe(i *meta.Image, s rpc.BrokerState) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.core.Observe(i, s.Node, control.Flushes(*s.Flushes), time.Now())
+	o.core.Observe(i, s.Node, decisions.Flushes(*s.Flushes), time.Now())
 }
 
 // decide returns the current verdict and the previous one.
-func (o *outliers) decide(r control.Policy, i *meta.Image) (now, before control.Verdict) {
+func (o *outliers) decide(r decisions.Policy, i *meta.Image) (now, before decisions.Verdict) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	before, o.verdict = o.verdict, o.core.Decide(r, i, time.Now())
@@ -40,11 +40,11 @@ func (o *outliers) decide(r control.Policy, i *meta.Image) (now, before control.
 func (o *outliers) standBy() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.core, o.verdict = control.Outliers{Session: o.core.Session}, control.Verdict{}
+	o.core, o.verdict = decisions.Outliers{Session: o.core.Session}, decisions.Verdict{}
 }
 
 // SlowBroker returns the broker that this controller finds slow but may not demote, and why; or nil.
-func (c *Controller) SlowBroker() (slow *control.Finding, obstacle string) {
+func (c *Controller) SlowBroker() (slow *decisions.Finding, obstacle string) {
 	c.outliers.mu.Lock()
 	defer c.outliers.mu.Unlock()
 	if v := c.outliers.verdict; !v.Demotes() {
@@ -83,6 +83,6 @@ func (c *Controller) updateDemotions(ctx context.Context) {
 	}
 }
 
-func findingArgs(f *control.Finding) []any {
+func findingArgs(f *decisions.Finding) []any {
 	return []any{"broker", f.Broker, "flush_latency", f.Latency.Round(time.Millisecond), "others", f.Others.Round(10 * time.Microsecond)}
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
@@ -21,18 +21,18 @@ const (
 )
 
 // survey asks the running brokers about their replicas of some partitions of an image.
-func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]control.Leadership) control.Survey {
-	var survey control.Survey // guarded by the sessions' lock
+func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]decisions.Leadership) decisions.Survey {
+	var survey decisions.Survey // guarded by the sessions' lock
 	var wg sync.WaitGroup
 	for id, terms := range partitions {
 		var asks bool
-		if c.sessions.with(func(s *control.Sessions, now time.Time) { asks = s.Asks(i, id, now) }); !asks {
+		if c.sessions.with(func(s *decisions.Sessions, now time.Time) { asks = s.Asks(i, id, now) }); !asks {
 			continue
 		}
 		wg.Go(func() {
 			b := i.Registered[id]
 			logs := c.logsOf(ctx, i, b, terms)
-			c.sessions.with(func(s *control.Sessions, now time.Time) { s.Answered(&survey, b, terms, logs, now) })
+			c.sessions.with(func(s *decisions.Sessions, now time.Time) { s.Answered(&survey, b, terms, logs, now) })
 		})
 	}
 	wg.Wait()
@@ -40,10 +40,10 @@ func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[i
 }
 
 // logsOf returns the reports that a broker gives in time.
-func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, terms []control.Leadership) map[control.Leadership]control.Log {
+func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, terms []decisions.Leadership) map[decisions.Leadership]decisions.Log {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	logs := map[control.Leadership]control.Log{}
+	logs := map[decisions.Leadership]decisions.Log{}
 	for some := range slices.Chunk(terms, maxSurveyed) {
 		request, response := rpc.Survey{Index: i.Index(), All: rpc.FromLeaderships(some)}, rpc.Logs(nil)
 		if b.ID == c.peers.Node {
@@ -51,13 +51,13 @@ func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, 
 		} else if body, err := c.peers.Call(ctx, b, rpc.CallSurvey, request); err != nil || rpc.Decode(body, &response) != nil {
 			break
 		}
-		maps.Copy(logs, response.Control())
+		maps.Copy(logs, response.Decisions())
 	}
 	return logs
 }
 
-// surveyLeaderless surveys the partitions that await an election; unfencing is as for control.Policy.Leaderless.
-func (c *Controller) surveyLeaderless(ctx context.Context, unfencing int32) control.Survey {
+// surveyLeaderless surveys the partitions that await an election; unfencing is as for decisions.Policy.Leaderless.
+func (c *Controller) surveyLeaderless(ctx context.Context, unfencing int32) decisions.Survey {
 	i := c.o.Store.Image()
 	return c.survey(ctx, i, c.o.Policy.Leaderless(i, unfencing))
 }
@@ -94,7 +94,7 @@ func (c *Controller) runElections(ctx context.Context) {
 		partitions := c.o.Policy.Leaderless(scanned, meta.NoBroker)
 		if len(partitions) == 0 {
 			blocked = nil
-			c.sessions.with(func(s *control.Sessions, _ time.Time) { s.AllElected() })
+			c.sessions.with(func(s *decisions.Sessions, _ time.Time) { s.AllElected() })
 			continue
 		}
 		s := c.survey(ctx, scanned, partitions)
@@ -106,9 +106,9 @@ func (c *Controller) runElections(ctx context.Context) {
 
 // electSurveyed elects the leaders that a survey allows. It returns what blocks each of the other elections, and logs
 // that unless it is in logged.
-func (c *Controller) electSurveyed(ctx context.Context, s control.Survey, logged map[string]string) map[string]string {
+func (c *Controller) electSurveyed(ctx context.Context, s decisions.Survey, logged map[string]string) map[string]string {
 	blocked := map[string]string{}
-	c.maintain(ctx, "the replicas' logs were compared", func(r control.Policy, i *meta.Image) []meta.Change {
+	c.maintain(ctx, "the replicas' logs were compared", func(r decisions.Policy, i *meta.Image) []meta.Change {
 		r.Survey, r.Blocked = s, func(topic string, partition int32, obstacle string) {
 			blocked[fmt.Sprintf("%s-%d", topic, partition)] = obstacle
 		}
@@ -125,11 +125,11 @@ func (c *Controller) electSurveyed(ctx context.Context, s control.Survey, logged
 
 // depose handles a follower's objections.
 func (c *Controller) depose(ctx context.Context, request rpc.Objections) (rpc.Message, error) {
-	i, all := c.o.Store.Image(), request.Control()
-	s := c.survey(ctx, i, control.Disputed(i, all))
-	var conflicts []control.Objection
+	i, all := c.o.Store.Image(), request.Decisions()
+	s := c.survey(ctx, i, decisions.Disputed(i, all))
+	var conflicts []decisions.Objection
 	_, err := c.decide(ctx, fmt.Sprintf("the leader lacks committed records that broker %d has", request.Node),
-		func(r control.Policy, i *meta.Image) (changes []meta.Change, err error) {
+		func(r decisions.Policy, i *meta.Image) (changes []meta.Change, err error) {
 			r.Survey = s
 			changes, conflicts, err = r.Depose(i, request.Node, request.Epoch, all)
 			return changes, err

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // logTransition logs a partition's leader change and reassignment. Leaders log their ISR changes themselves.
-func (c *Controller) logTransition(t control.Transition, reason string) {
+func (c *Controller) logTransition(t decisions.Transition, reason string) {
 	name, old, now := fmt.Sprintf("%s-%d", t.Topic, t.Partition), t.Old, t.New
 	if event := reassignmentEvent(old, now); event != "" {
 		c.events.Change(event, name, reason, "leader_epoch", now.Epoch, "old_replicas", old.Brokers, "new_replicas", now.Brokers,
@@ -42,7 +42,7 @@ func leaderEvent(old, now meta.Replicas) string {
 		return ""
 	case now.Leader == meta.NoBroker:
 		return "partition is offline: no eligible replica is alive"
-	case slices.Contains(old.ISR, now.Leader) || control.LastUnclean(now.Epoch) <= old.Epoch:
+	case slices.Contains(old.ISR, now.Leader) || decisions.LastUnclean(now.Epoch) <= old.Epoch:
 		return "elected partition leader"
 	}
 	return "unclean leader election; committed records may be lost"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 )
@@ -36,7 +36,7 @@ func TestEvents(t *testing.T) {
 	} {
 		var log strings.Builder
 		controller := New(Options{Peers: &peers.Peers{}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		controller.logTransition(control.Transition{Topic: "t", Partition: 7, Old: c.old, New: c.now}, "why")
+		controller.logTransition(decisions.Transition{Topic: "t", Partition: 7, Old: c.old, New: c.now}, "why")
 		controller.events.Flush()
 		if got := log.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != min(len(c.want), 1) {
 			t.Errorf("%+v to %+v logs %q, want %q", c.old, c.now, got, c.want)
@@ -51,7 +51,7 @@ func TestLinkReportsExpire(t *testing.T) {
 	if got := l.update(2, []int32{1}, now.Add(reportLifetime)); len(got) != 2 {
 		t.Errorf("links %v, want both directions", got)
 	}
-	if got := l.update(3, nil, now.Add(reportLifetime+1)); !slices.Equal(got, []control.Link{{From: 2, To: 1}}) {
+	if got := l.update(3, nil, now.Add(reportLifetime+1)); !slices.Equal(got, []decisions.Link{{From: 2, To: 1}}) {
 		t.Errorf("links %v, want the newer report only", got)
 	}
 	if l.update(2, nil, now.Add(reportLifetime+1)); l.any(now.Add(reportLifetime + 1)) {

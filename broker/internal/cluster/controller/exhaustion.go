@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// exhaustion records which brokers are out of disk space or file descriptors, for control.Policy.Exhausted. It is in
+// exhaustion records which brokers are out of disk space or file descriptors, for decisions.Policy.Exhausted. It is in
 // memory only: a broker repeats its report for as long as the condition lasts, so a new controller hears it again.
 type exhaustion struct {
 	mu       sync.Mutex

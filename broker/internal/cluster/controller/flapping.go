@@ -6,17 +6,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// flapping adds a lock and a clock to control.LeaderDamper.
+// flapping adds a lock and a clock to decisions.LeaderDamper.
 type flapping struct {
 	mu   sync.Mutex
-	core control.LeaderDamper
+	core decisions.LeaderDamper
 }
 
-// has is control.Policy.Flapping.
+// has is decisions.Policy.Flapping.
 func (f *flapping) has(b *meta.Broker) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -45,11 +45,11 @@ func (c *Controller) FlappingLeaders() (ids []int32) {
 
 // failOver is maintain for a decision that takes leadership from silent or unreachable brokers. It counts that against
 // them.
-func (c *Controller) failOver(ctx context.Context, reason string, f func(control.Policy, *meta.Image) []meta.Change) {
-	lost := map[int32]control.Transition{} // one of each leader
-	c.maintain(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change {
+func (c *Controller) failOver(ctx context.Context, reason string, f func(decisions.Policy, *meta.Image) []meta.Change) {
+	lost := map[int32]decisions.Transition{} // one of each leader
+	c.maintain(ctx, reason, func(r decisions.Policy, i *meta.Image) []meta.Change {
 		trace := r.Trace
-		r.Trace = func(t control.Transition) {
+		r.Trace = func(t decisions.Transition) {
 			if trace(t); t.Old.Leader != t.New.Leader {
 				lost[t.Old.Leader] = t
 			}

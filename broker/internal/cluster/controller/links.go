@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -26,7 +26,7 @@ type linkReport struct {
 }
 
 // update records a report, and returns all links that are currently reported.
-func (l *cutLinks) update(from int32, unreachable []int32, now time.Time) (links []control.Link) {
+func (l *cutLinks) update(from int32, unreachable []int32, now time.Time) (links []decisions.Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.reports == nil {
@@ -39,7 +39,7 @@ func (l *cutLinks) update(from int32, unreachable []int32, now time.Time) (links
 			continue
 		}
 		for _, to := range r.unreachable {
-			links = append(links, control.Link{From: id, To: to})
+			links = append(links, decisions.Link{From: id, To: to})
 		}
 	}
 	return links
@@ -51,11 +51,11 @@ func (l *cutLinks) any(now time.Time) bool { return len(l.update(meta.NoBroker, 
 // bypassCutLinks takes a broker's report, and moves leadership away from the links whose ends both respond to the
 // controller. A broker that has failed altogether is fenced instead.
 func (c *Controller) bypassCutLinks(ctx context.Context, from int32, unreachable []int32) {
-	links := slices.DeleteFunc(c.links.update(from, unreachable, time.Now()), func(l control.Link) bool {
+	links := slices.DeleteFunc(c.links.update(from, unreachable, time.Now()), func(l decisions.Link) bool {
 		return max(c.sessions.silence(l.From), c.sessions.silence(l.To)) > c.o.Session/2
 	})
 	if len(links) > 0 && len(unreachable) > 0 {
 		reason := fmt.Sprintf("broker %d cannot reach brokers %v", from, unreachable)
-		c.failOver(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Bypass(i, links) })
+		c.failOver(ctx, reason, func(r decisions.Policy, i *meta.Image) []meta.Change { return r.Bypass(i, links) })
 	}
 }

@@ -6,19 +6,19 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 )
 
-// fenceOutage fences all brokers that stopped together with this one: see control.AfterOutage. Errors: those of
+// fenceOutage fences all brokers that stopped together with this one: see decisions.AfterOutage. Errors: those of
 // meta.Store.Decide.
 func (c *Controller) fenceOutage(ctx context.Context) error {
 	c.outage.Lock()
 	defer c.outage.Unlock()
 	i := c.o.Store.Image()
-	if !control.AfterOutage(i, c.peers.Node, c.peers.Incarnation) {
+	if !decisions.AfterOutage(i, c.peers.Node, c.peers.Incarnation) {
 		return nil
 	}
 	stopped := []int32{c.peers.Node}
@@ -38,7 +38,7 @@ func (c *Controller) fenceOutage(ctx context.Context) error {
 	}
 	wg.Wait()
 	slices.Sort(stopped)
-	changed, err := c.decide(ctx, "brokers stopped together", func(r control.Policy, now *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, "brokers stopped together", func(r decisions.Policy, now *meta.Image) ([]meta.Change, error) {
 		return r.FenceOutage(i, now, stopped), nil
 	})
 	if changed {
@@ -49,7 +49,7 @@ func (c *Controller) fenceOutage(ctx context.Context) error {
 
 // stillRuns reports whether the registered incarnation of a broker responds within a session timeout.
 func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.o.Session+control.ReconnectGrace)
+	ctx, cancel := context.WithTimeout(ctx, c.o.Session+decisions.ReconnectGrace)
 	defer cancel()
 	for {
 		g, err := c.peers.Greet(ctx, c.peers.Target(peer.MemberOf(b.Directory)))

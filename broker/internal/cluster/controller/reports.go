@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
@@ -22,7 +22,7 @@ type report struct {
 	at       time.Time
 	stalled  bool
 	overflow int
-	corrupt  map[control.Partition]bool
+	corrupt  map[decisions.Partition]bool
 }
 
 // Overflow is meta.Overflow, by the reports to this controller.
@@ -37,9 +37,9 @@ func (r *reports) standBy() {
 
 // add replaces a broker's report, and returns whether corrupt replicas are news.
 func (r *reports) add(s rpc.BrokerState) (newlyCorrupt bool) {
-	corrupt := map[control.Partition]bool{}
+	corrupt := map[decisions.Partition]bool{}
 	for _, p := range s.Corrupt {
-		corrupt[control.Partition(p)] = true
+		corrupt[decisions.Partition(p)] = true
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,22 +62,22 @@ func (r *reports) overflow(broker int32) int {
 	return r.current(broker).overflow
 }
 
-// stalled is control.Policy.Stalled.
+// stalled is decisions.Policy.Stalled.
 func (r *reports) stalled(broker int32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.current(broker).stalled
 }
 
-// integrity is control.Policy.Integrity.
-func (r *reports) integrity(broker int32, p control.Partition) control.Integrity {
+// integrity is decisions.Policy.Integrity.
+func (r *reports) integrity(broker int32, p decisions.Partition) decisions.Integrity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch current := r.current(broker); {
 	case current.corrupt[p], len(current.corrupt) >= rpc.MaxCorrupt:
-		return control.Corrupt
+		return decisions.Corrupt
 	case current.at.Before(r.standby) && r.now().Sub(r.standby) < reportLifetime:
-		return control.Unreported
+		return decisions.Unreported
 	}
-	return control.Intact
+	return decisions.Intact
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -24,21 +24,21 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		return Decoded(body, func(s rpc.BrokerState) (rpc.Message, error) { return c.updateState(ctx, s) })
 	case rpc.CallResign:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
-			return c.resign(ctx, r, "broker %d gave up leadership", control.Policy.Resign)
+			return c.resign(ctx, r, "broker %d gave up leadership", decisions.Policy.Resign)
 		})
 	case rpc.CallTransfer:
 		return Decoded(body, func(t rpc.Transfer) (rpc.Message, error) {
 			return c.resign(ctx, t.From, "replica on broker %d is corrupt or outvoted",
-				func(r control.Policy, i *meta.Image, id int32, epoch int64, all []control.Leadership) ([]meta.Change, error) {
+				func(r decisions.Policy, i *meta.Image, id int32, epoch int64, all []decisions.Leadership) ([]meta.Change, error) {
 					return r.ResignTo(i, id, epoch, all, t.To)
 				})
 		})
 	case rpc.CallLeaveISR:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
 			if r.Shut {
-				return c.resign(ctx, r, "replica on broker %d is offline", control.Policy.ReportOffline)
+				return c.resign(ctx, r, "replica on broker %d is offline", decisions.Policy.ReportOffline)
 			}
-			return c.resign(ctx, r, "broker %d left the ISR", control.Policy.LeaveISR)
+			return c.resign(ctx, r, "broker %d left the ISR", decisions.Policy.LeaveISR)
 		})
 	case rpc.CallVerified:
 		return Decoded(body, func(all rpc.Verifications) (rpc.Message, error) {
@@ -105,12 +105,12 @@ var errorCodes = []struct {
 	code wire.ErrorCode
 }{
 	{meta.ErrNotController, wire.CodeNotController},
-	{control.ErrDuplicateBroker, wire.CodeDuplicateBrokerRegistration},
-	{control.ErrRegistration, wire.CodeInvalidRegistration},
-	{control.ErrFeatures, wire.CodeUnsupportedVersion},
-	{control.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
+	{decisions.ErrDuplicateBroker, wire.CodeDuplicateBrokerRegistration},
+	{decisions.ErrRegistration, wire.CodeInvalidRegistration},
+	{decisions.ErrFeatures, wire.CodeUnsupportedVersion},
+	{decisions.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
 	{meta.ErrCapacity, wire.CodePolicyViolation},
-	{control.ErrFactor, wire.CodeInvalidReplicationFactor},
+	{decisions.ErrFactor, wire.CodeInvalidReplicationFactor},
 }
 
 // remoteError converts an error for the calling broker. nil stays nil.
@@ -136,17 +136,17 @@ func (c *Controller) register(ctx context.Context, b meta.Broker) error {
 	if old := peer.TargetOf(c.o.Store.Image().Registered[b.ID]).Address; old != "" && old != address {
 		if g, err := c.peers.Greet(ctx, peer.Target{Address: old}); err == nil {
 			if err := peers.CheckNotCopied(g, b.Directory, address); err != nil {
-				return fmt.Errorf("%w: %w", control.ErrRegistration, err)
+				return fmt.Errorf("%w: %w", decisions.ErrRegistration, err)
 			}
 		}
 	}
 	if c.predatesRestore(ctx, b) {
-		return fmt.Errorf("%w: %w", control.ErrRegistration, peers.ErrSuperseded)
+		return fmt.Errorf("%w: %w", decisions.ErrRegistration, peers.ErrSuperseded)
 	}
 	if err := c.fenceOutage(ctx); err != nil {
 		return err
 	}
-	changed, err := c.decide(ctx, fmt.Sprintf("broker %d restarted", b.ID), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, fmt.Sprintf("broker %d restarted", b.ID), func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) {
 		return r.Register(i, b, c.sessions.isAlive(b.ID))
 	})
 	if err != nil {
@@ -189,11 +189,11 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 	case !s.Ready:
 		event, reason = "fenced broker: its disk is stalled", "disk of broker %d is stalled"
 	}
-	var survey control.Survey
+	var survey decisions.Survey
 	if b := c.o.Store.Image().Registered[s.Node]; b != nil && b.Fenced && s.Ready && !s.Leave {
 		survey = c.surveyLeaderless(ctx, s.Node) // so that the broker has its partitions when it is ready
 	}
-	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) {
 		r.Survey = survey
 		switch {
 		case s.Leave:
@@ -217,7 +217,7 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 }
 
 func (c *Controller) alterISR(ctx context.Context, a rpc.AlterISR) (result rpc.AlterISRResult, err error) {
-	_, err = c.decide(ctx, "the leader changed the ISR", func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
+	_, err = c.decide(ctx, "the leader changed the ISR", func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) {
 		changes, errs, err := r.Alter(i, a.Node, a.Epoch, a.Proposals())
 		result.Refused = make([]bool, len(errs))
 		for n, e := range errs {
@@ -229,11 +229,11 @@ func (c *Controller) alterISR(ctx context.Context, a rpc.AlterISR) (result rpc.A
 }
 
 // resignRule is one of the ways in which a broker gives up partitions.
-type resignRule func(r control.Policy, i *meta.Image, broker int32, epoch int64, partitions []control.Leadership) ([]meta.Change, error)
+type resignRule func(r decisions.Policy, i *meta.Image, broker int32, epoch int64, partitions []decisions.Leadership) ([]meta.Change, error)
 
 func (c *Controller) resign(ctx context.Context, request rpc.Resignation, reason string, rule resignRule) (rpc.Message, error) {
-	_, err := c.decide(ctx, fmt.Sprintf(reason, request.Node), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
-		return rule(r, i, request.Node, request.Epoch, request.All.Control())
+	_, err := c.decide(ctx, fmt.Sprintf(reason, request.Node), func(r decisions.Policy, i *meta.Image) ([]meta.Change, error) {
+		return rule(r, i, request.Node, request.Epoch, request.All.Decisions())
 	})
 	return c.indexAfter(err)
 }
@@ -243,7 +243,7 @@ func (c *Controller) resign(ctx context.Context, request rpc.Resignation, reason
 func CommitPointers(ctx context.Context, s *meta.Store, all rpc.PointerCommits) (result rpc.PointerResults, err error) {
 	result.Rejected = make([]string, len(all))
 	err = s.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
-		changes, errs := control.CommitPointers(i, all.Control())
+		changes, errs := decisions.CommitPointers(i, all.Decisions())
 		for n, e := range errs {
 			if e != nil {
 				result.Rejected[n] = e.Error()

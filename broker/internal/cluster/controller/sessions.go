@@ -8,20 +8,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 )
 
-// sessions adds a lock and a clock to control.Sessions.
+// sessions adds a lock and a clock to decisions.Sessions.
 type sessions struct {
 	mu        sync.Mutex
-	core      *control.Sessions
+	core      *decisions.Sessions
 	announced map[int32]bool // expired sessions that are logged, and whose fencing has not committed yet
 }
 
 // with calls f under the lock.
-func (s *sessions) with(f func(core *control.Sessions, now time.Time)) {
+func (s *sessions) with(f func(core *decisions.Sessions, now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.core, time.Now())
@@ -29,34 +29,34 @@ func (s *sessions) with(f func(core *control.Sessions, now time.Time)) {
 
 // Contact records a Raft message.
 func (c *Controller) Contact(from peers.Contact) {
-	c.sessions.with(func(s *control.Sessions, now time.Time) { s.Contact(from.Broker, from.IsLeader, from.IsAck, now) })
+	c.sessions.with(func(s *decisions.Sessions, now time.Time) { s.Contact(from.Broker, from.IsLeader, from.IsAck, now) })
 }
 
 // Exited ends a broker's session at once.
 func (c *Controller) Exited(id int32) {
-	c.sessions.with(func(s *control.Sessions, _ time.Time) { s.ReportExited(id) })
+	c.sessions.with(func(s *decisions.Sessions, _ time.Time) { s.ReportExited(id) })
 	c.Wake()
 }
 
 func (s *sessions) isAlive(id int32) (alive bool) {
-	s.with(func(s *control.Sessions, now time.Time) { alive = s.Is(id, now) })
+	s.with(func(s *decisions.Sessions, now time.Time) { alive = s.Is(id, now) })
 	return alive
 }
 
 // silence returns how long a broker has not responded.
 func (s *sessions) silence(id int32) (d time.Duration) {
-	s.with(func(s *control.Sessions, now time.Time) { d = s.Silence(id, now) })
+	s.with(func(s *decisions.Sessions, now time.Time) { d = s.Silence(id, now) })
 	return d
 }
 
-func (s *sessions) holds(r control.Policy, i *meta.Image, id int32, epoch int64) (holds bool) {
-	s.with(func(s *control.Sessions, now time.Time) { holds = s.Holds(r, i, id, epoch, now) })
+func (s *sessions) holds(r decisions.Policy, i *meta.Image, id int32, epoch int64) (holds bool) {
+	s.with(func(s *decisions.Sessions, now time.Time) { holds = s.Holds(r, i, id, epoch, now) })
 	return holds
 }
 
 // expired returns the brokers to fence.
 func (c *Controller) expired(i *meta.Image, term uint64) (expired []int32) {
-	c.sessions.with(func(s *control.Sessions, now time.Time) {
+	c.sessions.with(func(s *decisions.Sessions, now time.Time) {
 		expired = s.Expired(i, term, c.o.Detector.Exited, now)
 		maps.DeleteFunc(c.sessions.announced, func(id int32, _ bool) bool { return !slices.Contains(expired, id) })
 	})
@@ -72,11 +72,11 @@ func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
 			continue
 		}
 		reason := fmt.Sprintf("session of broker %d expired", id)
-		if silence == control.Exited {
+		if silence == decisions.Exited {
 			reason = fmt.Sprintf("broker %d exited", id)
 		}
 		c.announceFencing(b, silence)
-		c.failOver(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Fence(i, id) })
+		c.failOver(ctx, reason, func(r decisions.Policy, i *meta.Image) []meta.Change { return r.Fence(i, id) })
 		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced {
 			c.damp(b, silence)
 		}
@@ -94,7 +94,7 @@ func (c *Controller) announceFencing(b *meta.Broker, silence time.Duration) {
 	case again:
 	case b.ShuttingDown:
 		log.Info("fencing broker: it has shut down")
-	case silence == control.Exited:
+	case silence == decisions.Exited:
 		log.Warn("fencing broker: its process has exited")
 	default:
 		log.Warn("fencing broker: its session has expired", "silent_for", silence.Round(time.Millisecond), "session_timeout", c.o.Session)

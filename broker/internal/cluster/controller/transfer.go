@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -31,12 +31,12 @@ const (
 
 // Partitions are the controller's own replicas; see lifecycle.Partitions.
 type Partitions interface {
-	PrepareTransfer(ctx context.Context, all []control.Leadership) []bool
-	AbortTransfer(all []control.Leadership)
+	PrepareTransfer(ctx context.Context, all []decisions.Leadership) []bool
+	AbortTransfer(all []decisions.Leadership)
 }
 
 // transfer moves leadership to the preferred replicas, and backs off if that fails for any of them.
-func (c *Controller) transfer(ctx context.Context, partitions []control.Partition, reason string) {
+func (c *Controller) transfer(ctx context.Context, partitions []decisions.Partition, reason string) {
 	i := c.o.Store.Image()
 	var elections []Election
 	for _, p := range partitions {
@@ -50,24 +50,24 @@ func (c *Controller) transfer(ctx context.Context, partitions []control.Partitio
 	if err != nil && ctx.Err() == nil && !errors.Is(err, meta.ErrNotController) {
 		c.o.Logger.Warn("preferred leader election failed", "err", err)
 	}
-	if err != nil || slices.ContainsFunc(errs, func(err error) bool { return err != nil && !errors.Is(err, control.ErrNoElection) }) {
+	if err != nil || slices.ContainsFunc(errs, func(err error) bool { return err != nil && !errors.Is(err, decisions.ErrNoElection) }) {
 		peers.Sleep(ctx, transferBackoff)
 	}
 }
 
 func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, reason string) (errs []error, err error) {
-	for chunk := range slices.Chunk(all, control.MaxTransfers) {
-		var drained map[control.Leadership]bool
-		elected := map[control.Leadership]bool{}
+	for chunk := range slices.Chunk(all, decisions.MaxTransfers) {
+		var drained map[decisions.Leadership]bool
+		elected := map[decisions.Leadership]bool{}
 		before := c.o.Store.Image()
-		var survey control.Survey
+		var survey decisions.Survey
 		if unclean {
 			survey = c.surveyLeaderless(ctx, meta.NoBroker)
 			survey.Awaited = nil // the administrator has chosen not to wait
 		} else {
 			drained = c.drain(ctx, before, c.wouldMove(before, chunk))
 		}
-		more, err := c.decideEach(ctx, reason, len(chunk), func(r control.Policy, i *meta.Image, n int) ([]meta.Change, error) {
+		more, err := c.decideEach(ctx, reason, len(chunk), func(r decisions.Policy, i *meta.Image, n int) ([]meta.Change, error) {
 			t, err := findTopic(i, chunk[n].Topic, chunk[n].Partition)
 			if err != nil {
 				return nil, err
@@ -78,14 +78,14 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 					return nil, err
 				}
 				return nil, fmt.Errorf("%w: broker %d cannot transfer %s-%d now, because its replicas lag or have just changed",
-					control.ErrNoPreferred, leader, t.Name, term.Index)
+					decisions.ErrNoPreferred, leader, t.Name, term.Index)
 			}
 			r.Survey = survey
 			changes, err := r.Elect(i, t, term.Index, unclean)
 			elected[term] = err == nil
 			return changes, err
 		})
-		maps.DeleteFunc(drained, func(term control.Leadership, _ bool) bool { return elected[term] })
+		maps.DeleteFunc(drained, func(term decisions.Leadership, _ bool) bool { return elected[term] })
 		c.resume(ctx, before, slices.Collect(maps.Keys(drained)))
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 }
 
 // wouldMove returns the partitions that a preferred election would take from their leader.
-func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []control.Leadership) {
+func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []decisions.Leadership) {
 	for _, e := range all {
 		t, err := findTopic(i, e.Topic, e.Partition)
 		if err != nil || t.Replicas[e.Partition].Leader == meta.NoBroker {
@@ -109,17 +109,17 @@ func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []control.L
 	return terms
 }
 
-func leadershipOf(t *meta.Topic, partition int32) control.Leadership {
-	return control.LeadershipOf(control.Partition{Topic: t.ID, Index: partition}, t.Replicas[partition])
+func leadershipOf(t *meta.Topic, partition int32) decisions.Leadership {
+	return decisions.LeadershipOf(decisions.Partition{Topic: t.ID, Index: partition}, t.Replicas[partition])
 }
 
 // drain asks the leaders to drain the partitions, and returns those that are drained.
-func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.Leadership) map[control.Leadership]bool {
+func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []decisions.Leadership) map[decisions.Leadership]bool {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	drained := map[control.Leadership]bool{}
+	drained := map[decisions.Leadership]bool{}
 	var mu sync.Mutex
-	forEachLeader(i, terms, func(leader int32, led []control.Leadership) {
+	forEachLeader(i, terms, func(leader int32, led []decisions.Leadership) {
 		results := c.drainOn(ctx, i, leader, led)
 		mu.Lock()
 		defer mu.Unlock()
@@ -132,7 +132,7 @@ func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.L
 	return drained
 }
 
-func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, terms []control.Leadership) []bool {
+func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, terms []decisions.Leadership) []bool {
 	if leader == c.peers.Node {
 		return c.o.Partitions.PrepareTransfer(ctx, terms)
 	}
@@ -149,8 +149,8 @@ func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, t
 }
 
 // resume tells the leaders that they keep drained partitions. A leader that misses the call resumes after a second.
-func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []control.Leadership) {
-	forEachLeader(i, terms, func(leader int32, led []control.Leadership) {
+func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []decisions.Leadership) {
+	forEachLeader(i, terms, func(leader int32, led []decisions.Leadership) {
 		if leader == c.peers.Node {
 			c.o.Partitions.AbortTransfer(led)
 		} else if b := i.Registered[leader]; b != nil && !b.Fenced {
@@ -160,8 +160,8 @@ func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []control.
 }
 
 // forEachLeader calls f concurrently for each leader of the partitions, and waits.
-func forEachLeader(i *meta.Image, terms []control.Leadership, f func(leader int32, led []control.Leadership)) {
-	byLeader := map[int32][]control.Leadership{}
+func forEachLeader(i *meta.Image, terms []decisions.Leadership, f func(leader int32, led []decisions.Leadership)) {
+	byLeader := map[int32][]decisions.Leadership{}
 	for _, p := range terms {
 		leader := i.ByID.Get(p.Topic).Replicas[p.Index].Leader
 		byLeader[leader] = append(byLeader[leader], p)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
@@ -17,7 +17,7 @@ const verificationLifetime = 5 * time.Second
 // because a leader repeats it until the reassignment completes.
 type verifications struct {
 	mu     sync.Mutex
-	latest map[control.Leadership]verification
+	latest map[decisions.Leadership]verification
 }
 
 type verification struct {
@@ -28,18 +28,18 @@ type verification struct {
 func (v *verifications) add(all rpc.Verifications, now time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	maps.DeleteFunc(v.latest, func(_ control.Leadership, x verification) bool { return now.Sub(x.at) >= verificationLifetime })
+	maps.DeleteFunc(v.latest, func(_ decisions.Leadership, x verification) bool { return now.Sub(x.at) >= verificationLifetime })
 	if v.latest == nil {
-		v.latest = map[control.Leadership]verification{}
+		v.latest = map[decisions.Leadership]verification{}
 	}
 	for _, x := range all {
-		term := control.Leadership{Partition: control.Partition{Topic: x.Topic, Index: x.Index}, Epoch: x.Epoch}
+		term := decisions.Leadership{Partition: decisions.Partition{Topic: x.Topic, Index: x.Index}, Epoch: x.Epoch}
 		v.latest[term] = verification{now, x.Brokers}
 	}
 }
 
-// has is control.Policy.Verified.
-func (v *verifications) has(term control.Leadership, brokers []int32) bool {
+// has is decisions.Policy.Verified.
+func (v *verifications) has(term decisions.Leadership, brokers []int32) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	x := v.latest[term]

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -68,8 +68,8 @@ func (c *Controller) progress(ctx context.Context, q *quorum.Quorum) (all []quor
 	return all, nil
 }
 
-// voterSet describes the registered brokers and the quorum for control's decisions. Errors: meta.ErrNotController.
-func (c *Controller) voterSet(ctx context.Context) (e control.VoterSet, err error) {
+// voterSet describes the registered brokers and the quorum for package decisions. Errors: meta.ErrNotController.
+func (c *Controller) voterSet(ctx context.Context) (e decisions.VoterSet, err error) {
 	q := c.peers.Quorum()
 	if q == nil || !q.State().Leads {
 		return e, meta.ErrNotController
@@ -78,7 +78,7 @@ func (c *Controller) voterSet(ctx context.Context) (e control.VoterSet, err erro
 	if err != nil || len(progress) == 0 {
 		return e, cmp.Or(err, meta.ErrNotController)
 	}
-	c.sessions.with(func(s *control.Sessions, now time.Time) {
+	c.sessions.with(func(s *decisions.Sessions, now time.Time) {
 		e = s.VoterSet(c.o.Store.Image(), progress, c.peers.Member, peer.MemberOf, now)
 	})
 	return e, nil
@@ -92,9 +92,9 @@ func (c *Controller) updateVoters(ctx context.Context) {
 	}
 }
 
-// AddVoter gives a broker the vote of the voter that is least needed. Errors: those of control.VoterSet.Promote.
+// AddVoter gives a broker the vote of the voter that is least needed. Errors: those of decisions.VoterSet.Promote.
 func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID) error {
-	return c.changeVoters(ctx, func(e control.VoterSet) ([]quorum.Member, error) {
+	return c.changeVoters(ctx, func(e decisions.VoterSet) ([]quorum.Member, error) {
 		voters, demoted, err := e.Promote(id, peer.MemberOf(directory))
 		c.demoted.Store(uint64(demoted))
 		return voters, err
@@ -102,15 +102,15 @@ func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID
 }
 
 // RemoveVoter gives a broker's vote to a learner. It prefers the one that the last AddVoter demoted, so that adding one
-// broker and removing another moves exactly that vote. Errors: those of control.VoterSet.Demote.
+// broker and removing another moves exactly that vote. Errors: those of decisions.VoterSet.Demote.
 func (c *Controller) RemoveVoter(ctx context.Context, id int32, directory meta.UUID) error {
-	return c.changeVoters(ctx, func(e control.VoterSet) ([]quorum.Member, error) {
+	return c.changeVoters(ctx, func(e decisions.VoterSet) ([]quorum.Member, error) {
 		return e.Demote(id, peer.MemberOf(directory), quorum.Member(c.demoted.Swap(0)))
 	})
 }
 
 // changeVoters proposes the voters that choose returns, and waits until they are in effect.
-func (c *Controller) changeVoters(ctx context.Context, choose func(control.VoterSet) ([]quorum.Member, error)) error {
+func (c *Controller) changeVoters(ctx context.Context, choose func(decisions.VoterSet) ([]quorum.Member, error)) error {
 	e, err := c.voterSet(ctx)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (c *Controller) changeVoters(ctx context.Context, choose func(control.Voter
 	defer cancel()
 	for s := q.State(); s.Joint || !slices.Equal(s.Voters, voters); s = q.State() {
 		if !peers.Sleep(timeout, peers.RetryBackoff) {
-			return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: another change of voters came first; try again", control.ErrVoterChange))
+			return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: another change of voters came first; try again", decisions.ErrVoterChange))
 		}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -40,7 +40,7 @@ type skewedClocks map[int32]bool
 // update returns the greetings of the brokers that have newly entered the set.
 func (s skewedClocks) update(greetings []rpc.Greeting) (added []rpc.Greeting) {
 	for _, g := range greetings {
-		skewed := g.ClockSkew.Abs() > control.MaxClockSkew
+		skewed := g.ClockSkew.Abs() > decisions.MaxClockSkew
 		if skewed && !s[g.Node] {
 			added = append(added, g)
 		}
@@ -70,10 +70,10 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
 	defer l.clockMu.Unlock()
-	var others []control.PeerClock
+	var others []decisions.PeerClock
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			others, l.skews[k.broker] = append(others, control.PeerClock{Now: g.Now, Skew: g.ClockSkew}), g.ClockSkew
+			others, l.skews[k.broker] = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew}), g.ClockSkew
 		}
 	}
 	wasAhead := l.clock.Ahead

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 )
@@ -85,9 +85,9 @@ func (l *Lifecycle) reportDisk(ctx context.Context, recovered bool) {
 
 // Health is what the controller must know about a broker beyond the metadata.
 type Health struct {
-	Exhausted bool                // it is out of disk space or file descriptors
-	Overflow  int                 // see meta.Overflow
-	Corrupt   []control.Partition // its corrupt replicas
+	Exhausted bool                  // it is out of disk space or file descriptors
+	Overflow  int                   // see meta.Overflow
+	Corrupt   []decisions.Partition // its corrupt replicas
 }
 
 func (h Health) good() bool { return !h.Exhausted && h.Overflow == 0 && len(h.Corrupt) == 0 }

@@ -12,7 +12,7 @@ import (
 // flushReports is how often a broker reports its flushes in a session timeout.
 const flushReports = 3
 
-// reportFlushes tells the controller how fast the disk is, for control.Outliers. An idle broker reports only while it is
+// reportFlushes tells the controller how fast the disk is, for decisions.Outliers. An idle broker reports only while it is
 // demoted.
 func (l *Lifecycle) reportFlushes(ctx context.Context) {
 	if l.o.Flushes == nil {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
@@ -19,17 +19,17 @@ type isrQueue struct {
 	wake chan struct{}
 
 	mu      sync.Mutex
-	pending map[control.Partition]isrChange
+	pending map[decisions.Partition]isrChange
 }
 
 type isrChange struct {
-	control.Proposal
+	decisions.Proposal
 	rejected func()
 }
 
 // ProposeISR asks the controller for an ISR, without blocking. It calls rejected if the controller rejects it or does not
 // respond. Success shows in the partition's new role.
-func (l *Lifecycle) ProposeISR(p control.Proposal, rejected func()) {
+func (l *Lifecycle) ProposeISR(p decisions.Proposal, rejected func()) {
 	q := &l.isr
 	q.mu.Lock()
 	q.pending[p.Partition] = isrChange{p, rejected}

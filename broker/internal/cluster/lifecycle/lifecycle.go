@@ -30,7 +30,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
@@ -40,7 +40,7 @@ import (
 type Options struct {
 	Peers      *peers.Peers
 	Store      *meta.Store
-	Policy     control.Policy
+	Policy     decisions.Policy
 	Partitions Partitions
 	Rack       string
 	Verifies   bool          // this broker has the capability meta.ReplicaVerification
@@ -57,7 +57,7 @@ type Options struct {
 	OnIsolated func() // called when an Isolation begins; may be nil
 	// OnConflict is called whenever the controller rejects an objection, because the leader has committed other records.
 	// A caller of Object must set it.
-	OnConflict func(control.Objection)
+	OnConflict func(decisions.Objection)
 	// LimitTime keeps expiry from going by a later time than this one, which advances from now on. The zero time lifts the
 	// limit. It may be nil.
 	LimitTime func(time.Time)
@@ -67,11 +67,11 @@ type Options struct {
 // Partitions are the local replicas; topics.Catalog implements it.
 type Partitions interface {
 	// PrepareTransfer pauses appends, and reports for each partition whether all of its ISR has caught up.
-	PrepareTransfer(ctx context.Context, all []control.Leadership) []bool
+	PrepareTransfer(ctx context.Context, all []decisions.Leadership) []bool
 	// AbortTransfer undoes PrepareTransfer.
-	AbortTransfer(all []control.Leadership)
+	AbortTransfer(all []decisions.Leadership)
 	// Writable reports whether a partition that this broker leads accepts appends. An offline one does not.
-	Writable(p control.Partition) bool
+	Writable(p decisions.Partition) bool
 	// Depose ends all leadership of this broker before its metadata does.
 	Depose()
 }
@@ -82,10 +82,10 @@ type Lifecycle struct {
 	peers *peers.Peers
 	isr   isrQueue
 
-	objections chan control.Objection
+	objections chan decisions.Objection
 
 	clockMu sync.Mutex // guards clock and skews, and orders the calls of LimitTime
-	clock   control.Clock
+	clock   decisions.Clock
 	skews   clockSkews
 
 	started time.Time // since when it has been taking calls
@@ -105,8 +105,8 @@ type Lifecycle struct {
 func New(o Options) *Lifecycle {
 	return &Lifecycle{
 		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1), skews: clockSkews{},
-		objections: make(chan control.Objection, maxObjections),
-		isr:        isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
+		objections: make(chan decisions.Objection, maxObjections),
+		isr:        isrQueue{wake: make(chan struct{}, 1), pending: map[decisions.Partition]isrChange{}},
 	}
 }
 

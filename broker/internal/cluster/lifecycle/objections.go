@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
@@ -14,7 +14,7 @@ const maxObjections = 2000
 
 // Object tells the controller that a leader lacks committed records of this broker, without blocking. It may drop the
 // objection, which the follower repeats after its backoff.
-func (l *Lifecycle) Object(o control.Objection) {
+func (l *Lifecycle) Object(o decisions.Objection) {
 	select {
 	case l.objections <- o:
 	default:
@@ -24,7 +24,7 @@ func (l *Lifecycle) Object(o control.Objection) {
 // sendObjections sends objections in batches, and passes on those that the controller rejects.
 func (l *Lifecycle) sendObjections(ctx context.Context) {
 	for {
-		all := map[control.Partition]control.Objection{}
+		all := map[decisions.Partition]decisions.Objection{}
 		select {
 		case o := <-l.objections:
 			all[o.Partition] = o
@@ -41,7 +41,7 @@ func (l *Lifecycle) sendObjections(ctx context.Context) {
 	}
 }
 
-func (l *Lifecycle) object(ctx context.Context, all map[control.Partition]control.Objection) []control.Objection {
+func (l *Lifecycle) object(ctx context.Context, all map[decisions.Partition]decisions.Objection) []decisions.Objection {
 	b := l.self(l.o.Store.Image())
 	if b == nil {
 		return nil
@@ -51,5 +51,5 @@ func (l *Lifecycle) object(ctx context.Context, all map[control.Partition]contro
 	request := rpc.Objections{Node: b.ID, Epoch: b.Epoch, All: rpc.FromObjections(slices.Collect(maps.Values(all)))}
 	var conflicts rpc.Conflicts
 	_ = l.peers.CallController(ctx, rpc.CallObject, request, &conflicts) // the followers object again
-	return rpc.Objections{All: conflicts}.Control()
+	return rpc.Objections{All: conflicts}.Decisions()
 }

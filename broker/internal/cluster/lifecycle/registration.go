@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -96,7 +96,7 @@ func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) { retur
 func (l *Lifecycle) report(ctx context.Context, flushes *rpc.Flushes) (fenced bool, err error) {
 	b := l.self(l.o.Store.Image())
 	if b == nil {
-		return false, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, l.peers.Node)
+		return false, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, l.peers.Node)
 	}
 	state := rpc.BrokerState{Node: b.ID, Epoch: b.Epoch, Ready: l.ready.Load() && !l.diskStalled.Load(), Leave: l.leaving.Load()}
 	state.Flushes = flushes
@@ -182,5 +182,5 @@ func (d *duplicateID) persists(err error, now time.Time, session time.Duration) 
 	} else if d.since.IsZero() {
 		d.since = now
 	}
-	return !d.since.IsZero() && now.Sub(d.since) > 2*session+control.ReconnectGrace
+	return !d.since.IsZero() && now.Sub(d.since) > 2*session+decisions.ReconnectGrace
 }

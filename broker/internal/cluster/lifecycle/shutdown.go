@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -111,7 +111,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 		if l.self(i) == nil || len(led) == 0 {
 			return nil
 		}
-		for chunk := range slices.Chunk(led, control.MaxTransfers) {
+		for chunk := range slices.Chunk(led, decisions.MaxTransfers) {
 			drained := l.drain(ctx, chunk)
 			if len(drained) == 0 {
 				continue
@@ -130,7 +130,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 }
 
 // drain pauses appends to the partitions, and returns those whose ISR has caught up.
-func (l *Lifecycle) drain(ctx context.Context, partitions []control.Leadership) (drained []control.Leadership) {
+func (l *Lifecycle) drain(ctx context.Context, partitions []decisions.Leadership) (drained []decisions.Leadership) {
 	for n, ok := range l.o.Partitions.PrepareTransfer(ctx, partitions) {
 		if ok {
 			drained = append(drained, partitions[n])
@@ -141,15 +141,15 @@ func (l *Lifecycle) drain(ctx context.Context, partitions []control.Leadership) 
 
 // transferable returns the writable partitions that this broker leads and another could. Their terms never expire, so
 // the broker acknowledges nothing unreplicated from now on: at the end of the shutdown they move, drained or not.
-func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Leadership) {
+func (l *Lifecycle) transferable(i *meta.Image) (terms []decisions.Leadership) {
 	canLead := func(id int32) bool {
 		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].ShuttingDown
 	}
 	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
 		for index, r := range i.ByID.Get(id).Replicas {
-			p := control.Partition{Topic: id, Index: int32(index)}
+			p := decisions.Partition{Topic: id, Index: int32(index)}
 			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Writable(p) {
-				terms = append(terms, control.Leadership{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
+				terms = append(terms, decisions.Leadership{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
 			}
 		}
 	}

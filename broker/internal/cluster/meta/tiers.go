@@ -104,7 +104,7 @@ func (i *Image) checkRemoteStorage(level int16) error {
 	return nil
 }
 
-// SetPointer replaces a partition's pointer. control.CommitPointers decides whether it may.
+// SetPointer replaces a partition's pointer. decisions.CommitPointers decides whether it may.
 func SetPointer(at TierKey, p Pointer) Change {
 	return Change{record{kind: pointerSet, id: at.Topic, partitions: uint32(at.Partition), tier: &tierRecord{pointer: p}}}
 }

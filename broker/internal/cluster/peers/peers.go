@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -143,11 +143,11 @@ func (p *Peers) CallOnce(ctx context.Context, b *meta.Broker, call int8, request
 }
 
 // Proxy sends a client's request to the one broker that can handle it. It does not retry, because only the client knows
-// what may be repeated. Errors: control.ErrNotRegistered, and those of the connection.
+// what may be repeated. Errors: decisions.ErrNotRegistered, and those of the connection.
 func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request []byte) ([]byte, error) {
 	b := p.o.Store.Image().Registered[id]
 	if b == nil {
-		return nil, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, id)
+		return nil, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 	}
 	return p.pool.CallOnce(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }
@@ -156,7 +156,7 @@ func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request 
 func (p *Peers) ProxyIdempotent(ctx context.Context, id int32, caller rpc.Caller, request []byte) ([]byte, error) {
 	b := p.o.Store.Image().Registered[id]
 	if b == nil {
-		return nil, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, id)
+		return nil, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 	}
 	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }

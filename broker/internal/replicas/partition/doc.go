@@ -38,7 +38,7 @@
 //	    record, however late the controller elects it.
 //	P6  Records are acknowledged in the epoch in which they were appended, or not at all.
 //	P7  Followers may read what the leader is still flushing, and may acknowledge it first. The high watermark still
-//	    waits for the leader's flush. A leader that loses such records never leads in that epoch again (control, C4),
+//	    waits for the leader's flush. A leader that loses such records never leads in that epoch again (decisions, C4),
 //	    so the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
 //	P8  A demotion leaves the ISR at least min ISR members, and at least two. When it has fewer, the demoted follower
 //	    rejoins.

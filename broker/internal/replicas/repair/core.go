@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
@@ -13,9 +13,9 @@ import (
 
 // Damaged is a local replica that has corrupt records, or whose log does not open because it is corrupt.
 type Damaged struct {
-	control.Partition
+	decisions.Partition
 	At          meta.Replicas // the zero value on a standalone broker
-	CanLeaveISR bool          // control.Policy.CanLeaveISR
+	CanLeaveISR bool          // decisions.Policy.CanLeaveISR
 	Offline     bool          // the log is not open
 
 	// Only for an open log.
@@ -39,15 +39,15 @@ const (
 	Patch         Kind = iota + 1 // repair the corrupt ranges in place
 	Inspect                       // ask Broker for a Report, after a full verification if Verify is set
 	Transfer                      // move the leadership to Broker, after the ISR has caught up if Drain is set
-	ReportOffline                 // control.Policy.ReportOffline
-	LeaveISR                      // control.Policy.LeaveISR
+	ReportOffline                 // decisions.Policy.ReportOffline
+	LeaveISR                      // decisions.Policy.LeaveISR
 	Replace                       // approve emptying the log under the leader Broker (reconcile.Approval), then LeaveISR
 )
 
 // Action is something for the shell to do about one replica.
 type Action struct {
 	Kind Kind
-	control.Leadership
+	decisions.Leadership
 	Broker        int32
 	Verify, Drain bool
 }
@@ -65,12 +65,12 @@ const (
 type Core struct {
 	node       int32
 	standalone bool
-	replicas   map[control.Partition]*state
+	replicas   map[decisions.Partition]*state
 }
 
 // NewCore returns the Core of a broker. A standalone broker can only patch.
 func NewCore(node int32, standalone bool) *Core {
-	return &Core{node: node, standalone: standalone, replicas: map[control.Partition]*state{}}
+	return &Core{node: node, standalone: standalone, replicas: map[decisions.Partition]*state{}}
 }
 
 // state is the progress of one replica's repair.
@@ -110,7 +110,7 @@ func (r *retry) end(now time.Time) {
 // Step returns what to do now, given all damaged replicas. While there are any, the shell must call it after each
 // outcome that it reports, and several times a second.
 func (c *Core) Step(now time.Time, damaged []Damaged) (actions []Action) {
-	current := make(map[control.Partition]bool, len(damaged))
+	current := make(map[decisions.Partition]bool, len(damaged))
 	for _, d := range damaged {
 		current[d.Partition] = true
 		s := c.replicas[d.Partition]
@@ -133,12 +133,12 @@ func (c *Core) Step(now time.Time, damaged []Damaged) (actions []Action) {
 			actions = append(actions, c.asFollower(now, d, s)...)
 		}
 	}
-	maps.DeleteFunc(c.replicas, func(p control.Partition, s *state) bool { return !current[p] && !s.patch.running })
+	maps.DeleteFunc(c.replicas, func(p decisions.Partition, s *state) bool { return !current[p] && !s.patch.running })
 	return actions
 }
 
-func (d *Damaged) leadership() control.Leadership {
-	return control.Leadership{Partition: d.Partition, Epoch: d.At.Epoch}
+func (d *Damaged) leadership() decisions.Leadership {
+	return decisions.Leadership{Partition: d.Partition, Epoch: d.At.Epoch}
 }
 
 // asLeader moves the leadership to a replica that can serve all records. It needs no spare replica, because this one
@@ -157,7 +157,7 @@ func (c *Core) asLeader(now time.Time, d Damaged, s *state) []Action {
 	if i < 0 {
 		return s.inspect(now, d, others, false)
 	}
-	transfer := s.ask(now, Action{Kind: Transfer, Leadership: control.LeadershipOf(d.Partition, d.At), Broker: others[i], Drain: !d.Uncommitted})
+	transfer := s.ask(now, Action{Kind: Transfer, Leadership: decisions.LeadershipOf(d.Partition, d.At), Broker: others[i], Drain: !d.Uncommitted})
 	if transfer != nil {
 		clear(s.reports) // another attempt needs a new report
 	}
@@ -205,7 +205,7 @@ func (s *state) inspect(now time.Time, d Damaged, brokers []int32, verify bool) 
 
 // Patched reports the end of a Patch. stuck means that it failed in a way that replacing the log would overcome. It
 // returns whether that is news.
-func (c *Core) Patched(now time.Time, p control.Partition, repaired, stuck bool) (newlyStuck bool) {
+func (c *Core) Patched(now time.Time, p decisions.Partition, repaired, stuck bool) (newlyStuck bool) {
 	s := c.replicas[p]
 	if repaired {
 		delete(c.replicas, p)

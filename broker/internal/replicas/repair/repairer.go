@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
@@ -32,10 +32,10 @@ type Options struct {
 
 // Cluster makes a repair's requests to the controller. Each returns when the local metadata has the change.
 type Cluster interface {
-	CanLeaveISR(control.Leadership) bool
-	TransferTo(ctx context.Context, broker int32, all []control.Leadership, drain bool) error
-	ReportOffline(context.Context, []control.Leadership) error
-	LeaveISR(context.Context, []control.Leadership) error
+	CanLeaveISR(decisions.Leadership) bool
+	TransferTo(ctx context.Context, broker int32, all []decisions.Leadership, drain bool) error
+	ReportOffline(context.Context, []decisions.Leadership) error
+	LeaveISR(context.Context, []decisions.Leadership) error
 }
 
 const (
@@ -86,7 +86,7 @@ func (r *Repairer) Run(ctx context.Context) {
 }
 
 // Corrupt returns the local replicas that need a repair. It may be called from any goroutine.
-func (r *Repairer) Corrupt() (all []control.Partition) {
+func (r *Repairer) Corrupt() (all []decisions.Partition) {
 	for _, d := range r.damaged() {
 		all = append(all, d.Partition)
 	}
@@ -100,7 +100,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 	}
 	for _, t := range r.o.Topics.All() {
 		for n := range t.Partitions {
-			d := Damaged{Partition: control.Partition{Topic: t.ID, Index: int32(n)}, Offline: t.Corrupt(n)}
+			d := Damaged{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Offline: t.Corrupt(n)}
 			if p, _ := t.Local(n); p != nil {
 				ranges := p.Log().Corruptions()
 				if len(ranges) == 0 {
@@ -123,7 +123,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 
 // carryOut starts the patches and inspections, and makes the requests to the controller in batches.
 func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
-	requests := map[Action][]control.Leadership{}
+	requests := map[Action][]decisions.Leadership{}
 	for _, a := range actions {
 		switch leadership := a.Leadership; a.Kind {
 		case Patch:
@@ -134,7 +134,7 @@ func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
 			r.o.Topics.ApproveReplacement(a.Partition, reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch})
 			requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], leadership)
 		default:
-			a.Leadership = control.Leadership{}
+			a.Leadership = decisions.Leadership{}
 			requests[a] = append(requests[a], leadership)
 		}
 	}
@@ -173,7 +173,7 @@ func (r *Repairer) spawn(ctx context.Context, slots chan struct{}, work func() (
 }
 
 // local returns an open replica and its topic. p is nil if there is none.
-func local(all *topics.Manager, at control.Partition) (t *topics.Topic, p *partition.Partition) {
+func local(all *topics.Manager, at decisions.Partition) (t *topics.Topic, p *partition.Partition) {
 	if t = all.ByID(at.Topic); t != nil {
 		p, _ = t.Local(int(at.Index))
 	}

@@ -3,7 +3,7 @@ package repair
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
@@ -27,7 +27,7 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 		if err := rpc.Decode(body, &r); err != nil {
 			return nil, err
 		}
-		if log := s.log(control.Partition{Topic: r.Topic, Index: r.Index}); log != nil {
+		if log := s.log(decisions.Partition{Topic: r.Topic, Index: r.Index}); log != nil {
 			return engine.ReplicaOf(log).Salvage(r.From, r.End, fetchBytes), nil
 		}
 		return nil, nil
@@ -36,11 +36,11 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 	if err := rpc.Decode(body, &r); err != nil {
 		return nil, err
 	}
-	return rpc.Encode(s.inspect(ctx, control.Partition{Topic: r.Topic, Index: r.Index}, r.Verify)), nil
+	return rpc.Encode(s.inspect(ctx, decisions.Partition{Topic: r.Topic, Index: r.Index}, r.Verify)), nil
 }
 
 // log returns the log of an open replica, or nil.
-func (s *Server) log(at control.Partition) *engine.Log {
+func (s *Server) log(at decisions.Partition) *engine.Log {
 	if s != nil {
 		if _, p := local(s.topics, at); p != nil {
 			return p.Log()
@@ -49,7 +49,7 @@ func (s *Server) log(at control.Partition) *engine.Log {
 	return nil
 }
 
-func (s *Server) inspect(ctx context.Context, at control.Partition, verify bool) (r rpc.ReplicaReport) {
+func (s *Server) inspect(ctx context.Context, at decisions.Partition, verify bool) (r rpc.ReplicaReport) {
 	log := s.log(at)
 	if log == nil || len(log.Corruptions()) > 0 {
 		return r

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -18,7 +18,7 @@ const (
 )
 
 // sources returns the other copies of a partition: every replica, in sync or not, and then the bucket.
-func (r *Repairer) sources(ctx context.Context, t *topics.Topic, at control.Partition, p *partition.Partition) (all []engine.Source) {
+func (r *Repairer) sources(ctx context.Context, t *topics.Topic, at decisions.Partition, p *partition.Partition) (all []engine.Source) {
 	if r.o.Cluster != nil {
 		for _, b := range t.Replicas[at.Index].Brokers {
 			if b == r.o.Node {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -26,14 +26,14 @@ type Settings struct {
 
 	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
 	// rate means unlimited.
-	Rate func(control.Partition) int64
+	Rate func(decisions.Partition) int64
 	// MoveRate is like Rate, for a partition that Rate does not limit. It applies only to the records that the leader had
 	// when the copy began, so that a busy partition catches up. nil: unlimited.
-	MoveRate func(control.Partition) int64
-	// Protects is control.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
+	MoveRate func(decisions.Partition) int64
+	// Protects is decisions.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
 	// lacks committed records. It must not block, and is called again after each backoff.
-	Protects func(control.Partition) bool
-	Object   func(control.Objection)
+	Protects func(decisions.Partition) bool
+	Object   func(decisions.Objection)
 }
 
 // Shared is what the Cores of one broker have in common. They may use it concurrently.
@@ -79,10 +79,10 @@ type Core struct {
 	*Shared
 	leader int32
 
-	replicas   map[control.Partition]*replica
-	ids        map[Replica]control.Partition // index into replicas: a failover removes thousands at once
-	removed    []control.Partition           // since the last fetch
-	pending    []*replica                    // to be included in the next fetch
+	replicas   map[decisions.Partition]*replica
+	ids        map[Replica]decisions.Partition // index into replicas: a failover removes thousands at once
+	removed    []decisions.Partition           // since the last fetch
+	pending    []*replica                      // to be included in the next fetch
 	delayed    []*replica
 	flushing   []*replica // replicas with unflushed responses
 	realigning realignments
@@ -100,7 +100,7 @@ type Core struct {
 type replica struct {
 	Replica
 	log             partition.History // Replica.History
-	id              control.Partition
+	id              decisions.Partition
 	delayedUntil    time.Time     // end of its backoff or throttle delay
 	rate            int64         // the throttle rate behind that delay; negative if it is not throttled
 	backlog         batch.Offset  // the high watermark of the first response with records; 0 before that
@@ -127,8 +127,8 @@ type replica struct {
 
 // NewCore returns a Core without replicas.
 func NewCore(s *Shared, leader int32) *Core {
-	return &Core{Shared: s, leader: leader, replicas: map[control.Partition]*replica{}, departures: departures{},
-		ids: map[Replica]control.Partition{}, realigning: realignments{running: map[Replica]*replica{}}}
+	return &Core{Shared: s, leader: leader, replicas: map[decisions.Partition]*replica{}, departures: departures{},
+		ids: map[Replica]decisions.Partition{}, realigning: realignments{running: map[Replica]*replica{}}}
 }
 
 // Len returns the number of replicas.
@@ -145,7 +145,7 @@ func (c *Core) Behind() (n int) {
 }
 
 // Add starts fetching a partition. With rebuild it discards the local log first.
-func (c *Core) Add(p Replica, at control.Partition, rebuild bool) {
+func (c *Core) Add(p Replica, at decisions.Partition, rebuild bool) {
 	r := &replica{Replica: p, log: p.History(), id: at, rebuild: rebuild, rate: -1}
 	c.replicas[at], c.ids[p] = r, at
 	if rebuild {
@@ -196,7 +196,7 @@ func (c *Core) refetchAll() {
 	c.pending, c.flushing = c.pending[:0], c.flushing[:0]
 	c.delayed = slices.DeleteFunc(c.delayed, func(r *replica) bool { return r.realign == nil })
 	// in a fixed order, which also groups the partitions of a topic in the request
-	for _, id := range slices.SortedFunc(maps.Keys(c.replicas), control.Partition.Compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(c.replicas), decisions.Partition.Compare) {
 		r := c.replicas[id]
 		r.pipelined, r.unflushed, r.flushing = false, nil, false
 		if r.realign == nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
@@ -34,7 +34,7 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	f := &follower{t: t, role: partition.Role{Self: 1, Leader: 2, Epoch: 5, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}}
-	o := Settings{Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler), Rate: func(control.Partition) int64 { return -1 }}
+	o := Settings{Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler), Rate: func(decisions.Partition) int64 { return -1 }}
 	f.manager = New(Options{Settings: o})
 	f.fetcher = newFetcher(f.manager, 2)
 	for n, name := range []string{"t-0", "t-1"} {
@@ -44,8 +44,8 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 			t.Fatal(err)
 		}
 		f.partitions[n] = p
-		f.manager.byPartition[p] = &assignment{at: control.Partition{Topic: topic, Index: int32(n)}, fetcher: f.fetcher}
-		f.fetcher.add(p, control.Partition{Topic: topic, Index: int32(n)}, false)
+		f.manager.byPartition[p] = &assignment{at: decisions.Partition{Topic: topic, Index: int32(n)}, fetcher: f.fetcher}
+		f.fetcher.add(p, decisions.Partition{Topic: topic, Index: int32(n)}, false)
 	}
 	return f
 }

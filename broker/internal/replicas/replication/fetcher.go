@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -53,7 +53,7 @@ func (f *fetcher) wake() {
 	}
 }
 
-func (f *fetcher) add(p *partition.Partition, at control.Partition, rebuild bool) {
+func (f *fetcher) add(p *partition.Partition, at decisions.Partition, rebuild bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.core.Add(followed{partition.Follower{Partition: p}, f.reader}, at, rebuild)
@@ -71,7 +71,7 @@ func (f *fetcher) remove(p *partition.Partition, free func()) bool {
 }
 
 // admits calls Core.Admits.
-func (f *fetcher) admits(at control.Partition) bool {
+func (f *fetcher) admits(at decisions.Partition) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.core.Admits(at)

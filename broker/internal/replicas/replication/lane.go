@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/wire"
 )
@@ -29,7 +29,7 @@ func LaneOf(r *partition.Role) Lane {
 
 // Handover is what a replica takes along to the other lane. It starts there with a probe.
 type Handover struct {
-	id      control.Partition
+	id      decisions.Partition
 	full    bool // without it, the probe would tell the leader that the disk has space again
 	lastErr error
 }
@@ -46,7 +46,7 @@ func (c *Core) Release(p Replica) (h Handover, ok bool) {
 
 // Admits reports whether Adopt may take a partition: no response from its previous time in this lane can still arrive
 // (F8). That stays true until the partition leaves this lane again.
-func (c *Core) Admits(at control.Partition) bool {
+func (c *Core) Admits(at decisions.Partition) bool {
 	_, recent := c.departures[at]
 	return !recent
 }
@@ -60,7 +60,7 @@ func (c *Core) Adopt(p Replica, h Handover) {
 
 // departures are the partitions that have left a Core, and that a response on its connection may still name.
 // Each maps to the number of the fetch that tells the leader to forget it.
-type departures map[control.Partition]int
+type departures map[decisions.Partition]int
 
 // answered takes the response to a fetch, which is the last to name the partitions that were forgotten up to then. The
 // exception is a response with producer state: Session.Fill may have deferred other refusals to the next one.
@@ -73,5 +73,5 @@ func (d departures) answered(fetch int, response *wire.FetchResponse) {
 			return
 		}
 	}
-	maps.DeleteFunc(d, func(_ control.Partition, forgotten int) bool { return forgotten <= fetch })
+	maps.DeleteFunc(d, func(_ decisions.Partition, forgotten int) bool { return forgotten <= fetch })
 }

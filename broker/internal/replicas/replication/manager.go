@@ -9,7 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
@@ -53,7 +53,7 @@ type route struct {
 
 // assignment is the fetcher of one partition.
 type assignment struct {
-	at control.Partition
+	at decisions.Partition
 
 	mu      sync.Mutex // held across a change of lanes, so that Stop finds the partition
 	fetcher *fetcher
@@ -96,7 +96,7 @@ func (m *Manager) assignmentOf(p *partition.Partition) *assignment {
 
 // Start replicates a partition from a leader. With rebuild it discards the local log first. The caller must not change
 // the partition's role, or call Stop for it, concurrently.
-func (m *Manager) Start(p *partition.Partition, at control.Partition, leader int32, rebuild bool) {
+func (m *Manager) Start(p *partition.Partition, at decisions.Partition, leader int32, rebuild bool) {
 	f := m.fetcherFor(p, leader)
 	if f == nil {
 		return

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -66,7 +66,7 @@ var errCommitted = errors.New("the leader lacks committed records")
 
 // refuses reports whether a replica must keep its log although it diverges from the leader's, and if so objects.
 func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, start batch.Offset) bool {
-	committed := partition.Committed(r.log, r.HighWatermark(), control.LastUnclean(epoch))
+	committed := partition.Committed(r.log, r.HighWatermark(), decisions.LastUnclean(epoch))
 	if !d.Loses(r.log, committed, start) || c.Protects == nil || !c.Protects(r.id) {
 		return false
 	}
@@ -74,7 +74,7 @@ func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, star
 		c.Logger.Warn("refusing to truncate committed records that the leader lacks; asking the controller for another leader",
 			"partition", r.Name(), "epoch", epoch, "leader", c.leader, "high_watermark", committed, "diverging_offset", d.End)
 	}
-	c.Object(control.Objection{Leadership: control.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
+	c.Object(decisions.Objection{Leadership: decisions.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
 	return true
 }
 

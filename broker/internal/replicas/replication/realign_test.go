@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -90,7 +90,7 @@ func TestRebuildIsRetried(t *testing.T) {
 			return offsets
 		}
 		exhausted.Store(true)
-		f.fetcher.add(f.partitions[0], control.Partition{Topic: topic}, true)
+		f.fetcher.add(f.partitions[0], decisions.Partition{Topic: topic}, true)
 		for range 3 {
 			if got := fetched(); len(got) > 0 {
 				t.Fatalf("fetched from %v before the reset", got)

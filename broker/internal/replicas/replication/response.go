@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -26,7 +26,7 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 	for i := range response.Topics {
 		t := &response.Topics[i]
 		for j := range t.Partitions {
-			r, in := c.replicas[control.Partition{Topic: meta.UUID(t.TopicID), Index: t.Partitions[j].PartitionIndex}], &t.Partitions[j]
+			r, in := c.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: t.Partitions[j].PartitionIndex}], &t.Partitions[j]
 			if r == nil || r.realign != nil {
 				continue
 			}

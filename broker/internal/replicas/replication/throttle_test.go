@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -38,7 +38,7 @@ func TestNewRateAppliesImmediately(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFollower(t, disk.NewMem())
 				rate := int64(1)
-				f.manager.shared.Node, f.manager.shared.Rate = 1, func(control.Partition) int64 { return rate }
+				f.manager.shared.Node, f.manager.shared.Rate = 1, func(decisions.Partition) int64 { return rate }
 				role := f.role
 				role.PartitionEpoch, role.ISR = 1, []int32{2}
 				f.partitions[1].SetRole(role)
@@ -77,7 +77,7 @@ func TestNewRateAppliesImmediately(t *testing.T) {
 func TestThrottledFetchesAreSmall(t *testing.T) {
 	f := newFollower(t, disk.NewMem())
 	f.manager.shared.PartitionBytes, f.manager.shared.Node = 1<<20, 1
-	f.manager.shared.Rate = func(control.Partition) int64 { return 1000 }
+	f.manager.shared.Rate = func(decisions.Partition) int64 { return 1000 }
 	next := f.role
 	next.PartitionEpoch, next.ISR = 1, []int32{2}
 	f.partitions[1].SetRole(next)
@@ -91,14 +91,14 @@ func TestThrottledFetchesAreSmall(t *testing.T) {
 // A partition that grows faster than MoveRate must still catch up.
 func TestMoveRateSparesNewRecords(t *testing.T) {
 	f := newFollower(t, disk.NewMem())
-	f.manager.shared.Node, f.manager.shared.MoveRate = 1, func(control.Partition) int64 { return 1 << 30 }
-	f.manager.shared.Rate = func(control.Partition) int64 { return -1 }
+	f.manager.shared.Node, f.manager.shared.MoveRate = 1, func(decisions.Partition) int64 { return 1 << 30 }
+	f.manager.shared.Rate = func(decisions.Partition) int64 { return -1 }
 	role := f.role
 	role.PartitionEpoch, role.ISR = 1, []int32{2}
 	f.partitions[1].SetRole(role)
 	f.fetcher.request()
 	core := f.fetcher.core
-	r := core.replicas[control.Partition{Topic: topic, Index: 1}]
+	r := core.replicas[decisions.Partition{Topic: topic, Index: 1}]
 	if f.apply(response(1, 5, 2, batchAt(0, 5))); core.rate(r) < 0 {
 		t.Error("the backlog is not throttled")
 	}

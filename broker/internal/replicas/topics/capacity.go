@@ -3,7 +3,7 @@ package topics
 import "github.com/streambus/streambus/broker/internal/cluster/meta"
 
 // CheckCapacity checks that a valid topic would fit, for a request that only validates. The metadata checks that itself
-// when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, control.ErrFactor.
+// when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, decisions.ErrFactor.
 func (m *Manager) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
 	return m.checkRoom(&meta.Topic{Name: name}, partitions, factor, assignments)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -18,10 +18,10 @@ import (
 type Cluster struct {
 	Node          int32
 	Lag           time.Duration                                    // see partition.Peers
-	ProposeISR    func(p control.Proposal, failed func())          // sends an ISR proposal to the controller
+	ProposeISR    func(p decisions.Proposal, failed func())        // sends an ISR proposal to the controller
 	StartFetching func(p *partition.Partition, target FetchTarget) // starts replicating a partition, or switches its leader
 	Create        func(ctx context.Context, s Spec) error          // forwards a topic creation to the controller
-	Exhausted     func(broker int32) bool                          // optional; as in control.Policy, while this broker is the controller
+	Exhausted     func(broker int32) bool                          // optional; as in decisions.Policy, while this broker is the controller
 	NearlyFull    func(broker int32) bool                          // likewise
 	Overflow      meta.Overflow                                    // likewise
 	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
@@ -29,7 +29,7 @@ type Cluster struct {
 	StopFetching func(p *partition.Partition, free func()) (left bool)
 	// Resign lets the other replicas continue without this broker where they can, for partitions that are not open here
 	// yet.
-	Resign     func(ctx context.Context, all []control.Leadership) error
+	Resign     func(ctx context.Context, all []decisions.Leadership) error
 	AskOffsets AskOffsets
 }
 
@@ -38,7 +38,7 @@ type AskOffsets func(ctx context.Context, broker int32, topic meta.UUID, n int32
 
 // FetchTarget identifies a partition to replicate, and its leader.
 type FetchTarget struct {
-	control.Partition
+	decisions.Partition
 	Leader  int32
 	Rebuild bool // discard the local log first
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 )
@@ -18,7 +18,7 @@ type clusterBackend struct {
 	live    *config.Live
 	notices *notices
 
-	exhausted  func(broker int32) bool // as in control.Policy
+	exhausted  func(broker int32) bool // as in decisions.Policy
 	nearlyFull func(broker int32) bool // likewise
 	overflow   meta.Overflow           // likewise
 }
@@ -46,7 +46,7 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
-	policy := control.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
+	policy := decisions.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
 		Exhausted: b.exhausted, NearlyFull: b.nearlyFull, Overflow: b.overflow}
 	return policy.Place(i, of, partitions, factor, rand.Uint64())
 }
@@ -57,14 +57,14 @@ func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 		return s.Replicas
 	}
 	if n := InternalReplicationFactor(b.live.View(), &meta.Topic{Name: s.Name, Settings: s.Settings}); n > 0 {
-		return min(n, len(control.Usable(i)))
+		return min(n, len(decisions.Usable(i)))
 	}
 	return max(b.live.View().Int("default.replication.factor"), 1)
 }
 
 func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placement) {
 	for n, brokers := range all {
-		out = append(out, control.Assigned(i, int32(first+n), brokers))
+		out = append(out, decisions.Assigned(i, int32(first+n), brokers))
 	}
 	return out
 }
@@ -102,7 +102,7 @@ func (b *clusterBackend) delete(ctx context.Context, id meta.UUID, condition fun
 // checkAssignments accepts only assignments to brokers of the cluster. Errors: ErrAssignment.
 func (b *clusterBackend) checkAssignments(first int, assignments [][]int32) error {
 	for i, brokers := range assignments {
-		if err := control.CheckReplicas(b.store.Image(), brokers); err != nil {
+		if err := decisions.CheckReplicas(b.store.Image(), brokers); err != nil {
 			return fmt.Errorf("%w: partition %d: %w", ErrAssignment, first+i, err)
 		}
 	}

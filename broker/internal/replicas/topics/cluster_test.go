@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
@@ -129,11 +129,11 @@ func TestDurabilityChangeIsRetried(t *testing.T) {
 func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	var onDone atomic.Pointer[func()]
 	var done atomic.Bool
-	resigned := make(chan []control.Leadership, 100)
+	resigned := make(chan []decisions.Leadership, 100)
 	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(_ *partition.Partition, free func()) bool {
 		onDone.Store(&free)
 		return done.Load()
-	}, Resign: func(_ context.Context, all []control.Leadership) error {
+	}, Resign: func(_ context.Context, all []decisions.Leadership) error {
 		resigned <- all
 		return nil
 	}}, func(*meta.Image) []meta.Change { return nil })

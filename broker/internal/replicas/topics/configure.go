@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine"
@@ -174,7 +174,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 		t.apply = func(base map[string]string, changes []config.Change) (map[string]string, error) {
 			next, err := config.Apply(config.Defs, base, v.Value, changes)
 			if err == nil {
-				config.KeepRestored(markPinned(v, i, next), next, changes, control.RestoredBrokersKey)
+				config.KeepRestored(markPinned(v, i, next), next, changes, decisions.RestoredBrokersKey)
 			}
 			return next, err
 		}

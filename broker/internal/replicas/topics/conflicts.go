@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
@@ -16,7 +16,7 @@ import (
 // confirmed. The zero value has none.
 type conflicts struct {
 	mu  sync.Mutex
-	all map[control.Partition]conflict
+	all map[decisions.Partition]conflict
 }
 
 // conflict lasts until the leader epoch ends or the replica is in the ISR.
@@ -37,7 +37,7 @@ const (
 // ResolveConflict handles an objection that the controller has rejected. If the topic acknowledges unflushed records, it
 // has agreed to lose them, so the replica is set aside and replicated again. Otherwise it is kept, and Conflicts names it.
 // room is the disk's usable space.
-func (m *Manager) ResolveConflict(o control.Objection, room int64) {
+func (m *Manager) ResolveConflict(o decisions.Objection, room int64) {
 	r, t := m.reconciler.replicas, m.ByID(o.Topic)
 	if t == nil || int(o.Index) >= len(t.Replicas) || t.Replicas[o.Index].Epoch != o.Epoch {
 		return
@@ -76,7 +76,7 @@ func (m *Manager) Conflicts() (names []string) {
 
 // add records a conflict. It abandons a replaceable log if there is room for its second copy beside those of the others.
 // That happens once in a leader epoch, because a delayed objection may be about the log that was set aside.
-func (c *conflicts) add(p control.Leadership, replaceable bool, bytes, room int64) (_ conflictState, changed bool) {
+func (c *conflicts) add(p decisions.Leadership, replaceable bool, bytes, room int64) (_ conflictState, changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old, known := c.all[p.Partition]
@@ -91,17 +91,17 @@ func (c *conflicts) add(p control.Leadership, replaceable bool, bytes, room int6
 		now.state, now.bytes = conflictAbandoned, bytes
 	}
 	if c.all == nil {
-		c.all = map[control.Partition]conflict{}
+		c.all = map[decisions.Partition]conflict{}
 	}
 	c.all[p.Partition] = now
 	return now.state, !known || now != old
 }
 
 // prune forgets the conflicts that have ended, and returns those of the others that are kept.
-func (c *conflicts) prune(i *meta.Image, node int32) (kept []control.Partition) {
+func (c *conflicts) prune(i *meta.Image, node int32) (kept []decisions.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.all, func(p control.Partition, x conflict) bool {
+	maps.DeleteFunc(c.all, func(p decisions.Partition, x conflict) bool {
 		t := i.ByID.Get(p.Topic)
 		if t == nil || int(p.Index) >= len(t.Replicas) {
 			return true
@@ -117,7 +117,7 @@ func (c *conflicts) prune(i *meta.Image, node int32) (kept []control.Partition) 
 }
 
 // abandoned reports whether a replica in this leader epoch is to be set aside.
-func (c *conflicts) abandoned(p control.Partition, epoch batch.Epoch) bool {
+func (c *conflicts) abandoned(p decisions.Partition, epoch batch.Epoch) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.all[p].state == conflictAbandoned && c.all[p].epoch == epoch
@@ -126,7 +126,7 @@ func (c *conflicts) abandoned(p control.Partition, epoch batch.Epoch) bool {
 // anyAbandoned is abandoned for all partitions of a topic.
 func (c *conflicts) anyAbandoned(t *meta.Topic) bool {
 	for n, at := range t.Replicas {
-		if c.abandoned(control.Partition{Topic: t.ID, Index: int32(n)}, at.Epoch) {
+		if c.abandoned(decisions.Partition{Topic: t.ID, Index: int32(n)}, at.Epoch) {
 			return true
 		}
 	}
@@ -134,7 +134,7 @@ func (c *conflicts) anyAbandoned(t *meta.Topic) bool {
 }
 
 // markSetAside records that an abandoned log has been set aside.
-func (c *conflicts) markSetAside(p control.Partition) {
+func (c *conflicts) markSetAside(p decisions.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if x, ok := c.all[p]; ok {

@@ -3,7 +3,7 @@ package topics
 import (
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 )
 
 func TestConflictsShareTheRoom(t *testing.T) {
@@ -23,7 +23,7 @@ func TestConflictsShareTheRoom(t *testing.T) {
 		{"the first copy takes the room", 2, true, 150, conflictKept, true},
 		{"the operator frees space", 2, true, 200, conflictAbandoned, true},
 	} {
-		p := control.Leadership{Partition: control.Partition{Index: x.partition}, Epoch: 3}
+		p := decisions.Leadership{Partition: decisions.Partition{Index: x.partition}, Epoch: 3}
 		if got, changed := c.add(p, x.replaceable, 100, x.room); got != x.want || changed != x.changed {
 			t.Errorf("%s: state %d, changed %t", x.name, got, changed)
 		}

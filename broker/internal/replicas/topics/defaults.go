@@ -5,14 +5,14 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
 // stateKeys are the settings that hold a topic's state rather than a preference. Declarative tools delete the overrides
 // that they do not know, so only setting another value changes these.
-var stateKeys = []string{mirrorKey, cutoversKey, managedKey, takeoversKey, control.RestoredFactorKey}
+var stateKeys = []string{mirrorKey, cutoversKey, managedKey, takeoversKey, decisions.RestoredFactorKey}
 
 // declarable are the names that clients may change: each topic setting, and its topic default.
 var declarable = func() []config.Def {

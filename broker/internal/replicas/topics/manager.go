@@ -112,7 +112,7 @@ func (m *Manager) Check(s *Spec) error {
 	return nil
 }
 
-// Replicas returns the replication factor that a checked Spec would get. Errors: control.ErrFactor.
+// Replicas returns the replication factor that a checked Spec would get. Errors: decisions.ErrFactor.
 func (m *Manager) Replicas(s Spec) (int, error) { return m.backend.replicas(m.capped(s)) }
 
 // CapsReplicas reports whether a replication factor above the number of brokers is lowered instead of refused.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -110,7 +110,7 @@ func (r *reconciler) tick(now time.Time) {
 			if s.p == nil {
 				continue
 			}
-			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Awaited: control.AwaitsDemoted(t.Replicas[n], demoted)})
+			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Awaited: decisions.AwaitsDemoted(t.Replicas[n], demoted)})
 			lead := partition.Leader{Partition: s.p}
 			if s.p.Role().Leads() {
 				lead.Tick(now, eligible)

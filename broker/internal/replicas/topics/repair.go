@@ -3,7 +3,7 @@ package topics
 import (
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
@@ -18,7 +18,7 @@ func (t *Topic) Corrupt(i int) bool {
 
 // ApproveReplacement lets the reconciler of a cluster member replace a corrupt or outvoted replica when the partition's next epoch
 // begins.
-func (m *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
+func (m *Manager) ApproveReplacement(at decisions.Partition, a reconcile.Approval) {
 	m.reconciler.replicas.approvals.Store(at, a)
 }
 

@@ -4,17 +4,17 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine"
 )
 
 // Replacements returns the partitions whose stale copies wait until their new local replicas are verified.
-func (m *Manager) Replacements() (all []control.Partition) {
+func (m *Manager) Replacements() (all []decisions.Partition) {
 	for _, name := range m.reconciler.engine.StaleCopies() {
 		if topic, n, ok := parseLogName(name); ok {
 			if t := m.Topic(topic); t != nil {
-				all = append(all, control.Partition{Topic: t.ID, Index: int32(n)})
+				all = append(all, decisions.Partition{Topic: t.ID, Index: int32(n)})
 			}
 		}
 	}

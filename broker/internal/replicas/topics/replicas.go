@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -28,7 +28,7 @@ type replicaManager struct {
 	free    func() // wakes the reconciler, as when a truncation that blocked StopFetching is done
 
 	foundStale atomic.Bool // a replica has become stale or was abandoned since the last image was applied
-	approvals  sync.Map    // of control.Partition to reconcile.Approval
+	approvals  sync.Map    // of decisions.Partition to reconcile.Approval
 	conflicts  conflicts
 }
 
@@ -82,8 +82,8 @@ type localReplica struct {
 
 func (r *localReplica) name() string { return logName(r.topic.Name, r.index) }
 
-func (r *localReplica) id() control.Partition {
-	return control.Partition{Topic: r.topic.ID, Index: int32(r.index)}
+func (r *localReplica) id() decisions.Partition {
+	return decisions.Partition{Topic: r.topic.ID, Index: int32(r.index)}
 }
 
 func (r *localReplica) Role() *partition.Role {
@@ -97,7 +97,7 @@ func (r *localReplica) Open(role partition.Role) error {
 	m, at, o := r.m, r.id(), r.topic.options
 	o.Earlier = m.catalog.view.Load().byName.Len() == 0
 	peers := &partition.Peers{Lag: m.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
-		m.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, PartitionEpoch: was.PartitionEpoch, ISR: isr},
+		m.ProposeISR(decisions.Proposal{Partition: at, Epoch: was.Epoch, PartitionEpoch: was.PartitionEpoch, ISR: isr},
 			partition.Leader{Partition: p}.ProposalFailed)
 	}, Stale: func() {
 		m.foundStale.Store(true)

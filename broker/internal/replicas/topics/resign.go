@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 )
 
 // A broker resigns from partitions that it cannot open or truncate for lack of disk space or file descriptors, so that
@@ -17,7 +17,7 @@ const resignInterval = time.Second
 func (r *reconciler) runResign() {
 	ticker := time.NewTicker(resignInterval)
 	defer ticker.Stop()
-	var before map[control.Leadership]bool
+	var before map[decisions.Leadership]bool
 	for {
 		select {
 		case <-ticker.C:
@@ -29,8 +29,8 @@ func (r *reconciler) runResign() {
 }
 
 // resignStuck resigns from the replicas that were stuck before and still are. It returns those that are stuck now.
-func (r *reconciler) resignStuck(before map[control.Leadership]bool) (now map[control.Leadership]bool) {
-	var still []control.Leadership
+func (r *reconciler) resignStuck(before map[decisions.Leadership]bool) (now map[decisions.Leadership]bool) {
+	var still []decisions.Leadership
 	now = r.stuck()
 	for at := range now {
 		if before[at] {
@@ -47,15 +47,15 @@ func (r *reconciler) resignStuck(before map[control.Leadership]bool) (now map[co
 }
 
 // stuck returns the ISR members that lack a resource. Producers wait for them even if another broker leads.
-func (r *reconciler) stuck() map[control.Leadership]bool {
+func (r *reconciler) stuck() map[decisions.Leadership]bool {
 	if r.catalog.Offline() == 0 {
 		return nil
 	}
-	stuck := map[control.Leadership]bool{}
+	stuck := map[decisions.Leadership]bool{}
 	for _, t := range r.catalog.All() {
 		for n, s := range t.slots {
 			if s.err != nil && !t.Corrupt(n) && slices.Contains(t.Replicas[n].ISR, r.replicas.Node) {
-				stuck[control.Leadership{Partition: control.Partition{Topic: t.ID, Index: int32(n)}, Epoch: t.Replicas[n].Epoch}] = true
+				stuck[decisions.Leadership{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Epoch: t.Replicas[n].Epoch}] = true
 			}
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
@@ -62,15 +62,15 @@ func MinISR(v *config.View, t *meta.Topic) int {
 
 // TargetFactor returns the replication factor to which the controller raises a topic as brokers join, or 0.
 func TargetFactor(v *config.View, t *meta.Topic) int {
-	return max(InternalReplicationFactor(v, t), control.RestoredFactor(t))
+	return max(InternalReplicationFactor(v, t), decisions.RestoredFactor(t))
 }
 
 // effectiveMinISR returns the ISR size at which a partition of t commits. Until a restored cluster has its brokers back,
 // the replicas that the partition has yet to regain count as out of sync.
 func effectiveMinISR(v *config.View, t *meta.Topic, at meta.Replicas) int {
 	minISR := MinISR(v, t)
-	restored := min(minISR, TargetFactor(v, t), v.Int(control.RestoredBrokersKey))
-	return max(control.EffectiveMinISR(at, minISR), restored)
+	restored := min(minISR, TargetFactor(v, t), v.Int(decisions.RestoredBrokersKey))
+	return max(decisions.EffectiveMinISR(at, minISR), restored)
 }
 
 // minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand

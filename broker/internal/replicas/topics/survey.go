@@ -3,7 +3,7 @@ package topics
 import (
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
@@ -11,20 +11,20 @@ import (
 
 // Logs describes local replicas for an election. It omits those that have not taken their role in the term's leader
 // epoch, since their logs may still change.
-func (c *Catalog) Logs(all []control.Leadership) map[control.Leadership]control.Log {
-	logs := make(map[control.Leadership]control.Log, len(all))
+func (c *Catalog) Logs(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
+	logs := make(map[decisions.Leadership]decisions.Log, len(all))
 	for _, at := range all {
 		switch t, p := c.find(at.Partition); {
 		case p != nil && p.Epoch() == at.Epoch:
 			logs[at] = describeLog(p)
 		case t != nil && at.Index >= 0 && int(at.Index) < len(t.slots) && errors.Is(t.slots[at.Index].err, engine.ErrCorrupt):
-			logs[at] = control.Log{Offline: true}
+			logs[at] = decisions.Log{Offline: true}
 		}
 	}
 	return logs
 }
 
-func describeLog(p *partition.Partition) control.Log {
+func describeLog(p *partition.Partition) decisions.Log {
 	replica := engine.ReplicaOf(p.Log())
 	syncing, _ := replica.InitialSync(p.Epoch())
 	erased, _ := replica.Erased()

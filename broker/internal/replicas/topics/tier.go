@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -155,7 +155,7 @@ func alignWithTier(p *partition.Partition, i *meta.Image, t *Topic, n int, was e
 		return nil
 	}
 	if t.Tier.Compact {
-		epoch := control.LeaderEpoch(i, t.Topic, int32(n))
+		epoch := decisions.LeaderEpoch(i, t.Topic, int32(n))
 		r, ok := errors.AsType[*partition.Refill](was)
 		if ok = ok && r.Epoch == epoch; ok && !r.Done() {
 			return r
@@ -183,9 +183,9 @@ func alignWithTier(p *partition.Partition, i *meta.Image, t *Topic, n int, was e
 // marker. A log that an unclean election has restarted there cannot tell.
 func holdTxns(p *partition.Partition, i *meta.Image, t *Topic, n int, log *slog.Logger) {
 	at, _ := i.Tiers.Pointer(t.ID, int32(n))
-	epoch := control.LeaderEpoch(i, t.Topic, int32(n))
+	epoch := decisions.LeaderEpoch(i, t.Topic, int32(n))
 	hold := t.Tier.Enabled && at.HasManifest() && !i.Tiers.Backup.Detached &&
-		(p.Start() >= at.End && control.LastUnclean(epoch) > at.Manifest.Epoch ||
+		(p.Start() >= at.End && decisions.LastUnclean(epoch) > at.Manifest.Epoch ||
 			slices.ContainsFunc(p.Log().Producers(), func(s engine.ProducerState) bool {
 				return s.TxnStart != batch.NoOffset && s.TxnStart < at.End
 			}))

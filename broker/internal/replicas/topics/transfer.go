@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
@@ -14,7 +14,7 @@ const transferTimeout = 200 * time.Millisecond
 
 // PrepareTransfer pauses producers on partitions that this broker leads, and reports for each whether its ISR has
 // caught up. Those stay paused until the new leader is known, for at most a second.
-func (c *Catalog) PrepareTransfer(ctx context.Context, all []control.Leadership) []bool {
+func (c *Catalog) PrepareTransfer(ctx context.Context, all []decisions.Leadership) []bool {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	ready := make([]bool, len(all))
@@ -28,13 +28,13 @@ func (c *Catalog) PrepareTransfer(ctx context.Context, all []control.Leadership)
 }
 
 // Writable reports whether a partition that the metadata assigns to this leader accepts appends, now or after a pause.
-func (c *Catalog) Writable(at control.Partition) bool {
+func (c *Catalog) Writable(at decisions.Partition) bool {
 	_, p := c.find(at)
 	return p != nil && !p.Role().Deposed
 }
 
 // AbortTransfer undoes PrepareTransfer.
-func (c *Catalog) AbortTransfer(all []control.Leadership) {
+func (c *Catalog) AbortTransfer(all []decisions.Leadership) {
 	for _, at := range all {
 		if _, p := c.find(at.Partition); p != nil && p.Epoch() == at.Epoch {
 			partition.Leader{Partition: p}.AbortTransfer()
@@ -55,7 +55,7 @@ func (c *Catalog) Depose() {
 
 // find returns a local replica and its topic from one view, since topics may be deleted concurrently. p is nil if there
 // is none.
-func (c *Catalog) find(at control.Partition) (t *Topic, p *partition.Partition) {
+func (c *Catalog) find(at decisions.Partition) (t *Topic, p *partition.Partition) {
 	if t = c.ByID(at.Topic); t != nil {
 		p, _ = t.Local(int(at.Index))
 	}

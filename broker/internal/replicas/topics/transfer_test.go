@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -26,7 +26,7 @@ func TestTransferDuringCreationAndDeletion(t *testing.T) {
 			r.publish(shown)
 		}
 	})
-	asked := []control.Leadership{{Partition: control.Partition{Topic: topic.ID}, Epoch: 1}}
+	asked := []decisions.Leadership{{Partition: decisions.Partition{Topic: topic.ID}, Epoch: 1}}
 	for range 20_000 {
 		if r.PrepareTransfer(t.Context(), asked)[0] {
 			t.Fatal("a partition with one replica is ready for a transfer")
@@ -44,7 +44,7 @@ func TestWritable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := control.Partition{Topic: topic.ID}
+	at := decisions.Partition{Topic: topic.ID}
 	if !r.Writable(at) {
 		t.Error("a leader is not writable")
 	}

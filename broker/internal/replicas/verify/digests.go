@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -49,7 +49,7 @@ func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition) Bounds {
 }
 
 // ask sends a request to all its replicas at once, so that they look at their logs at nearly the same moment.
-func (v *Verifier) ask(ctx context.Context, term control.Leadership, r *run, request Request) map[int32]Answer {
+func (v *Verifier) ask(ctx context.Context, term decisions.Leadership, r *run, request Request) map[int32]Answer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -88,7 +88,7 @@ func (v *Verifier) ask(ctx context.Context, term control.Leadership, r *run, req
 func (v *Verifier) call(ctx context.Context, broker int32, call int8, request, response rpc.Message) error {
 	b := v.o.Topics.Store().Image().Registered[broker]
 	if b == nil {
-		return control.ErrNotRegistered
+		return decisions.ErrNotRegistered
 	}
 	body, err := v.o.Peers.Call(ctx, b, call, request)
 	if err != nil {
@@ -144,7 +144,7 @@ func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	for {
-		_, p := v.local(control.Partition{Topic: r.Topic, Index: r.Index})
+		_, p := v.local(decisions.Partition{Topic: r.Topic, Index: r.Index})
 		if p != nil && p.Epoch() == r.Epoch && p.HighWatermark() >= r.High {
 			return p
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -22,7 +22,7 @@ type finding struct {
 	held     string   // the logged reason for which this replica is not replaced
 }
 
-func differenceOf(term control.Leadership, o *outcome) rpc.Difference {
+func differenceOf(term decisions.Leadership, o *outcome) rpc.Difference {
 	return rpc.Difference{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch, Leader: o.at.Leader, Majority: o.Majority(o.at)}
 }
 
@@ -38,7 +38,7 @@ func (v *Verifier) announce(ctx context.Context, d rpc.Difference, replicas []in
 
 // learn takes a difference that the leader has announced.
 func (v *Verifier) learn(d rpc.Difference) {
-	at := control.Partition{Topic: d.Topic, Index: d.Index}
+	at := decisions.Partition{Topic: d.Topic, Index: d.Index}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	f := v.findings.get(at)
@@ -75,7 +75,7 @@ func remedyFor(node int32, d rpc.Difference, at meta.Replicas, minISR int) remed
 		return transfer
 	case !slices.Contains(d.Majority, at.Leader):
 		return keep
-	case len(at.ISR)-1 < control.EffectiveMinISR(at, minISR):
+	case len(at.ISR)-1 < decisions.EffectiveMinISR(at, minISR):
 		return hold
 	}
 	return replace
@@ -100,8 +100,8 @@ func obstacle(now, replaced time.Time, size, room int64) string {
 // runRemedies carries out the remedies until ctx ends. One that fails is repeated while its evidence lasts.
 func (v *Verifier) runRemedies(ctx context.Context) {
 	for v.remedyWake.wait(ctx, tickInterval) {
-		maps.DeleteFunc(v.replaced, func(_ control.Partition, at time.Time) bool { return time.Since(at) >= replacementInterval })
-		open := map[control.Partition]*finding{}
+		maps.DeleteFunc(v.replaced, func(_ decisions.Partition, at time.Time) bool { return time.Since(at) >= replacementInterval })
+		open := map[decisions.Partition]*finding{}
 		v.mu.Lock()
 		for p, f := range v.findings.all {
 			if !f.resolved {
@@ -115,7 +115,7 @@ func (v *Verifier) runRemedies(ctx context.Context) {
 	}
 }
 
-func (v *Verifier) remedy(ctx context.Context, p control.Partition, f *finding) {
+func (v *Verifier) remedy(ctx context.Context, p decisions.Partition, f *finding) {
 	t := v.o.Topics.Store().Image().ByID.Get(p.Topic)
 	if t == nil || int(p.Index) >= len(t.Replicas) {
 		return
@@ -123,7 +123,7 @@ func (v *Verifier) remedy(ctx context.Context, p control.Partition, f *finding) 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	at, log := t.Replicas[p.Index], v.o.Logger.With("partition", nameOf(t, p.Index), "majority", f.Majority)
-	term := []control.Leadership{control.LeadershipOf(p, at)} // the controller refuses if the ISR has changed
+	term := []decisions.Leadership{decisions.LeadershipOf(p, at)} // the controller refuses if the ISR has changed
 	var err error
 	todo, reason := remedyFor(v.o.Node, f.Difference, at, topics.MinISR(v.o.Topics.Live().View(), t)),
 		"the ISR would fall below min.insync.replicas; add a replica or lower that setting"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -16,7 +16,7 @@ import (
 // those copies durably, so a restarted broker asks again.
 type replacement struct {
 	replica *partition.Partition
-	term    control.Leadership
+	term    decisions.Leadership
 	ticket  string // see Verifier.redeem
 	backoff time.Duration
 	retry   time.Time
@@ -24,16 +24,16 @@ type replacement struct {
 
 // runReplacements has the replacements verified, and deletes their stale copies, until ctx ends.
 func (v *Verifier) runReplacements(ctx context.Context) {
-	var pending map[control.Partition]*replacement
+	var pending map[decisions.Partition]*replacement
 	for signal(nil).wait(ctx, tickInterval) {
 		before, unreachable := pending, map[int32]bool{}
-		pending = map[control.Partition]*replacement{}
+		pending = map[decisions.Partition]*replacement{}
 		for _, id := range v.o.Topics.Replacements() {
 			p, at := v.confirmable(id)
 			if p == nil {
 				continue
 			}
-			r, term := before[id], control.Leadership{Partition: id, Epoch: at.Epoch}
+			r, term := before[id], decisions.Leadership{Partition: id, Epoch: at.Epoch}
 			if r == nil || r.replica != p || r.term != term {
 				r = &replacement{replica: p, term: term}
 			}
@@ -45,7 +45,7 @@ func (v *Verifier) runReplacements(ctx context.Context) {
 }
 
 // confirmable returns a local replica if enough others are in sync with it to confirm it, or nil.
-func (v *Verifier) confirmable(id control.Partition) (*partition.Partition, meta.Replicas) {
+func (v *Verifier) confirmable(id decisions.Partition) (*partition.Partition, meta.Replicas) {
 	t, p := v.local(id)
 	if p == nil {
 		return nil, meta.Replicas{}
@@ -90,7 +90,7 @@ func (v *Verifier) confirm(r rpc.Replacement) (c rpc.Confirmation) {
 	now := time.Now()
 	var since time.Time
 	c.Ticket, since = v.redeem(r.Ticket, now)
-	switch t := v.tasks.get(control.Partition{Topic: r.Topic, Index: r.Index}); {
+	switch t := v.tasks.get(decisions.Partition{Topic: r.Topic, Index: r.Index}); {
 	case t == nil || t.at.Epoch != r.Epoch:
 	case !t.answers(since):
 		t.request(now, since)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
@@ -43,7 +43,7 @@ func (v *Verifier) redeem(ticket string, now time.Time) (next string, since time
 
 // report describes a partition, if this broker leads it or has found a difference for the ticket. The caller holds mu.
 func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s status.Partition, ok bool) {
-	at := control.Partition{Topic: topic.ID, Index: n}
+	at := decisions.Partition{Topic: topic.ID, Index: n}
 	s = status.Partition{Topic: topic.Name, Partition: n, Result: status.Pending}
 	t, f := v.tasks.get(at), v.findings.get(at)
 	_, p := v.local(at)

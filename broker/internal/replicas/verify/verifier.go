@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -33,8 +33,8 @@ type Options struct {
 
 // Cluster makes a remedy's requests to the controller. Each returns when the local metadata has the change.
 type Cluster interface {
-	TransferTo(ctx context.Context, broker int32, all []control.Leadership, drain bool) error
-	LeaveISR(context.Context, []control.Leadership) error
+	TransferTo(ctx context.Context, broker int32, all []decisions.Leadership, drain bool) error
+	LeaveISR(context.Context, []decisions.Leadership) error
 }
 
 // Peers makes idempotent calls to other brokers.
@@ -60,7 +60,7 @@ type Verifier struct {
 	remedyWake          signal
 	vouchWake           signal
 	readBytes           atomic.Int64
-	replaced            map[control.Partition]time.Time // when local replicas were outvoted and left the ISR; owned by runRemedies
+	replaced            map[decisions.Partition]time.Time // when local replicas were outvoted and left the ISR; owned by runRemedies
 
 	mu       sync.Mutex
 	image    *meta.Image // that the tasks reflect
@@ -98,19 +98,19 @@ func (s signal) wait(ctx context.Context, timeout time.Duration) bool {
 // byPartition is a map from which a topic can be removed without knowing its partitions.
 type byPartition[T any] map[meta.UUID]map[int32]T
 
-func (m byPartition[T]) get(p control.Partition) T { return m[p.Topic][p.Index] }
+func (m byPartition[T]) get(p decisions.Partition) T { return m[p.Topic][p.Index] }
 
-func (m byPartition[T]) put(p control.Partition, v T) {
+func (m byPartition[T]) put(p decisions.Partition, v T) {
 	if m[p.Topic] == nil {
 		m[p.Topic] = map[int32]T{}
 	}
 	m[p.Topic][p.Index] = v
 }
 
-func (m byPartition[T]) all(yield func(control.Partition, T) bool) {
+func (m byPartition[T]) all(yield func(decisions.Partition, T) bool) {
 	for topic, some := range m {
 		for index, v := range some {
-			if !yield(control.Partition{Topic: topic, Index: index}, v) {
+			if !yield(decisions.Partition{Topic: topic, Index: index}, v) {
 				return
 			}
 		}
@@ -122,7 +122,7 @@ func New(o Options) *Verifier {
 	newLane := func() lane { return lane{make(signal, 1), make(chan struct{}, 1)} }
 	return &Verifier{o: o, began: time.Now(), awaited: newLane(), background: newLane(),
 		followWake: make(signal, 1), remedyWake: make(signal, 1), vouchWake: make(signal, 1),
-		tasks: byPartition[*task]{}, findings: byPartition[*finding]{}, replaced: map[control.Partition]time.Time{},
+		tasks: byPartition[*task]{}, findings: byPartition[*finding]{}, replaced: map[decisions.Partition]time.Time{},
 		results: map[string]int64{}}
 }
 
@@ -171,7 +171,7 @@ func (v *Verifier) followTopic(now time.Time, id meta.UUID) {
 		replicas = topic.Replicas
 	}
 	for n, at := range replicas {
-		p := control.Partition{Topic: id, Index: int32(n)}
+		p := decisions.Partition{Topic: id, Index: int32(n)}
 		if !slices.Contains(at.Brokers, v.o.Node) {
 			delete(v.findings[id], p.Index)
 		}
@@ -204,7 +204,7 @@ func (v *Verifier) followTopic(now time.Time, id meta.UUID) {
 // runLane gives each comparison of one kind a step in turn.
 func (v *Verifier) runLane(ctx context.Context, awaited bool) {
 	for wait := time.Duration(0); v.lane(awaited).wake.wait(ctx, wait); {
-		var due map[control.Partition]*run
+		var due map[decisions.Partition]*run
 		due, wait = v.claim(awaited)
 		for p, r := range due {
 			if ctx.Err() == nil {
@@ -215,11 +215,11 @@ func (v *Verifier) runLane(ctx context.Context, awaited bool) {
 }
 
 // claim returns the runs whose steps are due, and how long to wait after those.
-func (v *Verifier) claim(awaited bool) (due map[control.Partition]*run, wait time.Duration) {
+func (v *Verifier) claim(awaited bool) (due map[decisions.Partition]*run, wait time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	now := time.Now()
-	due, wait = map[control.Partition]*run{}, tickInterval
+	due, wait = map[decisions.Partition]*run{}, tickInterval
 	for p, t := range v.tasks.all {
 		if r := t.claim(now, awaited); r != nil {
 			due[p], wait = r, 0
@@ -231,7 +231,7 @@ func (v *Verifier) claim(awaited bool) (due map[control.Partition]*run, wait tim
 }
 
 // local returns an open replica and its topic. p is nil if there is none.
-func (v *Verifier) local(at control.Partition) (t *topics.Topic, p *partition.Partition) {
+func (v *Verifier) local(at decisions.Partition) (t *topics.Topic, p *partition.Partition) {
 	if t = v.o.Topics.ByID(at.Topic); t != nil {
 		p, _ = t.Local(int(at.Index))
 	}
@@ -239,14 +239,14 @@ func (v *Verifier) local(at control.Partition) (t *topics.Topic, p *partition.Pa
 }
 
 // step makes the next request of a run, or finishes it.
-func (v *Verifier) step(ctx context.Context, at control.Partition, r *run) {
+func (v *Verifier) step(ctx context.Context, at decisions.Partition, r *run) {
 	v.mu.Lock()
 	t := v.tasks.get(at)
 	if t == nil || t.run != r {
 		v.mu.Unlock()
 		return
 	}
-	term := control.Leadership{Partition: at, Epoch: t.at.Epoch}
+	term := decisions.Leadership{Partition: at, Epoch: t.at.Epoch}
 	v.mu.Unlock()
 	topic, p := v.local(at)
 	failures := 2 // the replica is offline, or has yet to take its role
@@ -272,7 +272,7 @@ func settling(p *partition.Partition) bool {
 }
 
 // finish records the result of a run, and tells the replicas of a difference.
-func (v *Verifier) finish(ctx context.Context, term control.Leadership, r *run, topic *topics.Topic) {
+func (v *Verifier) finish(ctx context.Context, term decisions.Leadership, r *run, topic *topics.Topic) {
 	v.mu.Lock()
 	t := v.tasks.get(term.Partition)
 	if t == nil || t.run != r {

@@ -3,8 +3,8 @@ package api
 import (
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
@@ -56,7 +56,7 @@ func electLeaders(r *request) (listen.Pending, error) {
 			if err == nil && req.ElectionType == wire.ElectionUnclean {
 				r.auditChange("unclean leader election", "topic", in.Name, "partition", p)
 			}
-			if all && (errors.Is(err, errElected) || errors.Is(err, control.ErrNoElection)) {
+			if all && (errors.Is(err, errElected) || errors.Is(err, decisions.ErrNoElection)) {
 				continue // a request for all partitions omits those that need no election
 			}
 			out.Partitions = append(out.Partitions,

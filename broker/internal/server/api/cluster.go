@@ -7,8 +7,8 @@ import (
 	"time"
 
 	members "github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	clusterpeers "github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -85,7 +85,7 @@ func (m member) Elect(ctx context.Context, all []controller.Election, unclean bo
 }
 
 func (m member) checkReplicas(partition int32, brokers []int32) error {
-	if err := control.CheckReplicas(m.view.store.Image(), brokers); err != nil {
+	if err := decisions.CheckReplicas(m.view.store.Image(), brokers); err != nil {
 		return fmt.Errorf("%w: partition %d: %w", errAssignment, partition, err)
 	}
 	return nil

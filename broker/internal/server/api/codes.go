@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
@@ -58,18 +58,18 @@ var codes = []struct {
 	{coordinators.ErrNotCoordinator, wire.CodeCoordinatorNotAvailable}, // see coordinatorUnavailable
 	{coordinators.ErrLoading, wire.CodeCoordinatorLoadInProgress},
 	{errUnsettled, wire.CodeOffsetNotAvailable},
-	{control.ErrFactor, wire.CodeInvalidReplicationFactor},
-	{control.ErrAssignment, wire.CodeInvalidReplicaAssignment},
-	{control.ErrNoReassignment, wire.CodeNoReassignmentInProgress},
-	{control.ErrNoElection, wire.CodeElectionNotNeeded},
-	{control.ErrNoPreferred, wire.CodePreferredLeaderNotAvailable},
-	{control.ErrNoLeader, wire.CodeEligibleLeadersNotAvailable},
-	{control.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
-	{control.ErrHasReplicas, wire.CodePolicyViolation},
-	{control.ErrAlive, wire.CodePolicyViolation},
-	{control.ErrDuplicateVoter, wire.CodeDuplicateVoter},
-	{control.ErrVoterNotFound, wire.CodeVoterNotFound},
-	{control.ErrVoterChange, wire.CodeInvalidRequest},
+	{decisions.ErrFactor, wire.CodeInvalidReplicationFactor},
+	{decisions.ErrAssignment, wire.CodeInvalidReplicaAssignment},
+	{decisions.ErrNoReassignment, wire.CodeNoReassignmentInProgress},
+	{decisions.ErrNoElection, wire.CodeElectionNotNeeded},
+	{decisions.ErrNoPreferred, wire.CodePreferredLeaderNotAvailable},
+	{decisions.ErrNoLeader, wire.CodeEligibleLeadersNotAvailable},
+	{decisions.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
+	{decisions.ErrHasReplicas, wire.CodePolicyViolation},
+	{decisions.ErrAlive, wire.CodePolicyViolation},
+	{decisions.ErrDuplicateVoter, wire.CodeDuplicateVoter},
+	{decisions.ErrVoterNotFound, wire.CodeVoterNotFound},
+	{decisions.ErrVoterChange, wire.CodeInvalidRequest},
 	{errOtherCluster, wire.CodeInconsistentClusterID},
 	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // must precede ErrNotController, which clients retry as not applied
 	{meta.ErrNotController, wire.CodeNotController},

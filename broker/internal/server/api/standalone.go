@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/wire"
@@ -19,7 +19,7 @@ var (
 	errNoPreferred    = errors.New("the preferred replica is offline")
 	errNoEligible     = errors.New("the partition is offline and has no other replica")
 	errNoReassignment = errors.New("no reassignment is in progress")
-	errOnlyVoter      = fmt.Errorf("%w: this broker is standalone", control.ErrVoterChange)
+	errOnlyVoter      = fmt.Errorf("%w: this broker is standalone", decisions.ErrVoterChange)
 )
 
 // Quorum is the state of a standalone broker's metadata log.
@@ -79,9 +79,9 @@ func (s standalone) isOnly(brokers []int32) bool { return slices.Equal(brokers, 
 
 func (s standalone) Unregister(_ context.Context, id int32) error {
 	if id == s.view.node {
-		return fmt.Errorf("%w: it is the only broker", control.ErrAlive)
+		return fmt.Errorf("%w: it is the only broker", decisions.ErrAlive)
 	}
-	return fmt.Errorf("%w: broker %d", control.ErrNotRegistered, id)
+	return fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 }
 
 func (standalone) AddVoter(context.Context, int32, meta.UUID) error    { return errOnlyVoter }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -19,10 +19,10 @@ type Cluster struct {
 	HasController func() bool // this broker knows of an active controller
 	// Unreachable reports whether a broker does not respond while there is no controller to fence it. It may be nil.
 	Unreachable  func(broker int32) bool
-	Received     func() uint64                        // bytes of record batches replicated from leaders
-	Redundancy   func(*meta.Image) control.Redundancy // may be nil
-	Autopilot    func() control.Status                // may be nil
-	Verification func() Verification                  // may be nil
+	Received     func() uint64                          // bytes of record batches replicated from leaders
+	Redundancy   func(*meta.Image) decisions.Redundancy // may be nil
+	Autopilot    func() decisions.Status                // may be nil
+	Verification func() Verification                    // may be nil
 
 	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
 	// one is batch.NoOffset; the result is nil if the request fails. It returns when ctx ends.
@@ -105,8 +105,8 @@ type clusterStats struct {
 
 	brokers, fencedBrokers         int
 	topics, partitions, leaderless int
-	redundancy                     control.Redundancy // only on the controller
-	autopilot                      control.State      // empty, except on the controller of a cluster
+	redundancy                     decisions.Redundancy // only on the controller
+	autopilot                      decisions.State      // empty, except on the controller of a cluster
 }
 
 // cluster reads the metadata. A standalone broker is a cluster of one, in which corrupt partitions have no leader.

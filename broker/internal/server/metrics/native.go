@@ -1,7 +1,7 @@
 package metrics
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -182,7 +182,7 @@ func (e *emitter) cluster(c clusterStats) {
 	e.num("streambus_partitions_low_replication_factor", c.ifController(c.redundancy.LowFactor))
 	e.num("streambus_partitions_in_too_few_racks", c.ifController(c.redundancy.FewRacks))
 	e.num("streambus_partitions_reassigning", c.ifController(c.redundancy.Reassigning))
-	for _, s := range control.States {
+	for _, s := range decisions.States {
 		e.flag("streambus_autopilot_state", s == c.autopilot, string(s))
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
@@ -40,7 +40,7 @@ func (u *Used) Add(i *meta.Image) {
 	u.Epoch = max(u.Epoch, batch.Epoch(i.Generation()-1)*meta.GenerationEpochs) // also if it has no topic
 	for t := range i.Topics.Values() {
 		for n := range int32(t.Partitions) {
-			u.Epoch = max(u.Epoch, control.LeaderEpoch(i, t, n))
+			u.Epoch = max(u.Epoch, decisions.LeaderEpoch(i, t, n))
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
@@ -16,7 +16,7 @@ func settled(i *meta.Image, n format.Name) bool {
 		return deleted
 	}
 	p, ok := i.Tiers.Pointers.Lookup(keyOf(n.Partition))
-	return ok && n.Stamp.Compare(format.Stamp(p.Manifest)) <= 0 || n.Stamp.Epoch < control.LeaderEpoch(i, t, n.Partition.Index)
+	return ok && n.Stamp.Compare(format.Stamp(p.Manifest)) <= 0 || n.Stamp.Epoch < decisions.LeaderEpoch(i, t, n.Partition.Index)
 }
 
 // stray reports whether an object has no place in the history from the horizon to the current image, which must be later
@@ -27,7 +27,7 @@ func stray(horizon, current *meta.Image, n format.Name) bool {
 		_, deleted := current.Tiers.Tombstones.Lookup(n.Partition.ID)
 		return !deleted && horizon.ByID.Get(n.Partition.ID) == nil
 	}
-	return int(n.Partition.Index) >= t.Partitions || n.Stamp.Epoch > control.LeaderEpoch(current, t, n.Partition.Index)
+	return int(n.Partition.Index) >= t.Partitions || n.Stamp.Epoch > decisions.LeaderEpoch(current, t, n.Partition.Index)
 }
 
 func keyOf(p format.Partition) meta.TierKey { return meta.TierKey{Topic: p.ID, Partition: p.Index} }

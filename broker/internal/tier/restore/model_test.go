@@ -15,7 +15,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
@@ -191,7 +191,7 @@ func (w *world) event(c *cluster) {
 }
 
 func (w *world) elect(c *cluster, t *meta.Topic) {
-	r := meta.Replicas{Brokers: []int32{1}, Epoch: control.LeaderEpoch(c.image, t, 0) + 1}
+	r := meta.Replicas{Brokers: []int32{1}, Epoch: decisions.LeaderEpoch(c.image, t, 0) + 1}
 	w.apply(c, meta.Place(t.ID, meta.Placement{Replicas: r})...)
 }
 
@@ -464,7 +464,7 @@ func (j *job) restore() error {
 	for id, b := range j.kept {
 		reuses := p.Image.NextProducerID <= b.image.NextProducerID
 		for t := range b.image.Topics.Values() {
-			if now := p.Image.ByID.Get(t.ID); now != nil && p.Image.Epoch(now) <= control.LeaderEpoch(b.image, t, 0) {
+			if now := p.Image.ByID.Get(t.ID); now != nil && p.Image.Epoch(now) <= decisions.LeaderEpoch(b.image, t, 0) {
 				reuses = true
 			}
 		}
@@ -497,14 +497,14 @@ func (j *job) upload(t *meta.Topic) error {
 	if err != nil {
 		return err
 	}
-	stamp := format.Stamp{Epoch: control.LeaderEpoch(i, t, 0), Sequence: old.Manifest.Sequence + 1, Nonce: j.rng.Uint64() | 1}
+	stamp := format.Stamp{Epoch: decisions.LeaderEpoch(i, t, 0), Sequence: old.Manifest.Sequence + 1, Nonce: j.rng.Uint64() | 1}
 	o := format.Object{Base: old.End, End: old.End + 1, Stamp: stamp, Size: batch.HeaderSize}
 	m := format.Manifest{Stamp: stamp, Objects: append(contents.Objects[j.rng.IntN(len(contents.Objects)+1):], o)}
 	if err := errors.Join(j.Put(ctx, p.Log(o), bucket.Bytes(make([]byte, o.Size))),
 		j.Put(ctx, p.Manifest(stamp), bucket.Bytes(m.Encode()))); err != nil {
 		return err
 	}
-	changes, errs := control.CommitPointers(j.c.image, []control.PointerCommit{{TierKey: key, Op: control.Extend, Epoch: stamp.Epoch,
+	changes, errs := decisions.CommitPointers(j.c.image, []decisions.PointerCommit{{TierKey: key, Op: decisions.Extend, Epoch: stamp.Epoch,
 		Base: old.Manifest, Pointer: meta.Pointer{Manifest: meta.Stamp(stamp), Start: m.Objects[0].Base, End: o.End}}})
 	j.apply(j.c, changes...)
 	return errs[0]

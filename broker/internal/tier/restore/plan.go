@@ -29,7 +29,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -124,12 +124,12 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 
 // Brokers returns the size of the old cluster, or the size that it was growing back to.
 func (p *Plan) Brokers() int {
-	return max(len(p.Backup.Image.Registered), control.RestoredBrokers(p.Backup.Image), 1)
+	return max(len(p.Backup.Image.Registered), decisions.RestoredBrokers(p.Backup.Image), 1)
 }
 
 // formerFactor is Brokers for a topic's replication factor.
 func formerFactor(t *meta.Topic) int {
-	factor := max(control.RestoredFactor(t), 1)
+	factor := max(decisions.RestoredFactor(t), 1)
 	for _, at := range t.Replicas {
 		factor = max(factor, at.Factor())
 	}
@@ -139,11 +139,11 @@ func formerFactor(t *meta.Topic) int {
 // keepShape records the size of the old cluster and its replication factors, for the controller to return to.
 func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 	if n := p.Brokers(); n > 1 {
-		config.SetRestored(cluster, control.RestoredBrokersKey, strconv.Itoa(n))
+		config.SetRestored(cluster, decisions.RestoredBrokersKey, strconv.Itoa(n))
 	}
 	for t := range p.Backup.Image.Topics.Values() {
 		if factor := formerFactor(t); factor > 1 && t.Name != topics.TransactionsTopic {
-			settings := meta.WithDefault(t.Settings, control.RestoredFactorKey, strconv.Itoa(factor))
+			settings := meta.WithDefault(t.Settings, decisions.RestoredFactorKey, strconv.Itoa(factor))
 			changes = append(changes, meta.SetTopicSettings(t.ID, settings))
 		}
 	}

@@ -9,7 +9,7 @@
 //	repair.go    the calls and messages of replica repair
 //	verify.go    the calls and messages of replica verification
 //	disk.go      the call and messages with which the autopilot learns disk usage
-//	convert.go   conversions to and from the types of meta and control
+//	convert.go   conversions to and from the types of meta and decisions
 //
 // # Compatibility
 //

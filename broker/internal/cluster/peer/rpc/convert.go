@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -26,30 +26,30 @@ func (b Broker) Meta() meta.Broker {
 }
 
 // FromProposal converts an ISR change to its message.
-func FromProposal(p control.Proposal) Proposal {
+func FromProposal(p decisions.Proposal) Proposal {
 	return Proposal{Topic: p.Topic, Index: p.Index, Epoch: p.Epoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR}
 }
 
 // Proposals reverses FromProposal for all of the request.
-func (a AlterISR) Proposals() []control.Proposal {
-	return mapSlice(a.All, func(p Proposal) control.Proposal {
-		at := control.Partition{Topic: p.Topic, Index: p.Index}
-		return control.Proposal{Partition: at, Epoch: p.Epoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR}
+func (a AlterISR) Proposals() []decisions.Proposal {
+	return mapSlice(a.All, func(p Proposal) decisions.Proposal {
+		at := decisions.Partition{Topic: p.Topic, Index: p.Index}
+		return decisions.Proposal{Partition: at, Epoch: p.Epoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR}
 	})
 }
 
 // FromLeaderships converts partitions to their message.
-func FromLeaderships(all []control.Leadership) Leaderships { return mapSlice(all, fromLeadership) }
+func FromLeaderships(all []decisions.Leadership) Leaderships { return mapSlice(all, fromLeadership) }
 
-func fromLeadership(t control.Leadership) Leadership {
+func fromLeadership(t decisions.Leadership) Leadership {
 	return Leadership{Topic: t.Topic, Index: t.Index, Epoch: t.Epoch, Until: t.Until}
 }
 
-// Control reverses FromLeaderships.
-func (all Leaderships) Control() []control.Leadership { return mapSlice(all, Leadership.control) }
+// Decisions reverses FromLeaderships.
+func (all Leaderships) Decisions() []decisions.Leadership { return mapSlice(all, Leadership.decisions) }
 
-func (t Leadership) control() control.Leadership {
-	return control.Leadership{Partition: control.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
+func (t Leadership) decisions() decisions.Leadership {
+	return decisions.Leadership{Partition: decisions.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
 }
 
 // FromCredentials converts SCRAM credentials to their message.

@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -17,7 +17,7 @@ type DiskQuery struct {
 	Sizes bool `json:"Sizes"`
 }
 
-// Disk is control.Disk.
+// Disk is decisions.Disk.
 type Disk struct {
 	Total   int64         `json:"Total"`
 	Used    int64         `json:"Used"`
@@ -33,11 +33,11 @@ type ReplicaSize struct {
 	Bytes int64     `json:"Bytes"`
 }
 
-// Control converts the message.
-func (d Disk) Control() control.Disk {
-	sizes := make(map[control.Partition]int64, len(d.Sizes))
+// Decisions converts the message.
+func (d Disk) Decisions() decisions.Disk {
+	sizes := make(map[decisions.Partition]int64, len(d.Sizes))
 	for _, s := range d.Sizes {
-		sizes[control.Partition{Topic: s.Topic, Index: s.Index}] = s.Bytes
+		sizes[decisions.Partition{Topic: s.Topic, Index: s.Index}] = s.Bytes
 	}
-	return control.Disk{Total: d.Total, Used: d.Used, Reserve: d.Reserve, Other: d.Other, Sizes: sizes}
+	return decisions.Disk{Total: d.Total, Used: d.Used, Reserve: d.Reserve, Other: d.Other, Sizes: sizes}
 }

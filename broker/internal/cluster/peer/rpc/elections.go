@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -25,7 +25,7 @@ type Survey struct {
 // Logs has the replicas of a Survey that the broker can describe already.
 type Logs []Log
 
-// Log describes a replica: see control.Log.
+// Log describes a replica: see decisions.Log.
 type Log struct {
 	Leadership Leadership   `json:"Term"`
 	Offline    bool         `json:"Offline,omitzero"`
@@ -39,7 +39,7 @@ type Log struct {
 }
 
 // FromLogs converts reports to their message, in the order of the terms.
-func FromLogs(all []control.Leadership, logs map[control.Leadership]control.Log) (out Logs) {
+func FromLogs(all []decisions.Leadership, logs map[decisions.Leadership]decisions.Log) (out Logs) {
 	for _, t := range all {
 		if l, ok := logs[t]; ok {
 			out = append(out, Log{fromLeadership(t), l.Offline, l.LastEpoch, l.Start, l.End, l.Committed, l.Suspect, l.Partial, l.Short})
@@ -48,11 +48,11 @@ func FromLogs(all []control.Leadership, logs map[control.Leadership]control.Log)
 	return out
 }
 
-// Control reverses FromLogs.
-func (all Logs) Control() map[control.Leadership]control.Log {
-	logs := make(map[control.Leadership]control.Log, len(all))
+// Decisions reverses FromLogs.
+func (all Logs) Decisions() map[decisions.Leadership]decisions.Log {
+	logs := make(map[decisions.Leadership]decisions.Log, len(all))
 	for _, l := range all {
-		logs[l.Leadership.control()] = control.Log{Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
+		logs[l.Leadership.decisions()] = decisions.Log{Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
 			Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial, Short: l.Short}
 	}
 	return logs
@@ -65,7 +65,7 @@ type Objections struct {
 	All   []Objection `json:"All"`
 }
 
-// Objection is the refusal for one partition: see control.Objection.
+// Objection is the refusal for one partition: see decisions.Objection.
 type Objection struct {
 	Leadership Leadership   `json:"Term"`
 	Diverges   batch.Offset `json:"Diverges"`
@@ -75,13 +75,13 @@ type Objection struct {
 type Conflicts []Objection
 
 // FromObjections converts objections to their message.
-func FromObjections(all []control.Objection) []Objection {
-	return mapSlice(all, func(o control.Objection) Objection { return Objection{fromLeadership(o.Leadership), o.Diverges} })
+func FromObjections(all []decisions.Objection) []Objection {
+	return mapSlice(all, func(o decisions.Objection) Objection { return Objection{fromLeadership(o.Leadership), o.Diverges} })
 }
 
-// Control reverses FromObjections for all of the request.
-func (all Objections) Control() []control.Objection {
-	return mapSlice(all.All, func(o Objection) control.Objection {
-		return control.Objection{Leadership: o.Leadership.control(), Diverges: o.Diverges}
+// Decisions reverses FromObjections for all of the request.
+func (all Objections) Decisions() []decisions.Objection {
+	return mapSlice(all.All, func(o Objection) decisions.Objection {
+		return decisions.Objection{Leadership: o.Leadership.decisions(), Diverges: o.Diverges}
 	})
 }

@@ -101,7 +101,7 @@ type BrokerState struct {
 	Flushes  *Flushes    `json:"Flushes,omitzero"`  // only in the periodic report
 }
 
-// Flushes is what a broker's disk has done since its previous report: see control.Flushes.
+// Flushes is what a broker's disk has done since its previous report: see decisions.Flushes.
 type Flushes struct {
 	Period  time.Duration `json:"Period"`
 	Latency time.Duration `json:"Latency"`
@@ -111,7 +111,7 @@ type Flushes struct {
 // MaxCorrupt bounds BrokerState.Corrupt.
 const MaxCorrupt = 1000
 
-// Partition identifies a partition: see control.Partition.
+// Partition identifies a partition: see decisions.Partition.
 type Partition struct {
 	Topic meta.UUID `json:"Topic"`
 	Index int32     `json:"Index"`
@@ -129,7 +129,7 @@ type AlterISR struct {
 	All   []Proposal `json:"All"`
 }
 
-// Proposal is the ISR change of one partition: see control.Proposal.
+// Proposal is the ISR change of one partition: see decisions.Proposal.
 type Proposal struct {
 	Topic          meta.UUID   `json:"Topic"`
 	Index          int32       `json:"Index"`
@@ -176,7 +176,7 @@ type TopicSpec struct {
 // Leaderships lists partitions, each in one leader epoch.
 type Leaderships []Leadership
 
-// Leadership is a partition in one leader epoch: see control.Leadership.
+// Leadership is a partition in one leader epoch: see decisions.Leadership.
 type Leadership struct {
 	Topic meta.UUID   `json:"Topic"`
 	Index int32       `json:"Index"`

@@ -14,20 +14,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // The samples set every field, so a field that is added, dropped or renamed changes a golden file.
 var (
-	partition = control.Partition{Topic: meta.UUID{7}, Index: 3}
-	terms     = []control.Leadership{{Partition: partition, Epoch: 4, Until: 9}}
-	proposal  = control.Proposal{Partition: partition, Epoch: 4, PartitionEpoch: 8, ISR: []int32{1, 2}}
+	partition = decisions.Partition{Topic: meta.UUID{7}, Index: 3}
+	terms     = []decisions.Leadership{{Partition: partition, Epoch: 4, Until: 9}}
+	proposal  = decisions.Proposal{Partition: partition, Epoch: 4, PartitionEpoch: 8, ISR: []int32{1, 2}}
 	users     = []meta.ScramUpsert{
 		{User: "alice", Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("hash")},
 	}
-	commits = []control.PointerCommit{{
-		TierKey: meta.TierKey{Topic: meta.UUID{7}, Partition: 3}, Op: control.Extend, Epoch: 4,
+	commits = []decisions.PointerCommit{{
+		TierKey: meta.TierKey{Topic: meta.UUID{7}, Partition: 3}, Op: decisions.Extend, Epoch: 4,
 		Base: meta.Stamp{Epoch: 3, Sequence: 8, Nonce: 77},
 		Pointer: meta.Pointer{Manifest: meta.Stamp{Epoch: 4, Sequence: 9, Nonce: 78}, Start: 10, End: 20, LastEpoch: 2,
 			Bytes: 1000, MaxTimestamp: 1700},
@@ -53,7 +53,7 @@ var (
 	}
 	index       = MetadataIndex{42}
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromLeaderships(terms), Shut: true}
-	objections  = FromObjections([]control.Objection{{Leadership: terms[0], Diverges: 12}})
+	objections  = FromObjections([]decisions.Objection{{Leadership: terms[0], Diverges: 12}})
 	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
 	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Lost: 6, Runs: []byte("runs")}
 )
@@ -101,7 +101,7 @@ var samples = map[int8][2]any{
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
 		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},
 
-	CallSurvey: {Survey{42, FromLeaderships(terms)}, FromLogs(terms, map[control.Leadership]control.Log{
+	CallSurvey: {Survey{42, FromLeaderships(terms)}, FromLogs(terms, map[decisions.Leadership]decisions.Log{
 		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true, Short: true}})},
 	CallObject: {Objections{2, 17, objections}, Conflicts(objections)},
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
@@ -237,13 +237,13 @@ func walk(t *testing.T, path string, v reflect.Value, seen map[string]bool, visi
 	}
 }
 
-// TestConversions fails when a type of meta or control gets a field that its message does not carry.
+// TestConversions fails when a type of meta or decisions gets a field that its message does not carry.
 func TestConversions(t *testing.T) {
 	for _, c := range [][2]any{
 		{broker, FromBroker(broker).Meta()},
-		{terms, FromLeaderships(terms).Control()},
+		{terms, FromLeaderships(terms).Decisions()},
 		{users, FromCredentials(users).Meta()},
-		{[]control.Proposal{proposal}, AlterISR{All: []Proposal{FromProposal(proposal)}}.Proposals()},
+		{[]decisions.Proposal{proposal}, AlterISR{All: []Proposal{FromProposal(proposal)}}.Proposals()},
 	} {
 		walk(t, fmt.Sprintf("%T", c[0]), reflect.ValueOf(c[0]), map[string]bool{}, func(string, reflect.Type, reflect.StructField) {})
 		if !reflect.DeepEqual(c[0], c[1]) {

@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -41,19 +41,19 @@ func (PointerResults) message() {}
 // PointerCommits carries a leader's pointer changes.
 type PointerCommits []PointerCommit
 
-// PointerCommit is the change of one partition: see control.PointerCommit.
+// PointerCommit is the change of one partition: see decisions.PointerCommit.
 type PointerCommit struct {
-	Topic        meta.UUID         `json:"Topic"`
-	Index        int32             `json:"Index"`
-	Op           control.PointerOp `json:"Op"`
-	Epoch        batch.Epoch       `json:"Epoch"`
-	Base         Stamp             `json:"Base"`
-	Manifest     Stamp             `json:"Manifest"`
-	Start        batch.Offset      `json:"Start"`
-	End          batch.Offset      `json:"End"`
-	LastEpoch    batch.Epoch       `json:"LastEpoch"`
-	Bytes        int64             `json:"Bytes"`
-	MaxTimestamp int64             `json:"MaxTimestamp"`
+	Topic        meta.UUID           `json:"Topic"`
+	Index        int32               `json:"Index"`
+	Op           decisions.PointerOp `json:"Op"`
+	Epoch        batch.Epoch         `json:"Epoch"`
+	Base         Stamp               `json:"Base"`
+	Manifest     Stamp               `json:"Manifest"`
+	Start        batch.Offset        `json:"Start"`
+	End          batch.Offset        `json:"End"`
+	LastEpoch    batch.Epoch         `json:"LastEpoch"`
+	Bytes        int64               `json:"Bytes"`
+	MaxTimestamp int64               `json:"MaxTimestamp"`
 }
 
 // Stamp identifies an upload: see meta.Stamp.
@@ -70,8 +70,8 @@ type PointerResults struct {
 }
 
 // FromPointerCommits converts pointer changes to their message.
-func FromPointerCommits(all []control.PointerCommit) PointerCommits {
-	return mapSlice(all, func(c control.PointerCommit) PointerCommit {
+func FromPointerCommits(all []decisions.PointerCommit) PointerCommits {
+	return mapSlice(all, func(c decisions.PointerCommit) PointerCommit {
 		p := c.Pointer
 		return PointerCommit{
 			Topic: c.Topic, Index: c.Partition, Op: c.Op, Epoch: c.Epoch, Base: Stamp(c.Base), Manifest: Stamp(p.Manifest),
@@ -80,10 +80,10 @@ func FromPointerCommits(all []control.PointerCommit) PointerCommits {
 	})
 }
 
-// Control reverses FromPointerCommits.
-func (all PointerCommits) Control() []control.PointerCommit {
-	return mapSlice(all, func(c PointerCommit) control.PointerCommit {
-		return control.PointerCommit{
+// Decisions reverses FromPointerCommits.
+func (all PointerCommits) Decisions() []decisions.PointerCommit {
+	return mapSlice(all, func(c PointerCommit) decisions.PointerCommit {
+		return decisions.PointerCommit{
 			TierKey: meta.TierKey{Topic: c.Topic, Partition: c.Index}, Op: c.Op, Epoch: c.Epoch, Base: meta.Stamp(c.Base),
 			Pointer: meta.Pointer{Manifest: meta.Stamp(c.Manifest), Start: c.Start, End: c.End, LastEpoch: c.LastEpoch,
 				Bytes: c.Bytes, MaxTimestamp: c.MaxTimestamp},

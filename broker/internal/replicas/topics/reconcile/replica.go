@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -116,7 +116,7 @@ type Result struct {
 var ErrTruncating = errors.New("the log is still being truncated, which may be waiting for disk space")
 
 // Partition opens, updates or deletes a broker's replica to match its assignment. minISR is at least
-// control.EffectiveMinISR, and offline is from the previous Result. An error concerns the whole broker.
+// decisions.EffectiveMinISR, and offline is from the previous Result. An error concerns the whole broker.
 func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline error) (Result, error) {
 	old := r.Role()
 	if !slices.Contains(to.Brokers, node) {
@@ -222,16 +222,16 @@ func mustRebuild(r Replica, node int32, to meta.Replicas, approved bool) bool {
 		return false
 	}
 	log := r.Log()
-	voided := log.Erased.Compacted > log.End && log.Erased.Source.Epoch < control.LastUnclean(to.Epoch)
+	voided := log.Erased.Compacted > log.End && log.Erased.Source.Epoch < decisions.LastUnclean(to.Epoch)
 	return log.Corrupt && approved || log.Compacted && voided ||
 		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
 }
 
 // Describe returns the offsets of a replica's report for an election. high is its high watermark.
-func Describe(role *partition.Role, log partition.History, high batch.Offset, erased engine.Erased) control.Log {
+func Describe(role *partition.Role, log partition.History, high batch.Offset, erased engine.Erased) decisions.Log {
 	at := role.Position(log)
-	return control.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End, Short: erased.Short(at.End),
-		Committed: partition.Committed(log, high, control.LastUnclean(at.Epoch))}
+	return decisions.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End, Short: erased.Short(at.End),
+		Committed: partition.Committed(log, high, decisions.LastUnclean(at.Epoch))}
 }
 
 // Electable reports whether a broker is in the ISR or among the eligible leader replicas.

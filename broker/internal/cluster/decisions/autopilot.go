@@ -1,0 +1,292 @@
+package decisions
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
+)
+
+// Autopilot replaces the replicas of dead brokers, and balances the cluster when one of three triggers has lasted for
+// autopilot.delay.ms: a disk above the limit, a partition in too few racks, or a broker with too few replicas. It also
+// balances a restored cluster, even while it may not act otherwise.
+//
+// It stores no plan, and nothing in the metadata. The zero value is ready for use, and each term of a controller begins with
+// one, so a new controller waits again. The shell calls Observe periodically, and Plan when that asks for it.
+//
+//	A1  No move lowers a replication factor or the number of racks. A lost rack is waited for.
+//	A2  A partition without a leader is left alone, and blocks no other.
+//	A3  A replica is removed only by a completed reassignment, under C9.
+//	A4  Nothing starts while half of the brokers that hold replicas are down.
+//	A5  A reassignment in progress is changed only if one of its target brokers has been down for the delay.
+//	A6  Once faults and growth end, moves end.
+type Autopilot struct {
+	down, full, light onsets    // brokers that are fenced, above the disk limit, and short of replicas
+	narrow            time.Time // since when a partition has been in too few racks
+	outage            time.Time // when half of the brokers were last down
+	disturbed         time.Time // when a broker last restarted, or another's reassignment ran
+
+	// A trigger starts an episode, which lasts beyond it until the plan is empty.
+	relieving, filling map[int32]bool
+	filled             map[int32]int64 // the broker epoch of each broker's last episode of filling
+
+	registered map[int32]*meta.Broker  // at the last observation
+	moves      map[Partition]*progress // the reassignments in progress
+
+	agenda    agenda
+	planned   string // the agenda of the last plan; empty if another plan must follow it
+	plannedAt time.Time
+	obstacles []string // of the last plan
+	lagging   bool     // the last plan has omitted partitions with a replica outside the ISR
+	withheld  string   // what the last plan would have done, if the autopilot may not act
+}
+
+// Observation is what the autopilot knows at one moment.
+type Observation struct {
+	Image     *meta.Image
+	Now       time.Time
+	Disks     map[int32]Disk // of the brokers that have responded; Plan needs them fresh, and older than Image
+	Cancelled time.Time      // when an administrator last cancelled a reassignment
+}
+
+// Disk is a broker's report of its data directory, in bytes. The fields are those of placement.Broker.
+type Disk struct {
+	Total, Used, Reserve, Other int64
+	Sizes                       map[Partition]int64 // of its replicas; only Plan needs them
+}
+
+// NearlyFull reports whether a disk is above the limit of the placement rules.
+func (d Disk) NearlyFull() bool {
+	return d.Total > 0 && d.Used > placement.Broker{Total: d.Total, Reserve: d.Reserve, Other: d.Other}.Limit(0)
+}
+
+// agenda is what is due, by the latest Observation.
+type agenda struct {
+	disabled string // why the autopilot may not act
+	hold     Status // why nothing starts now; the zero value if anything may
+	waiting  string // for the next condition to last long enough
+
+	dead    []int32
+	goals   placement.Goals
+	restore bool // the goals are those of a restored cluster
+}
+
+// onsets holds, for each broker that is in some condition, when that began.
+type onsets map[int32]time.Time
+
+func (o onsets) update(id int32, holds bool, now time.Time) {
+	if holds {
+		o[id] = cmp.Or(o[id], now)
+	} else {
+		delete(o, id)
+	}
+}
+
+// maxReplanInterval bounds the time between plans while nothing but the disks changes.
+const maxReplanInterval = 30 * time.Second
+
+// Observe advances the autopilot's clocks, and reports whether a plan is due. It takes time linear in the partitions.
+func (a *Autopilot) Observe(r Policy, o Observation) (planDue bool) {
+	if a.moves == nil {
+		a.down, a.full, a.light, a.moves = onsets{}, onsets{}, onsets{}, map[Partition]*progress{}
+		a.relieving, a.filling, a.filled = map[int32]bool{}, map[int32]bool{}, map[int32]int64{}
+	}
+	s, brokers := r.Autopilot(), r.brokersWith(o)
+	a.agenda = agenda{}
+	_, a.agenda.disabled = r.MayAct(o.Image)
+	a.trackMoves(o)
+	a.trackBrokers(o, s, brokers)
+	a.trackTriggers(o, s, brokers)
+	if restoreAwaitsBalance(o.Image, brokers) {
+		a.agenda.restore, a.agenda.waiting, a.agenda.goals = true, "", placement.Goals{Racks: true}
+		if a.agenda.disabled != "" {
+			a.agenda.dead = nil
+		}
+		for _, b := range brokers {
+			a.agenda.goals.Fill = append(a.agenda.goals.Fill, b.ID)
+		}
+	}
+	if until := o.Cancelled.Add(s.Delay); o.Now.Before(until) && a.agenda.hold.State == "" && (a.hasWork() || a.agenda.waiting != "") {
+		a.agenda.hold = Status{Waiting, "a reassignment was cancelled, so nothing starts until " + timestamp(until)}
+	}
+	if !a.hasWork() && len(a.moves) == 0 || a.agenda.hold.State != "" {
+		a.planned, a.obstacles, a.withheld = "", nil, ""
+		return false
+	}
+	return a.planned != a.fingerprint(brokers) || o.Now.Sub(a.plannedAt) >= min(s.Delay/10, maxReplanInterval)
+}
+
+func (a *Autopilot) hasWork() bool { return len(a.agenda.dead) > 0 || !a.agenda.goals.Empty() }
+
+// fingerprint changes with everything but disk usage that could change a plan at once.
+func (a *Autopilot) fingerprint(brokers []placement.Broker) string {
+	var open []int32
+	for _, b := range brokers {
+		if !b.Down && !b.Cordoned {
+			open = append(open, b.ID)
+		}
+	}
+	copying := 0
+	for _, m := range a.moves {
+		copying += len(m.receivers)
+	}
+	return fmt.Sprint(a.agenda.disabled, a.agenda.dead, a.agenda.goals, open, len(a.moves), copying)
+}
+
+// brokersWith is Brokers with the disks, by ID.
+func (r Policy) brokersWith(o Observation) []placement.Broker {
+	all := r.Brokers(o.Image)
+	for n := range all {
+		b, d := &all[n], o.Disks[all[n].ID]
+		b.Total, b.Used, b.Reserve, b.Other = d.Total, d.Used, d.Reserve, d.Other
+	}
+	slices.SortFunc(all, func(a, b placement.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+// trackBrokers finds the dead brokers that have replicas, and applies A4.
+func (a *Autopilot) trackBrokers(o Observation, s AutopilotSettings, brokers []placement.Broker) {
+	i, holders, down, overdue := o.Image, 0, 0, false
+	maps.DeleteFunc(a.down, func(id int32, _ time.Time) bool { return i.Registered[id] == nil })
+	for _, b := range brokers {
+		now, before := i.Registered[b.ID], a.registered[b.ID]
+		if before != nil && now != before && now.Epoch == before.Epoch { // it may have been unfenced between two observations
+			delete(a.down, b.ID)
+		}
+		a.down.update(b.ID, now.Fenced, o.Now)
+		if i.ReplicasOn(b.ID) == 0 {
+			continue
+		}
+		if holders++; b.Down {
+			down++
+		}
+		overdue = overdue || lasted(a.down[b.ID], s.Delay, o.Now)
+	}
+	if a.registered = i.Registered; down > 0 && 2*down >= holders {
+		a.outage = o.Now // the last brokers to return get a whole delay, too
+		a.agenda.hold = Status{Waiting, fmt.Sprintf("%d of the %d brokers that hold replicas are down, which is too many to replace", down, holders)}
+		if overdue {
+			a.agenda.hold.State = Blocked
+		}
+	}
+	for _, b := range brokers {
+		switch since := latest(a.down[b.ID], a.outage); {
+		case !b.Down:
+		case lasted(since, s.Delay, o.Now):
+			delete(a.filled, b.ID) // it may return in the same epoch
+			if i.ReplicasOn(b.ID) > 0 {
+				a.agenda.dead = append(a.agenda.dead, b.ID)
+			}
+		case i.ReplicasOn(b.ID) > 0:
+			a.disturbed = o.Now
+			if !since.IsZero() {
+				a.wait("broker %d is down, and counts as dead at %s", b.ID, timestamp(since.Add(s.Delay)))
+			}
+		}
+	}
+}
+
+// trackTriggers sets the goals of balancing.
+func (a *Autopilot) trackTriggers(o Observation, s AutopilotSettings, brokers []placement.Broker) {
+	// A demoted broker gets no replicas, but its disk still fills.
+	writing := slices.DeleteFunc(slices.Clone(brokers), func(b placement.Broker) bool {
+		return b.Down || o.Image.HasCordon(b.ID) || s.Mode == AutopilotHeal
+	})
+	open := slices.DeleteFunc(slices.Clone(writing), func(b placement.Broker) bool { return b.Cordoned })
+	keepOnly(writing, a.full, a.relieving)
+	keepOnly(open, a.light, a.filling)
+	replicas := 0
+	for _, b := range open {
+		replicas += o.Image.ReplicasOn(b.ID)
+	}
+	for _, b := range writing {
+		a.full.update(b.ID, o.Disks[b.ID].NearlyFull() && o.Image.ReplicasOn(b.ID) > 0, o.Now)
+		if since := a.full[b.ID]; a.relieving[b.ID] || lasted(since, s.Delay/10, o.Now) {
+			a.relieving[b.ID], a.agenda.goals.Relieve = true, append(a.agenda.goals.Relieve, b.ID)
+		} else if !since.IsZero() {
+			a.wait("the disk of broker %d is nearly full, and replicas leave it from %s", b.ID, timestamp(since.Add(s.Delay/10)))
+		}
+	}
+	// due reports whether a trigger has lasted for the delay in a quiet cluster.
+	due := func(since time.Time, trigger string) bool {
+		switch start := latest(since, a.disturbed); {
+		case since.IsZero():
+		case lasted(start, s.Delay, o.Now):
+			return true
+		case a.disturbed.Equal(o.Now):
+			a.wait("%s, but a broker is restarting or another reassignment is in progress", trigger)
+		default:
+			a.wait("%s, and balancing starts at %s", trigger, timestamp(start.Add(s.Delay)))
+		}
+		return false
+	}
+	for _, b := range open {
+		share := o.Image.ReplicasOn(b.ID) * len(open) // equals replicas if it has the mean
+		epoch, filled := a.filled[b.ID]
+		short := 3*share < 2*replicas && replicas-share >= len(open) && (!filled || epoch != o.Image.Registered[b.ID].Epoch)
+		a.light.update(b.ID, short || a.filling[b.ID], o.Now)
+		if due(a.light[b.ID], fmt.Sprintf("broker %d has less than its share of the replicas", b.ID)) {
+			a.filling[b.ID], a.agenda.goals.Fill = true, append(a.agenda.goals.Fill, b.ID)
+		}
+	}
+	if len(open) > 0 && anyNarrow(o.Image, brokers) {
+		a.narrow = cmp.Or(a.narrow, o.Now)
+	} else {
+		a.narrow = time.Time{}
+	}
+	a.agenda.goals.Racks = due(a.narrow, "partitions could use more racks")
+}
+
+// keepOnly forgets a trigger and its episodes for all but some brokers.
+func keepOnly(brokers []placement.Broker, trigger onsets, episodes map[int32]bool) {
+	gone := func(id int32) bool {
+		return !slices.ContainsFunc(brokers, func(b placement.Broker) bool { return b.ID == id })
+	}
+	maps.DeleteFunc(trigger, func(id int32, _ time.Time) bool { return gone(id) })
+	maps.DeleteFunc(episodes, func(id int32, _ bool) bool { return gone(id) })
+}
+
+// anyNarrow reports whether a partition that may be balanced could use more of the racks that have a live broker.
+func anyNarrow(i *meta.Image, brokers []placement.Broker) bool {
+	racks := liveRacks(brokers)
+	for t := range i.Topics.Values() {
+		if !pinned(t) && slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return !moving(at) && racks.Narrow(at.Brokers) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func liveRacks(brokers []placement.Broker) placement.Racks {
+	brokers = slices.Clone(brokers)
+	for n, b := range brokers {
+		brokers[n].Cordoned = b.Cordoned || b.Down
+	}
+	return placement.RacksOf(brokers)
+}
+
+// wait records what the autopilot waits for, unless it has recorded something more urgent.
+func (a *Autopilot) wait(format string, args ...any) {
+	a.agenda.waiting = cmp.Or(a.agenda.waiting, fmt.Sprintf(format, args...))
+}
+
+// lasted reports whether a condition holds, and has for some time. since is zero if it does not hold.
+func lasted(since time.Time, d time.Duration, now time.Time) bool {
+	return !since.IsZero() && now.Sub(since) >= d
+}
+
+// latest returns the onset of a condition whose clock restarted at some time. It stays zero if the condition does not hold.
+func latest(since, restarted time.Time) time.Time {
+	if !since.IsZero() && restarted.After(since) {
+		return restarted
+	}
+	return since
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func moving(at meta.Replicas) bool { return len(at.Adding)+len(at.Removing) > 0 }

@@ -1,0 +1,39 @@
+package decisions
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
+
+// AutopilotMode is a value of autopilot.mode.
+type AutopilotMode string
+
+// The modes.
+const (
+	AutopilotAll  AutopilotMode = "all"  // demote, heal and balance
+	AutopilotHeal AutopilotMode = "heal" // demote and heal
+	AutopilotOff  AutopilotMode = "off"  // only report
+)
+
+// AutopilotSettings are the autopilot.* settings of a broker.
+type AutopilotSettings struct {
+	Mode  AutopilotMode
+	Delay time.Duration // how long a condition lasts before replicas move
+	Rate  int64         // bytes per second that a broker copies for reassignments
+}
+
+// MayAct reports whether the controller may demote brokers and move replicas by itself. If not, it only reports what it
+// would do, and why says how an operator enables it. While ok is true, every registered broker knows the autopilot.
+func (r Policy) MayAct(i *meta.Image) (ok bool, why string) {
+	switch old := i.Lacking(meta.AutopilotVersion); {
+	case len(old) > 0:
+		return false, fmt.Sprintf("broker %d runs a release without the autopilot; upgrade it", old[0])
+	case i.Level(meta.AutopilotVersion) < 1:
+		return false, "autopilot.version is 0; `streambus cluster features set autopilot.version=1` enables it"
+	case r.Autopilot == nil || r.Autopilot().Mode == AutopilotOff:
+		return false, "autopilot.mode is off"
+	}
+	return true, ""
+}

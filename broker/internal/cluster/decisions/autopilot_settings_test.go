@@ -1,0 +1,34 @@
+package decisions
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
+
+// A broker of an older release may join a cluster that has enabled the autopilot, and suspends it.
+func TestMayAct(t *testing.T) {
+	c := newCluster(t, 3)
+	mode := AutopilotHeal
+	c.policy.Autopilot = func() AutopilotSettings { return AutopilotSettings{Mode: mode} }
+	want := func(reason string) {
+		t.Helper()
+		if ok, why := c.policy.MayAct(c.image); ok != (reason == "") || !strings.Contains(why, reason) {
+			t.Errorf("MayAct returns %v, %q; want the reason %q", ok, why, reason)
+		}
+	}
+	want("features set autopilot.version=1") // as after an upgrade
+	c.do([]meta.Change{meta.SetLevel(meta.AutopilotVersion, 1)}, nil)
+	want("")
+	mode = AutopilotOff
+	want("autopilot.mode is off")
+	mode = AutopilotAll
+
+	old := registration(2, 1, 0)
+	delete(old.Features, meta.AutopilotVersion)
+	c.do(c.policy.Register(c.image, old, false))
+	want("broker 2 runs a release without the autopilot")
+	c.register(2, 2)
+	want("")
+}

@@ -1,0 +1,97 @@
+package decisions
+
+import (
+	"testing"
+	"time"
+)
+
+func TestMajorityTime(t *testing.T) {
+	for _, x := range []struct {
+		clocks  []int64
+		brokers int
+		want    int64
+	}{
+		{[]int64{900, 10, 11}, 3, 11},        // one is ahead
+		{[]int64{10, 11, 1}, 3, 10},          // one is behind, and holds back nothing
+		{[]int64{900, 10}, 3, 10},            // two disagree, and the third is down
+		{[]int64{900, 901, 10, 11}, 4, 11},   // half are ahead
+		{[]int64{900, 901, 10}, 5, 10},       // most that respond are ahead, but not most of the cluster
+		{[]int64{900, 10}, 5, 10},            // too few respond
+		{[]int64{900, 901, 902, 10}, 5, 900}, // the majority decides
+	} {
+		var clocks []time.Time
+		for _, s := range x.clocks {
+			clocks = append(clocks, time.Unix(s, 0))
+		}
+		if got := majorityTime(clocks, x.brokers).Unix(); got != x.want {
+			t.Errorf("%v of %d brokers: %d, want %d", x.clocks, x.brokers, got, x.want)
+		}
+	}
+}
+
+// The limit that a comparison leaves holds back a jump that comes before the next one.
+func TestClockIsAlwaysLimited(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name        string
+		own, others time.Duration // ahead of now
+		limit       time.Duration
+		ahead       bool
+	}{
+		{"all agree", 0, 0, MaxClockSkew, false},
+		{"a tolerated skew", time.Second, 0, time.Second + MaxClockSkew, false},
+		{"a small jump", 50 * time.Minute, 0, 0, true},
+		{"the clock returns", 0, 0, MaxClockSkew, false},
+		{"a jump back does not lower the limit", -time.Hour, 0, MaxClockSkew, false},
+		{"all clocks are corrected", time.Hour, time.Hour, time.Hour + MaxClockSkew, false},
+	} {
+		other := PeerClock{Now: now.Add(x.others), Skew: x.others - x.own}
+		limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other, other}, 3)
+		if !set || limit.Sub(now) != x.limit || c.Ahead != x.ahead {
+			t.Errorf("%s: limit %v, set %t, ahead %t", x.name, limit.Sub(now), set, c.Ahead)
+		}
+	}
+}
+
+// The first broker of a cluster has a limit before it meets the others.
+func TestClockWithoutPeers(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name    string
+		own     time.Duration
+		brokers int
+		set     bool
+	}{
+		{"the first reading", 0, 3, true},
+		{"a jump that nobody confirms", time.Hour, 3, false},
+		{"the only broker's clock jumps ahead", time.Hour, 1, true},
+		{"and back", 0, 1, false},
+	} {
+		if limit, set, _ := c.Compare(now.Add(x.own), nil, x.brokers); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
+		}
+	}
+}
+
+// With one peer the earlier clock is the majority's, but a broker's own jump back must not lower its limit.
+func TestClockJumpsBackBesideOnePeer(t *testing.T) {
+	var c Clock
+	now := time.Unix(1e9, 0)
+	for _, x := range []struct {
+		name       string
+		own, other time.Duration // ahead of now
+		set        bool
+	}{
+		{"both agree", 0, 0, true},
+		{"its own clock jumps back", -48 * time.Hour, 0, false},
+		{"and returns", 0, 0, true},
+		{"both are corrected", -time.Hour, -time.Hour, true},
+	} {
+		other := PeerClock{Now: now.Add(x.other), Skew: x.other - x.own}
+		if limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other}, 2); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+// Package decisions makes the controller's decisions: leader elections, ISR changes, replica placement, fencing and the
+// choice of voters. It is pure: a decision is a function of the metadata that returns the records to commit. Package
+// cluster/controller is its shell.
+//
+// It does not know how heartbeats arrive, what a leader knows about its followers (partition), or how the metadata is
+// stored (meta).
+//
+//	partitions.go  leader election and ISR of one partition
+//	election.go    Survey: electing by the replicas' logs when there is no live ISR
+//	unclean.go     the record of an unclean election, and deposing a leader that lacks committed records
+//	brokers.go     registering, fencing, controlled shutdown, unregistering
+//	alter.go       ISR proposals of leaders
+//	reassign.go    reassignments and preferred or unclean elections
+//	replicas.go    corrupt and offline replicas
+//	exhausted.go   brokers that are out of disk space or file descriptors
+//	demoted.go     what a demoted broker may still lead and receive
+//	outliers.go    Outliers: which broker to demote for a slow disk, and when to promote it
+//	links.go       routing around a cut link between two brokers
+//	force.go       a forced new quorum
+//	restored.go    giving a restored cluster its replication factors and its balance back
+//	tiers.go       commits of the pointers of tiered partitions
+//	place.go       replica placement, by the rules of package placement
+//	autopilot*.go  Autopilot: replacing dead brokers' replicas and balancing; whether the controller may act by itself
+//	schedule.go    Schedule: the periodic work of the controller's loop
+//	sessions.go    Sessions: which brokers to fence, unfence and survey
+//	redundancy.go  partitions that are less redundant than they should be
+//	alive.go       Alive: broker sessions
+//	damper.go      Damper: a flapping broker stays fenced
+//	leader_damper.go  LeaderDamper: a broker that keeps losing its leadership does not get it back
+//	clock.go       Clock: the time by which a broker expires data; each broker decides this for itself
+//	voters.go      VoterSet: the quorum's voters
+//
+// # Invariants
+//
+//	C1  Only a replica with all committed records may lead: one in the ISR or, if none of those is alive, an eligible
+//	    one, or one whose log is known to hold more. The only exception is an unclean election.
+//	C2  A broker that is fenced or shutting down leads nothing and is in no ISR.
+//	C3  The leader is in the ISR. The ISR and the eligible replicas are disjoint subsets of the replicas.
+//	C4  Every new leader gets a higher epoch, even the same broker: a new incarnation may lack unacknowledged records.
+//	    Removing a replica bumps the epoch too.
+//	C5  Every change of a partition bumps its partition epoch. A proposal based on an older one changes nothing.
+//	C6  A pointer changes only in the current leader epoch, and its manifest only on top of its predecessor.
+//	C7  Without a live ISR, the most up-to-date log leads. An election waits for a stopped eligible replica only if the
+//	    others are known to lack committed records, or there is just one and it may have lost its tail.
+//	C8  An unclean election shows in the leader epoch. Without one, a follower keeps its committed records, and a leader
+//	    that lacks them is deposed.
+//	C9  A reassignment removes no replica while all that it keeps are known to be corrupt, nor before the leader has
+//	    verified them, if its release can.
+package decisions

@@ -1,0 +1,208 @@
+package decisions
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
+
+// Policy hold what decisions depend on besides the metadata.
+type Policy struct {
+	MinISR  func(*meta.Topic) int  // min.insync.replicas
+	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
+
+	// Autopilot returns the autopilot.* settings. nil: the autopilot is off.
+	Autopilot func() AutopilotSettings
+
+	// Exhausted says that a broker is out of disk space or file descriptors. It then leads only what no healthy in-sync
+	// replica can. nil: no broker is.
+	Exhausted func(broker int32) bool
+
+	// NearlyFull says that a broker's disk is above the limit of the placement rules. nil: none is.
+	NearlyFull func(broker int32) bool
+
+	// Flapping says that a broker keeps losing its leadership (LeaderDamper). nil: none does.
+	Flapping func(*meta.Broker) bool
+
+	// Stalled says that a broker keeps reporting a stalled disk. nil: none does.
+	Stalled func(broker int32) bool
+
+	// Conflicts says that a broker's replica stays out of the ISR, because its leader has committed other records (C8).
+	// nil: none does.
+	Conflicts func(broker int32, p Partition) bool
+
+	// Overflow lowers the number of replicas that a broker can hold. It may be nil.
+	Overflow meta.Overflow
+
+	// Integrity is what a broker has reported about one of its replicas. nil: none is corrupt.
+	Integrity func(broker int32, p Partition) Integrity
+
+	// Verified reports whether the leader of an epoch has verified the replicas that a reassignment keeps. nil: none needs
+	// that.
+	Verified func(p Leadership, brokers []int32) bool
+
+	// Survey has the logs of the partitions without a live ISR. One that it lacks stays without a leader.
+	Survey Survey
+
+	Trace func(Transition) // optional; called for each partition that a decision changes
+	// Blocked is optional. It is called for each surveyed partition that needs a stopped broker or an unclean election.
+	Blocked func(topic string, partition int32, obstacle string)
+}
+
+// Transition is the change of one partition.
+type Transition struct {
+	Topic     string
+	Partition int32
+	Old, New  meta.Replicas
+}
+
+// change accumulates the partition changes of one decision on top of an Image.
+type change struct {
+	image  *meta.Image
+	policy Policy
+	alive  func(broker int32) bool // whether a broker may lead and be in an ISR
+	moved  map[*meta.Topic][]meta.Placement
+	order  []*meta.Topic
+
+	compares     bool // ComparesLogs
+	surveysEnded bool // it was until this decision
+}
+
+func (r Policy) on(i *meta.Image) *change {
+	return &change{image: i, policy: r, compares: ComparesLogs(i), moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
+		b := i.Registered[id]
+		return b != nil && !b.Fenced && !b.ShuttingDown
+	}}
+}
+
+// set records a partition's new state. It elects the leader, normalizes the lists and bumps the partition epoch, so that no
+// decision can forget to.
+func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
+	old := t.Replicas[partition]
+	r = c.settle(t, partition, r)
+	if r.Equal(old) {
+		return
+	}
+	r.PartitionEpoch = old.PartitionEpoch + 1
+	if c.moved[t] == nil {
+		c.order = append(c.order, t)
+	}
+	c.moved[t] = append(c.moved[t], meta.Placement{Partition: partition, Replicas: r})
+}
+
+// settle elects a leader if needed (C1 to C4), and updates the eligible leader replicas.
+func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Replicas {
+	old := t.Replicas[partition]
+	complete := append(slices.Clone(r.ISR), r.Eligible...) // these have all committed records
+	r.ISR = slices.DeleteFunc(slices.Clone(r.ISR), func(b int32) bool { return !c.alive(b) || !slices.Contains(r.Brokers, b) })
+	leader := r.Leader
+	if !slices.Contains(r.ISR, leader) {
+		leader = c.first(r.Brokers, r.ISR)
+	}
+	if leader == meta.NoBroker {
+		var unclean bool
+		leader, complete, unclean = c.elect(t, partition, r, complete)
+		if r.ISR = nil; leader != meta.NoBroker {
+			r.ISR = []int32{leader}
+		}
+		if leader != meta.NoBroker && unclean {
+			r.Epoch = uncleanEpoch(r.Epoch)
+		}
+	}
+	r.Leader = leader
+	if !c.keepsRemoved(t, partition, r) {
+		r = finish(r)
+	}
+	if r.Eligible = nil; len(r.ISR) < min(c.policy.MinISR(t), r.Factor()) {
+		for _, b := range complete {
+			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
+				r.Eligible = append(r.Eligible, b)
+			}
+		}
+	}
+	// A removed replica deletes its log. If it is added again before the leader has seen either change, only a new
+	// epoch tells the leader that the replica is empty.
+	if leader != old.Leader || r.Epoch > old.Epoch || len(minus(old.Brokers, r.Brokers)) > 0 {
+		r.Epoch = max(r.Epoch, old.Epoch+1)
+	}
+	return r
+}
+
+// offlineReplicas returns the live eligible replicas of a leaderless partition that is elected without a Survey. They
+// have reported that they cannot open it (ReportOffline), and may lead again after their next unfencing.
+func (c *change) offlineReplicas(at meta.Replicas) []int32 {
+	if at.Leader != meta.NoBroker || c.surveysEnded {
+		return nil
+	}
+	there := c.policy.on(c.image).alive // before this change
+	return slices.DeleteFunc(slices.Clone(at.Eligible), func(b int32) bool { return !there(b) })
+}
+
+// EffectiveMinISR returns the ISR size at which the high watermark may advance. An eligible replica may become the leader
+// and lacks whatever commits after it left the ISR, so nothing may commit while there is one. The replication factor caps
+// the setting, so a reassignment that adds replicas does not raise it before it completes.
+func EffectiveMinISR(at meta.Replicas, minISR int) int {
+	minISR = min(minISR, at.Factor())
+	if len(at.Eligible) > 0 {
+		return max(minISR, len(at.ISR)+1)
+	}
+	return minISR
+}
+
+// Reconcile applies settings that changed since the partitions were last decided. A lower min ISR clears the eligible
+// replicas, so that the high watermark can advance again, and enabling unclean elections gives offline partitions a
+// leader. It also replaces dead leaders that a failed controller left behind, and completes the reassignments that have
+// waited for an intact replica.
+func (r Policy) Reconcile(i *meta.Image) []meta.Change {
+	c := r.on(i)
+	for t := range i.Topics.Values() {
+		for p, at := range t.Replicas {
+			if !c.alive(at.Leader) || canFinish(at) ||
+				len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= min(r.MinISR(t), at.Factor()) {
+				c.set(t, int32(p), at)
+			}
+		}
+	}
+	return c.changes()
+}
+
+// first returns the first of brokers that is among some and alive. It picks a demoted or exhausted broker only as a last
+// resort.
+func (c *change) first(brokers, some []int32) int32 {
+	fallback := meta.NoBroker
+	for _, b := range brokers {
+		switch {
+		case !slices.Contains(some, b) || !c.alive(b):
+		case c.fitness(b) == healthy:
+			return b
+		case fallback == meta.NoBroker || c.fitness(b) > c.fitness(fallback):
+			fallback = b
+		}
+	}
+	return fallback
+}
+
+// each calls f for every partition with a replica on a broker.
+func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r meta.Replicas)) {
+	for t := range c.image.Topics.Values() {
+		for p, r := range t.Replicas {
+			if slices.Contains(r.Brokers, broker) {
+				f(t, int32(p), r)
+			}
+		}
+	}
+}
+
+// changes returns the metadata records of the decision.
+func (c *change) changes() (out []meta.Change) {
+	slices.SortFunc(c.order, func(a, b *meta.Topic) int { return slices.Compare(a.ID[:], b.ID[:]) })
+	for _, t := range c.order {
+		out = append(out, meta.Place(t.ID, c.moved[t]...)...)
+		for _, p := range c.moved[t] {
+			if c.policy.Trace != nil {
+				c.policy.Trace(Transition{t.Name, p.Partition, t.Replicas[p.Partition], p.Replicas})
+			}
+		}
+	}
+	return out
+}

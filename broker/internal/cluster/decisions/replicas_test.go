@@ -1,0 +1,105 @@
+package decisions
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
+
+// withIntegrity returns a cluster of four brokers, and their reports about the partition.
+func withIntegrity(t *testing.T) (*cluster, map[int32]Integrity) {
+	c, reports := newCluster(t, 4), map[int32]Integrity{}
+	c.policy.Integrity = func(broker int32, _ Partition) Integrity { return reports[broker] }
+	return c, reports
+}
+
+func (c *cluster) reassign(to ...int32) {
+	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, to))
+}
+
+// wantReplicas runs the controller's periodic work, and checks which brokers then have the partition.
+func (c *cluster) wantReplicas(t *testing.T, when string, want ...int32) {
+	t.Helper()
+	c.do(c.policy.Reconcile(c.image), nil)
+	if len(c.policy.AwaitingTransfer(c.image, 1)) > 0 {
+		c.do(c.policy.Elect(c.image, c.image.ByID.Get(meta.UUID{1}), 0, false))
+	}
+	if got := slices.Sorted(slices.Values(c.at().Brokers)); !slices.Equal(got, want) {
+		t.Fatalf("%s: the replicas are %v, want %v", when, got, want)
+	}
+}
+
+func TestReassignmentKeepsTheLastIntactReplica(t *testing.T) {
+	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			c, reports := withIntegrity(t)
+			reports[target[0]], reports[target[1]] = Corrupt, Corrupt
+			c.reassign(target...)
+			c.wantReplicas(t, "all that would remain are corrupt", 1, 2, 3)
+			reports[target[0]], reports[target[1]] = Unreported, Unreported
+			c.wantReplicas(t, "under a new controller", 1, 2, 3)
+			reports[target[0]], reports[target[1]] = Corrupt, Intact
+			c.wantReplicas(t, "one is repaired", target...)
+		})
+	}
+}
+
+func TestReassignmentWaitsForItsVerification(t *testing.T) {
+	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 4)
+			var verified []int32
+			c.policy.Verified = func(p Leadership, brokers []int32) bool {
+				return p.Epoch == c.at().Epoch && slices.Equal(brokers, verified)
+			}
+			older := c.image
+			c.reassign(target...)
+			c.wantReplicas(t, "under a leader of an older release", target...)
+			c.image = older
+			for _, b := range c.image.Registered {
+				b.Features = map[string]meta.Range{meta.ReplicaVerification: {Max: 1}}
+			}
+			c.reassign(target...)
+			c.wantReplicas(t, "unverified", 1, 2, 3)
+			verified = target[:1]
+			c.wantReplicas(t, "other replicas are verified", 1, 2, 3)
+			verified = target
+			c.wantReplicas(t, "verified", target...)
+		})
+	}
+}
+
+func TestReassignmentNoticesCorruptionMeanwhile(t *testing.T) {
+	c, reports := withIntegrity(t)
+	c.reassign(1, 4)
+	reports[1], reports[4] = Corrupt, Corrupt
+	if err := c.propose(1, 2, 3, 4); err != nil {
+		t.Fatal(err)
+	}
+	c.wantReplicas(t, "the new replica is in sync", 1, 2, 3, 4)
+	c.reassign()
+	c.wantReplicas(t, "cancelled", 1, 2, 3)
+}
+
+func TestCancellationKeepsTheLastIntactReplica(t *testing.T) {
+	c, reports := withIntegrity(t)
+	c.reassign(1)
+	c.reassign(3, 4)
+	if err := c.propose(1, 4); err != nil {
+		t.Fatal(err)
+	}
+	reports[1] = Corrupt
+	c.reassign()
+	c.wantReplicas(t, "cancelled", 1, 4)
+	reports[1] = Intact
+	c.wantReplicas(t, "repaired", 1)
+}
+
+func TestNewControllerCompletesANewReassignment(t *testing.T) {
+	c, reports := withIntegrity(t)
+	reports[1] = Unreported
+	if c.reassign(1); len(c.at().Brokers) != 1 {
+		t.Errorf("%+v", c.at())
+	}
+}
