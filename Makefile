@@ -71,7 +71,7 @@ test-peers: build ## the tests of bench/peers, the driver of make benchmark-peer
 # race-tested unless it is listed here, and a large one runs a selection (testenv.LimitRace). A nightly run tests everything.
 SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
-	$(addprefix broker/internal/,base/immutable cluster/decisions cluster/peer/rpc cluster/placement config console/content) \
+	$(addprefix broker/internal/,base/immutable cluster/decisions cluster/transport/rpc cluster/placement config console/content) \
 	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
 	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
 	$(addprefix broker/internal/,replicas/topics/admit security/acl security/aclclient security/certs) \

@@ -6,7 +6,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/registry"
 )
 

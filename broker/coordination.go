@@ -10,7 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
@@ -34,7 +34,7 @@ type coordination struct {
 	budgets memory.States
 
 	leaders dispatch.Locator
-	peers   *peer.Pool // nil on a standalone broker
+	peers   *transport.Pool // nil on a standalone broker
 	waits   peerWaits
 
 	clockLead func() time.Duration // share.Options.ClockLead

@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/timing"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
@@ -43,13 +43,13 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 	if err != nil {
 		return nil, err
 	}
-	self, m := peer.MemberOf(store.Member().Directory()), store.Member().Machine()
+	self, m := transport.MemberOf(store.Member().Directory()), store.Member().Machine()
 	index, parts, err := quorum.ForceNewQuorum(self, store.Member().QuorumState(), m.Apply)
 	if err = errors.Join(err, applyErr); err != nil {
 		return nil, err
 	}
 	i, node := store.Image(), meta.NoBroker
-	if b := peer.BrokerOf(i, self); b != nil {
+	if b := transport.BrokerOf(i, self); b != nil {
 		node = b.ID
 	}
 	rules := decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}

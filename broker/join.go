@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -95,9 +95,9 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 }
 
 // dialer returns the dialer for inter-broker connections. x is the certificate of the inter-broker listener l, or nil.
-func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *peer.Dialer {
+func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *transport.Dialer {
 	c := o.Config
-	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
+	d := &transport.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
 	if x != nil {
 		d.TLS = func() *tls.Config { return x.trust.Load().Client(peers) }
 		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
@@ -169,7 +169,7 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Object:   o.cluster.Lifecycle.Object,
 		},
 		Dialer: o.calls.Dialer,
-		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },
+		Target: func(id int32) transport.Target { return transport.TargetOf(store.Image().Registered[id]) },
 		BrokerEpoch: func() int64 {
 			if x := store.Image().Registered[node]; x != nil {
 				return x.Epoch

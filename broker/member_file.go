@@ -14,7 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/engine/disk"
 )
 
@@ -48,7 +48,7 @@ func peerAddresses(store *meta.Store) (addresses []string) {
 	brokers := store.Image().Registered
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		if b := brokers[id]; b.Directory != store.Member().Directory() {
-			addresses = append(addresses, peer.TargetOf(b).Address)
+			addresses = append(addresses, transport.TargetOf(b).Address)
 		}
 	}
 	return addresses

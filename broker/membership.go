@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
 	shareremote "github.com/streambus/streambus/broker/internal/coordination/share/remote"
 	"github.com/streambus/streambus/broker/internal/registry"
@@ -45,7 +45,7 @@ type membership struct {
 	server    *listen.Server             // of the inter-broker listener
 	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
 	listener  config.Listener
-	calls     peer.Pool                          // for transactions, share groups and metrics
+	calls     transport.Pool                     // for transactions, share groups and metrics
 	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
 	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
 	verifier  atomic.Pointer[verify.Verifier]    // likewise

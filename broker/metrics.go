@@ -5,7 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -46,7 +46,7 @@ const listOffsetsVersion = 7
 
 // highWatermarks implements metrics.Cluster.HighWatermarks. Any error makes a watermark unknown.
 func (o *membership) highWatermarks(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
-	target := peer.TargetOf(o.topics.Store().Image().Registered[leader])
+	target := transport.TargetOf(o.topics.Store().Image().Registered[leader])
 	var resp wire.ListOffsetsResponse
 	if target.Address == "" || o.calls.RoundTrip(ctx, target, highWatermarksRequest(of), listOffsetsVersion, &resp) != nil {
 		return nil

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -42,7 +42,7 @@ func (o *membership) serveObserve(ctx context.Context, body []byte) (report []by
 		report, err = s.Observed(ctx, body)
 	}
 	if err != nil {
-		return nil, peer.Reject(wire.CodeUnknownServerError, err)
+		return nil, transport.Reject(wire.CodeUnknownServerError, err)
 	}
 	return report, nil
 }

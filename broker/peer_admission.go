@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 )
@@ -28,7 +28,7 @@ func brokerHosts(c *config.Config, allowed config.Value, image *meta.Image) []st
 	hosts, addresses := slices.Clone(allowed.Items), slices.Clone(c.Servers())
 	if image != nil {
 		for id := range image.Registered {
-			addresses = append(addresses, peer.TargetOf(image.Registered[id]).Address)
+			addresses = append(addresses, transport.TargetOf(image.Registered[id]).Address)
 		}
 	}
 	for _, address := range addresses {

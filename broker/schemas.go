@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
@@ -29,7 +29,7 @@ type registryPeers struct {
 // serveSchemas handles another broker's call to the schema registry.
 func (o *membership) serveSchemas(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	if o.handlers.Load() == nil {
-		return nil, peer.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting"))
+		return nil, transport.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting"))
 	}
 	return o.schemas.Handle(ctx, call, body)
 }

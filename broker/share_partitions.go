@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/share"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -24,10 +24,10 @@ func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 // leader from the replicas, and a fenced broker may not know that it is.
 func (c *coordination) succeeded() <-chan struct{} {
 	image, self := c.topics.Store().Image(), c.leaders.Node
-	var others []peer.Target
+	var others []transport.Target
 	for id, b := range image.Registered {
 		if id != self {
-			others = append(others, peer.TargetOf(b))
+			others = append(others, transport.TargetOf(b))
 		}
 	}
 	return c.shareState.Applied(image.Index(), others, share.Lease)

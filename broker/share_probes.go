@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	groupshare "github.com/streambus/streambus/broker/internal/coordination/group/share"
@@ -92,7 +92,7 @@ func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) 
 		return nil
 	}
 	for some := range slices.Chunk(all, probesPerCall) {
-		statuses, err := p.shareState.Probe(ctx, peer.TargetOf(broker), some)
+		statuses, err := p.shareState.Probe(ctx, transport.TargetOf(broker), some)
 		if err != nil {
 			break
 		}

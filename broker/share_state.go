@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
@@ -19,7 +19,7 @@ func (c *coordination) openShareState() {
 	c.shareServer = remote.Server{Groups: c.groups, Probe: c.answerProbes}
 	c.shareState = remote.New(remote.Options{Local: c.shareServer,
 		Locate: func(id string) dispatch.Location { return c.leaders.Coordinator(topics.OffsetsTopic, id) },
-		Call: func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
+		Call: func(ctx context.Context, to transport.Target, call int8, body []byte) ([]byte, error) {
 			return c.peers.Call(ctx, to, &wire.PeerRequest{ClusterID: wire.UUID(c.topics.Store().Image().ClusterID), Call: call, Body: body})
 		}})
 }

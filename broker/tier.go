@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
@@ -104,7 +104,7 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 	body, err := o.cluster.Peers.Call(ctx, leader, rpc.CallLocalOffsets, rpc.TierPartition{Topic: topic, Index: n})
 	if err == nil {
 		err = rpc.Decode(body, &out)
-	} else if peer.HasCode(err, wire.CodeUnsupportedVersion) || peer.HasCode(err, wire.CodeNotController) { // unknown call
+	} else if transport.HasCode(err, wire.CodeUnsupportedVersion) || transport.HasCode(err, wire.CodeNotController) { // unknown call
 		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	}
 	return out.Start, out.Stable, err
@@ -113,7 +113,7 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 // serveTier handles the calls of repairObjects and askOffsets.
 func (o *membership) serveTier(call int8, body []byte) ([]byte, error) {
 	if o.handlers.Load() == nil || o.tier == nil {
-		return nil, peer.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting, or has no tiered storage"))
+		return nil, transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting, or has no tiered storage"))
 	}
 	if call == rpc.CallSuspectObjects {
 		return controller.Decoded(body, func(r rpc.ObjectNames) (rpc.Message, error) {

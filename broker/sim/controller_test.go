@@ -9,7 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
@@ -82,7 +82,7 @@ func (p *process) expireSessions() {
 }
 
 func (p *process) updateVoters() {
-	e := p.sessions.VoterSet(p.store.Image(), p.core.Members(), p.self, peer.MemberOf, p.monotonic())
+	e := p.sessions.VoterSet(p.store.Image(), p.core.Members(), p.self, transport.MemberOf, p.monotonic())
 	if len(e.Progress) > 0 && len(e.Brokers) > 0 {
 		voters := e.Voters()
 		p.core.Change(voters, e.Learners(voters))

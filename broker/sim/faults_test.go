@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -367,7 +367,7 @@ func (w *world) unsettled() string {
 			return fmt.Sprintf("broker %d has applied metadata index %d of %d", n.id, i.Index(), w.newest.Index())
 		}
 		if !slices.ContainsFunc(w.nodes, func(o *node) bool {
-			return slices.Contains(o.p.core.State().Voters, peer.MemberOf(n.p.store.Member().Directory()))
+			return slices.Contains(o.p.core.State().Voters, transport.MemberOf(n.p.store.Member().Directory()))
 		}) && len(w.nodes) == 3 {
 			return fmt.Sprintf("broker %d is not a voter", n.id)
 		}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // loseQuorum stops all brokers and forces a new quorum on the one that stopped last. The others rejoin, one possibly
@@ -84,7 +84,7 @@ func (n *node) forceQuorum() *meta.Image {
 		fail(err)
 	}
 	m := store.Member().Machine()
-	index, parts, err := quorum.ForceNewQuorum(peer.MemberOf(n.disk), store.Member().QuorumState(), m.Apply)
+	index, parts, err := quorum.ForceNewQuorum(transport.MemberOf(n.disk), store.Member().QuorumState(), m.Apply)
 	if err != nil {
 		fail(err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
@@ -147,7 +147,7 @@ func (n *node) start() {
 	if err != nil {
 		w.failf("V19: broker %d cannot open its metadata: %v", n.id, err)
 	}
-	p.store, p.self, n.disk = store, peer.MemberOf(store.Member().Directory()), store.Member().Directory()
+	p.store, p.self, n.disk = store, transport.MemberOf(store.Member().Directory()), store.Member().Directory()
 	p.checkMemberDisk()
 	if w.newest == nil && n.id == 1 && len(store.Member().QuorumState()) == 0 {
 		if err := store.Member().Bootstrap(context.Background(), n.id, quorum.Bootstrap(p.self)); err != nil {

@@ -93,7 +93,7 @@ var planted = []bug{
 	{"a follower keeps fetching from its previous leader",
 		[]edit{{"broker/internal/replicas/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
 	{"two disks share a Raft member ID",
-		[]edit{{"broker/internal/cluster/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
+		[]edit{{"broker/internal/cluster/transport/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
 	{"a replica that is starting over is elected", []edit{{reconcileReplica, " Short: erased.Short(at.End),", ""}}},
 	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",

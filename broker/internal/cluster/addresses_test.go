@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -26,7 +26,7 @@ func TestSwappedAddresses(t *testing.T) {
 	for _, n := range nodes {
 		nodes[0].until("every broker is unfenced at its new address", func(i *meta.Image) bool {
 			b := i.Registered[n.id]
-			return !b.Fenced && peer.TargetOf(b).Address == n.at
+			return !b.Fenced && transport.TargetOf(b).Address == n.at
 		})
 	}
 	stopAll(nodes...)
@@ -40,10 +40,10 @@ func TestConnectionsFollowIdentity(t *testing.T) {
 	startAll(nodes...)
 	defer stopAll(nodes...)
 	c, other := nodes[0].c, nodes[1]
-	if _, err := c.o.Dialer.Dial(t.Context(), peer.Target{Address: other.at, Member: c.Peers.Member}); !errors.Is(err, peer.ErrWrongBroker) {
+	if _, err := c.o.Dialer.Dial(t.Context(), transport.Target{Address: other.at, Member: c.Peers.Member}); !errors.Is(err, transport.ErrWrongBroker) {
 		t.Errorf("dialing broker 1 at the address of broker 2: %v", err)
 	}
-	conn, err := c.o.Dialer.Dial(t.Context(), peer.Target{Address: other.at, Member: other.c.Peers.Member})
+	conn, err := c.o.Dialer.Dial(t.Context(), transport.Target{Address: other.at, Member: other.c.Peers.Member})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // Options configure a Cluster. All are required unless noted.
@@ -26,7 +26,7 @@ type Options struct {
 	Listener   string      // the inter-broker listener, one of Endpoints
 	Store      *meta.Store // from meta.OpenMember
 	Servers    []string    // controller.quorum.bootstrap.servers; if empty, it bootstraps alone unless a cluster calls
-	Dialer     *peer.Dialer
+	Dialer     *transport.Dialer
 	Election   time.Duration // controller.quorum.election.timeout.ms
 	Session    time.Duration // broker.session.timeout.ms
 	Rebalance  time.Duration // between checks for preferred leader elections; 0: never
@@ -103,7 +103,7 @@ func New(o Options) *Cluster {
 	c := &Cluster{o: o}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.Peers = peers.New(peers.Options{
-		Node: o.Node, Address: peer.TargetOf(&meta.Broker{PeerListener: o.Listener, Endpoints: o.Endpoints}).Address,
+		Node: o.Node, Address: transport.TargetOf(&meta.Broker{PeerListener: o.Listener, Endpoints: o.Endpoints}).Address,
 		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now, OnExit: c.memberExited,
 		Local: func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 			return c.Controller.Handle(ctx, call, body)
@@ -213,7 +213,7 @@ func (c *Cluster) memberExited(m quorum.Member) {
 	if q := c.Peers.Quorum(); q != nil {
 		q.ReportExited(m)
 	}
-	if b := peer.BrokerOf(c.o.Store.Image(), m); b != nil {
-		c.Detector.Failed(b.ID, peer.ErrRefused)
+	if b := transport.BrokerOf(c.o.Store.Image(), m); b != nil {
+		c.Detector.Failed(b.ID, transport.ErrRefused)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -44,7 +44,7 @@ func TestBootstrapAndFailover(t *testing.T) {
 		}
 	}
 	old.loses.Store(true)
-	if got, err := others[0].c.Peers.Proxy(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrNoResponse) {
+	if got, err := others[0].c.Peers.Proxy(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, transport.ErrNoResponse) {
 		t.Errorf("%q, %v: a proxied request was retried", got, err)
 	}
 	lo, hi, err := others[0].c.Peers.ProducerIDs(t.Context())
@@ -215,11 +215,11 @@ func TestOtherClusterIsRejected(t *testing.T) {
 	startAll(nodes...)
 	defer nodes[0].stop()
 	defer nodes[1].stop()
-	pool := peer.Pool{Dialer: &peer.Dialer{Timeout: longTimeout}}
+	pool := transport.Pool{Dialer: &transport.Dialer{Timeout: longTimeout}}
 	defer pool.Close()
-	_, err := pool.Call(t.Context(), peer.Target{Address: nodes[1].at},
+	_, err := pool.Call(t.Context(), transport.Target{Address: nodes[1].at},
 		&wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
-	if r := (*peer.RemoteError)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
+	if r := (*transport.RemoteError)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
 		t.Error(err)
 	}
 }

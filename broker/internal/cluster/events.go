@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // quorumLog logs controller elections and changes of the voters. The quorum calls update serially.
@@ -20,7 +20,7 @@ type quorumLog struct {
 }
 
 func (l *quorumLog) update(s quorum.State) {
-	known := peer.BrokerOf(l.store.Image(), s.Leader) != nil // a joining broker learns the IDs later
+	known := transport.BrokerOf(l.store.Image(), s.Leader) != nil // a joining broker learns the IDs later
 	if known && (s.Leader != l.leader || s.Term != l.term) {
 		l.logger.Info("controller elected", "controller", l.name(s.Leader), "previous", l.name(l.leader), "epoch", s.Epoch())
 		l.leader, l.term = s.Leader, s.Term
@@ -38,7 +38,7 @@ func (l *quorumLog) name(m quorum.Member) string {
 	if m == 0 {
 		return "none"
 	}
-	if b := peer.BrokerOf(l.store.Image(), m); b != nil {
+	if b := transport.BrokerOf(l.store.Image(), m); b != nil {
 		return fmt.Sprint(b.ID)
 	}
 	return "unregistered"

@@ -7,19 +7,19 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
 // HasResponse reports whether a call has a response.
 func HasResponse(call int8) bool { return call != rpc.CallRaft }
 
-// Handle handles another broker's call. Errors: peer.RemoteError, for that broker.
+// Handle handles another broker's call. Errors: transport.RemoteError, for that broker.
 func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, error) {
 	own, other := c.o.Store.Image().ClusterID, meta.UUID(r.ClusterID)
 	if other != (meta.UUID{}) && own != (meta.UUID{}) && other != own {
-		return nil, peer.Reject(wire.CodeInconsistentClusterID, fmt.Errorf("this broker belongs to cluster %v and the caller to %v: "+
+		return nil, transport.Reject(wire.CodeInconsistentClusterID, fmt.Errorf("this broker belongs to cluster %v and the caller to %v: "+
 			"each may have bootstrapped its own. Restart the one without data with an empty data directory, and with the "+
 			"other in controller.quorum.bootstrap.servers", own, other))
 	}
@@ -78,7 +78,7 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		})
 	}
 	if c.Peers.Quorum() == nil || !c.o.Store.IsController() { // a Store without a quorum would decide alone
-		return nil, peer.Reject(wire.CodeNotController, meta.ErrNotController)
+		return nil, transport.Reject(wire.CodeNotController, meta.ErrNotController)
 	}
 	return c.Controller.Handle(ctx, r.Call, r.Body)
 }

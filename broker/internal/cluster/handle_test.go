@@ -8,8 +8,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -67,7 +67,7 @@ func FuzzAnswer(f *testing.F) {
 				return c.Handle(ctx, &wire.PeerRequest{Call: call, Body: body})
 			}
 		}
-		var refusal *peer.RemoteError
+		var refusal *transport.RemoteError
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		if call == rpc.CallAwaitIndex {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -59,7 +59,7 @@ func TestGreetingMeasuresClockSkew(t *testing.T) {
 		var g rpc.Greeting
 		testenv.Eventually(t, "broker 2 responds", func() bool {
 			var err error
-			g, err = nodes[0].c.Peers.Greet(t.Context(), peer.Target{Address: nodes[1].at})
+			g, err = nodes[0].c.Peers.Greet(t.Context(), transport.Target{Address: nodes[1].at})
 			return err == nil
 		})
 		if (g.ClockSkew - skew).Abs() > 5*time.Second {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
@@ -38,7 +38,7 @@ const longTimeout = 20 * time.Second
 
 // shortTimeouts is for nodes that must detect a hang.
 func shortTimeouts(o *Options) {
-	o.Dialer, o.Election, o.Session = &peer.Dialer{Timeout: time.Second}, 300*time.Millisecond, time.Second
+	o.Dialer, o.Election, o.Session = &transport.Dialer{Timeout: time.Second}, 300*time.Millisecond, time.Second
 }
 
 // node is a broker without clients, on a disk that survives restarts.
@@ -113,7 +113,7 @@ func (n *node) begin() {
 	host, _, _ := net.SplitHostPort(n.at)
 	o := Options{
 		Node: n.id, Listener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
-		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: longTimeout}, Election: longTimeout, Session: longTimeout,
+		Store: n.store, Servers: n.all, Dialer: &transport.Dialer{Timeout: longTimeout}, Election: longTimeout, Session: longTimeout,
 		Policy: decisions.Policy{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
 		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
@@ -216,7 +216,7 @@ func (n *node) serve(c net.Conn) {
 			return
 		}
 		answer := &wire.PeerResponse{Body: got}
-		if refusal := (*peer.RemoteError)(nil); errors.As(err, &refusal) {
+		if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
 			answer.ErrorCode, answer.ErrorMessage = refusal.Code, &refusal.Text
 		}
 		_, _ = c.Write(wire.AppendResponseFrame(nil, h.CorrelationID, answer, 0))

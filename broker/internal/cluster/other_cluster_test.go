@@ -10,7 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"

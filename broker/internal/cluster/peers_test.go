@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -42,7 +42,7 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 	})
 	wg.Go(func() {
 		if _, err := asker.c.Peers.Proxy(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err,
-			peer.ErrNoResponse) || ctx.Err() != nil {
+			transport.ErrNoResponse) || ctx.Err() != nil {
 			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
 		}
 	})

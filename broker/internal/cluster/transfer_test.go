@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -79,7 +79,7 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	}
 	s.SetQuorum(&soleVoter{s.Member().Machine(), 1})
 	o := Options{
-		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
+		Node: 1, Store: s, Partitions: l, Dialer: &transport.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Policy: decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
 	}
 	for _, f := range tune {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 )

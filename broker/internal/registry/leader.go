@@ -8,8 +8,8 @@ import (
 	"hash/crc32"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/audit"
@@ -26,7 +26,7 @@ const (
 // errUnknownOutcome reports an append that may or may not be committed. After any other error, nothing was written.
 var errUnknownOutcome = errors.New("the write was not confirmed, and may still take effect")
 
-// Handle handles a call of another broker. Errors: peer.RemoteError.
+// Handle handles a call of another broker. Errors: transport.RemoteError.
 func (r *Registry) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -46,9 +46,9 @@ func (r *Registry) Handle(ctx context.Context, call int8, body []byte) ([]byte, 
 	}
 	switch {
 	case errors.Is(err, errUnknownOutcome):
-		return nil, peer.Reject(wire.CodeRequestTimedOut, err)
+		return nil, transport.Reject(wire.CodeRequestTimedOut, err)
 	case err != nil:
-		return nil, peer.Reject(wire.CodeNotLeaderOrFollower, err)
+		return nil, transport.Reject(wire.CodeNotLeaderOrFollower, err)
 	}
 	return rpc.Encode(response), nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/audit"
@@ -30,7 +30,7 @@ type Options struct {
 
 // Cluster reaches the other brokers.
 type Cluster interface {
-	// Call makes an idempotent call. CallOnce makes one that must not arrive twice; only peer.ErrNoResponse leaves its
+	// Call makes an idempotent call. CallOnce makes one that must not arrive twice; only transport.ErrNoResponse leaves its
 	// outcome unknown.
 	Call(ctx context.Context, b *meta.Broker, call int8, request rpc.Message) ([]byte, error)
 	CallOnce(ctx context.Context, b *meta.Broker, call int8, request rpc.Message) ([]byte, error)

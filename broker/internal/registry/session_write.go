@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/tools/testenv"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -39,7 +39,7 @@ func (r *Registry) write(ctx context.Context, w rpc.SchemaWrite) (rpc.SchemaResu
 			defer cancel()
 			_ = r.await(soon, position{at.topic, result.End}) // the write is committed either way
 			return result, nil
-		case errors.Is(err, errUnknownOutcome), errors.Is(err, peer.ErrNoResponse), peer.HasCode(err, wire.CodeRequestTimedOut):
+		case errors.Is(err, errUnknownOutcome), errors.Is(err, transport.ErrNoResponse), transport.HasCode(err, wire.CodeRequestTimedOut):
 			unknown = Errorf(TimedOut, "The write was not confirmed, and may still take effect: %v", err)
 		case errors.Is(err, errCreated):
 			continue

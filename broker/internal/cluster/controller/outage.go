@@ -8,8 +8,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // fenceOutage fences all brokers that stopped together with this one: see decisions.AfterOutage. Errors: those of
@@ -52,11 +52,11 @@ func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Session+decisions.ReconnectGrace)
 	defer cancel()
 	for {
-		g, err := c.peers.Greet(ctx, c.peers.Target(peer.MemberOf(b.Directory)))
+		g, err := c.peers.Greet(ctx, c.peers.Target(transport.MemberOf(b.Directory)))
 		if err == nil {
 			return g.Incarnation == b.Incarnation || g.Incarnation == meta.UUID{} // older brokers omit it
 		}
-		if errors.Is(err, peer.ErrRefused) || errors.Is(err, peer.ErrWrongBroker) || !peers.Sleep(ctx, peers.RetryBackoff) {
+		if errors.Is(err, transport.ErrRefused) || errors.Is(err, transport.ErrWrongBroker) || !peers.Sleep(ctx, peers.RetryBackoff) {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // reports holds each broker's latest word on its disk, its corrupt replicas and its descriptors. Like exhaustion it is in

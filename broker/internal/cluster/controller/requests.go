@@ -8,14 +8,14 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
-// Handle handles a call that only the controller can. Errors: peer.RemoteError.
+// Handle handles a call that only the controller can. Errors: transport.RemoteError.
 func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	switch call {
 	case rpc.CallRegister:
@@ -74,24 +74,24 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 	case rpc.CallCreateTopic:
 		return Decoded(body, func(spec rpc.TopicSpec) (rpc.Message, error) { return c.indexAfter(c.o.CreateTopic(ctx, spec)) })
 	}
-	return nil, peer.Reject(wire.CodeUnsupportedVersion, fmt.Errorf("unknown call %d: the calling broker is newer", call))
+	return nil, transport.Reject(wire.CodeUnsupportedVersion, fmt.Errorf("unknown call %d: the calling broker is newer", call))
 }
 
-// Serve handles a client's request that another broker has forwarded. Any broker may call it. Errors: peer.RemoteError.
+// Serve handles a client's request that another broker has forwarded. Any broker may call it. Errors: transport.RemoteError.
 func (c *Controller) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	caller, request, err := rpc.DecodeForward(body)
 	if err != nil {
-		return nil, peer.Reject(wire.CodeInvalidRequest, err)
+		return nil, transport.Reject(wire.CodeInvalidRequest, err)
 	}
 	response, err := c.o.Serve(ctx, caller, request)
 	return response, remoteError(err)
 }
 
-// Decoded calls a handler with the decoded request, and encodes its response. Errors: peer.RemoteError.
+// Decoded calls a handler with the decoded request, and encodes its response. Errors: transport.RemoteError.
 func Decoded[R rpc.Message](body []byte, handle func(R) (rpc.Message, error)) ([]byte, error) {
 	var request R
 	if err := rpc.Decode(body, any(&request).(rpc.Message)); err != nil {
-		return nil, peer.Reject(wire.CodeInvalidRequest, err)
+		return nil, transport.Reject(wire.CodeInvalidRequest, err)
 	}
 	response, err := handle(request)
 	if err != nil {
@@ -120,10 +120,10 @@ func remoteError(err error) error {
 	}
 	for _, e := range errorCodes {
 		if errors.Is(err, e.err) {
-			return peer.Reject(e.code, err)
+			return transport.Reject(e.code, err)
 		}
 	}
-	return peer.Reject(wire.CodeUnknownServerError, err)
+	return transport.Reject(wire.CodeUnknownServerError, err)
 }
 
 // indexAfter returns the response to a call whose change has been committed, or has failed with err.
@@ -132,9 +132,9 @@ func (c *Controller) indexAfter(err error) (rpc.Message, error) {
 }
 
 func (c *Controller) register(ctx context.Context, b meta.Broker) error {
-	address := peer.TargetOf(&b).Address
-	if old := peer.TargetOf(c.o.Store.Image().Registered[b.ID]).Address; old != "" && old != address {
-		if g, err := c.peers.Greet(ctx, peer.Target{Address: old}); err == nil {
+	address := transport.TargetOf(&b).Address
+	if old := transport.TargetOf(c.o.Store.Image().Registered[b.ID]).Address; old != "" && old != address {
+		if g, err := c.peers.Greet(ctx, transport.Target{Address: old}); err == nil {
 			if err := peers.CheckNotCopied(g, b.Directory, address); err != nil {
 				return fmt.Errorf("%w: %w", decisions.ErrRegistration, err)
 			}
@@ -167,7 +167,7 @@ func (c *Controller) predatesRestore(ctx context.Context, b meta.Broker) bool {
 	if known := i.Registered[b.ID]; i.Generation() == 1 || b.ID == c.peers.Node || known != nil && known.Directory == b.Directory {
 		return false
 	}
-	g, _ := c.peers.Greet(ctx, peer.Target{Address: peer.TargetOf(&b).Address})
+	g, _ := c.peers.Greet(ctx, transport.Target{Address: transport.TargetOf(&b).Address})
 	return g.Directory == b.Directory && g.Cluster == i.ClusterID && g.Generation != i.Generation()
 }
 

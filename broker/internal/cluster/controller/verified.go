@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // verificationLifetime spans several of a leader's repetitions, which follow each other every second.

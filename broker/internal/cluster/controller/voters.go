@@ -9,9 +9,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.
@@ -43,7 +43,7 @@ func (c *Controller) Members(ctx context.Context) (quorum.State, []Member, error
 		if p.Active {
 			members[n].LastContact = time.Now()
 		}
-		if b := peer.BrokerOf(i, p.Member); b != nil {
+		if b := transport.BrokerOf(i, p.Member); b != nil {
 			members[n].Broker, members[n].Directory = b.ID, b.Directory
 		}
 	}
@@ -79,7 +79,7 @@ func (c *Controller) voterSet(ctx context.Context) (e decisions.VoterSet, err er
 		return e, cmp.Or(err, meta.ErrNotController)
 	}
 	c.sessions.with(func(s *decisions.Sessions, now time.Time) {
-		e = s.VoterSet(c.o.Store.Image(), progress, c.peers.Member, peer.MemberOf, now)
+		e = s.VoterSet(c.o.Store.Image(), progress, c.peers.Member, transport.MemberOf, now)
 	})
 	return e, nil
 }
@@ -95,7 +95,7 @@ func (c *Controller) updateVoters(ctx context.Context) {
 // AddVoter gives a broker the vote of the voter that is least needed. Errors: those of decisions.VoterSet.Promote.
 func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID) error {
 	return c.changeVoters(ctx, func(e decisions.VoterSet) ([]quorum.Member, error) {
-		voters, demoted, err := e.Promote(id, peer.MemberOf(directory))
+		voters, demoted, err := e.Promote(id, transport.MemberOf(directory))
 		c.demoted.Store(uint64(demoted))
 		return voters, err
 	})
@@ -105,7 +105,7 @@ func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID
 // broker and removing another moves exactly that vote. Errors: those of decisions.VoterSet.Demote.
 func (c *Controller) RemoveVoter(ctx context.Context, id int32, directory meta.UUID) error {
 	return c.changeVoters(ctx, func(e decisions.VoterSet) ([]quorum.Member, error) {
-		return e.Demote(id, peer.MemberOf(directory), quorum.Member(c.demoted.Swap(0)))
+		return e.Demote(id, transport.MemberOf(directory), quorum.Member(c.demoted.Swap(0)))
 	})
 }
 

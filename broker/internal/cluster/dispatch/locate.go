@@ -2,7 +2,7 @@ package dispatch
 
 import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
@@ -10,8 +10,8 @@ import (
 type Location struct {
 	Exists    bool
 	Partition int32
-	Local     bool        // this broker is the leader
-	Leader    peer.Target // zero if there is no leader
+	Local     bool             // this broker is the leader
+	Leader    transport.Target // zero if there is no leader
 }
 
 // Locator looks up leaders in the local metadata, which may be stale.
@@ -43,7 +43,7 @@ func (l Locator) locate(i *meta.Image, topic string, index int32) Location {
 		return Location{}
 	}
 	leader := l.LeaderOf(t, index)
-	return Location{Exists: true, Partition: index, Local: leader == l.Node, Leader: peer.TargetOf(i.Registered[leader])}
+	return Location{Exists: true, Partition: index, Local: leader == l.Node, Leader: transport.TargetOf(i.Registered[leader])}
 }
 
 // LeaderOf returns the broker that leads a partition, or meta.NoBroker.

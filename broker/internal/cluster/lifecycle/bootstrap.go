@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // ErrOtherCluster means that a bootstrap server belongs to another cluster, or to another history of this one.
@@ -53,7 +53,7 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 	var greetings []rpc.Greeting
 	var missing []string
 	for _, address := range l.o.Servers {
-		g, err := l.peers.Greet(ctx, peer.Target{Address: address})
+		g, err := l.peers.Greet(ctx, transport.Target{Address: address})
 		switch {
 		case err != nil:
 			missing = append(missing, fmt.Sprintf("%s (%s)", address, describe(err)))

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // TestChooseEra: an operator forced a quorum, which began generation 7, and the abandoned brokers are running too.

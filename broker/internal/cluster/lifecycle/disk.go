@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // diskHoldTime is how long a disk must respond before its broker leads again. It keeps an intermittent disk from moving

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // flushReports is how often a broker reports its flushes in a session timeout.
@@ -37,6 +37,6 @@ func (l *Lifecycle) reportFlushes(ctx context.Context) {
 func (l *Lifecycle) hasFitterVoter(i *meta.Image) bool {
 	voters := l.peers.Quorum().State().Voters
 	return slices.ContainsFunc(l.peers.Others(), func(b *meta.Broker) bool {
-		return !b.Fenced && !b.ShuttingDown && !i.Demoted(b.ID) && slices.Contains(voters, peer.MemberOf(b.Directory))
+		return !b.Fenced && !b.ShuttingDown && !i.Demoted(b.ID) && slices.Contains(voters, transport.MemberOf(b.Directory))
 	})
 }

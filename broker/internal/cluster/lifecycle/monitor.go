@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // link is the result of greeting another broker.
@@ -28,7 +28,7 @@ type link struct {
 }
 
 // silent reports whether the broker may be running although it is unreachable.
-func (k link) silent() bool { return k.err != nil && !errors.Is(k.err, peer.ErrRefused) }
+func (k link) silent() bool { return k.err != nil && !errors.Is(k.err, transport.ErrRefused) }
 
 func (k link) String() string {
 	if k.broker == meta.NoBroker {
@@ -87,7 +87,7 @@ func (l *Lifecycle) checkLinks(ctx context.Context, all bool) (links []link) {
 	brokers := slices.DeleteFunc(l.peers.Others(), func(b *meta.Broker) bool { return b.Fenced && !all })
 	var addresses []string
 	for _, b := range brokers {
-		to := l.peers.Target(peer.MemberOf(b.Directory))
+		to := l.peers.Target(transport.MemberOf(b.Directory))
 		links = append(links, link{broker: b.ID, voter: slices.Contains(voters, to.Member), address: to.Address})
 		addresses = append(addresses, to.Address)
 	}
@@ -104,7 +104,7 @@ func (l *Lifecycle) checkLinks(ctx context.Context, all bool) (links []link) {
 		links[i].fenced = b == nil || b.Fenced
 		links[i].greeting, links[i].err = greetings[i], errs[i]
 		if g := greetings[i]; errs[i] == nil && i < len(brokers) && g.Directory != brokers[i].Directory {
-			links[i].err = fmt.Errorf("%w: broker %d", peer.ErrWrongBroker, g.Node)
+			links[i].err = fmt.Errorf("%w: broker %d", transport.ErrWrongBroker, g.Node)
 		}
 	}
 	return links

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // TestDescribe: the text of a repeated failure must not vary, or it would be logged each time.
@@ -58,7 +58,7 @@ func TestOutages(t *testing.T) {
 func TestAssessIsolation(t *testing.T) {
 	t.Parallel()
 	silent := func(id int32, voter bool) link { return link{broker: id, voter: voter, err: errSilent} }
-	exited := func(id int32) link { return link{broker: id, voter: true, err: peer.ErrRefused} }
+	exited := func(id int32) link { return link{broker: id, voter: true, err: transport.ErrRefused} }
 	up := func(id int32, index uint64, leader string) link {
 		return link{broker: id, greeting: rpc.Greeting{Index: index, Leader: leader}}
 	}

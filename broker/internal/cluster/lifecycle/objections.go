@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // maxObjections limits the objections that await sending, and those in one request.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // A broker that has lost its disk may know nobody to ask for its cluster, so the cluster calls the broker: every member
@@ -46,7 +46,7 @@ func (l *Lifecycle) Heard(g rpc.Greeting) {
 		l.callers.mu.Lock()
 		l.callers.member = &g
 		l.callers.mu.Unlock()
-	case g.Directory == (meta.UUID{}): // peer.Dialer verifies a member's identity, also in releases without Greeting.Member
+	case g.Directory == (meta.UUID{}): // transport.Dialer verifies a member's identity, also in releases without Greeting.Member
 		l.Suspect("a broker expects a member of its cluster at this address")
 	}
 }
@@ -102,7 +102,7 @@ func (l *Lifecycle) greetFenced(ctx context.Context) {
 		var addresses []string
 		for _, b := range l.peers.Others() {
 			if b.Fenced {
-				addresses = append(addresses, peer.TargetOf(b).Address)
+				addresses = append(addresses, transport.TargetOf(b).Address)
 			}
 		}
 		greetings, errs := l.peers.GreetAll(ctx, addresses)

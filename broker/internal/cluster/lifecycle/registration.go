@@ -8,9 +8,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -56,7 +56,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 		if err != nil && timedOut { // that controller may have vanished
 			continue
 		}
-		if peer.HasCode(err, wire.CodeDuplicateBrokerRegistration) && !persists && peers.Sleep(ctx, peers.RetryBackoff) {
+		if transport.HasCode(err, wire.CodeDuplicateBrokerRegistration) && !persists && peers.Sleep(ctx, peers.RetryBackoff) {
 			continue
 		}
 		if err != nil {
@@ -159,7 +159,7 @@ func (l *Lifecycle) rejoin(ctx context.Context) error {
 		if fenced && l.peers.CutOff() { // the local metadata will not learn it, and clients would wait in vain
 			l.o.Partitions.Depose()
 		}
-		if !peer.HasCode(err, wire.CodeBrokerIDNotRegistered) {
+		if !transport.HasCode(err, wire.CodeBrokerIDNotRegistered) {
 			return err
 		}
 	}
@@ -177,7 +177,7 @@ type duplicateID struct{ since time.Time } // zero while there is no such claim
 // persists takes the result of a registration, and reports whether the claim has lasted so long that the other broker
 // must be alive. A new controller first assumes that all brokers are, so any other result restarts the clock.
 func (d *duplicateID) persists(err error, now time.Time, session time.Duration) bool {
-	if !peer.HasCode(err, wire.CodeDuplicateBrokerRegistration) {
+	if !transport.HasCode(err, wire.CodeDuplicateBrokerRegistration) {
 		d.since = time.Time{}
 	} else if d.since.IsZero() {
 		d.since = now

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -13,7 +13,7 @@ import (
 // expired its old incarnation.
 func TestDuplicateID(t *testing.T) {
 	t.Parallel()
-	twice := &peer.RemoteError{Code: wire.CodeDuplicateBrokerRegistration}
+	twice := &transport.RemoteError{Code: wire.CodeDuplicateBrokerRegistration}
 	var r duplicateID
 	now := time.Now()
 	for _, at := range []struct {

@@ -6,22 +6,22 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
 // AwaitController returns when a broker says that it is the controller of a cluster. It asks at the addresses, and
 // wherever those brokers believe the controller to be. It serves a member that cannot open its metadata, and therefore has
 // no Lifecycle. Errors: the context's.
-func AwaitController(ctx context.Context, d *peer.Dialer, cluster meta.UUID, addresses []string) error {
-	pool := peer.Pool{Dialer: d}
+func AwaitController(ctx context.Context, d *transport.Dialer, cluster meta.UUID, addresses []string) error {
+	pool := transport.Pool{Dialer: d}
 	defer pool.Close()
 	greet := func(address string) (g rpc.Greeting) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		body, err := pool.Call(ctx, peer.Target{Address: address}, &wire.PeerRequest{Call: rpc.CallGreet, Body: rpc.Encode(g)})
+		body, err := pool.Call(ctx, transport.Target{Address: address}, &wire.PeerRequest{Call: rpc.CallGreet, Body: rpc.Encode(g)})
 		if err != nil || rpc.Decode(body, &g) != nil || g.Cluster != cluster {
 			return rpc.Greeting{}
 		}

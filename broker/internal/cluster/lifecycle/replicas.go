@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // These requests concern single replicas that cannot serve. Each returns when the local metadata has the change.
@@ -31,7 +31,7 @@ func (l *Lifecycle) TransferTo(ctx context.Context, broker int32, partitions []d
 	}
 	from := rpc.Resignation{Node: b.ID, Epoch: b.Epoch, All: rpc.FromLeaderships(partitions)}
 	err := l.peers.Change(ctx, rpc.CallTransfer, rpc.Transfer{From: from, To: broker})
-	if _, refused := errors.AsType[*peer.RemoteError](err); refused { // an older controller chooses the successor itself
+	if _, refused := errors.AsType[*transport.RemoteError](err); refused { // an older controller chooses the successor itself
 		return l.resign(ctx, rpc.CallResign, from)
 	}
 	return err

@@ -11,10 +11,10 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // resignTimeout is how long a broker waits for lagging replicas when it gives up leadership. Records that they still lack
@@ -66,7 +66,7 @@ func (l *Lifecycle) shutdown(ctx context.Context) error {
 
 func (l *Lifecycle) othersExited(ctx context.Context) bool {
 	for _, b := range l.peers.Others() {
-		if _, err := l.peers.Greet(ctx, l.peers.Target(peer.MemberOf(b.Directory))); !errors.Is(err, peer.ErrRefused) {
+		if _, err := l.peers.Greet(ctx, l.peers.Target(transport.MemberOf(b.Directory))); !errors.Is(err, transport.ErrRefused) {
 			return false
 		}
 	}
@@ -85,7 +85,7 @@ func (l *Lifecycle) transferQuorum(ctx context.Context) error {
 	}
 	var best quorum.Progress // the first among equals, as Quorum.Drop chooses: two candidates could split the vote
 	i := l.o.Store.Image()
-	demoted := func(p quorum.Progress) bool { b := peer.BrokerOf(i, p.Member); return b != nil && i.Demoted(b.ID) }
+	demoted := func(p quorum.Progress) bool { b := transport.BrokerOf(i, p.Member); return b != nil && i.Demoted(b.ID) }
 	for _, p := range members {
 		better := best.Member == 0 || demoted(best) && !demoted(p) || demoted(best) == demoted(p) && p.Match > best.Match
 		if p.Member != l.peers.Member && !p.Learner && p.Active && better {

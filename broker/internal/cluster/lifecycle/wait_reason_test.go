@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // A broker suspects the network only if the controller's messages do not arrive.

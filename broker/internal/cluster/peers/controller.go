@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -26,7 +26,7 @@ func (p *Peers) ControllerID() int32 {
 	if q == nil || p.CutOff() {
 		return meta.NoBroker
 	}
-	if b := peer.BrokerOf(p.o.Store.Image(), q.State().Leader); b != nil {
+	if b := transport.BrokerOf(p.o.Store.Image(), q.State().Leader); b != nil {
 		return b.ID
 	}
 	return meta.NoBroker
@@ -39,22 +39,22 @@ func (p *Peers) CutOff() bool {
 }
 
 // leader returns the last known leader of the quorum, or the zero Target.
-func (p *Peers) leader() peer.Target {
+func (p *Peers) leader() transport.Target {
 	q := p.Quorum()
 	if q == nil {
-		return peer.Target{}
+		return transport.Target{}
 	}
 	switch m := q.State().Leader; m {
 	case 0:
-		return peer.Target{}
+		return transport.Target{}
 	case p.Member:
-		return peer.Target{Address: p.Address, Member: m}
+		return transport.Target{Address: p.Address, Member: m}
 	default:
 		return p.Target(m)
 	}
 }
 
-// CallController makes an idempotent call to the controller, and retries until ctx ends. Errors: peer.RemoteError,
+// CallController makes an idempotent call to the controller, and retries until ctx ends. Errors: transport.RemoteError,
 // meta.ErrNotController with the context's.
 func (p *Peers) CallController(ctx context.Context, call int8, request, response rpc.Message) error {
 	body, _, err := p.callController(ctx, call, rpc.Encode(request))
@@ -94,11 +94,11 @@ func (p *Peers) Forward(ctx context.Context, caller rpc.Caller, request []byte) 
 func (p *Peers) callController(ctx context.Context, call int8, body []byte) (response []byte, retried bool, err error) {
 	for {
 		response, err := p.tryController(ctx, call, body)
-		var remote *peer.RemoteError
+		var remote *transport.RemoteError
 		if err == nil || errors.As(err, &remote) && remote.Code != wire.CodeNotController {
 			return response, retried, err
 		}
-		retried = retried || errors.Is(err, peer.ErrNoResponse)
+		retried = retried || errors.Is(err, transport.ErrNoResponse)
 		if !Sleep(ctx, RetryBackoff) {
 			return nil, retried, fmt.Errorf("%w: %w: %w", meta.ErrNotController, context.Cause(ctx), err)
 		}
@@ -124,25 +124,25 @@ func (p *Peers) tryController(ctx context.Context, call int8, body []byte) ([]by
 
 // discoverLeader asks all known addresses for the leader, concurrently because any of them may hang. It returns the
 // first leader of this cluster that responds itself, or the zero Target.
-func (p *Peers) discoverLeader(ctx context.Context) peer.Target {
+func (p *Peers) discoverLeader(ctx context.Context) transport.Target {
 	addresses := slices.DeleteFunc(p.Addresses(), func(a string) bool { return a == p.Address })
 	ctx, cancel := context.WithCancel(ctx)
-	found := make(chan peer.Target, len(addresses))
+	found := make(chan transport.Target, len(addresses))
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
 	for _, address := range addresses {
 		wg.Go(func() {
-			g, err := p.Greet(ctx, peer.Target{Address: address})
+			g, err := p.Greet(ctx, transport.Target{Address: address})
 			if err == nil && g.Leader != "" && g.Leader != g.Address {
-				g, err = p.Greet(ctx, peer.Target{Address: g.Leader})
+				g, err = p.Greet(ctx, transport.Target{Address: g.Leader})
 			}
 			own := p.o.Store.Image().ClusterID
 			if err != nil || g.Leader != g.Address || own != (meta.UUID{}) && g.Cluster != own {
-				found <- peer.Target{}
+				found <- transport.Target{}
 				return
 			}
-			found <- peer.Target{Address: g.Address, Member: peer.MemberOf(g.Directory)}
+			found <- transport.Target{Address: g.Address, Member: transport.MemberOf(g.Directory)}
 		})
 	}
 	for range addresses {
@@ -150,7 +150,7 @@ func (p *Peers) discoverLeader(ctx context.Context) peer.Target {
 			return leader
 		}
 	}
-	return peer.Target{}
+	return transport.Target{}
 }
 
 // ProducerIDs gets a block of producer IDs from the controller, for meta.Store.IDsFrom.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // Detector suspects a broker of having failed when a connection to it breaks and no new one succeeds. This broker knows
@@ -65,7 +65,7 @@ func (d *Detector) Failed(broker int32, err error) {
 	if s.epoch != b.Epoch {
 		s = suspicion{epoch: b.Epoch, since: time.Now()}
 	}
-	exited := errors.Is(err, peer.ErrRefused) && !s.exited
+	exited := errors.Is(err, transport.ErrRefused) && !s.exited
 	s.exited = s.exited || exited
 	d.suspects[broker] = s
 	d.mu.Unlock()
@@ -145,7 +145,7 @@ func (d *Detector) runProbes(broker int32, p *probe) {
 }
 
 func (d *Detector) probeOnce(b *meta.Broker) {
-	g, err := d.peers.Greet(d.ctx, peer.TargetOf(b))
+	g, err := d.peers.Greet(d.ctx, transport.TargetOf(b))
 	if err != nil {
 		d.Failed(b.ID, err)
 		return

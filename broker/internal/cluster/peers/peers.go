@@ -20,9 +20,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -38,7 +38,7 @@ type Options struct {
 	Address string   // of this broker's inter-broker listener
 	Servers []string // controller.quorum.bootstrap.servers
 	Store   *meta.Store
-	Dialer  *peer.Dialer
+	Dialer  *transport.Dialer
 	Session time.Duration // broker.session.timeout.ms
 	Now     func() time.Time
 
@@ -58,8 +58,8 @@ type Peers struct {
 	StartGeneration uint64    // the quorum generation of the data directory at startup
 
 	o           Options
-	pool        peer.Pool
-	transport   transport
+	pool        transport.Pool
+	transport   raftTransport
 	quorum      atomic.Pointer[quorum.Quorum]
 	lastContact atomic.Int64                // with the quorum's leader, or with a follower while leading; Unix nanoseconds
 	serverDirs  atomic.Pointer[[]meta.UUID] // see SetServerDirectories
@@ -70,8 +70,8 @@ type Peers struct {
 func New(o Options) *Peers {
 	disk := o.Store.Member()
 	p := &Peers{
-		Node: o.Node, Address: o.Address, Member: peer.MemberOf(disk.Directory()), Incarnation: meta.NewUUID(),
-		StartGeneration: quorum.StoredGeneration(disk.QuorumState()), o: o, pool: peer.Pool{Dialer: o.Dialer},
+		Node: o.Node, Address: o.Address, Member: transport.MemberOf(disk.Directory()), Incarnation: meta.NewUUID(),
+		StartGeneration: quorum.StoredGeneration(disk.QuorumState()), o: o, pool: transport.Pool{Dialer: o.Dialer},
 	}
 	p.transport.init(o, p.Member)
 	p.lastContact.Store(time.Now().UnixNano())
@@ -100,7 +100,7 @@ func (p *Peers) SetInviter(address string) { p.inviter.Store(&address) }
 // IsMemberAddress reports whether a registered broker has this address.
 func (p *Peers) IsMemberAddress(address string) bool {
 	for _, b := range p.o.Store.Image().Registered {
-		if peer.TargetOf(b).Address == address {
+		if transport.TargetOf(b).Address == address {
 			return true
 		}
 	}
@@ -125,7 +125,7 @@ func (p *Peers) Addresses() []string {
 		addresses = append(addresses, *a)
 	}
 	for _, b := range p.o.Store.Image().Registered { // this broker's previous address too
-		if a := peer.TargetOf(b).Address; a != "" && a != p.Address && !slices.Contains(addresses, a) {
+		if a := transport.TargetOf(b).Address; a != "" && a != p.Address && !slices.Contains(addresses, a) {
 			addresses = append(addresses, a)
 		}
 	}
@@ -134,12 +134,12 @@ func (p *Peers) Addresses() []string {
 
 // Call makes an idempotent call to a registered broker.
 func (p *Peers) Call(ctx context.Context, b *meta.Broker, call int8, request rpc.Message) ([]byte, error) {
-	return p.pool.Call(ctx, peer.TargetOf(b), p.request(call, rpc.Encode(request)))
+	return p.pool.Call(ctx, transport.TargetOf(b), p.request(call, rpc.Encode(request)))
 }
 
-// CallOnce is Call for a request that must not arrive twice. Only peer.ErrNoResponse leaves its outcome unknown.
+// CallOnce is Call for a request that must not arrive twice. Only transport.ErrNoResponse leaves its outcome unknown.
 func (p *Peers) CallOnce(ctx context.Context, b *meta.Broker, call int8, request rpc.Message) ([]byte, error) {
-	return p.pool.CallOnce(ctx, peer.TargetOf(b), p.request(call, rpc.Encode(request)))
+	return p.pool.CallOnce(ctx, transport.TargetOf(b), p.request(call, rpc.Encode(request)))
 }
 
 // Proxy sends a client's request to the one broker that can handle it. It does not retry, because only the client knows
@@ -149,7 +149,7 @@ func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request 
 	if b == nil {
 		return nil, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 	}
-	return p.pool.CallOnce(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
+	return p.pool.CallOnce(ctx, transport.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }
 
 // ProxyIdempotent is Proxy on a pooled connection, for a request that may arrive twice.
@@ -158,12 +158,12 @@ func (p *Peers) ProxyIdempotent(ctx context.Context, id int32, caller rpc.Caller
 	if b == nil {
 		return nil, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 	}
-	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
+	return p.pool.Call(ctx, transport.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }
 
 // Observe sends a query of the console to a registered broker.
 func (p *Peers) Observe(ctx context.Context, b *meta.Broker, caller rpc.Caller, query []byte) ([]byte, error) {
-	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallObserve, rpc.EncodeForward(caller, query)))
+	return p.pool.Call(ctx, transport.TargetOf(b), p.request(rpc.CallObserve, rpc.EncodeForward(caller, query)))
 }
 
 func (p *Peers) request(call int8, body []byte) *wire.PeerRequest {
@@ -190,7 +190,7 @@ func (p *Peers) Greeting() rpc.Greeting {
 }
 
 // Greet exchanges greetings with a broker.
-func (p *Peers) Greet(ctx context.Context, to peer.Target) (g rpc.Greeting, err error) {
+func (p *Peers) Greet(ctx context.Context, to transport.Target) (g rpc.Greeting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	own := p.Greeting()
@@ -228,7 +228,7 @@ func (p *Peers) GreetAll(ctx context.Context, addresses []string) ([]rpc.Greetin
 	greetings, errs := make([]rpc.Greeting, len(addresses)), make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, a := range addresses {
-		wg.Go(func() { greetings[i], errs[i] = p.Greet(ctx, peer.Target{Address: a}) })
+		wg.Go(func() { greetings[i], errs[i] = p.Greet(ctx, transport.Target{Address: a}) })
 	}
 	wg.Wait()
 	return greetings, errs
@@ -240,7 +240,7 @@ func (p *Peers) Learn(g rpc.Greeting) {
 	if g.Address == "" || g.Cluster != p.o.Store.Image().ClusterID || CheckGeneration(p.Greeting(), g) != nil {
 		return
 	}
-	p.transport.setAddress(peer.MemberOf(g.Directory), g.Address)
+	p.transport.setAddress(transport.MemberOf(g.Directory), g.Address)
 	if q := p.Quorum(); q != nil {
 		q.ObserveGeneration(g.QuorumGeneration)
 	}

@@ -5,32 +5,32 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
-// transport sends Raft messages, on one stream for each member.
-type transport struct {
+// raftTransport sends Raft messages, on one stream for each member.
+type raftTransport struct {
 	o    Options
 	self quorum.Member
 
 	mu        sync.Mutex
-	streams   map[quorum.Member]*peer.Stream
+	streams   map[quorum.Member]*transport.Stream
 	padded    map[quorum.Member]time.Time // when a message was last padded
 	addresses map[quorum.Member]string    // as the members report them
 	closed    bool
 }
 
-func (t *transport) init(o Options, self quorum.Member) {
+func (t *raftTransport) init(o Options, self quorum.Member) {
 	t.o, t.self = o, self
-	t.streams = map[quorum.Member]*peer.Stream{}
+	t.streams = map[quorum.Member]*transport.Stream{}
 	t.padded = map[quorum.Member]time.Time{}
 	t.addresses = map[quorum.Member]string{}
 }
 
-// SendRaft implements quorum.Options.Send. It pads one message a second (see peer.JumboBytes): if the link drops that
+// SendRaft implements quorum.Options.Send. It pads one message a second (see transport.JumboBytes): if the link drops that
 // one, all later messages are stuck behind it.
 func (p *Peers) SendRaft(to quorum.Member, message []byte) {
 	t := &p.transport
@@ -40,11 +40,11 @@ func (p *Peers) SendRaft(to quorum.Member, message []byte) {
 		return
 	}
 	if now := time.Now(); now.Sub(t.padded[to]) >= time.Second {
-		message, t.padded[to] = quorum.Pad(message, peer.JumboBytes), now
+		message, t.padded[to] = quorum.Pad(message, transport.JumboBytes), now
 	}
 	s := t.streams[to]
 	if s == nil {
-		s = peer.NewStream(t.o.Dialer, func() peer.Target { return p.Target(to) }, func() { t.o.OnExit(to) })
+		s = transport.NewStream(t.o.Dialer, func() transport.Target { return p.Target(to) }, func() { t.o.OnExit(to) })
 		t.streams[to] = s
 	}
 	s.Send(&wire.PeerRequest{Call: rpc.CallRaft, Body: rpc.EncodeRaft(t.self, to, t.o.Address, message)})
@@ -72,7 +72,7 @@ func (p *Peers) ReceiveRaft(body []byte) (c Contact, ok bool) {
 		p.lastContact.Store(time.Now().UnixNano())
 	}
 	q.Step(slices.Clone(message))
-	b := peer.BrokerOf(p.o.Store.Image(), from)
+	b := transport.BrokerOf(p.o.Store.Image(), from)
 	if b == nil {
 		return c, false
 	}
@@ -81,24 +81,24 @@ func (p *Peers) ReceiveRaft(body []byte) (c Contact, ok bool) {
 }
 
 // Target returns where a member is. The address that it reported itself is newer than the one in the metadata.
-func (p *Peers) Target(m quorum.Member) peer.Target {
+func (p *Peers) Target(m quorum.Member) transport.Target {
 	t := &p.transport
 	t.mu.Lock()
 	reported := t.addresses[m]
 	t.mu.Unlock()
 	if reported != "" {
-		return peer.Target{Address: reported, Member: m}
+		return transport.Target{Address: reported, Member: m}
 	}
-	return peer.TargetOf(peer.BrokerOf(t.o.Store.Image(), m))
+	return transport.TargetOf(transport.BrokerOf(t.o.Store.Image(), m))
 }
 
-func (t *transport) setAddress(m quorum.Member, address string) {
+func (t *raftTransport) setAddress(m quorum.Member, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.addresses[m] = address
 }
 
-func (t *transport) close() {
+func (t *raftTransport) close() {
 	t.mu.Lock()
 	t.closed = true
 	streams := t.streams

@@ -1,7 +1,7 @@
 // Package quorum replicates the metadata log with Raft. An entry is committed when a majority of voters has stored it,
 // and every member applies the committed entries in order. It is the only package that imports go.etcd.io/raft.
 //
-// It does not know what an entry means (meta), how messages travel (peer), or who should vote (decisions).
+// It does not know what an entry means (meta), how messages travel (transport), or who should vote (decisions).
 //
 //	core.go        Core: a member without a clock, lock or goroutine
 //	quorum.go      Quorum: a Core with a clock and a goroutine

@@ -9,8 +9,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
@@ -215,7 +215,7 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		err = rpc.Decode(body, &got)
 	}
 	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
-	if _, refused := errors.AsType[*peer.RemoteError](err); refused { // its release cannot tell
+	if _, refused := errors.AsType[*transport.RemoteError](err); refused { // its release cannot tell
 		report = Report{Intact: true}
 	}
 	return func() { r.core.Inspected(time.Now(), a, report) }

@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/wire"
 )
 
 // connection is a connection to a leader. Its own goroutine reads the responses, one at a time.
 type connection struct {
-	conn     *peer.Conn
+	conn     *transport.Conn
 	opened   time.Time
 	response wire.FetchResponse
 	buffer   *buffer       // holds the records of response
@@ -20,7 +20,7 @@ type connection struct {
 }
 
 // newConnection starts reading responses. The caller must call close.
-func newConnection(conn *peer.Conn, timeout time.Duration, budget *memory.Budget) *connection {
+func newConnection(conn *transport.Conn, timeout time.Duration, budget *memory.Budget) *connection {
 	c := &connection{
 		conn: conn, opened: time.Now(),
 		received: make(chan error, 1), next: make(chan struct{}, 1), stopped: make(chan struct{}),

@@ -10,18 +10,18 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/statelog"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
 // Options configure a Manager. All are required.
 type Options struct {
 	Settings
-	Dialer       *peer.Dialer
-	Target       func(broker int32) peer.Target // zero if the address is unknown
-	BrokerEpoch  func() int64                   // this broker's current broker epoch
-	Disconnected func(broker int32, err error)  // a connection to a leader broke or could not be established
-	Connected    func(broker int32)             // a connection to a leader was established
+	Dialer       *transport.Dialer
+	Target       func(broker int32) transport.Target // zero if the address is unknown
+	BrokerEpoch  func() int64                        // this broker's current broker epoch
+	Disconnected func(broker int32, err error)       // a connection to a leader broke or could not be established
+	Connected    func(broker int32)                  // a connection to a leader was established
 
 	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.
 	BufferBytes int64

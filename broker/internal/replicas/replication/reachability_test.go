@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 )
 
 // TestUnreachableLeader checks that a follower that cannot reach a live leader logs the cause once.
@@ -17,7 +17,7 @@ func TestUnreachableLeader(t *testing.T) {
 		var log strings.Builder
 		f := New(Options{
 			Disconnected: func(int32, error) {},
-			Target:       func(int32) peer.Target { return peer.Target{Address: "kafka-3:9093"} }, BrokerEpoch: func() int64 { return 0 },
+			Target:       func(int32) transport.Target { return transport.Target{Address: "kafka-3:9093"} }, BrokerEpoch: func() int64 { return 0 },
 			Settings: Settings{Logger: slog.New(slog.NewTextHandler(&log, nil))},
 		})
 		defer f.Close()

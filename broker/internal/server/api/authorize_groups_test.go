@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/wire"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"

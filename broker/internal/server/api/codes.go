@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/share"
@@ -191,7 +191,7 @@ func (s *Server) codeOf(err error) wire.ErrorCode {
 			return codes[i].code
 		}
 	}
-	if other := (*peer.RemoteError)(nil); errors.As(err, &other) {
+	if other := (*transport.RemoteError)(nil); errors.As(err, &other) {
 		return other.Code
 	}
 	s.Logger.Error("BUG: request failed with an unmapped error", "err", err)

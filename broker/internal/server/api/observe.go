@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/console/search"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
@@ -94,9 +94,9 @@ func (o observer) Ask(ctx context.Context, broker int32, q *observe.Query) (*obs
 		return nil, err
 	}
 	body, err := o.s.Cluster.Peers.Observe(ctx, b, c.asForwarded(), query)
-	var remote *peer.RemoteError
+	var remote *transport.RemoteError
 	switch {
-	case peer.HasCode(err, wire.CodeUnsupportedVersion), peer.HasCode(err, wire.CodeNotController): // it does not know the call
+	case transport.HasCode(err, wire.CodeUnsupportedVersion), transport.HasCode(err, wire.CodeNotController): // it does not know the call
 		return nil, errors.New("it runs an older release")
 	case errors.As(err, &remote):
 		return nil, errors.New(remote.Text)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	members "github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -55,7 +55,7 @@ func handlePeer(ctx context.Context, s *Server, req *wire.PeerRequest) *wire.Pee
 		defer s.recoverPanic(&err)
 		return s.Cluster.Handle(ctx, req)
 	}()
-	refusal := (*peer.RemoteError)(nil)
+	refusal := (*transport.RemoteError)(nil)
 	switch {
 	case errors.As(err, &refusal):
 		return &wire.PeerResponse{ErrorCode: refusal.Code, ErrorMessage: &refusal.Text}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 // barrier is one round of asking the other brokers whether they have applied the metadata.
@@ -23,7 +23,7 @@ type barrier struct {
 // respond within the timeout, the channel stays open.
 //
 // Callers share a round for the same or a later index, so a failover of many partitions costs one call for each broker.
-func (s *Store) Applied(index uint64, others []peer.Target, timeout time.Duration) <-chan struct{} {
+func (s *Store) Applied(index uint64, others []transport.Target, timeout time.Duration) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.barrier != nil && s.barrier.index >= index {
@@ -48,7 +48,7 @@ func (s *Store) Applied(index uint64, others []peer.Target, timeout time.Duratio
 	return b.passed
 }
 
-func (s *Store) allApplied(index uint64, others []peer.Target, timeout time.Duration) bool {
+func (s *Store) allApplied(index uint64, others []transport.Target, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -65,11 +65,11 @@ func (s *Store) allApplied(index uint64, others []peer.Target, timeout time.Dura
 }
 
 // hasApplied retries until ctx ends, because a process that is exiting may accept one more connection.
-func (s *Store) hasApplied(ctx context.Context, to peer.Target, index uint64) bool {
+func (s *Store) hasApplied(ctx context.Context, to transport.Target, index uint64) bool {
 	backoff := dispatch.Backoff{Min: minBackoff, Max: callTimeout}
 	for {
 		err := s.call(ctx, to, rpc.CallAwaitIndex, rpc.MetadataIndex{Index: index}, new(rpc.Empty))
-		if err == nil || errors.Is(err, peer.ErrRefused) {
+		if err == nil || errors.Is(err, transport.ErrRefused) {
 			return true
 		}
 		if !backoff.Wait(ctx, nil) {

@@ -9,15 +9,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
 func TestApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		var exited atomic.Bool
-		s := New(Options{Call: func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
+		s := New(Options{Call: func(ctx context.Context, to transport.Target, call int8, body []byte) ([]byte, error) {
 			calls.Add(1)
 			var asked rpc.MetadataIndex
 			if err := rpc.Decode(body, &asked); err != nil || call != rpc.CallAwaitIndex {
@@ -25,7 +25,7 @@ func TestApplied(t *testing.T) {
 			}
 			switch {
 			case to.Address == "exiting" && exited.Swap(true):
-				return nil, fmt.Errorf("dial: %w", peer.ErrRefused)
+				return nil, fmt.Errorf("dial: %w", transport.ErrRefused)
 			case to.Address == "exiting", to.Address == "broken":
 				return nil, io.EOF
 			case to.Address == "at 5" && asked.Index > 5:
@@ -49,7 +49,7 @@ func TestApplied(t *testing.T) {
 			{"a broken connection proves no exit", 7, "broken", false, 6},
 			{"nor does an unknown address", 7, "", false, 1},
 		} {
-			others := []peer.Target{{Address: "current"}, {Address: step.other}}
+			others := []transport.Target{{Address: "current"}, {Address: step.other}}
 			passed := s.Applied(step.index, others, 100*time.Millisecond)
 			time.Sleep(time.Second)
 			got := false

@@ -3,7 +3,7 @@ package remote
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 )
 

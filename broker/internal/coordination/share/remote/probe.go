@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/wire"
 )
 
 // Probe asks another broker about share partitions that it leads, and returns a Status for each. It makes one attempt.
-func (s *Store) Probe(ctx context.Context, leader peer.Target, all []state.Probe) ([]state.Status, error) {
+func (s *Store) Probe(ctx context.Context, leader transport.Target, all []state.Probe) ([]state.Status, error) {
 	request := make(rpc.ShareProbes, len(all))
 	for i, q := range all {
 		request[i] = rpc.ShareProbe{Key: fromKey(q.Key), Start: q.Start, LogEpoch: q.LogEpoch, Oldest: q.Oldest}
@@ -34,7 +34,7 @@ func (s *Store) Probe(ctx context.Context, leader peer.Target, all []state.Probe
 func (s Server) probe(ctx context.Context, body []byte) ([]byte, error) {
 	var request rpc.ShareProbes
 	if err := rpc.Decode(body, &request); err != nil {
-		return nil, peer.Reject(wire.CodeInvalidRequest, err)
+		return nil, transport.Reject(wire.CodeInvalidRequest, err)
 	}
 	all := make([]state.Probe, len(request))
 	for i, q := range request {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
@@ -22,7 +22,7 @@ type Server struct {
 }
 
 // Handle handles rpc.CallShareOpen, rpc.CallShareSave, rpc.CallSharePending and rpc.CallShareProbe. Errors:
-// peer.RemoteError.
+// transport.RemoteError.
 func (s Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	switch call {
 	case rpc.CallShareProbe:
@@ -30,20 +30,20 @@ func (s Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, err
 	case rpc.CallSharePending:
 		var g rpc.ShareGroup
 		if err := rpc.Decode(body, &g); err != nil {
-			return nil, peer.Reject(wire.CodeInvalidRequest, err)
+			return nil, transport.Reject(wire.CodeInvalidRequest, err)
 		}
 		return rpc.Encode(s.pendingDeadLetters(string(g.Group))), nil
 	case rpc.CallShareOpen:
 		var o rpc.ShareOpen
 		if err := rpc.Decode(body, &o); err != nil {
-			return nil, peer.Reject(wire.CodeInvalidRequest, err)
+			return nil, transport.Reject(wire.CodeInvalidRequest, err)
 		}
 		opened, err := s.open(ctx, state.Open{Key: keyOf(o.Key), LeaderEpoch: o.LeaderEpoch, Start: o.Start})
 		return rpc.Encode(rpc.ShareOpened{Result: resultOf(err), Token: uint64(opened.Token), State: rpc.ShareState(opened.State)}), nil
 	}
 	var request rpc.ShareSaves
 	if err := rpc.Decode(body, &request); err != nil {
-		return nil, peer.Reject(wire.CodeInvalidRequest, err)
+		return nil, transport.Reject(wire.CodeInvalidRequest, err)
 	}
 	all := make([]state.Save, len(request))
 	for i, x := range request {

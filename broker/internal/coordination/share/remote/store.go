@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 )
@@ -38,7 +38,7 @@ const (
 type Options struct {
 	Local  Server
 	Locate func(group string) dispatch.Location
-	Call   func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error)
+	Call   func(ctx context.Context, to transport.Target, call int8, body []byte) ([]byte, error)
 }
 
 // Store implements state.Store.
@@ -137,8 +137,8 @@ func (s *Store) retry(ctx context.Context, id string, attempt func(dispatch.Loca
 	}
 }
 
-func (s *Store) call(ctx context.Context, to peer.Target, call int8, request, response rpc.Message) error {
-	if to == (peer.Target{}) {
+func (s *Store) call(ctx context.Context, to transport.Target, call int8, request, response rpc.Message) error {
+	if to == (transport.Target{}) {
 		return group.ErrNotAvailable
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
-	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
@@ -90,21 +90,21 @@ func (n *network) elect(address string) *group.Coordinator {
 	n.t.Cleanup(c.Close)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.server, n.at = Server{Groups: only{c}}, dispatch.Location{Leader: peer.Target{Address: address}}
+	n.server, n.at = Server{Groups: only{c}}, dispatch.Location{Leader: transport.Target{Address: address}}
 	return c
 }
 
-func (n *network) call(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
+func (n *network) call(ctx context.Context, to transport.Target, call int8, body []byte) ([]byte, error) {
 	time.Sleep(roundTrip)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.calls++; to != n.at.Leader {
-		return nil, peer.ErrRefused
+		return nil, transport.ErrRefused
 	}
 	response, err := n.server.Handle(ctx, call, body)
 	if n.lose > 0 {
 		n.lose--
-		return nil, peer.ErrNoResponse
+		return nil, transport.ErrNoResponse
 	}
 	return response, err
 }
@@ -181,7 +181,7 @@ func TestStoreRetries(t *testing.T) {
 
 func TestMalformedCallsAreRejected(t *testing.T) {
 	for _, call := range []int8{rpc.CallShareOpen, rpc.CallShareSave} {
-		if _, err := (Server{}).Handle(t.Context(), call, []byte("[{")); !errors.As(err, new(*peer.RemoteError)) {
+		if _, err := (Server{}).Handle(t.Context(), call, []byte("[{")); !errors.As(err, new(*transport.RemoteError)) {
 			t.Errorf("call %d: %v", call, err)
 		}
 	}

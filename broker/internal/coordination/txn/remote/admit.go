@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/wire"
@@ -16,7 +16,7 @@ import (
 
 // Coordinators routes admission requests to the coordinator of each transactional ID.
 type Coordinators struct {
-	Pool    *peer.Pool
+	Pool    *transport.Pool
 	Locate  func(id string) dispatch.Location // locates the ID's partition of __transaction_state
 	Local   coordinators.Lookup[*txn.Coordinator]
 	Timeout time.Duration // of one attempt; 0 means none

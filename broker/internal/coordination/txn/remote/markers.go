@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/wire"
 )
@@ -29,13 +29,13 @@ const RequestTimeout = 5 * time.Second
 
 // Markers is the txn.Sink that routes each marker to its partition's leader.
 type Markers struct {
-	pool   *peer.Pool
+	pool   *transport.Pool
 	locate func(txn.TopicPartition) dispatch.Location
 	local  txn.Sink
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	queues dispatch.Batcher[peer.Target, queuedMarker]
+	queues dispatch.Batcher[transport.Target, queuedMarker]
 
 	number atomic.Int64 // the number of the latest marker or request
 }
@@ -47,9 +47,9 @@ type queuedMarker struct {
 
 // NewMarkers returns a Markers that passes markers for partitions led by this broker to local. pool is nil if there
 // are no other brokers. The caller must call Close.
-func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) dispatch.Location, local txn.Sink) *Markers {
+func NewMarkers(pool *transport.Pool, locate func(txn.TopicPartition) dispatch.Location, local txn.Sink) *Markers {
 	m := &Markers{pool: pool, locate: locate, local: local}
-	m.queues = dispatch.Batcher[peer.Target, queuedMarker]{Send: m.send, MaxCalls: maxInFlight, MaxSize: maxMarkersPerRequest}
+	m.queues = dispatch.Batcher[transport.Target, queuedMarker]{Send: m.send, MaxCalls: maxInFlight, MaxSize: maxMarkersPerRequest}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.number.Store(time.Now().UnixNano()) // above the previous process's numbers, in case a coordinator epoch repeats
 	return m
@@ -81,7 +81,7 @@ func (m *Markers) WriteMarker(x txn.Marker, done func(error)) {
 }
 
 // send sends a batch, without the markers whose leader has changed while they were queued.
-func (m *Markers) send(leader peer.Target, markers []queuedMarker) {
+func (m *Markers) send(leader transport.Target, markers []queuedMarker) {
 	markers = slices.DeleteFunc(markers, func(s queuedMarker) bool {
 		moved := m.locate(s.TopicPartition).Leader != leader
 		if moved {
@@ -95,7 +95,7 @@ func (m *Markers) send(leader peer.Target, markers []queuedMarker) {
 }
 
 // call sends markers to their leader and completes each with its result.
-func (m *Markers) call(leader peer.Target, all []queuedMarker) {
+func (m *Markers) call(leader transport.Target, all []queuedMarker) {
 	ctx, cancel := context.WithTimeout(m.ctx, RequestTimeout)
 	defer cancel()
 	var resp wire.WriteTxnMarkersResponse

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
-	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/engine/batch"
@@ -64,9 +64,9 @@ func fakeBroker(t *testing.T, respond func(wire.RequestHeader, []byte) wire.Mess
 	return ln.Addr().String()
 }
 
-func newPool(t *testing.T) *peer.Pool {
+func newPool(t *testing.T) *transport.Pool {
 	overdue.Watch(t)
-	c := &peer.Pool{Dialer: &peer.Dialer{Timeout: time.Minute}}
+	c := &transport.Pool{Dialer: &transport.Dialer{Timeout: time.Minute}}
 	t.Cleanup(c.Close)
 	return c
 }
@@ -111,7 +111,7 @@ func TestMarkersAreBatched(t *testing.T) {
 		return resp
 	})
 	m := NewMarkers(newPool(t), func(p txn.TopicPartition) dispatch.Location {
-		return dispatch.Location{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
+		return dispatch.Location{Exists: p.Topic != "gone", Leader: transport.Target{Address: map[string]string{"t": address}[p.Topic]}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -167,7 +167,7 @@ func TestMarkersFollowLeaderChanges(t *testing.T) {
 	var address atomic.Value
 	address.Store(hangs)
 	m := NewMarkers(newPool(t), func(txn.TopicPartition) dispatch.Location {
-		return dispatch.Location{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
+		return dispatch.Location{Exists: true, Leader: transport.Target{Address: address.Load().(string)}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -219,7 +219,7 @@ func TestAdmitRetriesDuringFailover(t *testing.T) {
 			nowhere = false
 			return dispatch.Location{}
 		}
-		return dispatch.Location{Exists: true, Leader: peer.Target{Address: address}}
+		return dispatch.Location{Exists: true, Leader: transport.Target{Address: address}}
 	}}
 	asked = 1
 	errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0), at("t", 3)}, true)
@@ -262,8 +262,8 @@ func TestMarkersAreNumbered(t *testing.T) {
 	m := NewMarkers(newPool(t), func(txn.TopicPartition) dispatch.Location { return place.Load().(dispatch.Location) }, numbers)
 	defer m.Close()
 	last := int64(0)
-	for _, at := range []dispatch.Location{{Exists: true, Leader: peer.Target{Address: address}},
-		{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Local: true}} {
+	for _, at := range []dispatch.Location{{Exists: true, Leader: transport.Target{Address: address}},
+		{Exists: true, Leader: transport.Target{Address: address}}, {Exists: true, Local: true}} {
 		place.Store(at)
 		done := make(chan error, 1)
 		m.WriteMarker(txn.Marker{}, func(err error) { done <- err })

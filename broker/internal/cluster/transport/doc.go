@@ -1,4 +1,4 @@
-// Package peer connects a broker to the other brokers of its cluster. Package rpc defines what they send.
+// Package transport connects a broker to the other brokers of its cluster. Package rpc defines what they send.
 //
 //	target.go  Target: which broker to reach, and at which address
 //	dialer.go  Dialer: connects, verifies the peer's identity, and drops connections that the metadata makes stale
@@ -9,4 +9,4 @@
 //
 // Addresses get reused, as pod IPs do, so an address alone does not identify a broker. Every connection to a known
 // broker begins with a greeting, and fails if another broker responds.
-package peer
+package transport
