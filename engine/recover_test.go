@@ -491,6 +491,16 @@ func TestCutSegmentOfACompactedLog(t *testing.T) {
 			if verificationSays(t, fs, "has lost its seal") != unproven {
 				t.Errorf("verification reports the lost seal: %t", !unproven)
 			}
+			if c.want == doubtful { // a clean shutdown that has not opened the log adds no evidence
+				unopened := crashed(fs, 1)
+				e, _ := restart(t, unopened)
+				must(t, e.Close())
+				if found := corruptions(t, unopened); len(found) > 0 {
+					t.Errorf("after a clean shutdown, verification finds %+v", found)
+				}
+				e, _ = restart(t, unopened)
+				mustLog(t, e, "t-0", LogOptions{})
+			}
 			e, said := restart(t, fs)
 			l, err := e.OpenLog("t-0", LogOptions{Replicated: true})
 			if errors.Is(err, ErrCorrupt) != (c.want == offline) {

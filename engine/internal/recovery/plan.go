@@ -171,6 +171,12 @@ func (s *survey) settle(l *LogPlan) {
 	if x := &l.State; x.End < x.Start { // a trim is logged, but this unlogged log lost the records up to it
 		x.End, x.Segment, x.Position, x.Prefix = x.Start, x.Start, 0, 0
 	}
+	// The engine may shut down before it opens the log and seals these. The next start would then take them for damaged.
+	for _, u := range l.Unverified {
+		if !u.Damaged {
+			l.State.Rolled = append(slices.Clip(l.State.Rolled), commit.Chain{Base: u.Segment})
+		}
+	}
 	l.State.Cleaned = min(l.State.Cleaned, l.State.End)
 	l.State.Truncating, l.State.Placing, l.State.Held = false, false, false
 }
