@@ -80,7 +80,7 @@ func (r *flushRun) flushed() {
 	}
 	r.checkpoint()
 	r.cutNow("a checkpoint of frames")
-	r.write(1, largeBatch, nil) // announces that the logs place batches
+	r.write(nil, 1, largeBatch) // announces that the logs place batches
 	for range 3 {
 		r.cutAtPlacedAck("placed batches")
 	}
@@ -88,10 +88,12 @@ func (r *flushRun) flushed() {
 	r.checkpoint()
 	r.cutNow("a checkpoint of placed batches")
 
-	r.write(1, largeBatch, nil) // leaves the segments too full for another
+	r.write(nil, 1, largeBatch) // leaves the segments too full for another
 	r.cutAtPlacedAck("placed batches in new segments")
 	r.awaitSeals()
 	r.cutNow("the seals of placed batches")
+	// Recovery adopts placed batches without their frame, so only a batch inside that frame shows whether it is durable.
+	r.cutAtAck("a small batch beside a placed one", 1, largeBatch, smallBatch)
 
 	first := r.oldestCommitFile()
 	for range 2 {
@@ -101,7 +103,7 @@ func (r *flushRun) flushed() {
 		if i == 100 {
 			r.t.Fatal("the commit log was not recycled")
 		}
-		r.write(60, smallBatch, nil)
+		r.write(nil, 60, smallBatch)
 	}
 	r.awaitSeals()
 	r.cutNow("the recycling of a commit-log file")
@@ -123,11 +125,11 @@ func (r *flushRun) relaxed() {
 		r.must(l.SetOptions(o))
 	}
 	for range 2 {
-		r.write(1, largeBatch, nil)
+		r.write(nil, 1, largeBatch)
 		r.checkpoint()
 		r.cutNow("a checkpoint of relaxed logs")
 	}
-	r.write(1, smallBatch, nil)
+	r.write(nil, 1, smallBatch)
 	r.close()
 }
 
@@ -236,15 +238,15 @@ func (r *flushRun) must(err error) {
 }
 
 // write appends n batches to each log as one group, and waits for their acknowledgement. The last acknowledgement calls
-// atAck, if it is not nil, before the committer can do anything else.
-func (r *flushRun) write(n, size int, atAck func()) {
+// atAck, if it is not nil, before the committer can do anything else. The logs take the sizes in turn.
+func (r *flushRun) write(atAck func(), n int, sizes ...int) {
 	_, err := r.gate.Append(victim.Make(victim.ID{Log: "gate"}, 1), victim.Epoch, nil)
 	r.must(err)
 	mustFinish("the gate's acknowledgement", func() { <-r.entered })
 	acks := make(chan error, len(r.logs))
-	for _, l := range r.logs {
+	for i, l := range r.logs {
 		for range n {
-			_, err := l.Append(l.nextBatch(size), victim.Epoch, nil)
+			_, err := l.Append(l.nextBatch(sizes[i%len(sizes)]), victim.Epoch, nil)
 			r.must(err)
 		}
 		l.mu.Lock()
@@ -264,10 +266,10 @@ func (r *flushRun) write(n, size int, atAck func()) {
 }
 
 // cutAtAck writes a group, and cuts the power at its acknowledgement.
-func (r *flushRun) cutAtAck(what string, n, size int) {
+func (r *flushRun) cutAtAck(what string, n int, sizes ...int) {
 	var images string
 	var err error
-	r.write(n, size, func() { images, err = r.rack.cut() })
+	r.write(func() { images, err = r.rack.cut() }, n, sizes...)
 	r.must(err)
 	r.mustSurvive(what, images)
 }
@@ -350,7 +352,7 @@ func (r *flushRun) checkpoint() {
 func (r *flushRun) awaitIntervalFlush(n, size int) {
 	for range 2 {
 		before := r.e.Stats().Checkpoints
-		r.write(n, size, nil)
+		r.write(nil, n, size)
 		for pause := 5 * time.Millisecond; r.e.Stats().Checkpoints == before; pause = min(2*pause, 5*time.Second) {
 			time.Sleep(pause)
 			images, err := r.rack.cut()
