@@ -1,6 +1,7 @@
 package decisions
 
 import (
+	"maps"
 	"math"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 type Alive struct {
 	Session    time.Duration // broker.session.timeout.ms
 	lastHeard  map[int32]time.Time
-	responded  map[int32]bool // in this term
+	responded  map[int32]bool // since this broker last followed another controller
 	last       time.Time      // the last call, to detect a pause of this process
 	controller contact        // the last message from the controller that this broker followed
 }
@@ -36,14 +37,21 @@ func (a *Alive) Observe(id int32, isController bool, now time.Time) {
 	if isController || id == a.controller.of && !a.controller.at.IsZero() {
 		a.controller = contact{id, now}
 	}
+	if isController {
+		clear(a.responded)
+	}
 }
 
 // Begin starts a controller's term. It has no data on the followers, so their sessions start now. The previous
 // controller's session continues: its silence usually caused the election, and its partitions should not wait for a
 // second session timeout.
-func (a *Alive) Begin() {
-	before := a.controller
-	if *a = (Alive{Session: a.Session}); !before.at.IsZero() {
+//
+// The controller may have served requests since its election. Responses from that time still count, or the next survey
+// would skip running brokers.
+func (a *Alive) Begin(now time.Time) {
+	before, responded := a.controller, a.responded
+	maps.DeleteFunc(responded, func(id int32, _ bool) bool { return !a.Is(id, now) })
+	if *a = (Alive{Session: a.Session, responded: responded}); !before.at.IsZero() {
 		a.lastHeard = map[int32]time.Time{before.of: before.at}
 	}
 }

@@ -533,14 +533,28 @@ func TestAliveAfterElection(t *testing.T) {
 		"it has voted since":                       {func(a *Alive) { a.Observe(2, true, at(0)); a.Observe(2, false, at(9)) }, nil},
 		"another broker was controller since":      {func(a *Alive) { a.Observe(2, true, at(0)); a.Observe(3, true, at(9)) }, nil},
 		"the silent broker was not the controller": {func(a *Alive) { a.Observe(2, false, at(0)) }, nil},
-		"this broker was controller since":         {func(a *Alive) { a.Observe(2, true, at(0)); a.Begin() }, nil},
+		"this broker was controller since":         {func(a *Alive) { a.Observe(2, true, at(0)); a.Begin(at(1)) }, nil},
 	} {
 		a := Alive{Session: 9 * time.Second}
 		x.before(&a)
-		a.Begin()
+		a.Begin(at(10))
 		if got := a.Silent(c.image, at(10)); !slices.Equal(got, x.want) {
 			t.Errorf("%s: expired %v, want %v", name, got, x.want)
 		}
+	}
+}
+
+// A survey right after the controller's first check of the sessions must ask the brokers that have just responded.
+func TestResponsesBeforeTheFirstCheckCount(t *testing.T) {
+	c, now := newCluster(t, 3), time.Unix(1e9, 0)
+	s := NewSessions(1, 9*time.Second)
+	s.Contact(3, false, true, now.Add(-time.Minute)) // in an earlier term
+	for ago := time.Minute; ago >= 0; ago -= time.Second {
+		s.Contact(2, false, true, now.Add(-ago))
+	}
+	s.Expired(c.image, 5, func(int32) bool { return false }, now)
+	if recent, old := s.Asks(c.image, 2, now), s.Asks(c.image, 3, now); !recent || old {
+		t.Errorf("the survey asks broker 2: %t, and broker 3: %t", recent, old)
 	}
 }
 
@@ -550,7 +564,7 @@ func TestResponds(t *testing.T) {
 	a := Alive{Session: 9 * time.Second}
 	a.Heard(3, now)
 	a.Observe(2, true, now)
-	a.Begin()
+	a.Begin(now)
 	a.Silent(c.image, now)
 	for _, id := range []int32{2, 3} {
 		if !a.Is(id, now) || a.Responds(id, now) {

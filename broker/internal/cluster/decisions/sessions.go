@@ -56,7 +56,7 @@ func (s *Sessions) Contact(from int32, isLeader, isAck bool, now time.Time) {
 func (s *Sessions) Expired(i *meta.Image, term uint64, exited func(broker int32) bool, now time.Time) []int32 {
 	if term != s.term {
 		s.term, s.fencedSince = term, map[int32]time.Time{}
-		s.Begin()
+		s.Begin(now)
 		s.Silent(i, now) // starts the sessions
 		for id := range i.Registered {
 			if exited(id) {
