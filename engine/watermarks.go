@@ -52,14 +52,14 @@ func (w *watermarks) load() {
 	}
 }
 
-// restore gives a log that is being opened its checkpointed high watermark. Records below the log start were committed
-// before they were deleted.
+// restore gives a log that is being opened its checkpointed high watermark. Records were also committed before they
+// were deleted or compacted, which may have happened since that checkpoint.
 func (w *watermarks) restore(l *Log) {
 	if !l.replica.replicated {
 		w.suspects.clear(l.id) // no other replica could confirm it
 		return
 	}
-	high := l.core.Start
+	high := max(l.core.Start, min(l.ckpt.cleaned, l.core.Flushed))
 	if entry, ok := w.loaded[l.id]; ok {
 		high = max(high, entry.Committed(&l.state.Epochs, l.core.Flushed))
 	}

@@ -48,6 +48,20 @@ func TestHighWatermarkSurvivesARestart(t *testing.T) {
 	}
 }
 
+// Otherwise a follower would give up its compacted records for a leader that lacks them.
+func TestCompactedRecordsCountAsCommitted(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	l := committedLog(t, e)
+	l.mu.Lock()
+	l.ckpt.cleaned = 2
+	l.mu.Unlock()
+	must(t, errors.Join(e.Close(), mem.Remove("/d/checkpoint.hwm")))
+	if high := restoredHigh(t, mem); high != 2 {
+		t.Errorf("high watermark %d, want 2", high)
+	}
+}
+
 func TestACorruptWatermarkFileMakesLogsSuspect(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))

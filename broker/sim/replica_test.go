@@ -130,7 +130,7 @@ func (r *replica) setRole(role partition.Role) {
 			r.checkSequences()
 		}
 	}
-	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
+	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start, min(r.log.cleaned, r.log.flushed)), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
 	if slices.Contains(role.ISR, role.Self) {
 		r.log.suspect, r.log.syncing = false, false
 	}
