@@ -44,14 +44,22 @@ func (w *world) changeDemotion() {
 	}
 }
 
-// endDemotions promotes all brokers as soon as there is a controller.
-func (w *world) endDemotions() {
-	if len(w.newest.DemotedBrokers()) > 0 || !w.faultsOff || w.controller() == nil {
-		w.after(time.Second, nil, w.endDemotions)
+// endDemotions promotes all brokers until the returned function is called. A demotion that was requested earlier may
+// still be committed long after the faults have ended.
+func (w *world) endDemotions() (stop func()) {
+	stopped := false
+	var round func()
+	round = func() {
+		if stopped {
+			return
+		}
+		for _, n := range w.nodes {
+			w.setDemotion(n, meta.NotDemoted)
+		}
+		w.after(time.Second, nil, round)
 	}
-	for _, n := range w.nodes {
-		w.setDemotion(n, meta.NotDemoted)
-	}
+	round()
+	return func() { stopped = true }
 }
 
 // checkDemotionFloor checks V58 for an ISR proposal.
@@ -73,7 +81,6 @@ func (w *world) coverDemotion(i *meta.Image, was, at meta.Replicas) {
 
 // demoteUnderLoad checks V59 in a healthy cluster.
 func (w *world) demoteUnderLoad() {
-	w.sleep(2 * time.Second) // for the last round of endDemotions
 	partitions := func() []meta.Replicas { return w.newest.ByID.Get(w.topic).Replicas }
 	slow, loaded := w.nodes[partitions()[0].Leader-1], true
 	defer func() { loaded = false }()

@@ -165,11 +165,13 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		}
 	}
 	if m == demotions {
-		w.endDemotions()
-	}
-	w.heal()
-	if m == demotions {
+		stop := w.endDemotions()
+		w.heal()
+		w.sleep(2 * time.Second) // for a broker that is still demoted, but that the ISRs need
+		stop()
 		w.demoteUnderLoad()
+	} else {
+		w.heal()
 	}
 	if m == layoutChanges {
 		w.finishLayout()
