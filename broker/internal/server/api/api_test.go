@@ -42,7 +42,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type fixture struct {
 	*Server
 	session listen.Session
-	logs    strings.Builder
 }
 
 func newFixture(t testing.TB) *fixture {
@@ -66,7 +65,8 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	}
 	awaitSecondCommitFile(t, fs)
 	f := &fixture{}
-	log := slog.New(slog.NewTextHandler(&f.logs, &slog.HandlerOptions{Level: slog.LevelError}))
+	var logs strings.Builder // outside the fixture, because timers hold the logger after the test
+	log := slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelError}))
 	metadataLog, err := partition.Open(e, topics.MetadataTopic+"-0", 0, engine.LogOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -121,8 +121,8 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 		txns.Close()
 		manager.Close()
 		_ = e.Close()
-		if f.logs.Len() > 0 {
-			t.Errorf("logged as errors:\n%s", f.logs.String())
+		if logs.Len() > 0 {
+			t.Errorf("logged as errors:\n%s", logs.String())
 		}
 	})
 	return f
