@@ -94,7 +94,7 @@ func (c Claim) ID() format.BackupID {
 // Write stores the claim with an image. continues finds the backup that has protected the image's objects so far; if it is
 // gone, Write withdraws the claim (K4).
 func (c Claim) Write(ctx context.Context, s bucket.Store, i *meta.Image, v *config.View, continues func(format.BackupID) bool) error {
-	if err := write(ctx, s, c.ID(), i, v, c.Origin); err != nil {
+	if err := write(ctx, s, c.ID(), i, v, format.Backup{Origin: c.Origin}); err != nil {
 		return err
 	}
 	listed, err := List(ctx, s)

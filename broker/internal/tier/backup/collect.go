@@ -20,7 +20,8 @@ func (c *Controller) Collect(ctx context.Context) error {
 		return nil
 	}
 	horizon, err := c.expireBackups(ctx)
-	if err == nil && horizon != nil {
+	// A copy of the cluster that was made between two attempts has the same nonce, so a retry may be that copy's backup.
+	if err == nil && horizon != nil && !horizon.Retry {
 		err = c.sweep(ctx, horizon)
 	}
 	if _, defect := errors.AsType[*Defect](err); err != nil && !defect {

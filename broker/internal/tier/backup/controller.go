@@ -156,7 +156,7 @@ func (c *Controller) Backup(ctx context.Context) (image *meta.Image, err error) 
 		return nil, err
 	}
 	id := format.BackupID{Number: attempt.Number, Nonce: attempt.Nonce, Time: now.UnixMilli()}
-	if err := write(ctx, c.Store, id, image, c.Settings(), nil); err != nil {
+	if err := write(ctx, c.Store, id, image, c.Settings(), format.Backup{Retry: attempt.Nonce == state.Nonce}); err != nil {
 		return nil, err
 	}
 	done := attempt
@@ -254,9 +254,9 @@ func (c *Controller) replace(ctx context.Context, old, state meta.Backup, more .
 	return before, err
 }
 
-// write stores a backup, and confirms it. origin is nil unless it is the claim of a restore.
-func write(ctx context.Context, s bucket.Store, id format.BackupID, i *meta.Image, v *config.View, origin *format.Origin) error {
-	b := format.Backup{IntervalMs: v.Remote().BackupInterval.Milliseconds(), Origin: origin, State: i.State()}
+// write completes a backup from the image and the settings, stores it, and confirms it.
+func write(ctx context.Context, s bucket.Store, id format.BackupID, i *meta.Image, v *config.View, b format.Backup) error {
+	b.IntervalMs, b.State = v.Remote().BackupInterval.Milliseconds(), i.State()
 	b.Defaults, b.Static = carriedSettings(v)
 	body := bucket.Bytes(b.Encode(id))
 	if err := s.Put(ctx, id.Name(), body); err != nil {

@@ -21,7 +21,7 @@
 // # Invariants
 //
 //	K1  Every backup that garbage collection has kept is restorable. Objects are deleted only by the image of the horizon,
-//	    a backup of this cluster's own lineage, and only after all older and all foreign backups.
+//	    a backup that is certainly this cluster's own, and only after all older and all foreign backups.
 //	K2  A detached cluster changes nothing in the bucket, and only a claim ends the detachment.
 //	K3  Within a lineage, a backup with a higher number has a later image.
 //	K4  A claim stands only if the backup that it continues still exists after the claim is written. The previous owner

@@ -47,6 +47,7 @@ type Backup struct {
 	Defaults map[string]string `json:"defaults,omitempty"`
 	Static   map[string]string `json:"static,omitempty"`
 	Origin   *Origin           `json:"origin,omitempty"` // only in the claim of a restore
+	Retry    bool              `json:"retry,omitempty"`  // it has the nonce of an earlier attempt
 	State    []byte            `json:"-"`                // the encoded metadata image
 }
 

@@ -41,12 +41,16 @@ func TestModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, seen := testenv.Seed(*modelSeed), map[string]int{}
+	seeds := []uint64{7147187342381266850} // a cluster and its copy retry the same backup
 	for n := range uint64(*modelSeeds) {
-		cryptotest.SetGlobalRandom(t, first+n)
-		w := &world{rng: rand.New(rand.NewPCG(first+n, 0)), settings: config.NewLive(c).View(), now: time.Unix(1e9, 0), seen: seen,
+		seeds = append(seeds, first+n)
+	}
+	for _, seed := range seeds {
+		cryptotest.SetGlobalRandom(t, seed)
+		w := &world{rng: rand.New(rand.NewPCG(seed, 0)), settings: config.NewLive(c).View(), now: time.Unix(1e9, 0), seen: seen,
 			kept: map[string]*keptBackup{}, forked: map[string]*cluster{}}
 		if w.run(); w.violation != "" {
-			t.Fatalf("-sim.seed %d: violation of an invariant: %s\n%s", first+n, w.violation, strings.Join(w.trace, "\n"))
+			t.Fatalf("-sim.seed %d: violation of an invariant: %s\n%s", seed, w.violation, strings.Join(w.trace, "\n"))
 		}
 	}
 	for _, event := range []string{"restored", "claimed", "detached", "deleted object", "deleted backup", "late write"} {
@@ -67,7 +71,7 @@ type world struct {
 	late      []func() // writes that were reported as failed, and will take effect
 	faulty    bool
 	contested bool // other clusters may appear
-	overdue   bool // a backup has arrived out of order and already expired, against the assumption of K4
+	overdue   bool // a backup has arrived superseded and already expired, against the assumption of K4
 	rivals    bool // another cluster has ever tried to use the bucket
 
 	kept      map[string]*keptBackup // the backups in the bucket that were restorable on arrival
@@ -349,7 +353,8 @@ func (j *job) Put(ctx context.Context, name string, body bucket.Body) error {
 		if id, ok := format.ParseBackupName(name); ok {
 			b, _ := backup.Read(ctx, &j.bucket, id)
 			listed, _ := backup.List(ctx, &j.bucket)
-			j.overdue = j.overdue || listed[len(listed)-1] != id && j.now.Sub(id.At()) >= j.settings.Remote().BackupRetention
+			superseded := listed[len(listed)-1] != id || !j.claims() && j.c.image.Tiers.Backup.Detached
+			j.overdue = j.overdue || superseded && j.now.Sub(id.At()) >= j.settings.Remote().BackupRetention
 			if delete(j.kept, name); listed[len(listed)-1] == id || j.claims() {
 				j.kept[name], j.wrote = &keptBackup{b.Image, j.needs(b.Image), j.c, j.step, false,
 					!j.claims() && j.c.restored && !j.c.forked}, name
