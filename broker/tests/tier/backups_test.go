@@ -259,6 +259,7 @@ func TestBackupOfCompactedTopic(t *testing.T) {
 
 	rng, crashes := rand.New(rand.NewPCG(testenv.Seed(0), 0)), 0
 	for cut, finished := int64(1), false; !finished; cut += int64(testenv.Size(7, 1)) {
+		ctx := harness.Context(t) // of its own, because a nightly run has hundreds of cuts
 		mem, errCut := disk.NewMem(), errors.New("power cut")
 		var after atomic.Pointer[disk.Mem]
 		var ops atomic.Int64
