@@ -16,8 +16,8 @@ func (m *mirrorFlags) reverseCommand() *cobra.Command {
 replicates in that direction, and a cutover switches back. The command refuses while groups have members here.
 
 The topics that were cut over refuse producers from then on, and their committed offsets follow the new primary's. The command
-waits for open transactions to end. It keeps a topic that the new primary's continues. It deletes any other, so that the mirror
-copies it again, but first saves every record that the new primary lacks in DIR/TOPIC:
+waits for open transactions to end. It keeps a topic that the new primary's continues. It replaces any other with an empty
+mirror topic of --replication-factor, but first saves every record that the new primary lacks in DIR/TOPIC:
 
   unmirrored-ID.txt   committed here, and never seen by the new primary's consumers
   aborted-ID.txt      of aborted transactions

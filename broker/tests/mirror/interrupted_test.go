@@ -63,12 +63,14 @@ func TestStandbyReverseInterrupted(t *testing.T) {
 	b.takeOver(a)
 	a.write("t", "unmirrored")
 	b.write("t", "two")
+	before, err := a.adm.ListTopics(a.ctx)
+	a.must(err)
 	interrupt(t, 1, func(ctx context.Context) error {
 		_, err := a.ReverseMirror(ctx, b.Client, standbyOptions, admin.ReverseOptions{Save: dir})
 		return err
 	}, func() bool {
 		topics, err := a.adm.ListTopics(a.ctx)
-		if a.must(err); !topics.Has("t") && !slices.Equal(savedValues(t, dir, "t", "unmirrored"), []string{"unmirrored"}) {
+		if a.must(err); topics["t"].ID != before["t"].ID && !slices.Equal(savedValues(t, dir, "t", "unmirrored"), []string{"unmirrored"}) {
 			t.Fatal("the topic is deleted, and its record is not saved")
 		}
 		return false

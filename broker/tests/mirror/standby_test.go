@@ -466,6 +466,7 @@ func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 	if saved := savedValues(t, dir, "_schemas", "unmirrored"); !strings.Contains(fmt.Sprint(saved), "Lost") {
 		t.Errorf("saved %q", saved)
 	}
+	primary.Registry().Want("POST /subjects/stray/versions", harness.AvroBody("Stray"), 42205, "mirrors another cluster") // before a mirror has run
 	a.follow(b)
 	testenv.Eventually(t, "the registry follows", func() bool {
 		_, subjects, _ := primary.Registry().Try("GET /subjects", "")

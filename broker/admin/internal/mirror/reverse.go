@@ -11,9 +11,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // ReverseOptions say what Reverse may do. Of Options it uses Topics, Replicas, ACLs and the notes of Show.
@@ -51,8 +52,8 @@ type reverseTopic struct {
 }
 
 // Reverse makes a former primary a valid target for a mirror of the cluster that took over from it. It fences the topics
-// that were cut over, and keeps those that are a prefix of the source's. It deletes the others, so that a mirror copies them
-// again, after it has saved every record that the source lacks. A topic that fails does not stop the others, and each step
+// that were cut over, and keeps those that are a prefix of the source's. It replaces the others with empty mirror
+// topics, after it has saved every record that the source lacks. A topic that fails does not stop the others, and each step
 // can be repeated.
 func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]Reversed, error) {
 	r := &reverser{mirror: newMirror(source, target, o.Options), save: o.Save, dryRun: o.DryRun,
@@ -89,6 +90,12 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 		if r.showNotes(); err != nil {
 			errs = append(errs, fmt.Errorf("topic %s is kept, and is not ready to be mirrored: %w", t.name, err))
 			continue
+		}
+		if t.step != reverseDone && !t.kept && !r.dryRun {
+			if err := retry(ctx, target.Timeout, func() error { return r.recreate(ctx, t) }); err != nil {
+				errs = append(errs, fmt.Errorf("topic %s is deleted, and is not ready to be mirrored: %w", t.name, err))
+				continue
+			}
 		}
 		if rows = append(rows, row); t.step != reverseDone {
 			finished = append(finished, t)
@@ -286,6 +293,25 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 	return row, r.target.deleteUnchanged(ctx, t.name, old)
 }
 
+// recreate puts an empty mirror topic in the place of a deleted one. Otherwise a stray producer could create the topic
+// before the mirror does, and a schema registry would assign its IDs again.
+func (r *reverser) recreate(ctx context.Context, t *reverseTopic) error {
+	err := r.target.createMirrorTopics(ctx, map[string]int{t.name: len(t.source.logs)}, r.Replicas, nil)[t.name]
+	if !errors.Is(err, kerr.TopicAlreadyExists) {
+		return err
+	}
+	now, err := r.target.describe(ctx, t.name)
+	switch {
+	case err != nil:
+		return err
+	case now == nil || t.step == reverseCompare && now.id == t.target.id:
+		return errors.New("its deletion has not reached all brokers")
+	case !now.settings.mirrored():
+		return permanentf("a client has created it again; stop that client, read what you need from the topic, and delete it")
+	}
+	return nil
+}
+
 // cutoverAt returns the end offset that a partition had on the source when it took over, or noCutover.
 func (t *reverseTopic) cutoverAt(index int) int64 {
 	switch ends := t.takeover.CutoverEnds; {
@@ -392,8 +418,11 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 		r.progress.note(fmt.Sprintf("saved %d records in %s", *counts[f], files[f].path))
 	}
 	if len(schemaIDs) > 0 {
-		r.progress.note(fmt.Sprintf("the source lacks the schemas with the IDs %v, which records may refer to; while this "+
-			"cluster has them, `streambus schema import` can add them to the source", schemaIDs))
+		remedy := "the saved file has their definitions"
+		if r.dryRun {
+			remedy = "run `streambus schema import` against the source before this command deletes them here"
+		}
+		r.progress.note(fmt.Sprintf("the source lacks the schemas with the IDs %v, which records may refer to; %s", schemaIDs, remedy))
 	}
 	return nil
 }
