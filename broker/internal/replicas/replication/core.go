@@ -2,6 +2,7 @@ package replication
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -116,7 +117,7 @@ type replica struct {
 	rebuild bool
 	free    func() // if not nil, called when the realignment of a removed replica ends
 
-	firstFetch int          // the number of the first fetch that named it since its last realignment, or 0
+	firstFetch int          // the number of the first fetch that named it since it was last realigned or refused, or 0
 	leaderHigh batch.Offset // the highest high watermark in a response
 
 	pipelined  bool // the last response was appended, so the leader may keep its send position
@@ -137,7 +138,9 @@ func (c *Core) Len() int { return len(c.replicas) }
 // Behind counts the replicas that have not received all that the leader had committed at its last response.
 func (c *Core) Behind() (n int) {
 	for _, r := range c.replicas {
-		if r.firstFetch == 0 || r.firstFetch > c.answered || r.realign != nil || r.lastErr != nil || r.log.EndOffset() < r.leaderHigh {
+		// A leader that has become ready says nothing about an empty partition, so that error ends with the next response.
+		failing := r.lastErr != nil && !errors.Is(r.lastErr, errLeaderNotReady)
+		if r.firstFetch == 0 || r.firstFetch > c.answered || r.realign != nil || failing || r.log.EndOffset() < r.leaderHigh {
 			n++
 		}
 	}

@@ -119,4 +119,16 @@ func TestBehind(t *testing.T) {
 	f.fetcher.request()
 	f.apply(response(0, 5, 2, batchAt(1, 5)))
 	want(0)
+
+	// The leader refuses an empty partition that it does not know yet, and has nothing to say about it afterwards.
+	unknown := response(1, 5, -1)
+	unknown.ErrorCode = wire.CodeUnknownTopicID
+	f.fetcher.request()
+	f.apply(unknown)
+	want(1)
+	f.fetcher.core.Poll(time.Now().Add(time.Hour), f.fetcher.core.brokerEpoch)
+	f.fetcher.request()
+	want(1)
+	f.apply()
+	want(0)
 }

@@ -130,7 +130,7 @@ func (c *Core) backOff(now time.Time, r *replica, err error) {
 	}
 	if errors.Is(err, errLeaderNotReady) { // clients are waiting for this
 		r.notReadyBackoff = min(max(2*r.notReadyBackoff, initialBackoff), backoff)
-		backoff = r.notReadyBackoff
+		backoff, r.firstFetch = r.notReadyBackoff, 0
 	}
 	r.delayedUntil, r.rate, r.pipelined = now.Add(backoff), -1, false
 	c.pending = slices.DeleteFunc(c.pending, func(x *replica) bool { return x == r })
