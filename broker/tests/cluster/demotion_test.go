@@ -1,15 +1,18 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // roles counts the partitions of the topic "orders" that a broker leads, and those in whose ISR it is.
@@ -57,7 +60,10 @@ func TestDemoteAndPromote(t *testing.T) {
 	}
 	await("the broker is spared", spared)
 	testenv.Eventually(t, "another broker is the controller", func() bool { return harness.AwaitController(t, cl) != id })
-	harness.CreateReplicated(t, adm, 1, "needs-all-brokers")
+	testenv.Eventually(t, "a topic that needs all brokers is created", func() bool { // its ISR does not stay full
+		_, err := adm.CreateTopic(ctx, 1, 3, nil, "needs-all-brokers")
+		return err == nil || errors.Is(err, kerr.TopicAlreadyExists)
+	})
 	testenv.Eventually(t, "the overview names the demotion, and can-stop counts on the broker", func() bool {
 		o, err := operator.Overview(ctx)
 		remarks, unsafe := strings.Join(o.Remarks, "\n"), operator.CanStop(ctx, other, admin.StopOptions{})
