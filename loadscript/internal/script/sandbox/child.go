@@ -64,24 +64,36 @@ func readOne() error {
 func limitSelf(req request) error {
 	debug.SetMemoryLimit(int64(req.Memory) / 2) // collect garbage before reaching the limit
 	seconds := uint64((req.Options.Timeout + childGrace).Seconds()) + 1
-	limits := []struct {
-		what  int
-		value uint64
-	}{{syscall.RLIMIT_CPU, 4 * seconds}, {syscall.RLIMIT_FSIZE, 0}, {syscall.RLIMIT_CORE, 0},
-		{syscall.RLIMIT_NOFILE, 64}, {rlimitData, req.Memory}}
-	for _, l := range limits {
-		if l.what == rlimitData && raceDetector {
-			continue // the race detector's shadow memory alone exceeds it
+	limits := map[int]uint64{syscall.RLIMIT_CPU: 4 * seconds, syscall.RLIMIT_FSIZE: 0, syscall.RLIMIT_CORE: 0, syscall.RLIMIT_NOFILE: 64}
+	if !raceDetector { // whose shadow memory alone exceeds any limit
+		// RLIMIT_DATA counts private writable memory. But Go reserves address space first, and Linux lets a mapping that
+		// replaces another exceed that limit by any amount, so only the next allocation would fail.
+		limits[syscall.RLIMIT_DATA] = req.Memory
+		if reserved, ok := addressSpace(); ok {
+			limits[syscall.RLIMIT_AS] = reserved + req.Memory
 		}
-		if err := syscall.Setrlimit(l.what, &syscall.Rlimit{Cur: l.value, Max: l.value}); err != nil {
+	}
+	for what, value := range limits {
+		var l syscall.Rlimit
+		err := syscall.Getrlimit(what, &l)
+		if value = min(value, l.Cur); err == nil {
+			err = syscall.Setrlimit(what, &syscall.Rlimit{Cur: value, Max: value})
+		}
+		if err != nil {
 			return fmt.Errorf("script: set sandbox limits: %w", err)
 		}
 	}
 	return nil
 }
 
-// rlimitData limits private writable memory. Unlike RLIMIT_AS, it ignores address space that Go only reserves.
-const rlimitData = syscall.RLIMIT_DATA
+// addressSpace returns the virtual size of this process in bytes, if /proc has it.
+func addressSpace() (size uint64, ok bool) {
+	text, err := os.ReadFile("/proc/self/statm")
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &size)
+	}
+	return size * uint64(os.Getpagesize()), err == nil
+}
 
 // tracer publishes the script's current position to the parent.
 type tracer struct {

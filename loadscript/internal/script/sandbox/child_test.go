@@ -73,6 +73,7 @@ func compareReads(t *testing.T, opts script.Options) {
 func TestReadBounds(t *testing.T) {
 	for _, tc := range []struct{ name, text, want string }{
 		{"a string", "# one\nx = 'a' * (1 << 29)\ny = x + 'b'\nz = [x + str(i) for i in range(10)]", "needs more than 192MiB of memory"},
+		{"one allocation", "n = 1 << 28\nx = [0] * n", "needs more than 192MiB of memory"},
 		{"too long a string", "x = 'a' * (1 << 40)", "the result is too large"},
 		{"a list", "x = [0]\nfor i in range(60):\n    x = x + x", "needs more than 192MiB of memory"},
 		{"a comprehension", "x = [[i, j] for i in range(1 << 30) for j in range(1 << 30)]", "memory|exceeded the limit of|ran for too long"},

@@ -146,7 +146,8 @@ func (r *child) start(ctx context.Context) error {
 	}
 	r.cmd = exec.CommandContext(ctx, program)
 	r.cmd.Args = []string{os.Args[0], "(reading " + r.opts.Path + ")"} // shown by ps
-	r.cmd.Env = []string{childEnv + "=1", "GOTRACEBACK=none"}
+	// With cgo, each thread's stack and malloc arena would count against the memory limit.
+	r.cmd.Env = []string{childEnv + "=1", "GOTRACEBACK=none", "GOMAXPROCS=2", "MALLOC_ARENA_MAX=1"}
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = &in, onlyWriter{r.opts.Print}, &limitedBuffer{&r.crash, crashBytes}
 	r.cmd.ExtraFiles = []*os.File{writeEnd, file}
 	if err := r.cmd.Start(); err != nil {
