@@ -272,9 +272,13 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 			if want := segment.Name(batch.Offset(c.kept)); !strings.Contains(said.String(), "/"+want+"\n") {
 				t.Errorf("the copy is not named %s, so `log dump` calls it corrupt:\n%s", want, said)
 			}
-			if _, said := restart(t, noSpaceToSetAside(full)); len(filesBelow(full, "/d/set-aside")) > 0 ||
-				!strings.Contains(said.String(), "the disk is full") {
-				t.Errorf("on a full disk, a partial copy remains, or the engine does not say so:\n%s", said)
+			_, err := Open(t.Context(), smallOptions(noSpaceToSetAside(full), "/d"))
+			if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
+				t.Fatalf("without space for the copy, the start returns %v", err)
+			}
+			full = crashed(full, 0)
+			if restart(t, full); !bytes.Equal(filesBelow(full, "/d/set-aside"), filesBelow(fs, "/d/set-aside")) {
+				t.Error("once there is space, the bytes are not set aside exactly once")
 			}
 		})
 	}

@@ -33,7 +33,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 		err = a.setAside()
 	}
 	if err != nil {
-		a.aside.removeFrom(0) // the originals remain, and the next start copies them again
+		a.aside.remove() // the originals remain, and the next start copies them again
 		return err
 	}
 	for _, l := range p.Logs {

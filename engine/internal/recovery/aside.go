@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path"
 	"time"
@@ -14,7 +13,7 @@ import (
 )
 
 // aside writes copies to logdir.SetAsideDir, in new directories that are named after the logs. Nothing in the engine reads them, and
-// `streambus log dump` prints their batches.
+// `streambus log dump` prints their batches. The bytes may have been acknowledged, so a copy that fails stops the start.
 type aside struct {
 	o       *Options
 	began   time.Time
@@ -49,7 +48,7 @@ func (a *aside) create(log, name string) (disk.File, error) {
 	return f, nil
 }
 
-// addBatch saves a batch of the commit log that cannot be replayed. It was acknowledged, so a full disk stops the start.
+// addBatch saves a batch of the commit log that cannot be replayed.
 func (a *aside) addBatch(l *LogPlan, b batch.Batch) (err error) {
 	name, c := cmp.Or(l.State.Name, fmt.Sprint(l.State.ID)), a.batches[l]
 	if c == nil {
@@ -61,13 +60,12 @@ func (a *aside) addBatch(l *LogPlan, b batch.Batch) (err error) {
 		err = c.f.WriteVec([][]byte{b}, c.size)
 	}
 	if c.size += int64(len(b)); err != nil {
-		return fmt.Errorf("save the records that only the commit log has of offline log %s: %w", name, err)
+		return fmt.Errorf("save the records that only the commit log has of offline log %s: %w", name, a.explain(err))
 	}
 	return nil
 }
 
-// addRange saves bytes [lo, hi) of a file under another base name. A crash alone leaves such bytes, and only a running
-// broker can free space, so a start goes on without a copy that does not fit. A Salvage fails instead.
+// addRange saves bytes [lo, hi) of a file under another base name.
 func (a *aside) addRange(log, name, as string, lo, hi int64) error {
 	if lo == hi {
 		return nil
@@ -77,17 +75,23 @@ func (a *aside) addRange(log, name, as string, lo, hi int64) error {
 		return err
 	}
 	defer func() { _ = from.Close() }() // read-only
-	before := len(a.files)
 	to, err := a.create(log, as)
 	if err == nil {
 		err = copyBytes(to, from, lo, hi)
 	}
-	if !disk.IsFull(err) || a.o.Salvage.CommitLog || len(a.o.Salvage.GiveUp) > 0 {
+	if err != nil {
+		return fmt.Errorf("save bytes [%d, %d) of %s, which may hold acknowledged records: %w", lo, hi, name, a.explain(err))
+	}
+	return nil
+}
+
+// explain adds the remedy to the error of a copy that does not fit.
+func (a *aside) explain(err error) error {
+	if !disk.IsFull(err) {
 		return err
 	}
-	a.o.Logger.Error("the disk is full, so recovery discards bytes without a copy", "path", name, "from_byte", lo, "to_byte", hi, "err", err)
-	a.removeFrom(before)
-	return nil
+	return fmt.Errorf("%w; free some space, or make %s a symbolic link to a directory on another disk for one start",
+		err, a.o.file(logdir.SetAsideDir))
 }
 
 func copyBytes(to, from disk.File, lo, hi int64) error {
@@ -104,15 +108,15 @@ func copyBytes(to, from disk.File, lo, hi int64) error {
 	return nil
 }
 
-// removeFrom deletes the nth copy and the later ones, which would otherwise take the space that the checkpoint needs.
-func (a *aside) removeFrom(n int) {
-	for i, name := range a.names[n:] {
-		_ = errors.Join(a.files[n+i].Close(), a.o.FS.Remove(name)) // what remains only takes space
-		if dir := path.Dir(name); a.o.FS.Remove(dir) == nil {      // unless it has other copies
-			delete(a.dirs, dir)
-		}
+// remove deletes the copies, which would otherwise take the space that the next start needs.
+func (a *aside) remove() {
+	a.close()
+	for _, name := range a.names {
+		_ = a.o.FS.Remove(name) // what remains only takes space
 	}
-	a.files, a.names = a.files[:n], a.names[:n]
+	for dir := range a.dirs {
+		_ = a.o.FS.Remove(dir) // fails if it has other copies
+	}
 }
 
 // sync makes the copies durable.
@@ -131,4 +135,5 @@ func (a *aside) close() {
 	for _, f := range a.files {
 		_ = f.Close() // synced, or abandoned after an error
 	}
+	a.files = nil
 }
