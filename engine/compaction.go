@@ -81,6 +81,11 @@ func (x maintenanceLock) compact(c *compaction) error {
 	if err := l.e.checkpoints.await(); err != nil {
 		return err
 	}
+	if l.replica.replicated { // or after a crash it might truncate the records that have replaced committed ones
+		if err := l.e.watermarks.write(); err != nil {
+			return err
+		}
+	}
 	if c.cleaner, err = compact.New(compact.Options{MapBytes: c.mapBytes}); err != nil {
 		return err
 	}

@@ -20,11 +20,12 @@ import (
 // checkpointed.
 func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
 
-// watermarks checkpoints the high watermarks of replicated logs, periodically and at Close.
+// watermarks checkpoints the high watermarks of replicated logs, periodically, before a compaction and at Close.
 type watermarks struct {
 	e       *Engine
 	loaded  map[uint64]watermark.Entry // by log id; read-only after load
-	written []watermark.Entry          // the file's content; owned by run, and then by Close
+	token   chan struct{}              // held during a write
+	written []watermark.Entry          // the file's content; owned by the holder of the token
 
 	suspects suspects
 }
@@ -53,7 +54,7 @@ func (w *watermarks) load() {
 }
 
 // restore gives a log that is being opened its checkpointed high watermark. Records were also committed before they
-// were deleted or compacted, which may have happened since that checkpoint.
+// were deleted or compacted, which holds even if that checkpoint is lost.
 func (w *watermarks) restore(l *Log) {
 	if !l.replica.replicated {
 		w.suspects.clear(l.id) // no other replica could confirm it
@@ -84,6 +85,8 @@ func (w *watermarks) run() {
 
 // write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
 func (w *watermarks) write() error {
+	w.token <- struct{}{}
+	defer func() { <-w.token }()
 	entries := w.collect()
 	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {
 		return err

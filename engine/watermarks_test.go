@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,17 +49,41 @@ func TestHighWatermarkSurvivesARestart(t *testing.T) {
 	}
 }
 
-// Otherwise a follower would give up its compacted records for a leader that lacks them.
+// A follower would otherwise give up its compacted records for a leader that lacks them. The power fails at each operation
+// of the compaction; after the last, the checkpoint of the high watermark is lost as well.
 func TestCompactedRecordsCountAsCommitted(t *testing.T) {
-	mem := disk.NewMem()
-	e := mustOpen(t, smallOptions(mem, "/d"))
-	l := committedLog(t, e)
-	l.mu.Lock()
-	l.ckpt.cleaned = 2
-	l.mu.Unlock()
-	must(t, errors.Join(e.Close(), mem.Remove("/d/checkpoint.hwm")))
-	if high := restoredHigh(t, mem); high != 2 {
-		t.Errorf("high watermark %d, want 2", high)
+	const records = 30
+	for n, done := int64(0), false; !done; n++ {
+		mem, cut := disk.NewMem(), &cutter{}
+		cut.left.Store(never64)
+		o := smallOptions(disk.Inject(mem, cut.rule), "/d")
+		o.WatermarkInterval = 1000 * time.Hour
+		e, lo := mustOpen(t, o), replicated()
+		lo.SegmentBytes, lo.Compact, lo.MinDirtyRatio = 1000, true, 0.01
+		l := mustLog(t, e, "t-0", lo)
+		x, _ := l.locks.lockMaintenance() // no compaction in the background
+		for range records {
+			appendAll(t, l, lo.Observer.(*watcher), keyed("key", strings.Repeat("x", 50), young))
+		}
+		must(t, l.writeOut())
+		x.seal()
+		ReplicaOf(l).SetHighWatermark(records)
+		cut.left.Store(n)
+		done = x.compact(&compaction{mapBytes: 1 << 14}) == nil && !cut.off.Load()
+		x.unlock()
+		if done {
+			cut.left.Store(never64)
+			must(t, errors.Join(e.Close(), mem.Remove("/d/checkpoint.hwm")))
+		}
+		after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 1), "/d"))
+		l = mustLog(t, after, "t-0", replicated())
+		var left int
+		_, err := latestOf(l, &left)
+		must(t, err)
+		if high, removed := ReplicaOf(l).HighWatermark(), records-left; int(high) < removed || done && removed == 0 {
+			t.Errorf("power failure at operation %d: %d records are compacted away, and the high watermark is %d", n, removed, high)
+		}
+		_ = errors.Join(e.Close(), after.Close())
 	}
 }
 
