@@ -1,10 +1,17 @@
 package partition
 
-import "github.com/streambus/streambus/engine/batch"
+import (
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
 
-// Committed returns a log's high watermark, if its last committed record is not older than the last unclean election,
-// which was in epoch unclean. Otherwise it returns 0: that election may have voided any of its records.
-func Committed(log History, high batch.Offset, unclean batch.Epoch) batch.Offset {
+// Committed returns the offset below which a log's records are known to be committed: its high watermark, or how far its
+// leader had compacted, which unlike the high watermark is durable before the records arrive. If the last of those
+// records is older than the last unclean election, in epoch unclean, it returns 0: that election may have voided any.
+func Committed(log History, high batch.Offset, erased engine.Erased, unclean batch.Epoch) batch.Offset {
+	if erased.Source.Epoch >= unclean {
+		high = max(high, min(erased.Compacted, log.EndOffset()))
+	}
 	if _, voided, ok := log.EpochEnd(unclean - 1); ok && voided >= high {
 		return 0
 	}

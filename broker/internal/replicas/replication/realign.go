@@ -66,7 +66,8 @@ var errCommitted = errors.New("the leader lacks committed records")
 
 // refuses reports whether a replica must keep its log although it diverges from the leader's, and if so objects.
 func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, start batch.Offset) bool {
-	committed := partition.Committed(r.log, r.HighWatermark(), decisions.LastUnclean(epoch))
+	erased, _ := r.Erased()
+	committed := partition.Committed(r.log, r.HighWatermark(), erased, decisions.LastUnclean(epoch))
 	if !d.Loses(r.log, committed, start) || c.Protects == nil || !c.Protects(r.id) {
 		return false
 	}

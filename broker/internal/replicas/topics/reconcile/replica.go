@@ -231,7 +231,7 @@ func mustRebuild(r Replica, node int32, to meta.Replicas, approved bool) bool {
 func Describe(role *partition.Role, log partition.History, high batch.Offset, erased engine.Erased) decisions.Log {
 	at := role.Position(log)
 	return decisions.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End, Short: erased.Short(at.End),
-		Committed: partition.Committed(log, high, decisions.LastUnclean(at.Epoch))}
+		Committed: partition.Committed(log, high, erased, decisions.LastUnclean(at.Epoch))}
 }
 
 // Electable reports whether a broker is in the ISR or among the eligible leader replicas.
