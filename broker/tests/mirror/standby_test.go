@@ -189,13 +189,19 @@ func (s *site) takeOver(source *site) {
 // forceTakeOver cuts over from a source that is down.
 func (s *site) forceTakeOver(source *site) {
 	s.t.Helper()
+	_, err := s.force(source)
+	s.must(err)
+}
+
+// force returns the topics that a forced cutover from a stopped source opens.
+func (s *site) force(source *site) ([]admin.Result, error) {
+	s.t.Helper()
 	lost, err := admin.Connect(admin.Options{Brokers: source.addrs, Timeout: time.Second})
 	s.must(err)
 	defer lost.Close()
 	o := standbyOptions
 	o.Force = true
-	_, err = s.Cutover(harness.Context(s.t), lost, o)
-	s.must(err)
+	return s.Cutover(harness.Context(s.t), lost, o)
 }
 
 // reverse returns a line for each topic: its name, the action, and the unmirrored, aborted and history records.
@@ -472,6 +478,51 @@ func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 		_, subjects, _ := primary.Registry().Try("GET /subjects", "")
 		return strings.Contains(subjects, `["a","b"]`)
 	})
+}
+
+// The new primary is lost too, after the reversal and before a mirror has run.
+func TestStandbyFailsBackBeforeAMirrorHasRun(t *testing.T) {
+	t.Parallel()
+	for name, diverged := range map[string]bool{"topics are kept": false, "topics are emptied": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			data := harness.MemDir(t)
+			primary, standby := harness.Start(t, data, harness.AnyWeb), harness.Start(t, harness.MemDir(t), harness.AnyWeb)
+			a, b := newSite(t, primary.Endpoint), newSite(t, standby.Endpoint)
+			a.create(map[string]string{"retention.ms": "-1"}, "t")
+			a.write("t", "one")
+			primary.Registry().Want("POST /subjects/a/versions", harness.AvroBody("A"), 0, `"id":1,`)
+			o := standbyOptions
+			o.Until = true
+			a.must(b.Mirror(a.ctx, a.Client, o))
+			if diverged {
+				a.write("t", "lost")
+				primary.Registry().Want("POST /subjects/lost/versions", harness.AvroBody("Lost"), 0, `"id":2,`)
+			}
+			primary.Stop()
+			b.forceTakeOver(a)
+			standby.Registry().Want("POST /subjects/b/versions", harness.AvroBody("B"), 0, `"id":1000002,`)
+
+			primary = harness.Start(t, data, harness.AnyWeb)
+			a = newSite(t, primary.Endpoint)
+			_, err := a.reverse(b, admin.ReverseOptions{Save: t.TempDir()})
+			a.must(err)
+			standby.Stop()
+			opened, err := a.force(b)
+			if len(opened) != 2 || (err != nil) != diverged {
+				t.Fatalf("cut over %v: %v", opened, err)
+			} else if diverged {
+				wantError(t, err, "t-0 was emptied")
+			}
+			configs, err := a.adm.DescribeTopicConfigs(a.ctx, "t")
+			if a.must(err); !slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool {
+				return c.Key == "retention.ms" && c.MaybeValue() == "-1"
+			}) {
+				t.Error("the topic has lost its retention")
+			}
+			primary.Registry().Want("POST /subjects/c/versions", harness.AvroBody("C"), 0, `"id":200000`)
+		})
+	}
 }
 
 // A stray transactional producer cannot add a mirror topic to its transaction: the marker would take an offset of the source.

@@ -163,7 +163,11 @@ func knownDefects(s *state, t *topic) (all []error) {
 	if t.record != nil && t.record.Diverged != "" {
 		all = append(all, fmt.Errorf("%w: topic %s had diverged: %s", ErrDifferent, t.name, t.record.Diverged))
 	}
-	for _, l := range t.target.logs {
+	for i, l := range t.target.logs {
+		if t.record != nil && i < len(t.record.Emptied) && l.err == nil && l.end < t.record.Emptied[i] {
+			all = append(all, fmt.Errorf("%w: %s was emptied by `streambus mirror reverse`, and lacks the source's offsets from %d to "+
+				"at least %d", ErrDifferent, l.partitionID, l.end, t.record.Emptied[i]-1))
+		}
 		if r, ok := s.copyOf(t, l.index); ok && !r.Proven {
 			why := cmp.Or(r.Stale, unconfirmed)
 			all = append(all, fmt.Errorf("%w: %w", ErrDifferent, staleError{id: l.partitionID, why: why, cutOver: true}))

@@ -97,6 +97,12 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 				continue
 			}
 		}
+		if t.step != reverseDone && !r.dryRun {
+			if err := retry(ctx, target.Timeout, func() error { return r.follow(ctx, t) }); err != nil {
+				errs = append(errs, fmt.Errorf("topic %s lacks the source's settings; run the command again: %w", t.name, err))
+				continue
+			}
+		}
 		if rows = append(rows, row); t.step != reverseDone {
 			finished = append(finished, t)
 		}
@@ -312,6 +318,27 @@ func (r *reverser) recreate(ctx context.Context, t *reverseTopic) error {
 	return nil
 }
 
+// follow gives a kept or recreated topic the record and the settings of a mirror topic, because the source may be lost
+// before a mirror has run.
+func (r *reverser) follow(ctx context.Context, t *reverseTopic) error {
+	source, err := r.source.describe(ctx, t.name)
+	if err != nil || source == nil || source.id != t.source.id {
+		return cmp.Or(err, permanentf("it was deleted on the source"))
+	}
+	target, err := r.target.describe(ctx, t.name)
+	if err != nil || target == nil {
+		return cmp.Or(err, errors.New("its creation has not reached all brokers"))
+	}
+	record := topicRecord{TargetID: target.id.String(), SourceCluster: r.primary, SourceID: source.id.String()}
+	if t.kept {
+		record.Overrides, record.Compared = t.takeover.Overrides, endsOf(t.target)
+	} else {
+		record.Emptied = endsOf(source)
+	}
+	*t.topic = topic{name: t.name, source: source, target: target, record: &record, status: statusMirrored}
+	return cmp.Or(r.syncSettings(ctx, &snapshot{sourceCluster: r.primary, topics: []*topic{t.topic}}), t.err)
+}
+
 // cutoverAt returns the end offset that a partition had on the source when it took over, or noCutover.
 func (t *reverseTopic) cutoverAt(index int) int64 {
 	switch ends := t.takeover.CutoverEnds; {
@@ -447,16 +474,14 @@ func (r *reverser) resetState(ctx context.Context, topics []*reverseTopic) error
 	var releases []entry
 	for _, t := range topics {
 		releases = append(releases, entry{reversalKey(r.primary, t.name), t.reversal})
+		entries = append(entries, entry{topicKey(t.name, false), *t.record})
 		if !t.kept {
 			continue
 		}
 		id := t.target.id.String()
-		record := topicRecord{TargetID: id, SourceCluster: r.primary, SourceID: t.source.id.String(),
-			Overrides: t.takeover.Overrides, Registry: t.takeover.Registry}
 		for _, l := range t.target.logs {
-			entries, record.Compared = append(entries, entry{key: copyKey(l.partitionID)}), append(record.Compared, l.end)
+			entries = append(entries, entry{key: copyKey(l.partitionID)})
 		}
-		entries = append(entries, entry{topicKey(t.name, false), record})
 		for group, g := range offsets {
 			c := claim{Writer: r.writer, TargetID: id, Offsets: map[int32][]int64{}}
 			for at, commit := range g.offsets {

@@ -70,6 +70,9 @@ type topicRecord struct {
 
 	// Compared has the end offsets at which Reverse found the topic to be a prefix of its source.
 	Compared []int64 `json:"compared,omitempty"`
+
+	// Emptied has the source's end offsets when Reverse replaced the topic with an empty one.
+	Emptied []int64 `json:"emptied,omitempty"`
 }
 
 // copyRecord is what audits have found out about one partition of one incarnation of a target topic.
