@@ -190,7 +190,7 @@ func (x localReplica) Discard(partition.Role, error) error {
 func (x localReplica) Log() reconcile.LogState {
 	r := x.replica()
 	l := r.log
-	return reconcile.LogState{Corrupt: l.corrupt(), Compacted: x.p.w.mode == compaction && l.start < l.end,
+	return reconcile.LogState{Corrupt: l.corrupt(), Compact: x.p.w.mode == compaction, Start: l.start,
 		Syncing: l.syncing, SameLeader: l.syncing && l.syncEpoch == r.role.Epoch, Erased: l.erased, End: l.end}
 }
 

@@ -129,7 +129,7 @@ func (r *localReplica) TakeApproval() (reconcile.Approval, bool) {
 
 func (r *localReplica) Log() reconcile.LogState {
 	log := r.p.Log()
-	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compacted: r.topic.options.Compact && log.StartOffset() < log.EndOffset()}
+	s := reconcile.LogState{Corrupt: hasCorruptRecords(r.p), Compact: r.topic.options.Compact, Start: log.StartOffset()}
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	s.Erased, _ = r.p.Erased()
 	s.End, s.Diverged = log.EndOffset(), engine.ReplicaOf(log).Diverged()

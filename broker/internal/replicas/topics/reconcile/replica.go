@@ -43,12 +43,18 @@ type Replica interface {
 // LogState is what decides whether a follower may keep its log.
 type LogState struct {
 	Corrupt             bool // it has corrupt records
-	Compacted           bool // it has records, and its topic is compacted
+	Compact             bool // its topic's cleanup.policy includes compact
 	Syncing, SameLeader bool // see partition.Follower.InitialSync
 	Abandoned           bool // it conflicts with the current leader, and its topic has agreed to lose records
 	Diverged            bool // see engine.Engine.MarkDiverged
 	Erased              engine.Erased
-	End                 batch.Offset
+	Start, End          batch.Offset
+}
+
+// compacted reports whether the log has records, and may lack some because of a compaction. The topic's policy may have
+// changed since.
+func (l LogState) compacted() bool {
+	return l.Start < l.End && (l.Compact || l.Erased.Compacted > l.Start)
 }
 
 // Cause is why a follower starts over: its log is set aside, and replicated again.
@@ -223,8 +229,8 @@ func mustRebuild(r Replica, node int32, to meta.Replicas, approved bool) bool {
 	}
 	log := r.Log()
 	voided := log.Erased.Compacted > log.End && log.Erased.Source.Epoch < decisions.LastUnclean(to.Epoch)
-	return log.Corrupt && approved || log.Compacted && voided ||
-		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
+	return log.Corrupt && approved || log.compacted() && voided ||
+		log.compacted() && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
 }
 
 // Describe returns the offsets of a replica's report for an election. high is its high watermark.
