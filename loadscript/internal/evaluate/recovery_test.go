@@ -223,3 +223,17 @@ func TestThresholdOnRecoveryCutShort(t *testing.T) {
 		}
 	}
 }
+
+// An interrupt during a fault leaves no time to recover, which is not the cluster's failure.
+func TestThresholdOnRecoveryAfterAnInterrupt(t *testing.T) {
+	t.Parallel()
+	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1}}}
+	th := plan.Threshold{Metric: "recovery.time", Op: "<", Value: 30e9}
+	for _, interrupted := range []bool{false, true} {
+		ev := minute(t, th)
+		ev.outcome.Interrupted = interrupted
+		if out := ev.Threshold(r, th); out.Pass || out.Skipped != interrupted {
+			t.Errorf("interrupted: %t: %+v", interrupted, out)
+		}
+	}
+}

@@ -96,6 +96,10 @@ func (t *Tracker) Observe(s State) (changed []report.Event) {
 	var fresh *incident // brokers that fail together share an incident
 	for _, id := range slices.Sorted(maps.Keys(symptoms)) {
 		in := t.find(func(in *incident) bool { _, ok := in.brokers[id]; return ok })
+		// Stale metadata can make a broker look down again, but only a second stop makes it silent again.
+		if b, ok := s.Brokers[id]; in != nil && in.end > 0 && in.worst == down && ok && !b.Responds {
+			t.incidents, in = slices.DeleteFunc(t.incidents, func(x *incident) bool { return x == in }), nil
+		}
 		if in == nil {
 			// A broker that shuts down gives up its leaderships first.
 			fresh = cmp.Or(fresh, t.find(func(in *incident) bool { return len(in.brokers) == 0 }))

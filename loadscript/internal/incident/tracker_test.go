@@ -92,6 +92,10 @@ func TestTracker(t *testing.T) {
 			map[int][]step{10: {responds(2, false)}, 12: {responds(2, true), responds(3, false)}, 14: {responds(3, true)}},
 			[]string{"9-12 broker 2 down (b2) ", "11-14 broker 3 down (b3) "},
 		},
+		"a broker stops again at once": {
+			map[int][]step{10: {responds(2, false)}, 12: {responds(2, true)}, 15: {responds(2, false)}, 18: {responds(2, true)}},
+			[]string{"9-12 broker 2 down (b2) ", "14-18 broker 2 down (b2) "},
+		},
 		"the whole cluster is unreachable": {
 			map[int][]step{10: {responds(1, false), responds(2, false), responds(3, false)},
 				30: {responds(1, true), responds(2, true)}, 33: {responds(3, true)}},
