@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
@@ -100,6 +101,9 @@ func (e *Engine) moveAside(name string, l *Log) (kept string, err error) {
 	dir := path.Join(e.o.Dir, logdir.SetAsideDir)
 	if err := e.o.FS.MkdirAll(dir); err != nil {
 		return "", e.vol.Classify(err)
+	}
+	if disk.IsMountPoint(e.o.FS, dir) {
+		return "", fmt.Errorf("cannot move log %s to %s, which is on another file system: remove that link or mount", name, dir)
 	}
 	if err := logdir.In(e.o.FS, e.o.Dir, name).Keep(); err != nil {
 		return "", e.vol.Classify(err)

@@ -137,3 +137,13 @@ func TestForeignFilesAreNoCorruption(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+// An operator may link set-aside to another disk for a start. A log cannot be renamed to there, which is no disk failure.
+func TestSetAsideOnAnotherFileSystem(t *testing.T) {
+	e := mustOpen(t, smallOptions(mounted{disk.NewMem(), "/d/set-aside"}, "/d"))
+	l := committedLog(t, e)
+	if _, err := e.SetAside("t-0"); err == nil || !strings.Contains(err.Error(), "remove that link") || e.Err() != nil {
+		t.Fatalf("SetAside returns %v, and the engine's error is %v", err, e.Err())
+	}
+	must(t, received(6)(e, l))
+}

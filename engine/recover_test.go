@@ -273,7 +273,7 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 				t.Errorf("the copy is not named %s, so `log dump` calls it corrupt:\n%s", want, said)
 			}
 			_, err := Open(t.Context(), smallOptions(noSpaceToSetAside(full), "/d"))
-			if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
+			if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "another disk") {
 				t.Fatalf("without space for the copy, the start returns %v", err)
 			}
 			full = crashed(full, 0)

@@ -430,7 +430,11 @@ func unrepairedError(left []inspect.Finding, more bool) error {
 			fmt.Fprintf(&b, "\n  and %d more", len(left)-i)
 			break
 		}
-		fmt.Fprintf(&b, "\n  %s, bytes [%d, %d): %s", quotePhrase(x.File), x.Lo, x.Hi, x.What)
+		where := quotePhrase(x.File)
+		if x.Hi > 0 {
+			where += fmt.Sprintf(", bytes [%d, %d)", x.Lo, x.Hi)
+		}
+		fmt.Fprintf(&b, "\n  %s: %s", where, x.What)
 	}
 	if more {
 		fmt.Fprintf(&b, "\n  more than %d findings; run the command again", repair.MaxFindings)

@@ -90,7 +90,7 @@ func (a *aside) explain(err error) error {
 	if !disk.IsFull(err) {
 		return err
 	}
-	return fmt.Errorf("%w; free some space, or make %s a symbolic link to a directory on another disk for one start",
+	return fmt.Errorf("%w; the copy can go to another disk if you put a symbolic link in place of %s, and remove it once the broker is ready",
 		err, a.o.file(logdir.SetAsideDir))
 }
 

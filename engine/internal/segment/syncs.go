@@ -40,8 +40,8 @@ func (s *stored) WriteBack(off, n int64) error {
 	return s.syncs.do(func() error { return disk.WriteBack(s.file, off, n) })
 }
 
-// SyncError waits for the calls of Sync and WriteBack in progress, and returns the first error that any has had. Whoever
-// syncs File directly must check it afterwards. Calls must not overlap.
+// SyncError waits for the calls of Sync and WriteBack in progress, and returns the first error that any has had. A caller
+// that syncs File directly must check it afterwards. Calls must not overlap.
 func (s *stored) SyncError() error {
 	s.syncs.mu.Lock()
 	running := s.syncs.running
