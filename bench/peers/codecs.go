@@ -92,7 +92,7 @@ func (s *suite) codecCost(ctx context.Context, side codecSide, events eventBatch
 			return err
 		}
 		f.bulk = append(f.bulk, p)
-		_, cpu, err := b.timed(func() error { return f.run(ctx) })
+		_, cpu, err := harness.Timed(b.nodes, func() error { return f.run(ctx) })
 		cost = cpu.Seconds() / (float64(f.requests*events.plain) / 1e9)
 		return err
 	})

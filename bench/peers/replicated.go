@@ -111,7 +111,7 @@ func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver) (fig
 		return nil, err
 	}
 	values, records, cost := payloads(recordBytes), int(s.bytes/recordBytes), s.startWriting()
-	elapsed, cpu, err := b.timed(func() error {
+	elapsed, cpu, err := harness.Timed(b.nodes, func() error {
 		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool { return sent < records })
 		return err
 	})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // short runs the short loads on every side but the baseline.
@@ -124,7 +126,7 @@ func (m *meter) throughput(ctx context.Context) error {
 		return err
 	}
 	values, n := payloads(recordBytes), 0
-	elapsed, cpu, err := m.b.timed(func() (err error) {
+	elapsed, cpu, err := harness.Timed(m.b.nodes, func() (err error) {
 		until, cancel := context.WithTimeout(ctx, m.round)
 		defer cancel()
 		n, err = m.b.d.produce(until, topic, values)
@@ -134,7 +136,7 @@ func (m *meter) throughput(ctx context.Context) error {
 		return err
 	}
 	m.note("produce", n, elapsed, cpu)
-	elapsed, cpu, err = m.b.timed(func() error { return m.b.d.consume(ctx, topic, n) })
+	elapsed, cpu, err = harness.Timed(m.b.nodes, func() error { return m.b.d.consume(ctx, topic, n) })
 	m.note("consume", n, elapsed, cpu)
 	return err
 }

@@ -63,7 +63,7 @@ func (s *suite) steady(ctx context.Context, b *broker, l load, d time.Duration) 
 		return nil, err
 	}
 	var received []time.Duration
-	elapsed, cpu, err := b.timed(func() (err error) {
+	elapsed, cpu, err := harness.Timed(b.nodes, func() (err error) {
 		received, err = f.run(ctx, l.requestsIn(d)*l.producers)
 		return err
 	})

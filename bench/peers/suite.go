@@ -86,28 +86,6 @@ func (b *broker) kill() (err error) {
 	return err
 }
 
-// timed runs work, and returns its duration and the CPU time of all nodes during it.
-func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error) {
-	total := func() (sum time.Duration, err error) {
-		for _, node := range b.nodes {
-			used, e := node.CPU()
-			sum, err = sum+used, errors.Join(err, e)
-		}
-		return sum, err
-	}
-	before, err := total()
-	if err != nil {
-		return 0, 0, err
-	}
-	begin := time.Now()
-	if err := work(); err != nil {
-		return 0, 0, err
-	}
-	elapsed = time.Since(begin)
-	after, err := total()
-	return elapsed, after - before, err
-}
-
 // stop closes the matching brokers.
 func (s *suite) stop(match func(*side) bool) (err error) {
 	s.brokers = slices.DeleteFunc(s.brokers, func(b *broker) bool {
@@ -221,7 +199,7 @@ func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, r
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	elapsed, cpu, err := b.timed(func() (err error) {
+	elapsed, cpu, err := harness.Timed(b.nodes, func() (err error) {
 		acks, received, err = b.d.offer(ctx, topic, o)
 		return err
 	})

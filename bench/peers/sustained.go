@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // load is a sustained load: bulk production, as fast as the broker acknowledges, records at a fixed rate, or a
@@ -244,7 +245,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	cost := s.startWriting()
-	_, cpu, err := b.timed(func() error { return f.run(ctx) })
+	_, cpu, err := harness.Timed(b.nodes, func() error { return f.run(ctx) })
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +278,7 @@ func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, erro
 	}
 	var result perfResult
 	records, cost := int(bytes/valueBytes), s.startWriting()
-	_, cpu, err := b.timed(func() (err error) {
+	_, cpu, err := harness.Timed(b.nodes, func() (err error) {
 		result, err = s.producerPerf(ctx, b.Addr, topic, records, "--payload-file", payloads)
 		return err
 	})

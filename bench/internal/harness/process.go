@@ -64,9 +64,21 @@ func (p *Process) CPU() (time.Duration, error) {
 	return time.Duration(t.Nano()), err
 }
 
-// Timed runs work and returns its duration and the process's CPU time during it.
+// Timed is the package's Timed for this process.
 func (p *Process) Timed(work func() error) (elapsed, cpu time.Duration, err error) {
-	before, err := p.CPU()
+	return Timed([]*Process{p}, work)
+}
+
+// Timed runs work, and returns its duration and the CPU time that the processes use during it.
+func Timed(processes []*Process, work func() error) (elapsed, cpu time.Duration, err error) {
+	total := func() (sum time.Duration, err error) {
+		for _, p := range processes {
+			used, e := p.CPU()
+			sum, err = sum+used, errors.Join(err, e)
+		}
+		return sum, err
+	}
+	before, err := total()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -75,7 +87,7 @@ func (p *Process) Timed(work func() error) (elapsed, cpu time.Duration, err erro
 		return 0, 0, err
 	}
 	elapsed = time.Since(begin)
-	after, err := p.CPU()
+	after, err := total()
 	return elapsed, after - before, err
 }
 
