@@ -45,7 +45,9 @@ TESTED   = $(GO) run ./tools/tested$(if $(STRICT), -may-skip TEST_NIGHTLY)
 TEST     = -count=1 -vet=off -timeout $(TIMEOUT) $(WIDE)
 E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
+# GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
+test: export GOGC ?= 400
 test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./... STRICT=1
 	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
 

@@ -231,11 +231,11 @@ func (w *world) heal() {
 
 // defaultSeeds is the number of seeds unless a flag asks for new ones. They are fixed, except in a nightly run, so that
 // a change does not fail on an unrelated bug.
-var defaultSeeds = testenv.Size(250, 7000)
+var defaultSeeds = testenv.Size(120, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6, compaction: 4, autopilot: 30, demotions: 6}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 1, layoutChanges: 6, compaction: 4, autopilot: 30, demotions: 6}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }

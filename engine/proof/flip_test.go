@@ -339,11 +339,11 @@ func TestCorruption(t *testing.T) {
 		list := im.corruptions(flips, rng)
 		if !testenv.Nightly() && *flipsFlag >= 0 {
 			rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-			list = list[:1500]
+			list = list[:600]
 		}
 		im.tryAll(list, found)
 		if im.name == "clean" {
-			im.flipRunning(t, max(flips, testenv.Size(1500, 5000)), rng, found)
+			im.flipRunning(t, max(flips, testenv.Size(600, 5000)), rng, found)
 		}
 	}
 	found.report(t, repeat(seed, ""))

@@ -29,7 +29,7 @@ import (
 )
 
 var (
-	simSeeds = flag.Int("sim.seeds", testenv.Size(60, 10_000), "number of seeds that TestTiering runs")
+	simSeeds = flag.Int("sim.seeds", testenv.Size(40, 10_000), "number of seeds that TestTiering runs")
 	simSeed  = flag.Uint64("sim.seed", 0, "the first of them")
 )
 

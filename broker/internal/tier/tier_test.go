@@ -539,7 +539,7 @@ func TestAFewFailuresAreNoOutage(t *testing.T) {
 	}
 }
 
-// What compaction has removed leaves the bucket by max.compaction.lag.ms, however little it is and whoever leads. A log
+// What compaction has removed leaves the bucket by max.compaction.lag.ms, however little it is and whichever broker leads. A log
 // that has not been compacted since is not uploaded again.
 func TestErasure(t *testing.T) {
 	for _, lag := range []time.Duration{0, time.Hour} {

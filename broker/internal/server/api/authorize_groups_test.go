@@ -39,8 +39,7 @@ func TestGroupPermissions(t *testing.T) {
 		if len(needs) == 0 {
 			continue
 		}
-		t.Run(r.Key.String(), func(t *testing.T) {
-			t.Parallel()
+		t.Run(r.Key.String(), func(t *testing.T) { // not parallel: their fixtures would stay in the heap, which later tests measure
 			direct := func(f *fixture, v int16, m wire.Message) []byte {
 				return f.raw(t, f.member("some", "staff", "team"), v, m)
 			}

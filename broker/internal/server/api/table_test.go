@@ -89,7 +89,7 @@ func missingColumns(r row) (missing []string) {
 	return missing
 }
 
-// No column has a default, so whoever adds a key must decide each.
+// No column has a default, so each must be set for a new key.
 func TestRowsAreComplete(t *testing.T) {
 	for key, r := range table {
 		if missing := missingColumns(r); missing != nil {
