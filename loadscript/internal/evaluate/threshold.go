@@ -44,7 +44,7 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 	out := ev.result(r, w)
 	// An interrupted run cannot pass. What it had no time to measure neither passes nor fails.
 	stoppedAt := ev.schedule.StoppedAt
-	unfinished := out.Shown == noSamples || out.Shown == notMeasured || t.Metric == "recovery.time" && math.IsInf(out.Value, 1)
+	unfinished := out.Shown == noSamples || out.Shown == notMeasured || t.Metric == "recovery.time" && out.Value < 0
 	if ev.outcome.Interrupted && (stoppedAt > 0 && stoppedAt <= w.w.From || unfinished) {
 		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated",
 			Detail: "the run stopped before it was measured"}
