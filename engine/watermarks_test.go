@@ -69,10 +69,10 @@ func TestCompactedRecordsCountAsCommitted(t *testing.T) {
 		x.seal()
 		ReplicaOf(l).SetHighWatermark(records)
 		cut.left.Store(n)
-		done = x.compact(&compaction{mapBytes: 1 << 14}) == nil && !cut.off.Load()
+		// One swap checks and disarms the power cut, which background maintenance could otherwise trigger in between.
+		done = x.compact(&compaction{mapBytes: 1 << 14}) == nil && cut.left.Swap(never64) >= 0
 		x.unlock()
 		if done {
-			cut.left.Store(never64)
 			must(t, errors.Join(e.Close(), mem.Remove("/d/checkpoint.hwm")))
 		}
 		after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 1), "/d"))
