@@ -39,7 +39,7 @@ func TestSustainedLoads(t *testing.T) {
 
 // TestReplicatedLoads runs the replicated loads on three StreamBus brokers at a tiny size.
 func TestReplicatedLoads(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
+	t.Setenv("TMPDIR", testenv.MemDir(t)) // a broker whose flush stalls is fenced, and leaves the ISRs
 	var out, errs bytes.Buffer
 	args := []string{"-bin", testenv.Bin(t), "-loads", replicatedLoad, "-mib", "16", "-round", "5ms", "-count", "1",
 		"-fill=false", "-settle", "0", "none"}
