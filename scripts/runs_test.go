@@ -30,10 +30,12 @@ var short = map[string]string{
 	"partition":       "--duration 10s --rate 300",
 	"rolling_restart": "--duration 15s --rate 300",
 	"disk_faults":     "--duration 20s --rate 300",
-	"autopilot":       "--duration 15s --rate 200",
 	"cross_region":    "--duration 6s --rate 300",
 	"sizing":          "--duration 10s --small 200/s --medium 500/s --large 1k/s --producers 2 --consumers 2",
 	"compare":         "--duration 4s --rounds 2 --rate 300",
+
+	// A dead voter is replaced only after 30 s, so brokers 4 and 5, which die sooner in a row, must not both be voters.
+	"autopilot": "--duration 15s --rate 200 --streambus testdata/racks.sh",
 }
 
 // Each script runs against a cluster of its own.

@@ -41,6 +41,8 @@ func loadscript(t *testing.T, args ...string) (stdout, stderr string, code int) 
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), testenv.Program(t, "loadscript"), args...)
 	cmd.Env = append(os.Environ(), "NO_COLOR=1", "TMPDIR="+testenv.MemDir(t)) // the brokers keep their data there
+	// For testdata/racks.sh.
+	cmd.Env = append(cmd.Env, "REAL_STREAMBUS="+testenv.Program(t, "streambus"))
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
