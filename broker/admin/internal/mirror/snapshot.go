@@ -58,6 +58,13 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 	m.source.describeSettings(ctx, sources)
 	if !m.failback {
 		m.target.describeSettings(ctx, targets)
+		// Reverse records a topic as pending before it makes it a mirror topic, so the state must be newer than the settings.
+		if err := m.store.refresh(ctx); err != nil {
+			return nil, err
+		}
+		for _, t := range s.topics {
+			t.record = m.store.recordOf(t.name, t.target, false)
+		}
 	}
 	if len(m.selection) == 0 {
 		m.selectRegistry(ctx, s)
