@@ -130,6 +130,7 @@ func TestFileSystem(t *testing.T) {
 		"1 1 8:1 / / rw,relatime shared:1 - btrfs /dev/sda1 rw",
 		"2 1 8:2 / /data rw,noatime - ext4 /dev/sdb rw,data=ordered",
 		"3 1 8:3 / /fast rw - xfs /dev/sdc rw,nobarrier",
+		"6 1 8:5 / /unordered rw - ext4 /dev/sde rw,data=writeback",
 		"4 1 0:9 / /mem rw - tmpfs tmpfs rw",
 		"5 1 8:4 / /slow rw,sync - ext4 /dev/sdd rw,data=journal")
 	for _, c := range []struct {
@@ -141,6 +142,7 @@ func TestFileSystem(t *testing.T) {
 		{"/data/streambus", true, true, Warning, Warning, "ext4 on /data"},
 		{"/database", false, true, Warning, Warning, "btrfs on /"}, // /data is not a parent
 		{"/fast", true, false, Warning, Stop, "xfs on /fast"},
+		{"/unordered", true, false, Warning, Warning, "ext4 on /unordered"},
 		{"/mem/x", false, true, Stop, Warning, "tmpfs on /mem"},
 		{"/slow", true, false, Warning, Warning, "ext4 on /slow"},
 	} {

@@ -163,6 +163,8 @@ func (s system) fileSystem(dir string) []Result {
 				options.Passed, options.Do = false, "mount without "+k+": it makes every write synchronous"
 			case k == "data" && v == "journal":
 				options.Passed, options.Do = false, "mount with data=ordered: data=journal writes every byte twice"
+			case k == "data" && v == "writeback":
+				options.Passed, options.Do = false, "mount with data=ordered: after a power failure, data=writeback can expose stale bytes"
 			case k != "noatime" && k != "relatime" && k != "discard":
 				continue
 			}
