@@ -14,7 +14,7 @@ var tlsDefs = func() []Def {
 		{Name: "ssl.keystore.password", Nullable: true, Sensitive: true,
 			Doc: "The password of ssl.keystore.location, if that is PKCS#12."},
 		{Name: "ssl.keystore.type", Nullable: true, Check: checkStore,
-			Doc:           "The format of ssl.keystore.location: PEM, PKCS12 or JKS. The broker detects the format, and only checks that this setting agrees.",
+			Doc:           "The format of ssl.keystore.location: PEM or PKCS12, or JKS for a .jks file that holds PKCS#12. The broker detects the format, and only checks that this setting agrees.",
 			DefaultReason: "The format is detected from the file."},
 		{Name: "ssl.key.password", Nullable: true, Sensitive: true,
 			Doc: "The password of the private key, if the key itself is encrypted."},

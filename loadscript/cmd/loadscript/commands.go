@@ -136,8 +136,8 @@ on your own cluster, give --hook or --while. Hooks apply the script's kill and r
 restart every broker in turn. A broker that a hook has stopped is started again however the run ends.
 
 The first interrupt stops the load and still writes the report (exit code 105); a second one exits immediately.
-Exit codes: 0 passed, 99 threshold failed, 96 invariant violated, 95 invalid measurement, 94 cluster unreachable,
-104 invalid flags, 105 stopped by a signal, 107 script error.`
+Exit codes: 0 passed, 99 threshold failed, 96 invariant violated, 95 invalid measurement, 94 cluster unreachable or
+records not verified, 104 invalid flags, 105 stopped by a signal, 107 script error.`
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {
 	f, secure, repeats, part := &scriptFlags{}, &securityFlags{}, &repeatFlags{}, &segmentFlags{}
