@@ -71,7 +71,7 @@
 //	V15  Followers report, and leaders acknowledge, only flushed records.
 //	V16  Records are acknowledged in the epoch in which they were appended.
 //	V17  Leader epochs and partition epochs never decrease.
-//	V18  A follower fetches only from the leader of its epoch.
+//	V18  A follower fetches only from the leader of its epoch, and drops the responses of older epochs.
 //	V19  Each Raft term has one leader, and all brokers have the same metadata at the same index.
 //	V20  A Raft member ID belongs to one disk forever.
 //	V21  Consumers read the records of their topic, not those of a deleted topic of the same name.

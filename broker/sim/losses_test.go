@@ -230,7 +230,6 @@ var replicationLosses = []loss{
 		s.awaitLeader(s.b)
 		delete(s.cut, [2]int32{s.a.id, s.b.id})
 		s.until("the old leader is in the ISR", func() bool { return slices.Contains(s.at().ISR, s.a.id) })
-		s.write(4)
 		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.policy().Elect(i, i.ByID.Get(s.topic), 0, false) })
 		s.awaitLeader(s.a)
 		s.c.p.reconciling = false
@@ -238,6 +237,10 @@ var replicationLosses = []loss{
 		s.until("c fetches in the new epoch", func() bool { return s.replica(s.c).role.Epoch == s.at().Epoch })
 		s.wait(10 * time.Millisecond)
 		s.reconnect()
+		if s.run(time.Second, func() bool { return s.replica(s.c).log.end > s.replica(s.a).log.end }) {
+			s.failf("V18: broker %d appends a record that its leader has truncated", s.c.id)
+		}
+		s.write(4)
 	}},
 	{"a delayed fetch arrives after the leader trimmed past its offset", 2, 2, func(s *scenario) {
 		s.write(5)
