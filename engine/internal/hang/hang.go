@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -59,16 +60,21 @@ func (g guard) watch(done <-chan struct{}) {
 	}
 }
 
-// cpuDemand returns the time that this process's threads have spent running or runnable, so that starvation on a busy
-// machine is not mistaken for a hang.
-func cpuDemand() (total time.Duration) {
-	threads, _ := filepath.Glob("/proc/self/task/*/schedstat") // the pattern is valid
-	for _, name := range threads {
+// cpuDemand returns the time that the threads of this process and its descendants have spent running or runnable, so
+// that starvation on a busy machine is not mistaken for a hang.
+func cpuDemand() time.Duration { return demandOf("self") }
+
+func demandOf(process string) (total time.Duration) {
+	threads, _ := filepath.Glob("/proc/" + process + "/task/*") // the pattern is valid
+	for _, thread := range threads {
 		var had, waited time.Duration
-		if b, err := os.ReadFile(name); err == nil { // otherwise the thread has exited
-			_, _ = fmt.Sscan(string(b), &had, &waited)
-		}
+		stat, _ := os.ReadFile(thread + "/schedstat") // empty if the thread has exited
+		_, _ = fmt.Sscan(string(stat), &had, &waited)
 		total += had + waited
+		children, _ := os.ReadFile(thread + "/children")
+		for child := range strings.FieldsSeq(string(children)) {
+			total += demandOf(child)
+		}
 	}
 	return total
 }

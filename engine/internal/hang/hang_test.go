@@ -1,6 +1,9 @@
 package hang
 
 import (
+	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -55,4 +58,23 @@ func TestDemandGrowsWithWork(t *testing.T) {
 		t.Skip("this system does not report thread run times")
 	}
 	Until(func() bool { return cpuDemand() > before })
+}
+
+// A test that waits for a compiler demands no CPU time itself.
+func TestDemandIncludesChildren(t *testing.T) {
+	if lists, _ := filepath.Glob("/proc/self/task/*/children"); len(lists) == 0 || cpuDemand() == 0 {
+		t.Skip("this system does not report child processes and their run times")
+	}
+	enough := 2*cpuDemand() + 50*time.Millisecond
+	child := exec.Command("sh", "-c", "while :; do :; done")
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = child.Process.Kill(), child.Wait() }()
+	for demandOf(strconv.Itoa(child.Process.Pid)) < enough {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if all := cpuDemand(); all < enough {
+		t.Errorf("the demand is %v, less than the child's %v", all, enough)
+	}
 }
