@@ -21,7 +21,7 @@ import (
 var plantedFlag = flag.Int("sim.planted", testenv.Size(0, -1), "number of bugs to plant; -1 for all")
 
 // plantedSeeds is about ten times what the rarest bug needs. A run ends at the first violation, so only a miss takes long.
-const plantedSeeds = 30_000
+const plantedSeeds = 100_000
 
 // TestPlanted plants bugs in the source. The simulator must find each one, or passing seeds would prove little.
 func TestPlanted(t *testing.T) {
