@@ -341,7 +341,7 @@ func (n *inode) crash(rng *rand.Rand, keep float64) *inode {
 			i = end
 		}
 	}
-	return &inode{data: data, durable: slices.Clone(data)}
+	return &inode{data: data, durable: slices.Clone(data), created: n.created, modified: n.modified}
 }
 
 func resize(b []byte, n int64) []byte {
