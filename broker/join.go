@@ -58,7 +58,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 			m.ResolveConflict(conflict, b.diskRoom())
 		}
 	}
-	membership.LimitTime, membership.Rejoin = b.engine.LimitTime, len(rejoin) > 0
+	membership.Expiry, membership.Rejoin = b.engine, len(rejoin) > 0
 	if len(membership.Servers) <= 1 { // they may name no other broker
 		membership.Servers = slices.Concat(membership.Servers, rejoin)
 	}

@@ -29,7 +29,8 @@ type plannedRound struct {
 	compact.Plan
 	list  []*logSegment
 	segs  []compact.Segment
-	nowMs int64
+	nowMs int64 // by SteadyTime
+	lagMs int64 // how far that is behind LatestTime; new delete horizons add it
 }
 
 // planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
@@ -57,7 +58,7 @@ func (x maintenanceLock) planRound() (*plannedRound, error) {
 		return nil, nil
 	}
 	x.setBacklog(plan.DirtyBytes)
-	return &plannedRound{plan, list, segs, steady.UnixMilli()}, nil
+	return &plannedRound{plan, list, segs, steady.UnixMilli(), max(l.e.vol.LatestTime().Sub(steady).Milliseconds(), 0)}, nil
 }
 
 // compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
@@ -90,8 +91,8 @@ func (x maintenanceLock) compact(c *compaction) error {
 		return err
 	}
 	err = c.cleaner.Begin(compact.Round{
-		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
-		Tracked: x.tracksProducer, Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: x.keepsDeletes(),
+		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds() + r.lagMs,
+		KeepEmpty: x.keepsProducer, Tracked: x.tracksProducer, Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: x.keepsDeletes(),
 	})
 	if err == nil {
 		err = x.mapKeys(c, list, plan)

@@ -33,7 +33,7 @@ type Options struct {
 	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	LargeCacheBytes     int64
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
-	MaxClockJump        time.Duration    // the largest jump of Now that retention follows at once; default 1 h
+	MaxClockJump        time.Duration    // the largest jump of Now, or downtime, that retention follows at once; default 1 h
 	TidyInterval        time.Duration    // between retention checks; default 30 s
 	WatermarkInterval   time.Duration    // between checkpoints of the high watermarks of replicated logs; default 5 s
 	ScrubInterval       time.Duration    // between scrubber passes; default 24 h; -1 = none
@@ -76,6 +76,7 @@ func (o *Options) defaults() {
 	setDefault(&o.CleanerBytes, 128<<20)
 	setDefault(&o.CleanBytesPerSecond, 64<<20)
 	setDefault(&o.ScrubBytesPerSecond, 16<<20)
+	setDefault(&o.MaxClockJump, time.Hour)
 	setDefault(&o.TidyInterval, 30*time.Second)
 	setDefault(&o.WatermarkInterval, 5*time.Second)
 	setDefault(&o.ProducerExpiration, 24*time.Hour)

@@ -101,10 +101,10 @@ func (e *Engine) SetProducerExpiration(d time.Duration) { e.housekeeper.expirati
 // plus the monotonic time since, so a wall clock jump makes no producer older.
 func (x *housekeeper) expireProducers(elapsed time.Duration) {
 	e := x.e
-	logs, known, after := e.catalog.open(), 0, time.Duration(e.housekeeper.expiration.Load())
+	logs, known, now, after := e.catalog.open(), 0, e.vol.WallTime(elapsed), time.Duration(x.expiration.Load())
 	for _, l := range logs {
 		l.mu.Lock()
-		l.state.Producers.SetTime(e.vol.WallTime(elapsed))
+		l.state.Producers.SetTime(now)
 		known += l.state.Producers.Len()
 		l.mu.Unlock()
 	}
@@ -112,6 +112,9 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 		return
 	}
 	x.lastExpiry = elapsed
+	if state, _ := e.vol.Clock(); now.Sub(state.Time) > e.o.MaxClockJump { // downtime counts only once it is accepted
+		after = max(after, after+now.Sub(state.Time)) // the sum may overflow
+	}
 	for asked := after; ; after = max(after/2, minProducerExpiration) {
 		known = 0
 		for _, l := range logs {

@@ -53,6 +53,9 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	if err := e.watermarks.findSuspects(p); err != nil { // first, because Apply removes the evidence
 		return nil, err
 	}
+	if err := e.clock.load(); err != nil { // likewise
+		return nil, err
+	}
 	if err := p.Apply(ctx); err != nil {
 		return nil, err
 	}

@@ -14,8 +14,7 @@ type housekeeper struct {
 	expiration atomic.Int64  // set by RememberProducers, in ns
 	lastExpiry time.Duration // time of the last producer expiration, by Volume.Elapsed
 
-	outOfMappings bool          // see watchMappings
-	clockJump     time.Duration // see watchClock
+	outOfMappings bool // see watchMappings
 }
 
 // run applies retention periodically until the engine stops.
@@ -33,22 +32,10 @@ func (x *housekeeper) run() {
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()
 			e.housekeeper.watchMappings()
-			e.housekeeper.watchClock()
+			e.clock.watch()
+			_ = e.clock.save() // the volume reports the error
 			e.vol.KeepBallast()
 		}
-	}
-}
-
-// watchClock logs when retention begins or ceases to distrust the wall clock.
-func (x *housekeeper) watchClock() {
-	was, logger := x.clockJump, x.e.o.Logger
-	switch x.clockJump = x.e.vol.Jump(); x.clockJump {
-	case was:
-	case 0:
-		logger.Info("retention follows the wall clock again")
-	default:
-		logger.Warn("the wall clock has jumped; for a day, only what has expired by both the old and the new time is deleted",
-			"by", x.clockJump.Round(time.Second))
 	}
 }
 

@@ -138,6 +138,8 @@ func (r *run) fileOf(name, base string) error {
 		return checkpoints{r}.line(name, "lock", "process")
 	case base == scrubName:
 		return checkpoints{r}.line(name, "scrub", "rounds")
+	case base == logdir.ClockFile:
+		return checkpoints{r}.line(name, "clock", "state")
 	case base == checkpointName:
 		_, err := checkpoints{r}.checkpoint(name, false)
 		return err

@@ -66,7 +66,7 @@ type Options struct {
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
 	// Rejoin says that the empty Store replaces a damaged one, so this broker never bootstraps.
 	Rejoin     bool
-	LimitTime  func(time.Time)           // see lifecycle.Options
+	Expiry     lifecycle.ExpiryClock     // see lifecycle.Options
 	OnConflict func(decisions.Objection) // likewise
 	// Logs describes the local replicas that can take part in an election.
 	Logs func(all []decisions.Leadership) map[decisions.Leadership]decisions.Log
@@ -104,7 +104,8 @@ func New(o Options) *Cluster {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.Peers = peers.New(peers.Options{
 		Node: o.Node, Address: transport.TargetOf(&meta.Broker{PeerListener: o.Listener, Endpoints: o.Endpoints}).Address,
-		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now, OnExit: c.memberExited,
+		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now, Steady: o.Expiry.SteadyTime,
+		OnExit: c.memberExited,
 		Local: func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 			return c.Controller.Handle(ctx, call, body)
 		},
@@ -114,7 +115,7 @@ func New(o Options) *Cluster {
 		Peers: c.Peers, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
 		Cordoned: o.Cordoned, Verifies: o.Verify != nil,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
-		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
+		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, Expiry: o.Expiry, Logger: o.Logger,
 		OnConflict: o.OnConflict, Flushes: o.Flushes,
 	})
 	c.Controller = controller.New(controller.Options{

@@ -120,6 +120,7 @@ func (n *node) begin() {
 		},
 		Now:        func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		Partitions: leadsNothing{},
+		Expiry:     expiresNothing{},
 		Logger:     slog.New(slog.DiscardHandler),
 	}
 	if n.tune != nil {
@@ -128,6 +129,13 @@ func (n *node) begin() {
 	n.c = New(o)
 	n.accepting.Go(n.accept)
 }
+
+// expiresNothing is a lifecycle.ExpiryClock.
+type expiresNothing struct{}
+
+func (expiresNothing) SteadyTime() time.Time { return time.Time{} }
+func (expiresNothing) LimitTime(time.Time)   {}
+func (expiresNothing) ConfirmTime(time.Time) {}
 
 // write is called before each disk operation.
 func (n *node) write(op disk.Op, _ string) error {

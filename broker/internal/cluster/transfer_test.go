@@ -81,6 +81,7 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	o := Options{
 		Node: 1, Store: s, Partitions: l, Dialer: &transport.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Policy: decisions.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
+		Expiry: expiresNothing{},
 	}
 	for _, f := range tune {
 		f(&o)

@@ -48,7 +48,8 @@ type localLog interface {
 type uploader struct {
 	*Reader
 	commit      func(context.Context, decisions.PointerCommit) error // returns when the local image has the result
-	wallClock   func() time.Time                                     // for retention
+	steadyTime  func() time.Time                                     // Options.Now
+	latestTime  func() time.Time                                     // Options.Latest
 	puts        *semaphore
 	congestion  *congestion // gives puts its limit
 	throttle    *throttle
@@ -183,7 +184,7 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 func (l *leader) erasureDue(at meta.Pointer) bool {
 	o, lag := l.oldest, l.tier.MaxCompactionLag
 	return lag > 0 && at.Bytes > 0 && o.of == at.Manifest && l.log.Cleaned() > o.cleaned &&
-		l.wallClock().Sub(time.UnixMilli(o.object.Uploaded)).Abs() >= lag // a clock that was ahead postpones nothing
+		l.latestTime().Sub(time.UnixMilli(o.object.Uploaded)).Abs() >= lag // a clock that was ahead postpones nothing
 }
 
 // lag returns the size and the age of the records that are not uploaded, and what holds them back, if not the interval or the

@@ -24,7 +24,7 @@ func (l *leader) oldestDue(at meta.Pointer) bool {
 		return false
 	}
 	o := l.oldest.object
-	return l.oldest.of != at.Manifest || o.End <= at.Start || expired(o, l.tier, at.Bytes+l.log.BytesFrom(at.End), l.wallClock())
+	return l.oldest.of != at.Manifest || o.End <= at.Start || expired(o, l.tier, at.Bytes+l.log.BytesFrom(at.End), l.steadyTime())
 }
 
 // minTimestamp is the earliest plausible record timestamp, as in the engine.
@@ -44,7 +44,7 @@ func expired(o format.Object, t topics.Tier, total int64, now time.Time) bool {
 
 // remoteRetention returns the log start offset after the expired objects. Records in both tiers count once.
 func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
-	start, now := r.next.Start, r.wallClock()
+	start, now := r.next.Start, r.steadyTime()
 	others := r.log.BytesFrom(r.next.End) // the local bytes beyond the manifest, less those of the expired objects
 	for o, err := range objectsOf(&r.m, 0, func(ref format.PageRef) (*format.Page, error) {
 		page, err := r.pageLoader(ctx)(ref)
@@ -84,7 +84,7 @@ func (l *leader) localRetention() (start batch.Offset, ok bool) {
 	bytes, age := l.tier.RetentionBytes, l.tier.RetentionTime
 	l.mu.Unlock()
 	// The records before the local log may be newer than those in it, but none is newer than the pointer's timestamp.
-	if at.Start < local && at.HasManifest() && (at.MaxTimestamp < minTimestamp || l.wallClock().Sub(time.UnixMilli(at.MaxTimestamp)) <= age) {
+	if at.Start < local && at.HasManifest() && (at.MaxTimestamp < minTimestamp || l.steadyTime().Sub(time.UnixMilli(at.MaxTimestamp)) <= age) {
 		age = 0
 	}
 	start = l.log.Expired(bytes, age)

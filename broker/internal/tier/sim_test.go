@@ -144,9 +144,10 @@ func (w *world) between(lo, hi batch.Offset) batch.Offset {
 func (w *world) lead(log *modelLog) {
 	epoch := batch.Epoch(len(w.leaders))
 	w.apply(meta.Place(simPartition.ID, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}, Epoch: epoch}}))
-	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, wallClock: time.Now, objectBytes: 16 << 10,
-		congestion: &congestion{configured: func() int { return 1 }},
-		puts:       &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
+	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, steadyTime: time.Now, latestTime: time.Now,
+		objectBytes: 16 << 10,
+		congestion:  &congestion{configured: func() int { return 1 }},
+		puts:        &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
 	u.known.all = maps.Clone(w.reader.known.all) // as after a restart
 	if w.reader.known = u.known; w.seed%2 == 0 {
 		u.objectBytes = 2 << 10

@@ -2,6 +2,7 @@ package durability
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,11 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/server/override"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 const year = 365 * 24 * time.Hour
@@ -136,8 +141,8 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
-// As in Kafka, records too far in the future are rejected until the clock is right. The broker cannot detect a clock
-// that was wrong at startup, but it keeps the records that look recent by it.
+// As in Kafka, records too far in the future are rejected until the clock is right. A start with the clock behind,
+// and its correction, delete nothing.
 func TestClockIsBehindAProducer(t *testing.T) {
 	t.Parallel()
 	dir := harness.MemDir(t)
@@ -171,4 +176,73 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after the clock was corrected, want 2", len(got))
 	}
+}
+
+// A standalone broker that starts a year ahead, twice, keeps its records, its bucket's objects and its groups' offsets.
+func TestStandaloneStartWithTheClockAhead(t *testing.T) {
+	t.Parallel()
+	dir, store, ctx := harness.MemDir(t), harness.FaultyDir(t), harness.Context(t)
+	tiered := harness.StartTiered(t, dir, store, "remote.backup.interval.ms=10")
+	tiered.RemoteTopic("t", 10)
+	var committed kadm.Offsets
+	committed.Add(kadm.Offset{Topic: "t", Partition: 0, At: 7, LeaderEpoch: -1})
+	harness.Must(t, tiered.Adm.CommitAllOffsets(ctx, "g", committed))
+	first := harness.AwaitBackup(t, store, map[string]int64{"t": 10}).ID
+	tiered.Stop()
+	for run := range 2 {
+		faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
+		b := harness.StartOverridden(t, override.Parts{Bucket: store}, broker.Options{Failpoints: own}, dir,
+			append(slices.Clone(harness.EagerTiering), "remote.backup.interval.ms=10", "offsets.retention.check.interval.ms=10")...)
+		faults.Recv()
+		b.WantLog("the wall clock is far ahead of the last run")
+		end := 20 + 10*run
+		harness.ProduceNumbered(t, b.Client(harness.ManualPartitions), "t", 0, end-10, end)
+		harness.Dial(t, b.Endpoint).AwaitOffset("t", 0, harness.EarliestLocal, int64(end)) // so retention has run
+		if at := harness.AwaitBackup(t, store, map[string]int64{"t": int64(end)}).ID.At(); time.Until(at) < year/2 {
+			t.Errorf("a backup is dated %v, and would expire as soon as the clock is accepted", at)
+		}
+		harness.WantNumbered(t, b.Client(kgo.ConsumeTopics("t")), 0, end)
+		offsets, err := b.Admin().FetchOffsets(ctx, "g")
+		if o, ok := offsets.Lookup("t", 0); err != nil || !ok || o.At != 7 {
+			t.Errorf("committed offsets are %+v, %v", o, err)
+		}
+		if _, err := backup.Read(ctx, store, first); err != nil {
+			t.Errorf("the backup of the first run: %v", err)
+		}
+		b.Stop()
+	}
+}
+
+// Brokers that share a wrong clock do not confirm it for each other.
+func TestClusterStartWithAllClocksAhead(t *testing.T) {
+	t.Parallel()
+	c := harness.StartOrders(t, []int32{1, 2, 3}, "log.retention.check.interval.ms=10")
+	c.Write()
+	c.ReplaceDisks(nil, nil, nil)
+	var faults [3]*harness.FaultInjector
+	for i := range faults {
+		faults[i], c.Failpoints[i] = harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
+	}
+	c.StartAll()
+	c.AwaitISR(3)
+	for _, f := range faults {
+		f.Recv()
+		f.Skew(year) // waits for a retention check
+	}
+	c.Verify()
+}
+
+// A broker that returns after a week does not wait a day to count it, because the others have kept running.
+func TestPeersConfirmDowntime(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, "log.retention.check.interval.ms=10")
+	c.Brokers[0].Stop()
+	fs := harness.DiskOf(c.Dirs[0])
+	_ = fs.Remove(c.Dirs[0] + "/checkpoint.clock") // a short run writes none
+	f, err := fs.Open(c.Dirs[0] + "/checkpoint")
+	harness.Must(t, err)
+	harness.Must(t, errors.Join(disk.SetModified(f, time.Now().AddDate(0, 0, -7)), f.Close()))
+	c.Start(0)
+	c.Brokers[0].WantLog("the wall clock is far ahead of the last run")
+	c.Brokers[0].WantLog("retention follows the wall clock again")
 }

@@ -17,6 +17,7 @@ const (
 	LockFile       = ".lock"
 	CheckpointFile = "checkpoint"
 	WatermarkFile  = CheckpointFile + ".hwm"
+	ClockFile      = CheckpointFile + ".clock"
 	RunningFile    = CheckpointFile + ".running"
 	BallastFile    = CheckpointFile + ".ballast"
 	CommitDir      = "commit"

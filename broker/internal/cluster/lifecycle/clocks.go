@@ -13,6 +13,13 @@ import (
 
 const auditInterval = 30 * time.Second
 
+// ExpiryClock is the clock by which this broker expires data. engine.Engine implements it.
+type ExpiryClock interface {
+	SteadyTime() time.Time
+	LimitTime(time.Time)
+	ConfirmTime(time.Time)
+}
+
 // auditPeers compares the controller's clock and history with those of the other brokers.
 func (l *Lifecycle) auditPeers(ctx context.Context) {
 	skewed := skewedClocks{}
@@ -64,32 +71,40 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 	}
 }
 
-// compareClocks limits the time by which this broker expires data to about the majority's. It reports whether a
+// compareClocks limits the time by which this broker expires data to about the majority's. Below that limit, a time
+// that another broker has accepted needs no wait, so a broker's downtime does not delay retention. It reports whether a
 // majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
 	defer l.clockMu.Unlock()
 	var others []decisions.PeerClock
+	var accepted time.Time
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
 			others, l.skews[k.broker] = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew}), g.ClockSkew
+			if g.Steady.After(accepted) {
+				accepted = g.Steady
+			}
 		}
 	}
 	wasAhead := l.clock.Ahead
 	limit, set, conclusive := l.clock.Compare(own, others, len(l.o.Store.Image().Registered))
-	if !set || l.o.LimitTime == nil {
+	if !set {
 		return conclusive
 	}
 	switch {
 	case wasAhead && !l.clock.Ahead:
-		l.o.LimitTime(time.Time{}) // a later limit would not undo the earlier one's effect on the age of producers
+		l.o.Expiry.LimitTime(time.Time{}) // a later limit would not undo the earlier one's effect on the age of producers
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
 	case !wasAhead && l.clock.Ahead:
 		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",
 			"ahead", own.Sub(limit).Round(time.Second))
 	}
-	l.o.LimitTime(limit)
+	l.o.Expiry.LimitTime(limit)
+	if !l.clock.Ahead {
+		l.o.Expiry.ConfirmTime(accepted)
+	}
 	return conclusive
 }
 

@@ -58,10 +58,8 @@ type Options struct {
 	// OnConflict is called whenever the controller rejects an objection, because the leader has committed other records.
 	// A caller of Object must set it.
 	OnConflict func(decisions.Objection)
-	// LimitTime keeps expiry from going by a later time than this one, which advances from now on. The zero time lifts the
-	// limit. It may be nil.
-	LimitTime func(time.Time)
-	Logger    *slog.Logger
+	Expiry     ExpiryClock
+	Logger     *slog.Logger
 }
 
 // Partitions are the local replicas; topics.Catalog implements it.
@@ -84,7 +82,7 @@ type Lifecycle struct {
 
 	objections chan decisions.Objection
 
-	clockMu sync.Mutex // guards clock and skews, and orders the calls of LimitTime
+	clockMu sync.Mutex // guards clock and skews, and orders the calls of Options.Expiry
 	clock   decisions.Clock
 	skews   clockSkews
 

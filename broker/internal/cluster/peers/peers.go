@@ -41,6 +41,7 @@ type Options struct {
 	Dialer  *transport.Dialer
 	Session time.Duration // broker.session.timeout.ms
 	Now     func() time.Time
+	Steady  func() time.Time // the time by which this broker expires data
 
 	// Local handles a call to the controller while this broker is the controller.
 	Local func(ctx context.Context, call int8, body []byte) ([]byte, error)
@@ -178,6 +179,7 @@ func (p *Peers) Greeting() rpc.Greeting {
 		Cluster: i.ClusterID, Index: i.Index(), Leader: p.leader().Address, Now: p.o.Now(), QuorumGeneration: p.StartGeneration,
 		Brokers:    len(i.Registered),
 		Generation: i.Generation(),
+		Steady:     p.o.Steady(),
 	}
 	if q := p.Quorum(); q != nil {
 		s := q.State()

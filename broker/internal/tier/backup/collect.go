@@ -45,7 +45,7 @@ func (c *Controller) expireBackups(ctx context.Context) (*Backup, error) {
 	if _, err := readCluster(ctx, c.Store); errors.Is(err, format.ErrVersion) {
 		return nil, err
 	}
-	if claimedSince(state, listed, c.Now(), c.Grace) {
+	if claimedSince(state, listed, c.Now(), c.Grace) || claimedSince(state, listed, c.Latest(), c.Grace) {
 		return nil, nil
 	}
 	doomed, id, ok := expire(state, listed, c.Now(), c.Settings().Remote().BackupRetention)

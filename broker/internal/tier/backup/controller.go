@@ -31,6 +31,7 @@ type Controller struct {
 	Metadata Metadata
 	Settings func() *config.View
 	Now      func() time.Time // must not jump ahead, or backups would expire early
+	Latest   func() time.Time // dates the backups; must not jump back, for the same reason
 	Logger   *slog.Logger
 	Parallel int // as in Verifier
 	// Repair may be nil. It passes defects on to their partitions' leaders.
@@ -150,7 +151,7 @@ func (c *Controller) Backup(ctx context.Context) (image *meta.Image, err error) 
 			return nil, err
 		}
 	}
-	attempt, now := next(state, listed, randomLink()), c.Now()
+	attempt, now := next(state, listed, randomLink()), c.Latest()
 	// The image is the one at the commit. A later one could be newer than a successor's next backup (K3).
 	if image, err = c.replace(ctx, state, attempt); err != nil {
 		return nil, err

@@ -426,8 +426,9 @@ func (j *job) Decide(_ context.Context, decide func(*meta.Image) ([]meta.Change,
 
 // controller returns a new one for each job, as if every job ran on another broker. So its lock protects nothing.
 func (j *job) controller() *backup.Controller {
+	now := func() time.Time { return j.now }
 	return &backup.Controller{Store: j, Metadata: j, Settings: func() *config.View { return j.settings },
-		Now: func() time.Time { return j.now }, Logger: slog.New(slog.DiscardHandler)}
+		Now: now, Latest: now, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func (j *job) backup() error {

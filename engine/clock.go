@@ -1,0 +1,120 @@
+package engine
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/volume"
+)
+
+// SteadyTime returns the time by which data expires. It is the wall clock, unless that has jumped by more than
+// Options.MaxClockJump, in this run or since the last one. Then it is the earlier of the times with and without the jump,
+// so data that is recent by either is kept. A jump is accepted after a minute of running time for each of its seconds, or
+// after a day.
+func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
+
+// LatestTime returns the later of the two times of SteadyTime. Date with it whatever expires by SteadyTime, or that would
+// age at once when a jump is accepted.
+func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
+
+// LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
+// clock, and bounds SteadyTime, LatestTime and the age of producers. The zero time lifts it.
+func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
+
+// ConfirmTime gives the SteadyTime of an engine on another machine. A forward jump is accepted at once up to that time.
+func (e *Engine) ConfirmTime(other time.Time) { e.vol.ConfirmTime(other) }
+
+// clockKeeper carries the state of SteadyTime from one run to the next, and logs its changes. It belongs to Open, then
+// to the housekeeper, and then to Close.
+type clockKeeper struct {
+	e      *Engine
+	saved  time.Time     // the time that the next run would resume from
+	logged time.Duration // the jump at the last call of watch
+}
+
+func (k *clockKeeper) file() string { return path.Join(k.e.o.Dir, logdir.ClockFile) }
+
+// load resumes the clock of the last run. It must precede recovery's checkpoint, because the time of the last checkpoint
+// stands in for a missing file.
+func (k *clockKeeper) load() error {
+	e := k.e
+	b, err := disk.ReadFile(e.o.FS, k.file(), volume.MaxClockStateBytes)
+	last, found := volume.ParseClockState(b)
+	if !found {
+		if !errors.Is(err, fs.ErrNotExist) {
+			e.o.Logger.Warn("cannot read the time of the last run; using the time of the last checkpoint", "file", k.file(), "err", err)
+		}
+		last = volume.ClockState{Time: k.lastCheckpoint()}
+	}
+	e.vol.ResumeClock(last)
+	state, jump := e.vol.Clock()
+	k.saved, k.logged = last.Time, jump
+	switch attrs := []any{"last", last.Time, "by", jump.Round(time.Second), "wait", state.Wait.Round(time.Second)}; {
+	case jump == 0:
+		return nil
+	case jump < 0:
+		e.o.Logger.Warn("the wall clock is behind the time of the last run; check it", attrs...)
+	case jump > 24*time.Hour:
+		e.o.Logger.Warn("the wall clock is far ahead of the last run; if it is wrong, correct it before the wait ends, "+
+			"or retention deletes records early", attrs...)
+	default:
+		e.o.Logger.Info("retention counts the downtime after a wait, in case the wall clock is wrong", attrs...)
+	}
+	if found {
+		return nil
+	}
+	return k.write(state)
+}
+
+// lastCheckpoint returns when the checkpoint was written, or the current time if that is unknown.
+func (k *clockKeeper) lastCheckpoint() time.Time {
+	if f, err := k.e.o.FS.Open(path.Join(k.e.o.Dir, logdir.CheckpointFile)); err == nil {
+		defer func() { _ = f.Close() }() // read-only
+		if _, modified, err := disk.Times(f); err == nil {
+			return modified.Round(0)
+		}
+	}
+	return k.e.vol.SteadyTime()
+}
+
+// save writes the state, unless the next run would trust the time since the last write anyway.
+func (k *clockKeeper) save() error {
+	if state, _ := k.e.vol.Clock(); state.Time.Sub(k.saved).Abs() > k.e.o.MaxClockJump/2 {
+		return k.write(state)
+	}
+	return nil
+}
+
+// write ignores a shortage: an older state only delays retention. Error: ErrFailed.
+func (k *clockKeeper) write(state volume.ClockState) error {
+	e := k.e
+	err := e.Err()
+	if err == nil {
+		err = e.vol.Classify(commit.ReplaceFile(e.o.FS, k.file(), state.Encode()))
+	}
+	if err == nil {
+		k.saved = state.Time
+	} else if !fault.Transient(err) {
+		return err
+	}
+	return nil
+}
+
+// watch logs when retention begins or ceases to distrust the wall clock.
+func (k *clockKeeper) watch() {
+	state, jump := k.e.vol.Clock()
+	was, margin := k.logged, k.e.o.MaxClockJump
+	switch k.logged = jump; {
+	case jump == 0 && was != 0:
+		k.e.o.Logger.Info("retention follows the wall clock again")
+	case jump > max(was, 0)+margin, jump < min(was, 0)-margin:
+		k.e.o.Logger.Warn("the wall clock has jumped; until the wait ends, only what has expired by both the old and the new time is deleted",
+			"by", jump.Round(time.Second), "wait", state.Wait.Round(time.Second))
+	}
+}

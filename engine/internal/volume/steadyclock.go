@@ -1,0 +1,73 @@
+package volume
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/internal/lock"
+)
+
+// A jump is accepted after it has persisted for a minute per second of its size, or for a day. So a clock that is far
+// off leaves time to correct it, and a short restart does not delay retention for long.
+const (
+	jumpWaitFactor = 60
+	maxJumpWait    = 24 * time.Hour
+)
+
+func jumpWait(jump time.Duration) time.Duration {
+	return min(jump.Abs(), maxJumpWait/jumpWaitFactor) * jumpWaitFactor
+}
+
+// steadyClock keeps a jump of the wall clock from deleting data. Downtime is a jump too, because nothing tells it from a
+// clock that is wrong at the start.
+type steadyClock struct {
+	maxJump time.Duration // a smaller one is trusted
+
+	mu   lock.Mutex
+	wall time.Time     // the time without the jumps that are not accepted, at the last reading
+	mono time.Duration // the monotonic time of that reading
+	by   time.Duration // the sum of those jumps; 0 without one
+	// The oldest jump is accepted first, and later ones wait after it. If each one restarted the wait, a machine that is
+	// off every night would accept none.
+	oldest time.Duration // its size
+	due    time.Duration // the monotonic time at which it is accepted
+}
+
+// read returns the earlier and the later of the wall time and the time without the jumps that are not accepted. wall must
+// have no monotonic reading; mono is any monotonic clock.
+func (c *steadyClock) read(wall time.Time, mono time.Duration) (earliest, latest time.Time) {
+	if c.wall.IsZero() {
+		c.wall, c.mono = wall, mono
+	}
+	c.wall, c.mono = c.wall.Add(mono-c.mono), mono
+	c.by = wall.Sub(c.wall)
+	c.oldest = min(max(c.oldest, min(c.by, 0)), max(c.by, 0)) // as far as the clock has not returned
+	if c.due = min(c.due, mono+jumpWait(c.oldest)); mono >= c.due {
+		c.wall, c.by, c.oldest = c.wall.Add(c.oldest), c.by-c.oldest, 0
+	}
+	switch {
+	case c.by.Abs() <= c.maxJump:
+		c.wall, c.by, c.oldest = wall, 0, 0
+	case c.oldest.Abs() <= c.maxJump:
+		c.oldest, c.due = c.by, mono+jumpWait(c.by)
+	}
+	if c.by < 0 {
+		return wall, c.wall
+	}
+	return c.wall, wall
+}
+
+// confirm accepts a forward jump as far as another clock has reached the same time. It follows a read.
+func (c *steadyClock) confirm(other time.Time) {
+	if confirmed := min(other.Sub(c.wall), c.by); confirmed > 0 {
+		c.wall, c.by, c.oldest = c.wall.Add(confirmed), c.by-confirmed, max(c.oldest-confirmed, 0)
+	}
+}
+
+func (c *steadyClock) state() ClockState {
+	return ClockState{Time: c.wall, Jump: c.oldest, Wait: max(c.due-c.mono, 0)}
+}
+
+// resume continues from the state of an earlier run, as if no time had passed since.
+func (c *steadyClock) resume(s ClockState, mono time.Duration) {
+	c.wall, c.mono, c.oldest, c.due = s.Time, mono, s.Jump, mono+s.Wait
+}

@@ -1,0 +1,131 @@
+package volume
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const day, year = 24 * time.Hour, 365 * 24 * time.Hour
+
+// machine has a wall clock and a steadyClock.
+type machine struct {
+	steadyClock
+	now    time.Time
+	uptime time.Duration
+}
+
+func newMachine(maxJump time.Duration) *machine {
+	m := &machine{steadyClock: steadyClock{maxJump: maxJump}, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
+	m.advance(0, 0)
+	return m
+}
+
+// advance lets time pass, then moves the wall clock. It returns the earliest time's offset from the wall clock.
+func (m *machine) advance(passes, jump time.Duration) (off time.Duration) {
+	m.now, m.uptime = m.now.Add(passes+jump), m.uptime+passes
+	earliest, _ := m.read(m.now, m.uptime)
+	return earliest.Sub(m.now)
+}
+
+// restart is advance for a new process, which knows only the saved state.
+func (m *machine) restart(gap time.Duration) (off time.Duration) {
+	saved, _ := ParseClockState(m.state().Encode())
+	m.steadyClock, m.uptime = steadyClock{maxJump: m.maxJump}, 0
+	m.resume(saved, 0)
+	return m.advance(0, gap)
+}
+
+func TestSteadyClock(t *testing.T) {
+	m := newMachine(5 * time.Second)
+	for _, x := range []struct {
+		name               string
+		passes, jump, want time.Duration
+		restart            bool
+	}{
+		{name: "a small adjustment", passes: time.Minute, jump: 4 * time.Second},
+		{name: "a small adjustment back", passes: time.Minute, jump: -4 * time.Second},
+		{name: "a quick restart", restart: true, jump: 4 * time.Second},
+		{name: "a slower one", restart: true, jump: 30 * time.Second, want: -30 * time.Second},
+		{name: "its wait has not ended", passes: 29 * time.Minute, want: -30 * time.Second},
+		{name: "its wait has ended", passes: time.Minute},
+
+		{name: "a start ten years ahead", restart: true, jump: 10 * year, want: -10 * year},
+		{name: "less than a day later", passes: 23 * time.Hour, want: -10 * year},
+		{name: "a restart does not end the wait", restart: true, want: -10 * year},
+		{name: "a second jump", passes: time.Minute, jump: year, want: -11 * year},
+		{name: "the first one is accepted", passes: time.Hour, want: -year},
+		{name: "the second one has its own day", passes: 23 * time.Hour, want: -year},
+		{name: "and is accepted", passes: time.Hour},
+
+		{name: "a start a year ahead", restart: true, jump: year + time.Minute, want: -year - time.Minute},
+		{name: "the correction leaves the downtime", passes: time.Minute, jump: -year, want: -time.Minute},
+		{name: "a new jump does not inherit the wait", passes: 59 * time.Minute, jump: year, want: -year - time.Minute},
+		{name: "only the downtime is accepted", passes: time.Minute, want: -year},
+		{name: "the clock returns", passes: time.Minute, jump: -year},
+
+		{name: "a start a year behind", restart: true, jump: -year},
+		{name: "its correction needs no wait", passes: time.Hour, jump: year},
+		{name: "a jump back", passes: time.Minute, jump: -3 * time.Hour},
+		{name: "is accepted after a day", passes: day},
+		{name: "so that undoing it is a jump", passes: time.Minute, jump: 3 * time.Hour, want: -3 * time.Hour},
+	} {
+		var got time.Duration
+		if x.restart {
+			got = m.restart(x.jump)
+		} else {
+			got = m.advance(x.passes, x.jump)
+		}
+		if got != x.want {
+			t.Fatalf("%s: offset %v, want %v", x.name, got, x.want)
+		}
+	}
+}
+
+func TestSteadyClockIsConfirmed(t *testing.T) {
+	m := newMachine(5 * time.Second)
+	m.restart(3 * day)
+	for _, x := range []struct{ other, want time.Duration }{{-year, -3 * day}, {-day, -day}, {year, 0}} {
+		m.confirm(m.now.Add(x.other))
+		if got := m.advance(time.Second, 0); got != x.want {
+			t.Errorf("with another clock at %v: offset %v, want %v", x.other, got, x.want)
+		}
+	}
+	if got := m.advance(time.Second, year); got != -year {
+		t.Errorf("a clock that was ahead has confirmed a later jump: offset %v", got)
+	}
+}
+
+// A machine that is off every night never runs for a day, and still counts its downtime.
+func TestSteadyClockKeepsUpWithRestarts(t *testing.T) {
+	m := newMachine(5 * time.Second)
+	for n := range 100 {
+		m.restart(16 * time.Hour)
+		if off := m.advance(8*time.Hour, 0); off < -5*day {
+			t.Fatalf("after %d days: offset %v", n, off)
+		}
+	}
+}
+
+// Whatever the restarts and the wrong times, the true time stays between the two times until a wait can have ended.
+func TestSteadyClockBracketsTheTrueTime(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newMachine(5 * time.Second)
+		truth := m.now
+		for range 23 {
+			wrong := rapid.SampledFrom([]time.Duration{0, time.Hour, -time.Hour, 2 * day, -2 * day, year, -year}).Draw(t, "wrong")
+			jump := truth.Add(wrong).Sub(m.now)
+			if rapid.Bool().Draw(t, "restart") {
+				m.restart(jump)
+			} else {
+				m.advance(0, jump)
+			}
+			m.advance(time.Hour, 0)
+			truth = truth.Add(time.Hour)
+			if earliest, latest := m.read(m.now, m.uptime); earliest.After(truth) || latest.Before(truth) {
+				t.Fatalf("%v is not between %v and %v", truth, earliest, latest)
+			}
+		}
+	})
+}
