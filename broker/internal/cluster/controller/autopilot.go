@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
@@ -139,15 +140,21 @@ func (c *Controller) commitPlan(ctx context.Context, plan decisions.Plan, cancel
 		}
 		return changes, nil
 	})
-	if err != nil {
-		if !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil {
-			c.o.Logger.Warn("the autopilot could not commit its reassignments; it plans again", "err", err)
-		}
-		return
+	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil {
+		c.o.Logger.Warn("the autopilot could not commit its reassignments; it plans again", "err", err)
 	}
 	for _, m := range started {
-		c.o.Audit("partition reassigned by the autopilot", "partition", fmt.Sprintf("%s-%d", m.TopicName, m.Index),
+		c.audit(err, "partition reassigned by the autopilot", "partition", fmt.Sprintf("%s-%d", m.TopicName, m.Index),
 			"from", m.From, "to", m.To, "reason", m.Reason)
+	}
+}
+
+// audit records an action of the autopilot, unless the error of its commit says that it has not taken effect.
+func (c *Controller) audit(commit error, what string, args ...any) {
+	if commit == nil {
+		c.o.Audit(what, args...)
+	} else if errors.Is(commit, quorum.ErrUnknown) {
+		c.o.Audit(what, append(args, "outcome", "unknown: the quorum has not confirmed the change, and may still commit it")...)
 	}
 }
 

@@ -68,18 +68,17 @@ func (c *Controller) updateDemotions(ctx context.Context) {
 		v, _ = c.outliers.decide(c.o.Policy, i)
 		return v.Changes(i), nil
 	})
-	if err != nil {
-		if !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil {
-			c.o.Logger.Warn("the controller could not commit a demotion or promotion", "err", err)
-		}
-		return
+	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil {
+		c.o.Logger.Warn("the controller could not commit a demotion or promotion", "err", err)
 	}
 	for _, id := range v.Promote {
-		c.o.Audit("broker promoted by the autopilot", "broker", id, "reason", v.Reason)
+		c.audit(err, "broker promoted by the autopilot", "broker", id, "reason", v.Reason)
 	}
 	if v.Demotes() {
-		c.o.Logger.Warn("demoted broker: its disk is slow; check dmesg and iostat -x 1 there", findingArgs(v.Slow)...)
-		c.o.Audit("broker demoted by the autopilot", findingArgs(v.Slow)...)
+		if err == nil {
+			c.o.Logger.Warn("demoted broker: its disk is slow; check dmesg and iostat -x 1 there", findingArgs(v.Slow)...)
+		}
+		c.audit(err, "broker demoted by the autopilot", findingArgs(v.Slow)...)
 	}
 }
 
