@@ -139,6 +139,7 @@ func (o *Operator) checkISRs(ctx context.Context, client *kgo.Client, id int32) 
 // underReplicated returns an error if a partition lacks a leader or an in-sync replica.
 func underReplicated(meta *kmsg.MetadataResponse) error {
 	count, first := 0, ""
+	var lagging []int32
 	for _, t := range meta.Topics {
 		if t.Topic == nil {
 			continue
@@ -150,13 +151,21 @@ func underReplicated(meta *kmsg.MetadataResponse) error {
 			if p.Leader >= 0 && len(p.ISR) >= len(p.Replicas) {
 				continue
 			}
+			for _, id := range p.Replicas {
+				if !slices.Contains(p.ISR, id) && !slices.Contains(lagging, id) {
+					lagging = append(lagging, id)
+				}
+			}
 			if count++; count == 1 {
 				first = fmt.Sprintf("%s/%d with leader %d, replicas %v and ISR %v", *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 			}
 		}
 	}
-	if count > 0 {
-		return fmt.Errorf("%s under-replicated or offline, such as %s", text.Plural(count, "partition"), first)
+	if count == 0 {
+		return nil
 	}
-	return nil
+	if len(lagging) == 1 {
+		first += fmt.Sprintf("; only broker %d is out of sync, so check whether it is slow, out of disk space or demoted", lagging[0])
+	}
+	return fmt.Errorf("%s under-replicated or offline, such as %s", text.Plural(count, "partition"), first)
 }

@@ -73,7 +73,8 @@ func TestNoHookRunsWhileAnISRIsIncomplete(t *testing.T) {
 	})
 	o := &Operator{Hooks: Hooks{"restart": "true"}, Client: kclient.Config{Brokers: c.ListenAddrs()}, Timeout: time.Nanosecond,
 		Log: newLog(t), Note: t.Errorf}
-	if n, err := o.Roll(t.Context(), nil); n != 0 || err == nil || !strings.Contains(err.Error(), "other/0 with leader 0, replicas [0 1] and ISR [0]") {
+	const want = "other/0 with leader 0, replicas [0 1] and ISR [0]; only broker 1 is out of sync"
+	if n, err := o.Roll(t.Context(), nil); n != 0 || err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%d restarted, error %v", n, err)
 	}
 	if _, err := o.Acquire(t.Context()); err == nil || !strings.Contains(err.Error(), "after a failure") {
