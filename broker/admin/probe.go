@@ -142,6 +142,9 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 				disks[i], _ = describeDisk(ctx, b, noReplicas)
 				problems[i] = describeProblems(ctx, b, live[i].ID)
 			}
+			if ctx.Err() != nil { // or a broker that could not report its problems would seem healthy
+				reported[i] = nil
+			}
 		})
 	}
 	wg.Wait()

@@ -126,3 +126,27 @@ func TestOverviewAsksTheControllerLast(t *testing.T) {
 		}
 	}
 }
+
+// A broker that returns its metadata and then hangs has reported none of its problems, and must not pass for healthy.
+func TestProbeOfABrokerThatHangsMidway(t *testing.T) {
+	t.Parallel()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	c := connect(t, Options{Brokers: cluster.ListenAddrs()})
+	nodes, _, err := c.nodes(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, expire := context.WithCancel(t.Context())
+	defer expire()
+	cluster.ControlKey(kmsg.DescribeLogDirs.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		expire()
+		return nil, nil, true
+	})
+	if found, err := probeBrokers(ctx, c, nodes, nil); err != nil || !found.isSilent(nodes[0].ID) {
+		t.Errorf("the probe found %+v, %v", found, err)
+	}
+}
