@@ -24,8 +24,8 @@ func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.
 type watermarks struct {
 	e       *Engine
 	loaded  map[uint64]watermark.Entry // by log id; read-only after load
-	token   chan struct{}              // held during a write
-	written []watermark.Entry          // the file's content; owned by the holder of the token
+	writes  *coalescer
+	written []watermark.Entry // the file's content; owned by the write in progress
 
 	suspects suspects
 }
@@ -84,9 +84,9 @@ func (w *watermarks) run() {
 }
 
 // write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
-func (w *watermarks) write() error {
-	w.token <- struct{}{}
-	defer func() { <-w.token }()
+func (w *watermarks) write() error { return w.writes.do(w.replace) }
+
+func (w *watermarks) replace() error {
 	entries := w.collect()
 	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {
 		return err
