@@ -77,34 +77,12 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 	var rows []Reversed
 	var finished []*reverseTopic
 	for _, t := range topics {
-		row, err := Reversed{Topic: t.name, Action: "absent"}, error(nil)
-		switch t.step {
-		case reverseDone:
-			row.Action = "already_reversed"
-		case reverseCompare:
-			err = retry(ctx, target.Timeout, func() (err error) {
-				row, err = r.reverse(ctx, t)
-				return err
-			})
-		}
-		if r.showNotes(); err != nil {
-			errs = append(errs, fmt.Errorf("topic %s is kept, and is not ready to be mirrored: %w", t.name, err))
-			continue
-		}
-		if t.step != reverseDone && !t.kept && !r.dryRun {
-			if err := retry(ctx, target.Timeout, func() error { return r.recreate(ctx, t) }); err != nil {
-				errs = append(errs, fmt.Errorf("topic %s is deleted, and is not ready to be mirrored: %w", t.name, err))
-				continue
-			}
-		}
-		if t.step != reverseDone && !r.dryRun {
-			if err := retry(ctx, target.Timeout, func() error { return r.follow(ctx, t) }); err != nil {
-				errs = append(errs, fmt.Errorf("topic %s lacks the source's settings; run the command again: %w", t.name, err))
-				continue
-			}
-		}
-		if rows = append(rows, row); t.step != reverseDone {
-			finished = append(finished, t)
+		if t.step == reverseDone {
+			rows = append(rows, Reversed{Topic: t.name, Action: "already_reversed"})
+		} else if row, err := r.convert(ctx, t); err != nil {
+			errs = append(errs, err)
+		} else {
+			rows, finished = append(rows, row), append(finished, t)
 		}
 	}
 	if len(finished) > 0 && !r.dryRun {
@@ -113,6 +91,41 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 		}
 	}
 	return rows, errors.Join(errs...)
+}
+
+// convert turns one fenced topic into a mirror topic. Its error says how far that got.
+func (r *reverser) convert(ctx context.Context, t *reverseTopic) (row Reversed, err error) {
+	row = Reversed{Topic: t.name, Action: "absent"}
+	if t.step == reverseCompare {
+		err = retry(ctx, r.target.Timeout, func() (err error) {
+			row, err = r.reverse(ctx, t)
+			return err
+		})
+	}
+	if r.showNotes(); err != nil {
+		return row, fmt.Errorf("topic %s is kept, and is not ready to be mirrored: %w", t.name, err)
+	}
+	if r.dryRun {
+		return row, nil
+	}
+	if !t.kept {
+		if err := retry(ctx, r.target.Timeout, func() error { return r.recreate(ctx, t) }); err != nil {
+			return row, fmt.Errorf("topic %s is deleted, and is not ready to be mirrored: %w", t.name, err)
+		}
+	}
+	if err := retry(ctx, r.target.Timeout, func() error { return r.follow(ctx, t) }); err != nil {
+		return row, fmt.Errorf("topic %s lacks the source's settings; run the command again: %w", t.name, err)
+	}
+	return row, nil
+}
+
+// describeSource returns the topic as the source has it now.
+func (r *reverser) describeSource(ctx context.Context, t *reverseTopic) (*side, error) {
+	now, err := r.source.describe(ctx, t.name)
+	if err != nil || now == nil || now.id != t.source.id {
+		return nil, cmp.Or(err, permanentf("it was deleted on the source"))
+	}
+	return now, nil
 }
 
 func (r *reverser) showNotes() {
@@ -263,9 +276,9 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 	if err != nil || old == nil || old.id != t.target.id {
 		return row, err // without an error, an attempt whose response was lost has deleted it
 	}
-	now, err := r.source.describe(ctx, t.name)
-	if err != nil || now == nil || now.id != t.source.id {
-		return row, cmp.Or(err, permanentf("it was deleted on the source"))
+	now, err := r.describeSource(ctx, t)
+	if err != nil {
+		return row, err
 	}
 	t.source, t.target = now, old
 	switch prefix, err := r.isPrefix(ctx, t); {
@@ -321,9 +334,9 @@ func (r *reverser) recreate(ctx context.Context, t *reverseTopic) error {
 // follow gives a kept or recreated topic the record and the settings of a mirror topic, because the source may be lost
 // before a mirror has run.
 func (r *reverser) follow(ctx context.Context, t *reverseTopic) error {
-	source, err := r.source.describe(ctx, t.name)
-	if err != nil || source == nil || source.id != t.source.id {
-		return cmp.Or(err, permanentf("it was deleted on the source"))
+	source, err := r.describeSource(ctx, t)
+	if err != nil {
+		return err
 	}
 	target, err := r.target.describe(ctx, t.name)
 	if err != nil || target == nil {
