@@ -40,7 +40,7 @@ func (b *Broker) openBackups() {
 	}
 	x := &backups{uploads: b.tiering.manager, url: at.String(), opened: time.Now(), controller: &backup.Controller{
 		Store: backup.Retrying(b.tiering.bucket), Metadata: b.topics.Store(), Settings: b.topics.Live().View,
-		Now: b.engine.SteadyTime, Latest: b.engine.LatestTime, Logger: b.o.Logger,
+		Now: b.engine.LimitedTime, Steady: b.engine.SteadyTime, Logger: b.o.Logger,
 		Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,
 	}}
 	x.ctx, x.cancel = context.WithCancel(context.Background())

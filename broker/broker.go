@@ -219,7 +219,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, now: b.now,
-		steady: b.engine.SteadyTime, tier: b.tiering.reader(),
+		latest: b.engine.LatestTime, steady: b.engine.SteadyTime, tier: b.tiering.reader(),
 		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
 	return b.coordinators.open(ctx, b.membership)
 }

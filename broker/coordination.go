@@ -30,6 +30,7 @@ type coordination struct {
 	logger  *slog.Logger
 	topics  *topics.Manager
 	now     func() time.Time // the wall clock
+	latest  func() time.Time // engine.Engine.LatestTime
 	steady  func() time.Time // engine.Engine.SteadyTime
 	budgets memory.States
 

@@ -40,7 +40,7 @@ func (c *coordination) txnOptions(log txn.Log) txn.Options {
 			AbortInterval:  millis(s, "transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 			ExpireInterval: millis(s, "transaction.remove.expired.transaction.cleanup.interval.ms"),
 			AdmitWait:      c.waits.markers,
-			Version:        c.txnLevel(), Now: c.now, Steady: c.steady, Budget: c.budgets.Transactions,
+			Version:        c.txnLevel(), Now: c.latest, Steady: c.steady, Budget: c.budgets.Transactions,
 		},
 		Log: log, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
 		IDBudget: c.budgets.TransactionalIDs, FeatureLevel: c.txnLevel,

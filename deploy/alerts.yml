@@ -42,6 +42,14 @@ groups:
           summary: "uploads from {{ $labels.instance }} to tiered storage are late; backups lack the newest records, and the local disk fills"
           do: "Run streambus bucket. The broker's log gives the store's error; also check remote.log.manager.copy.max.bytes.per.second."
 
+      - alert: StreamBusClockJump
+        expr: streambus_clock_jump_seconds > 86400
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "the clock of {{ $labels.instance }} has advanced by {{ $value | humanizeDuration }}; within a day, retention will delete by it"
+          do: "Correct the clock if it is wrong. If the broker was really down that long, nothing is needed."
+
       - alert: StreamBusBackupOld
         expr: streambus_backup_age_seconds > 900 and streambus_bucket_detached == 0
         for: 5m

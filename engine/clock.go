@@ -20,11 +20,14 @@ import (
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
 // LatestTime returns the later of the two times of SteadyTime. Date with it whatever expires by SteadyTime, or that would
-// age at once when a jump is accepted.
+// age at once when a jump is accepted or a clock is corrected.
 func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
 
+// LimitedTime returns the wall clock, up to the limit of LimitTime. It is the best estimate of the true time.
+func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }
+
 // LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
-// clock, and bounds SteadyTime, LatestTime and the age of producers. The zero time lifts it.
+// clock, and bounds SteadyTime, LimitedTime and the age of producers. The zero time lifts it.
 func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
 
 // ConfirmTime gives the SteadyTime of an engine on another machine. A forward jump is accepted at once up to that time.
@@ -33,9 +36,10 @@ func (e *Engine) ConfirmTime(other time.Time) { e.vol.ConfirmTime(other) }
 // clockKeeper carries the state of SteadyTime from one run to the next, and logs its changes. It belongs to Open, then
 // to the housekeeper, and then to Close.
 type clockKeeper struct {
-	e      *Engine
-	saved  time.Time     // the time that the next run would resume from
-	logged time.Duration // the jump at the last call of watch
+	e     *Engine
+	saved time.Time     // the time that the next run would resume from
+	jump  time.Duration // at the last call of watch
+	wait  time.Duration // likewise
 }
 
 func (k *clockKeeper) file() string { return path.Join(k.e.o.Dir, logdir.ClockFile) }
@@ -54,8 +58,8 @@ func (k *clockKeeper) load() error {
 	}
 	e.vol.ResumeClock(last)
 	state, jump := e.vol.Clock()
-	k.saved, k.logged = last.Time, jump
-	switch attrs := []any{"last", last.Time, "by", jump.Round(time.Second), "wait", state.Wait.Round(time.Second)}; {
+	k.saved, k.jump, k.wait = last.Time, jump, state.Wait
+	switch attrs := append(jumpAttrs(jump, state), "last_run", last.Time); {
 	case jump == 0:
 		return nil
 	case jump < 0:
@@ -106,15 +110,21 @@ func (k *clockKeeper) write(state volume.ClockState) error {
 	return nil
 }
 
-// watch logs when retention begins or ceases to distrust the wall clock.
+// watch logs when retention begins or ceases to distrust the wall clock, and when the wait for another jump begins.
 func (k *clockKeeper) watch() {
 	state, jump := k.e.vol.Clock()
-	was, margin := k.logged, k.e.o.MaxClockJump
-	switch k.logged = jump; {
-	case jump == 0 && was != 0:
+	switch margin := k.e.o.MaxClockJump; {
+	case jump == 0 && k.jump != 0:
 		k.e.o.Logger.Info("retention follows the wall clock again")
-	case jump > max(was, 0)+margin, jump < min(was, 0)-margin:
+	case jump > max(k.jump, 0)+margin, jump < min(k.jump, 0)-margin:
 		k.e.o.Logger.Warn("the wall clock has jumped; until the wait ends, only what has expired by both the old and the new time is deleted",
-			"by", jump.Round(time.Second), "wait", state.Wait.Round(time.Second))
+			jumpAttrs(jump, state)...)
+	case jump != 0 && state.Wait > k.wait:
+		k.e.o.Logger.Info("retention has accepted a jump or downtime, and waits for those that came after it", jumpAttrs(jump, state)...)
 	}
+	k.jump, k.wait = jump, state.Wait
+}
+
+func jumpAttrs(jump time.Duration, s volume.ClockState) []any {
+	return []any{"by", jump.Round(time.Second), "wait", s.Wait.Round(time.Second), "then_accepts", s.Jump.Round(time.Second)}
 }

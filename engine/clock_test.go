@@ -73,6 +73,9 @@ func TestStartWithTheClockAhead(t *testing.T) {
 					x.wantKept(5*time.Minute, true, "at the first start")
 					x.restart(skew)
 					x.wantKept(5*time.Minute, true, "at the second start")
+					if jump := x.e.Stats().ClockJump; jump.Round(time.Minute) != skew {
+						t.Errorf("the reported jump is %v", jump)
+					}
 					x.skew.Store(0)
 					x.wantKept(12*time.Minute, true, "after the correction")
 					if known := x.l.Producers(); len(known) != 1 {

@@ -112,8 +112,8 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 		return
 	}
 	x.lastExpiry = elapsed
-	if state, _ := e.vol.Clock(); now.Sub(state.Time) > e.o.MaxClockJump { // downtime counts only once it is accepted
-		after = max(after, after+now.Sub(state.Time)) // the sum may overflow
+	if lag := now.Sub(e.vol.SteadyTime()); lag > e.o.MaxClockJump { // downtime counts only once it is accepted
+		after = max(after, after+lag) // the sum may overflow
 	}
 	for asked := after; ; after = max(after/2, minProducerExpiration) {
 		known = 0

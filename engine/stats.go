@@ -84,6 +84,8 @@ type Stats struct {
 	Logs, Segments, Sealed int
 	SegmentBytes           int64 // in the segments of open logs, excluding indexes and preallocated space
 
+	ClockJump time.Duration // how far the wall clock is ahead of the time that retention has accepted; negative if behind
+
 	Checkpoints    int64
 	LastCheckpoint time.Time // zero if none since Open
 
@@ -132,6 +134,7 @@ func (e *Engine) Stats() Stats {
 			DelayedGroups: logged.Delayed, WriteTwiceLimit: logged.TwiceLimit, LinkedSyncs: logged.LinkedSyncs,
 		},
 	}
+	_, s.ClockJump = e.vol.Clock()
 	for t, x := range e.pacer.Totals() {
 		s.Background[t] = Background{pace.Task(t).String(), x.Bytes, x.Urgent, x.Delayed}
 	}

@@ -57,3 +57,13 @@ tests:
       - expr: count by (pod) (ALERTS{alertname="StreamBusAutopilotBlocked",alertstate="firing"})
         eval_time: 37m
         exp_samples: [{labels: '{pod="streambus-0"}', value: 1}]
+
+  - name: a restart's downtime is no clock jump to alert on
+    interval: 1m
+    input_series:
+      - {series: 'streambus_clock_jump_seconds{namespace="shop",pod="streambus-0"}', values: 3600+0x10}
+      - {series: 'streambus_clock_jump_seconds{namespace="shop",pod="streambus-1"}', values: 31536000+0x10}
+    promql_expr_test:
+      - expr: count by (pod) (ALERTS{alertname="StreamBusClockJump",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{pod="streambus-1"}', value: 1}]

@@ -31,10 +31,11 @@ func (l *leader) oldestDue(at meta.Pointer) bool {
 var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 
 // expired reports whether retention deletes the oldest object of a partition with total bytes. An object with
-// implausible timestamps ages from its upload.
+// implausible timestamps ages from its upload. One that is only later than the upload is plausible once its time has come,
+// because the uploader's clock may have been behind.
 func expired(o format.Object, t topics.Tier, total int64, now time.Time) bool {
 	newest := o.MaxTimestamp
-	if newest < minTimestamp || newest > o.Uploaded {
+	if newest < minTimestamp || newest > max(o.Uploaded, now.UnixMilli()) {
 		newest = o.Uploaded
 	}
 	// the bucket also has a compacted log's obsolete records, so only its local size counts

@@ -289,6 +289,7 @@ func TestExpired(t *testing.T) {
 		"recent records":          {format.Object{MaxTimestamp: ago(4), Uploaded: ago(3)}, byTime, false},
 		"no timestamps":           {format.Object{MaxTimestamp: -1, Uploaded: ago(4)}, byTime, false},
 		"timestamps of 9999":      {format.Object{MaxTimestamp: 1 << 48, Uploaded: ago(6)}, byTime, true},
+		"a backdated upload":      {format.Object{MaxTimestamp: ago(4), Uploaded: ago(100)}, byTime, false},
 		"the limit remains":       {format.Object{Size: 10}, bySize, true},
 		"less would remain":       {format.Object{Size: 11}, bySize, false},
 		"obsolete copies counted": {format.Object{Size: 10}, topics.Tier{RetentionBytes: 90, Compact: true}, false},

@@ -166,8 +166,12 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	}
 	br.Stop()
 	b, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
-	br = harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10")
+	br = harness.StartWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10",
+		"offsets.retention.check.interval.ms=10")
 	b.Recv()
+	var committed kadm.Offsets
+	committed.Add(kadm.Offset{Topic: "t", Partition: 0, At: 1, LeaderEpoch: -1})
+	harness.Must(t, br.Admin().CommitAllOffsets(harness.Context(t), "g", committed))
 	b.Skew(-year)
 	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after a start with the clock a year behind, want 2", len(got))
@@ -175,6 +179,10 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	b.Skew(0)
 	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after the clock was corrected, want 2", len(got))
+	}
+	offsets, err := br.Admin().FetchOffsets(harness.Context(t), "g")
+	if o, ok := offsets.Lookup("t", 0); err != nil || !ok || o.At != 1 {
+		t.Errorf("after the correction, the offsets that were committed before it are %+v, %v", offsets, err)
 	}
 }
 
@@ -199,7 +207,7 @@ func TestStandaloneStartWithTheClockAhead(t *testing.T) {
 		harness.ProduceNumbered(t, b.Client(harness.ManualPartitions), "t", 0, end-10, end)
 		harness.Dial(t, b.Endpoint).AwaitOffset("t", 0, harness.EarliestLocal, int64(end)) // so retention has run
 		if at := harness.AwaitBackup(t, store, map[string]int64{"t": int64(end)}).ID.At(); time.Until(at) < year/2 {
-			t.Errorf("a backup is dated %v, and would expire as soon as the clock is accepted", at)
+			t.Errorf("a backup is dated %v, and would be misdated after real downtime", at)
 		}
 		harness.WantNumbered(t, b.Client(kgo.ConsumeTopics("t")), 0, end)
 		offsets, err := b.Admin().FetchOffsets(ctx, "g")

@@ -9,41 +9,48 @@ type times struct {
 	clock steadyClock
 
 	// Guarded by clock.mu.
-	started time.Time // wall-clock start time
+	started time.Time // LatestTime at the start
 	limit   time.Time // the latest possible start time, by other clocks; zero if unknown
 }
 
-// SteadyTime returns the time by which data expires. It follows the wall clock until that jumps by more than
-// Options.MaxJump. Then, until the jump is accepted or the clock returns, it is the earlier of the wall time and the time
-// without the jump, so data that is recent by either is kept.
-func (t *times) SteadyTime() time.Time {
-	t.clock.mu.Lock()
-	defer t.clock.mu.Unlock()
-	earliest, _ := t.read()
-	return earliest
+// LimitedTime is the wall clock, up to the limit of LimitTime.
+func (t *times) LimitedTime() time.Time {
+	wall, _ := t.both()
+	return wall
 }
+
+// SteadyTime returns the time by which data expires: the earlier of LimitedTime and the time without the jumps that are
+// not accepted yet. So data that is recent by either is kept.
+func (t *times) SteadyTime() time.Time { return earlier(t.both()) }
 
 // LatestTime is the later of those two times. It dates whatever expires by SteadyTime, which thus does not age when a
-// jump is accepted.
-func (t *times) LatestTime() time.Time {
+// jump is accepted or a clock is corrected.
+func (t *times) LatestTime() time.Time { return later(t.both()) }
+
+func (t *times) both() (wall, jumpless time.Time) {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	_, latest := t.read()
-	return latest
+	return t.read()
 }
 
-// read returns SteadyTime and LatestTime. The caller holds clock.mu.
-func (t *times) read() (earliest, latest time.Time) {
-	elapsed := t.Elapsed()
-	earliest, latest = t.clock.read(t.now(), elapsed)
-	if t.limit.IsZero() {
-		return earliest, latest
+// read returns LimitedTime, and the time without the jumps. The caller holds clock.mu.
+func (t *times) read() (wall, jumpless time.Time) {
+	wall, elapsed := t.now(), t.Elapsed()
+	if jumpless = t.clock.read(wall, elapsed); !t.limit.IsZero() {
+		wall = earlier(wall, t.limit.Add(elapsed))
 	}
-	return earlier(earliest, t.limit.Add(elapsed)), earlier(latest, t.limit.Add(elapsed))
+	return wall, jumpless
 }
 
 func earlier(a, b time.Time) time.Time {
 	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
 		return b
 	}
 	return a
@@ -61,9 +68,9 @@ func (t *times) Clock() (s ClockState, jump time.Duration) {
 func (t *times) ResumeClock(s ClockState) {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	t.clock.resume(s, t.Elapsed())
-	_, latest := t.read()
-	t.started = latest.Add(-t.clock.mono)
+	elapsed := t.Elapsed()
+	t.clock.resume(s, elapsed)
+	t.started = later(t.read()).Add(-elapsed)
 }
 
 // ConfirmTime accepts a forward jump up to a time that another machine's SteadyTime has reached.
@@ -74,28 +81,23 @@ func (t *times) ConfirmTime(other time.Time) {
 	t.clock.confirm(other)
 }
 
-// LimitTime keeps SteadyTime, LatestTime and WallTime from passing a time that advances with the monotonic clock. The
-// zero time says that the wall clock is right again.
+// LimitTime keeps LimitedTime from passing a time that advances with the monotonic clock. The zero time lifts the limit.
 func (t *times) LimitTime(limit time.Time) {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	switch elapsed := t.Elapsed(); {
-	case !limit.IsZero():
-		t.limit = limit.Round(0).Add(-elapsed)
-		t.started = earlier(t.started, t.limit)
-	case !t.limit.IsZero():
-		t.limit, t.started = time.Time{}, t.now().Add(-elapsed)
+	if t.limit = limit.Round(0); !limit.IsZero() {
+		t.limit = t.limit.Add(-t.Elapsed())
 	}
 }
 
 // Elapsed is the time since New by the monotonic clock, never 0.
 func (t *times) Elapsed() time.Duration { return max(time.Since(t.begun), 1) }
 
-// WallTime converts a result of Elapsed to a time, ignoring any jump of the wall clock since New. Only a clock that was
-// ahead at the start, and has returned, sets it back.
+// WallTime converts a result of Elapsed to a time, ignoring any jump of the wall clock since the start. Only LatestTime
+// holds it back, as when a clock that was ahead at the start is corrected.
 func (t *times) WallTime(elapsed time.Duration) time.Time {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	_, latest := t.read()
+	latest := later(t.read())
 	return earlier(t.started, latest.Add(t.clock.maxJump-t.clock.mono)).Add(elapsed)
 }

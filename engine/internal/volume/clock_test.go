@@ -6,22 +6,34 @@ import (
 	"time"
 )
 
-// A volume starts a year ahead. With a limit it has the right time, and keeps it when its clock is corrected.
-func TestLimitTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		skew := 365 * 24 * time.Hour
-		v := New(Options{Now: func() time.Time { return time.Now().Round(0).Add(skew) }})
-		check := func(when string) {
-			t.Helper()
-			time.Sleep(48 * time.Hour)
-			if steady, wall := v.SteadyTime(), v.WallTime(v.Elapsed()); time.Since(steady).Abs() > time.Second || time.Since(wall).Abs() > time.Second {
-				t.Errorf("%s: the times are %v and %v at %v", when, steady, wall, time.Now())
+// Whichever clock is wrong, SteadyTime is not ahead, and the times that date something are not behind.
+func TestTimes(t *testing.T) {
+	const none = time.Duration(1)
+	for name, x := range map[string]struct {
+		last, wall, limit       time.Duration // offsets from the true time
+		steady, limited, latest time.Duration
+	}{
+		"all agree":                        {0, 0, 0, 0, 0, 0},
+		"ahead, and alone":                 {0, year, none, 0, year, year},
+		"ahead of the majority":            {0, year, 0, 0, 0, 0},
+		"ahead since the first start":      {year, year, 0, 0, 0, year},
+		"behind, and alone":                {0, -year, none, -year, -year, 0},
+		"behind, like the majority":        {0, -year, -year, -year, -year, 0},
+		"right, beside one that is behind": {0, 0, -year, -year, -year, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			v := New(Options{Now: func() time.Time { return time.Now().Round(0).Add(x.wall) }})
+			v.ResumeClock(ClockState{Time: time.Now().Round(0).Add(x.last)})
+			v.LimitTime(time.Now().Add(x.limit))
+			if x.limit == none {
+				v.LimitTime(time.Time{})
 			}
-		}
-		v.LimitTime(time.Now())
-		check("with a limit")
-		skew = 0
-		v.LimitTime(time.Time{})
-		check("after the correction")
-	})
+			time.Sleep(2 * time.Hour)
+			off := func(at time.Time) time.Duration { return time.Until(at).Round(day) }
+			got := [4]time.Duration{off(v.SteadyTime()), off(v.LimitedTime()), off(v.LatestTime()), off(v.WallTime(v.Elapsed()))}
+			if want := [4]time.Duration{x.steady, x.limited, x.latest, x.latest}; got != want {
+				t.Errorf("%s: the times are off by %v, want %v", name, got, want)
+			}
+		})
+	}
 }

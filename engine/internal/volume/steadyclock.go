@@ -32,9 +32,9 @@ type steadyClock struct {
 	due    time.Duration // the monotonic time at which it is accepted
 }
 
-// read returns the earlier and the later of the wall time and the time without the jumps that are not accepted. wall must
-// have no monotonic reading; mono is any monotonic clock.
-func (c *steadyClock) read(wall time.Time, mono time.Duration) (earliest, latest time.Time) {
+// read returns the time without the jumps that are not accepted. wall must have no monotonic reading; mono is any
+// monotonic clock.
+func (c *steadyClock) read(wall time.Time, mono time.Duration) time.Time {
 	if c.wall.IsZero() {
 		c.wall, c.mono = wall, mono
 	}
@@ -50,10 +50,7 @@ func (c *steadyClock) read(wall time.Time, mono time.Duration) (earliest, latest
 	case c.oldest.Abs() <= c.maxJump:
 		c.oldest, c.due = c.by, mono+jumpWait(c.by)
 	}
-	if c.by < 0 {
-		return wall, c.wall
-	}
-	return c.wall, wall
+	return c.wall
 }
 
 // confirm accepts a forward jump as far as another clock has reached the same time. It follows a read.

@@ -22,11 +22,10 @@ func newMachine(maxJump time.Duration) *machine {
 	return m
 }
 
-// advance lets time pass, then moves the wall clock. It returns the earliest time's offset from the wall clock.
+// advance lets time pass, then moves the wall clock. It returns SteadyTime's offset from the wall clock.
 func (m *machine) advance(passes, jump time.Duration) (off time.Duration) {
 	m.now, m.uptime = m.now.Add(passes+jump), m.uptime+passes
-	earliest, _ := m.read(m.now, m.uptime)
-	return earliest.Sub(m.now)
+	return min(m.read(m.now, m.uptime).Sub(m.now), 0)
 }
 
 // restart is advance for a new process, which knows only the saved state.
@@ -108,8 +107,8 @@ func TestSteadyClockKeepsUpWithRestarts(t *testing.T) {
 	}
 }
 
-// Whatever the restarts and the wrong times, the true time stays between the two times until a wait can have ended.
-func TestSteadyClockBracketsTheTrueTime(t *testing.T) {
+// Whatever the restarts and the wrong times, the clock keeps the true time until a wait can have ended.
+func TestSteadyClockKeepsTheTrueTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(5 * time.Second)
 		truth := m.now
@@ -123,8 +122,8 @@ func TestSteadyClockBracketsTheTrueTime(t *testing.T) {
 			}
 			m.advance(time.Hour, 0)
 			truth = truth.Add(time.Hour)
-			if earliest, latest := m.read(m.now, m.uptime); earliest.After(truth) || latest.Before(truth) {
-				t.Fatalf("%v is not between %v and %v", truth, earliest, latest)
+			if got := m.read(m.now, m.uptime); !got.Equal(truth) {
+				t.Fatalf("the time is %v, want %v", got, truth)
 			}
 		}
 	})

@@ -39,8 +39,8 @@ func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit t
 	case ahead > MaxClockSkew && slices.ContainsFunc(others, behind):
 		c.Ahead = true
 		return limit, true, conclusive
-	// Its own clock has jumped back, and too few have responded to outvote it. A lower limit would backdate the activity
-	// of producers until the next restart.
+	// Its own clock has jumped back, and too few have responded to outvote it. A lower limit would suspend expiry, even
+	// after the clock has returned, for as long as no peer responds.
 	case !c.Ahead && limit.Before(c.trusted) && slices.ContainsFunc(others, later):
 	case ahead <= MaxClockSkew && (!c.Ahead || conclusive):
 		c.Ahead, c.trusted = false, limit.Add(max(ahead, 0))

@@ -95,7 +95,6 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	}
 	switch {
 	case wasAhead && !l.clock.Ahead:
-		l.o.Expiry.LimitTime(time.Time{}) // a later limit would not undo the earlier one's effect on the age of producers
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
 	case !wasAhead && l.clock.Ahead:
 		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",

@@ -26,7 +26,8 @@ type Limits struct {
 	// Now is the wall clock, used for stored and reported timestamps; nil uses the time of the step. Timeouts depend on
 	// it only across a restart.
 	Now func() time.Time
-	// Steady replaces Now when Load computes the age of a stored timestamp, and should not jump; nil uses Now.
+	// Steady replaces Now when Load computes how long an ID has been idle, and should not jump; nil uses Now. An open
+	// transaction ages by Now, so that it does not block consumers again after an outage.
 	Steady func() time.Time
 }
 
@@ -114,12 +115,13 @@ func Load(l Limits, now time.Time, m Meta) *Txn {
 	if m.LastEpoch == NoEpoch {
 		t.meta.LastEpoch = m.epochBeforeBump()
 	}
-	steady := t.limits.Steady
-	if steady == nil {
-		steady = func() time.Time { return t.limits.wall(now) }
+	wall := t.limits.wall(now)
+	steady := wall
+	if t.limits.Steady != nil {
+		steady = t.limits.Steady()
 	}
-	ago := func(ms int64) time.Time { return now.Add(-max(steady().Sub(time.UnixMilli(ms)), 0)) }
-	t.started, t.updated = ago(m.StartedMs), ago(m.UpdatedMs)
+	ago := func(by time.Time, ms int64) time.Time { return now.Add(-max(by.Sub(time.UnixMilli(ms)), 0)) }
+	t.started, t.updated = ago(wall, m.StartedMs), ago(steady, m.UpdatedMs)
 	return t
 }
 

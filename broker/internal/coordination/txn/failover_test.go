@@ -31,8 +31,7 @@ func TestTimedOutProducerRecoversAfterFailover(t *testing.T) {
 	}
 }
 
-// TestLoadWithClockAhead checks that a coordinator that loads while the wall clock is ahead neither aborts transactions
-// nor expires IDs.
+// TestLoadWithClockAhead checks that downtime which is not accepted yet times out transactions, but expires no ID.
 func TestLoadWithClockAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := new(fakeEnv)
@@ -45,7 +44,7 @@ func TestLoadWithClockAhead(t *testing.T) {
 		})
 		defer c.Close()
 		time.Sleep(50 * time.Second)
-		for id, want := range map[string]State{"idle": Empty, "busy": Ongoing} {
+		for id, want := range map[string]State{"idle": Empty, "busy": CompleteAbort} {
 			if d, err := c.Describe(id); err != nil || d.State != want {
 				t.Errorf("%s: %+v, %v", id, d, err)
 			}

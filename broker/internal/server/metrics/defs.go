@@ -194,6 +194,8 @@ var Native = []*Def{
 	def("streambus_compaction_read_bytes_total", Counter, "Bytes that compaction read."),
 	def("streambus_compaction_kept_bytes_total", Counter, "Bytes that compaction kept."),
 	def("streambus_compaction_removed_records_total", Counter, "Records that compaction removed."),
+	def("streambus_clock_jump_seconds", Gauge,
+		"Jumps of the wall clock, and downtime, that retention has not accepted yet. Negative if the clock has gone back."),
 	def("streambus_scrubs_total", Counter, "Completed scrubs. A scrub verifies all segments."),
 	def("streambus_scrubbed_bytes_total", Counter, "Bytes verified by background scrubs."),
 	def("streambus_damaged_stretches", Gauge,

@@ -227,6 +227,7 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_compaction_read_bytes_total", float64(s.CompactedIn))
 	e.num("streambus_compaction_kept_bytes_total", float64(s.CompactedOut))
 	e.num("streambus_compaction_removed_records_total", float64(s.CompactedRecords))
+	e.num("streambus_clock_jump_seconds", s.ClockJump.Seconds())
 	e.num("streambus_scrubs_total", float64(s.Scrubs))
 	e.num("streambus_scrubbed_bytes_total", float64(s.ScrubbedBytes))
 	e.num("streambus_damaged_stretches", float64(s.Damaged))

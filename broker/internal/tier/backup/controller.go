@@ -30,8 +30,8 @@ type Controller struct {
 	Store    bucket.Store // must set deadlines: see Retrying
 	Metadata Metadata
 	Settings func() *config.View
-	Now      func() time.Time // must not jump ahead, or backups would expire early
-	Latest   func() time.Time // dates the backups; must not jump back, for the same reason
+	Now      func() time.Time // dates the backups
+	Steady   func() time.Time // must not jump ahead, or backups would expire early
 	Logger   *slog.Logger
 	Parallel int // as in Verifier
 	// Repair may be nil. It passes defects on to their partitions' leaders.
@@ -151,7 +151,7 @@ func (c *Controller) Backup(ctx context.Context) (image *meta.Image, err error) 
 			return nil, err
 		}
 	}
-	attempt, now := next(state, listed, randomLink()), c.Latest()
+	attempt, now := next(state, listed, randomLink()), c.Now()
 	// The image is the one at the commit. A later one could be newer than a successor's next backup (K3).
 	if image, err = c.replace(ctx, state, attempt); err != nil {
 		return nil, err
@@ -206,9 +206,9 @@ func (c *Controller) confirmAbsence(ctx context.Context, state meta.Backup) erro
 	case !errors.Is(err, bucket.ErrNotFound):
 		return err
 	case c.absentSince.IsZero():
-		c.absentSince = c.Now()
+		c.absentSince = c.Steady()
 	}
-	if c.Now().Sub(c.absentSince) < time.Duration(c.AbsentIntervals)*c.Settings().Remote().BackupInterval {
+	if c.Steady().Sub(c.absentSince) < time.Duration(c.AbsentIntervals)*c.Settings().Remote().BackupInterval {
 		return errors.New("the bucket lacks this cluster's backups: check that it is mounted, and is the right one")
 	}
 	return nil

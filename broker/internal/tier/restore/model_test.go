@@ -428,7 +428,7 @@ func (j *job) Decide(_ context.Context, decide func(*meta.Image) ([]meta.Change,
 func (j *job) controller() *backup.Controller {
 	now := func() time.Time { return j.now }
 	return &backup.Controller{Store: j, Metadata: j, Settings: func() *config.View { return j.settings },
-		Now: now, Latest: now, Logger: slog.New(slog.DiscardHandler)}
+		Now: now, Steady: now, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func (j *job) backup() error {
