@@ -1,6 +1,7 @@
 package decisions
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -20,7 +21,7 @@ const (
 	slowLatency = 50 * time.Millisecond
 	slowFactor  = 5
 
-	// A broker that writes more than busyRate bytes per second, and busyFactor times as much as the others, may just be
+	// A broker that writes more than busyRate bytes per second, and busyFactor times as much as any fast one, may just be
 	// overloaded. A demoted broker writes the same bytes, so nothing would improve.
 	busyRate   = 1 << 20
 	busyFactor = 2
@@ -51,6 +52,7 @@ type diskRecord struct {
 
 	demoted   bool          // as of the last image
 	slowFor   time.Duration // evidence for a demotion
+	reportFor time.Duration // evidence for a report, which includes the periods with a Finding.Doubt
 	normalFor time.Duration // evidence for a promotion
 	finding   Finding       // of the last slow period
 	slowAt    time.Time
@@ -63,6 +65,7 @@ type diskRecord struct {
 type Finding struct {
 	Broker          int32
 	Latency, Others time.Duration
+	Doubt           string // if not empty, why the measurement does not justify a demotion
 }
 
 // record returns a broker's record. It is reset when the image shows a demotion or a promotion, automatic or not.
@@ -84,7 +87,7 @@ func (o *Outliers) record(i *meta.Image, id int32, now time.Time) *diskRecord {
 	default:
 		d.relapses = 0
 	}
-	d.demoted, d.slowFor, d.normalFor = !d.demoted, 0, 0
+	d.demoted, d.slowFor, d.reportFor, d.normalFor = !d.demoted, 0, 0, 0
 	return d
 }
 
@@ -98,7 +101,7 @@ func (o *Outliers) Observe(i *meta.Image, id int32, f Flushes, now time.Time) {
 	if f.Latency > 0 {
 		d.last, d.lastAt = f, now
 	}
-	latency, rate, witnesses := o.others(id, now)
+	latency, rate, witnesses := o.others(id, f.Latency/slowFactor, now)
 	switch slow := f.Latency > max(slowLatency, slowFactor*latency); {
 	case d.demoted && slow:
 		d.normalFor = max(d.normalFor-slowWeight*period, 0)
@@ -106,37 +109,43 @@ func (o *Outliers) Observe(i *meta.Image, id int32, f Flushes, now time.Time) {
 		d.normalFor += period
 	case f.Latency == 0:
 	case !slow:
-		d.slowFor = max(d.slowFor-period, 0)
-	case witnesses >= minWitnesses && f.rate() <= max(busyRate, busyFactor*rate):
-		d.slowFor = min(d.slowFor+period, (demoteAfter+1)*o.Session)
-		d.finding, d.slowAt = Finding{id, f.Latency, latency}, now
+		d.slowFor, d.reportFor = max(d.slowFor-period, 0), max(d.reportFor-period, 0)
+	case witnesses > 0:
+		most := (demoteAfter + 1) * o.Session
+		d.finding, d.slowAt, d.reportFor = Finding{Broker: id, Latency: f.Latency, Others: latency}, now, min(d.reportFor+period, most)
+		if witnesses < minWitnesses {
+			d.finding.Doubt = "only one other broker writes, and the comparison needs two"
+		} else if f.rate() > max(busyRate, busyFactor*rate) {
+			d.finding.Doubt = "it writes more than twice as much as any fast broker, and may just be overloaded"
+		} else {
+			d.slowFor = min(d.slowFor+period, most)
+		}
 	}
 }
 
 // rate returns the bytes per second.
 func (f Flushes) rate() float64 { return float64(f.Bytes) / f.Period.Seconds() }
 
-// others returns the medians of the other brokers that have flushed recently, and their number. Of two middle values it
-// takes the higher latency and the higher rate.
-func (o *Outliers) others(id int32, now time.Time) (latency time.Duration, rate float64, n int) {
+// others describes the other brokers that have flushed recently: their median latency, the highest rate of those whose
+// latency is at most fast, and their number. Of two middle latencies it takes the higher. The median rate would not do,
+// because a few brokers may share a busy partition.
+func (o *Outliers) others(id int32, fast time.Duration, now time.Time) (latency time.Duration, rate float64, n int) {
 	var latencies []time.Duration
-	var rates []float64
 	for other, d := range o.disks {
 		age := now.Sub(d.lastAt)
 		if other == id || age > demoteAfter*o.Session {
 			continue
 		}
-		latencies, rates = append(latencies, d.last.Latency), append(rates, d.last.rate())
-		if age > o.Session { // it has been idle since
-			rates[len(rates)-1] = 0
+		latencies = append(latencies, d.last.Latency)
+		if age <= o.Session && d.last.Latency <= fast { // an older rate has dropped to 0 since
+			rate = max(rate, d.last.rate())
 		}
 	}
 	if n = len(latencies); n == 0 {
 		return 0, 0, 0
 	}
 	slices.Sort(latencies)
-	slices.Sort(rates)
-	return latencies[n/2], rates[n/2], n
+	return latencies[n/2], rate, n
 }
 
 // Verdict is what Outliers has decided.
@@ -152,21 +161,21 @@ type Verdict struct {
 // is demoted, so that a fault in the measurement costs one broker at most.
 func (o *Outliers) Decide(r Policy, i *meta.Image, now time.Time) (v Verdict) {
 	maps.DeleteFunc(o.disks, func(id int32, _ *diskRecord) bool { return i.Registered[id] == nil })
-	for _, id := range slices.Sorted(maps.Keys(i.Registered)) {
-		d := o.record(i, id, now)
-		if d.slowFor >= demoteAfter*o.Session && now.Sub(d.slowAt) < demoteAfter*o.Session && !i.Registered[id].Fenced &&
-			(v.Slow == nil || d.finding.Latency > v.Slow.Latency) {
-			finding := d.finding
-			v.Slow = &finding
-		}
-	}
+	v.Slow = o.slowest(i, now)
 	demoted := i.DemotedBrokers()
 	mayAct, why := r.MayAct(i)
-	if v.Obstacle = why; mayAct && slices.ContainsFunc(demoted, func(id int32) bool { return !i.Registered[id].Fenced }) {
+	switch {
+	case !mayAct:
+		v.Obstacle = why
+	case v.Slow != nil && v.Slow.Doubt != "":
+		v.Obstacle = v.Slow.Doubt
+	case slices.ContainsFunc(demoted, func(id int32) bool { return !i.Registered[id].Fenced }):
 		v.Obstacle = "another broker is demoted"
 	}
 	for _, id := range demoted {
 		switch d := o.disks[id]; {
+		case !i.Registered[id].Has(meta.AutopilotVersion): // it would wait for the ISRs forever, and never become ready
+			v.Reason = "it runs a release without demotion"
 		case i.Demotion(id) != meta.AutomaticDemotion:
 			continue
 		case !mayAct:
@@ -181,6 +190,26 @@ func (o *Outliers) Decide(r Policy, i *meta.Image, now time.Time) (v Verdict) {
 		v.Promote = append(v.Promote, id)
 	}
 	return v
+}
+
+// slowest returns the finding about the slowest live broker, preferably one without a Doubt; or nil.
+func (o *Outliers) slowest(i *meta.Image, now time.Time) *Finding {
+	var certain, doubted []Finding
+	for _, id := range slices.Sorted(maps.Keys(i.Registered)) {
+		switch d, enough := o.record(i, id, now), demoteAfter*o.Session; {
+		case now.Sub(d.slowAt) >= enough || i.Registered[id].Fenced:
+		case d.finding.Doubt == "" && d.slowFor >= enough:
+			certain = append(certain, d.finding)
+		case d.finding.Doubt != "" && d.reportFor >= enough:
+			doubted = append(doubted, d.finding)
+		}
+	}
+	for _, all := range [][]Finding{certain, doubted} {
+		if len(all) > 0 {
+			return new(slices.MaxFunc(all, func(a, b Finding) int { return cmp.Compare(a.Latency, b.Latency) }))
+		}
+	}
+	return nil
 }
 
 // Demotes reports whether the verdict demotes Slow.

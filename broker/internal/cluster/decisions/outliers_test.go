@@ -94,8 +94,51 @@ func TestOutliersDemote(t *testing.T) {
 			t.Errorf("%s: brokers %v are demoted in second %d, want second %d", x.name, d.image.DemotedBrokers(), got, x.want)
 		}
 	}
-	if d := newDisks(t, 3); d.fenceAndRun(1, slowDisk(3)) != 0 {
-		t.Error("one witness is enough for a demotion")
+}
+
+// Three brokers of six share a busy partition, so the slow one is not the only one that writes much.
+func TestOutliersDemoteBesideABusyPartition(t *testing.T) {
+	d := newDisks(t, 6)
+	busy := func(b int32, s int) (int, int) {
+		ms, mb := slowDisk(6)(b, s)
+		return ms, mb * int(b/4)
+	}
+	if got := d.run(600, busy); got != 15 || !d.image.Demoted(6) {
+		t.Errorf("brokers %v are demoted in second %d", d.image.DemotedBrokers(), got)
+	}
+}
+
+// Evidence that is too weak for a demotion is still reported, and does not shorten the wait for a later demotion.
+func TestOutliersReportInDoubt(t *testing.T) {
+	wantReport := func(d *disks, second int, why string) {
+		t.Helper()
+		if v := d.verdict; second != 0 || v.Slow == nil || v.Slow.Broker != 3 || !strings.Contains(v.Obstacle, why) {
+			t.Errorf("the verdict is %+v in second %d, want a report of broker 3 with %q", v, second, why)
+		}
+	}
+	d := newDisks(t, 3)
+	wantReport(d, d.fenceAndRun(1, slowDisk(3)), "only one other broker")
+
+	d = newDisks(t, 3)
+	wantReport(d, d.run(600, func(b int32, s int) (int, int) {
+		ms, mb := slowDisk(3)(b, s)
+		return ms, mb + 20*int(b/3)
+	}), "overloaded")
+	if got := d.run(600, slowDisk(3)); got != 15 {
+		t.Errorf("under an even load, the demotion comes in second %d", got)
+	}
+}
+
+// A broker that was rolled back does not know its demotion, and would wait to join the ISRs forever.
+func TestOutliersPromoteAnOlderRelease(t *testing.T) {
+	d := newDisks(t, 3)
+	d.demote(3)
+	d.fence(3)
+	old := registration(3, 1, 0)
+	delete(old.Features, meta.AutopilotVersion)
+	d.do(d.policy.Register(d.image, old, false))
+	if d.run(1, slowDisk(0)); d.image.Demoted(3) {
+		t.Error("it stays demoted")
 	}
 }
 
