@@ -76,13 +76,16 @@ func TestRestoredClusterHonoursMinISR(t *testing.T) {
 			cl := c.Client(harness.ManualPartitions)
 			harness.CreateTopic(t, kadm.NewClient(cl), "t", 1)
 			harness.ProduceNumbered(t, cl, "t", 0, 0, 10)
-			harness.Must(t, harness.Connect(t, c.Brokers[0].Endpoint).AwaitBackup(ctx, nil))
+			operator := harness.Connect(t, c.Brokers[0].Endpoint)
+			_, err := operator.Demote(ctx, 1)
+			harness.Must(t, err)
+			harness.Must(t, operator.AwaitBackup(ctx, nil))
 			cl.Close()
 			for _, b := range c.Brokers {
 				b.Stop()
 			}
 			c.Dirs = []string{harness.MemDir(t), harness.MemDir(t), harness.MemDir(t)}
-			_, err := restore.Run(ctx, restoreOptions(store, c.Dirs[0]))
+			_, err = restore.Run(ctx, restoreOptions(store, c.Dirs[0]))
 			harness.Must(t, err)
 			c.Start(0)
 
@@ -93,6 +96,9 @@ func TestRestoredClusterHonoursMinISR(t *testing.T) {
 			harness.Must(t, err)
 			if got, err := manager.Settings(ctx, topic, false, factor); err != nil || got[0].Value != "3" || got[0].Source != "DEFAULT_CONFIG" {
 				t.Errorf("the former replication factor: %v, %v", got, err)
+			}
+			if got, err := manager.Settings(ctx, admin.Resource{Broker: "1"}, false, "broker.demotion"); err != nil || got[0].Value != "none" {
+				t.Errorf("the old machine's demotion: %v, %v", got, err)
 			}
 			_, err = c.Brokers[0].Admin().AlterBrokerConfigsState(ctx, nil) // nor does one that resets the cluster-wide settings
 			harness.Must(t, err)

@@ -117,3 +117,15 @@ func TestPlacementAvoids(t *testing.T) {
 		}
 	}
 }
+
+// A topic that lacks replicas gets one on a demoted broker, but only if no other can take it.
+func TestReplicationFactorGrowsOntoDemoted(t *testing.T) {
+	for brokers, want := range map[int]int32{4: 4, 5: 5} {
+		c := newCluster(t, brokers)
+		c.demote(4)
+		c.do(c.policy.IncreaseReplicationFactors(c.image, func(*meta.Topic) int { return 4 }), nil)
+		if got := c.at().Adding; len(got) != 1 || got[0] != want {
+			t.Errorf("among %d brokers it grows onto %v, want %d", brokers, got, want)
+		}
+	}
+}

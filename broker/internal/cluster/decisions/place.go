@@ -30,7 +30,7 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 	return out, nil
 }
 
-// candidates is Brokers for new partitions. It cordons the demoted brokers, and then those with a nearly full disk, as far
+// candidates is Brokers for new or growing partitions. It cordons the demoted brokers, and then those with a nearly full disk, as far
 // as the others can give a partition its live replicas and its racks. Such a broker must not cost more than a dead one.
 func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
 	all := r.Brokers(i)
@@ -123,12 +123,13 @@ func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 // the factor, or 0 for a topic that does not grow.
 func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	var growing []*meta.Topic
+	largest := 0
 	for t := range i.Topics.Values() {
-		if want(t) > 0 {
-			growing = append(growing, t)
+		if factor := want(t); factor > 0 {
+			growing, largest = append(growing, t), max(largest, factor)
 		}
 	}
-	c, p := r.on(i), planner(i, r.Brokers(i), 0, growing...)
+	c, p := r.on(i), planner(i, r.candidates(i, largest), 0, growing...)
 	for _, t := range growing {
 		factor := want(t)
 		for n, at := range t.Replicas {

@@ -109,6 +109,9 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 		return nil, err
 	}
 	changes = append(changes, p.keepShape(cluster)...)
+	for _, id := range p.Backup.Image.DemotedBrokers() { // a demotion was about the old machine
+		changes = append(changes, p.Backup.Image.SetDemotion(id, meta.NotDemoted)...)
+	}
 	state := meta.Backup{Number: id.Number, Nonce: id.Nonce, First: id.Number, Time: id.Time, Detached: true}
 	if !o.ReadOnly {
 		p.claim = new(backup.NewClaim(state, listed, o.Now()))
