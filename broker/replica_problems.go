@@ -61,7 +61,7 @@ func restoreProgress(i *meta.Image) []problem.Problem {
 		message += "; start the other brokers, or accept a smaller cluster with `streambus config unset --all-brokers " +
 			decisions.RestoredBrokersKey + "`"
 	}
-	return []problem.Problem{{Code: "restoring", Message: message}}
+	return []problem.Problem{{Code: problem.Restoring, Message: message}}
 }
 
 func conflictingReplicas(names []string) []problem.Problem {

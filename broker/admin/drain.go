@@ -67,7 +67,7 @@ func (c *Client) planDrain(ctx context.Context, how ReassignOptions, ids []int32
 		return nil, err
 	}
 	if p.open() == 0 {
-		return nil, fmt.Errorf("no other live broker can take the replicas of %s; start or uncordon one first", brokerList(ids))
+		return nil, fmt.Errorf("no other live broker can take the replicas of %s; start, uncordon or promote one first", brokerList(ids))
 	}
 	p.keep(func(part placement.Partition) bool {
 		return len(except(ids, slices.Concat(part.Before, part.Replicas))) < len(ids)
@@ -94,7 +94,7 @@ func (c *Client) planDrain(ctx context.Context, how ReassignOptions, ids []int32
 	if len(stuck) > 0 {
 		list, _ := stuck.distinct().list("topic")
 		return nil, fmt.Errorf("too few live brokers would remain for the replication factor of %s; nothing was changed. "+
-			"Add a broker first, or accept less redundancy with --replication-factor %d", list, possible)
+			"Cordoned and demoted brokers do not count. Add a broker first, or accept less redundancy with --replication-factor %d", list, possible)
 	}
 	if err := p.checkSpace(); err != nil {
 		return nil, err

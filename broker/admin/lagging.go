@@ -99,8 +99,10 @@ func (f findings) lagWarnings() (out []string) {
 			why = "it does not respond, so its progress is unknown."
 		case l.offline:
 			why = "its replica is offline. Its log gives the reason."
-		case f.problems.demoted(l.broker):
+		case len(f.problems.caughtUpDemoted([]int32{l.broker})) > 0:
 			why = "it is demoted."
+		case f.problems.demoted(l.broker):
+			why = "it is demoted, and has not caught up, so it cannot stand in for another broker yet."
 		case l.throttled:
 			why = fmt.Sprintf("replication is throttled. To lift that: `streambus config unset --topic TOPIC %s`.", throttledReplicas)
 		case active[link{l.broker, l.leader}]:

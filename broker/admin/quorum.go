@@ -274,7 +274,7 @@ func quorumWarnings(brokers []Node) (out []string) {
 	// successor finds a live observer, preferably in a rack in which no other broker than this one votes.
 	successor := func(of Node) (best *Node, ownRack bool) {
 		for i, b := range brokers {
-			if b.Votes || b.State != "here" {
+			if b.Votes || b.State != "here" || b.Cordoned { // the controller would take the vote from it again
 				continue
 			}
 			if b.Rack != "" && !slices.ContainsFunc(voters, func(v Node) bool { return v.ID != of.ID && v.Rack == b.Rack }) {

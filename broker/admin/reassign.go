@@ -49,7 +49,7 @@ func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how Reass
 	if err := p.keepTopics(topics); err != nil {
 		return nil, err
 	}
-	outOfRange := fmt.Errorf("replication factor %d is out of range: there are %d live brokers that are not cordoned, and each holds at most one replica of a partition",
+	outOfRange := fmt.Errorf("replication factor %d is out of range: there are %d live brokers that are neither cordoned nor demoted, and each holds at most one replica of a partition",
 		factor, p.open())
 	if factor < 1 {
 		return nil, outOfRange

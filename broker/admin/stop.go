@@ -121,7 +121,7 @@ func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
 // voters could make up for it if they were up and in sync. unavoidable describes what no waiting can prevent.
 func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable string) {
 	var short, fragile, held nameList
-	var missing []int32
+	var missing, standIns []int32
 	for _, t := range s.topics {
 		topic := deref(t.Topic, "")
 		least, _ := strconv.Atoi(s.settings[topic][minISR]) // 0 if the topic has just been deleted
@@ -142,6 +142,8 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 				short, missing = append(short, name), append(missing, except(settled, inSync)...)
 			case others < min(least, len(settled)):
 				fragile = append(fragile, topic)
+			case slices.Contains(p.ISR, id) && len(p.ISR) <= max(least, 2):
+				standIns = append(standIns, except(inSync, p.ISR)...)
 			}
 		}
 	}
@@ -166,6 +168,10 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 	if len(fragile) > 0 {
 		unavoidable = fmt.Sprintf("%s no replica to spare, so writes with acks=all fail while broker %d is down.",
 			fragile.distinct().have("topic"), id)
+	}
+	if standIns = slices.Compact(slices.Sorted(slices.Values(standIns))); len(standIns) > 0 {
+		unavoidable = strings.TrimSpace(fmt.Sprintf("%s While broker %d is down, commits wait for the demoted %s.",
+			unavoidable, id, brokerList(standIns)))
 	}
 	if own := s.problems.afterRestart(id); len(own) > 0 && !leaving {
 		unavoidable = strings.TrimSpace(fmt.Sprintf("%s A restart may leave broker %d unusable. %s", unavoidable, id, strings.Join(own, " ")))

@@ -148,6 +148,9 @@ func (f findings) warnings(o *Overview) []string {
 	out = append(out, f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == "" })...)
 	warn(f.groups.warning() != "", "%s", f.groups.warning())
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
+	if len(f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Code == problem.Restoring })) > 0 {
+		f.weaknesses = weaknesses{} // the controller is adding the replicas
+	}
 	out = append(out, f.weaknesses.warnings(o.Brokers, f.full)...)
 	votes := 0
 	for _, b := range o.Brokers {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/broker/internal/base/problem"
 )
 
 // nodesOf makes brokers 1, 2, … from their racks. An upper-case rack marks a voter, and a trailing ! a broker that is
@@ -90,6 +92,10 @@ func TestLagWarnings(t *testing.T) {
 		"full disk":   {heard: probeResult{full: nameList{"3"}}, want: []string{"disk of broker 3 is full", out + "it cannot replicate"}},
 		"silent": {heard: probeResult{silent: []Node{{ID: 3}}},
 			want: []string{"Broker 3 did not respond", out + "it does not respond"}},
+		"demoted": {heard: probeResult{problems: brokerProblems{3: {{Code: problem.Demoted, CaughtUp: true}}}},
+			want: []string{out + "it is demoted.", "On broker 3"}},
+		"demoted and behind": {heard: probeResult{problems: brokerProblems{3: {{Code: problem.Demoted}}}},
+			want: []string{out + "it is demoted, and has not caught up", "On broker 3"}},
 		"fenced":        {racks: "a b c!", want: []string{"Broker 3 is down"}},
 		"offline":       {offline: []int32{3}, want: []string{out + "its replica is offline"}},
 		"throttled":     {throttled: "1:1, 0:3", progress: stalled, want: []string{out + "replication is throttled"}},

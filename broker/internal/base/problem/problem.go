@@ -10,6 +10,9 @@ const Key = "streambus.problems"
 // Demoted is the Code of a broker that is demoted.
 const Demoted = "demoted"
 
+// Restoring is the Code of a restored cluster that has yet to regain its brokers and replicas.
+const Restoring = "restoring"
+
 // Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
 type Problem struct {
 	Code     string `json:"code"`    // the reason in /readyz
