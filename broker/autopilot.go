@@ -1,11 +1,7 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/audit"
@@ -49,21 +45,4 @@ func (h *health) autopilot() problem.Autopilot {
 	}
 	s := c.Controller.Autopilot()
 	return problem.Autopilot{State: string(s.State), Detail: s.Detail}
-}
-
-// moveRate returns autopilot.rate if a reassignment is adding a partition to this broker, or else -1. A partition that
-// rejects writes until it has more replicas is copied at full speed, and so is a restored one.
-func moveRate(r decisions.Policy, i *meta.Image, node int32, p decisions.Partition) int64 {
-	t := i.ByID.Get(p.Topic)
-	if t == nil || int(p.Index) >= len(t.Replicas) {
-		return -1
-	}
-	at := t.Replicas[p.Index]
-	if !slices.Contains(at.Adding, node) || len(at.ISR) < decisions.EffectiveMinISR(at, r.MinISR(t)) || decisions.RestoredFactor(t) > 0 {
-		return -1
-	}
-	if ok, _ := r.MayAct(i); !ok {
-		return -1
-	}
-	return r.Autopilot().Rate
 }

@@ -164,7 +164,7 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Rate: func(at decisions.Partition) int64 {
 				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
-			MoveRate: func(at decisions.Partition) int64 { return moveRate(electionPolicy(live), store.Image(), node, at) },
+			MoveRate: func(at decisions.Partition) int64 { return electionPolicy(live).MoveRate(store.Image(), node, at) },
 			Protects: func(at decisions.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
 			Object:   o.cluster.Lifecycle.Object,
 		},

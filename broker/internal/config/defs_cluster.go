@@ -12,7 +12,7 @@ var clusterDefs = []Def{
 	{Name: "autopilot.mode", Kind: String, Default: "all", Check: oneOf("all", "heal", "off"), Dynamic: true, ClusterOnly: true, Own: true, Importance: High,
 		Doc: "What the controller does by itself. heal: it demotes a slow broker, and replaces the replicas of a dead one. all: it also moves replicas off full disks, to new brokers and across racks. off: it only reports what it would do, as it does while the feature autopilot.version is 0. Set it for all brokers, since the controller's value applies."},
 	{Name: "autopilot.rate", Kind: Long, Default: "50000000", Lo: 1024, Hi: maxInt64, Dynamic: true, ClusterOnly: true, Own: true,
-		Doc: "The maximum rate, in bytes per second, at which a broker copies the replicas that reassignments give it, unless follower.replication.throttled.replicas lists them. Records that arrive during the copy are exempt. It applies only while the autopilot is enabled."},
+		Doc: "The maximum rate, in bytes per second, at which a broker copies the replicas that reassignments give it, unless follower.replication.throttled.replicas lists them. Records that arrive during the copy are exempt. It applies once the feature autopilot.version is 1, whatever autopilot.mode is."},
 	{Name: "broker.demotion", Kind: String, Default: "none", Check: checkDemotion, Dynamic: true, PerBroker: true, ClusterOnly: true, Own: true,
 		Doc: "Whether the broker is demoted: none, manual (set by `streambus cluster demote`), or automatic (set by the controller while the disk is slow). A demoted broker keeps replicating, but leads, joins an ISR and gets new replicas only where no other broker can. It can only be set dynamically."},
 	{Name: "broker.rack", Kind: String, Nullable: true, ClusterOnly: true,

@@ -2,6 +2,7 @@ package decisions
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -36,4 +37,21 @@ func (r Policy) MayAct(i *meta.Image) (ok bool, why string) {
 		return false, "autopilot.mode is off"
 	}
 	return true, ""
+}
+
+// MoveRate returns autopilot.rate if a reassignment is adding a partition to a broker, or else -1. A partition that
+// rejects writes until it has more replicas is copied at full speed, and so is a restored one.
+func (r Policy) MoveRate(i *meta.Image, node int32, p Partition) int64 {
+	t := i.ByID.Get(p.Topic)
+	if t == nil || int(p.Index) >= len(t.Replicas) {
+		return -1
+	}
+	at := t.Replicas[p.Index]
+	if !slices.Contains(at.Adding, node) || len(at.ISR) < EffectiveMinISR(at, r.MinISR(t)) || RestoredFactor(t) > 0 {
+		return -1
+	}
+	if i.Level(meta.AutopilotVersion) < 1 { // autopilot.mode=off keeps the limit, or it would speed up the moves in progress
+		return -1
+	}
+	return r.Autopilot().Rate
 }

@@ -32,3 +32,21 @@ func TestMayAct(t *testing.T) {
 	c.register(2, 2)
 	want("")
 }
+
+// Turning the autopilot off must not speed up the moves in progress.
+func TestMoveRate(t *testing.T) {
+	c := newCluster(t, 4)
+	c.policy.Autopilot = func() AutopilotSettings { return AutopilotSettings{Mode: AutopilotOff, Rate: 1000} }
+	c.reassign(1, 2, 4)
+	rate := func(node int32) int64 { return c.policy.MoveRate(c.image, node, Partition{Topic: meta.UUID{1}}) }
+	if got := rate(4); got != -1 {
+		t.Errorf("before the feature is enabled: %d", got)
+	}
+	c.do([]meta.Change{meta.SetLevel(meta.AutopilotVersion, 1)}, nil)
+	if added, old := rate(4), rate(2); added != 1000 || old != -1 {
+		t.Errorf("the added replica has the rate %d, and an old one %d", added, old)
+	}
+	if c.fence(2, 3); rate(4) != -1 {
+		t.Errorf("below min ISR: %d", rate(4))
+	}
+}
