@@ -189,9 +189,9 @@ benchmark-failover: build ## write unavailability when one broker of three is ki
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
 
 .PHONY: benchmark-degraded
-benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, about 2 minutes; OTHER=path/streambus RECORD=1
+benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, 3 runs of about 2 minutes; OTHER=path/streambus RECORD=1
 	@echo '== degraded: three brokers, one of them with a slow disk or a backlog; then full load on healthy disks'
-	$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -timeout 10m ./bench \
+	$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
 		-args -degraded $(if $(OTHER),-degraded.other=$(abspath $(OTHER)))
 
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
