@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,26 +46,30 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// recorded finds a value in a file of the Go benchmark format.
+// recorded finds a value in a file of the Go benchmark format. Of repeated runs it returns the median.
 func recorded(t *testing.T, file, name, unit string) (float64, bool) {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+	var runs []float64
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) < 4 || regexp.MustCompile(`-\d+$`).ReplaceAllString(f[0], "") != "Benchmark"+name {
 			continue
 		}
 		for i := 2; i+1 < len(f); i += 2 {
-			if f[i+1] == unit {
-				v, err := strconv.ParseFloat(f[i], 64)
-				return v, err == nil
+			if v, err := strconv.ParseFloat(f[i], 64); err == nil && f[i+1] == unit {
+				runs = append(runs, v)
 			}
 		}
 	}
-	return 0, false
+	if len(runs) == 0 {
+		return 0, false
+	}
+	slices.Sort(runs)
+	return (runs[(len(runs)-1)/2] + runs[len(runs)/2]) / 2, true
 }
 
 // TestFiguresAreCurrent checks that no newer run contradicts a quoted figure. Runs are noisy, so it allows a margin.
