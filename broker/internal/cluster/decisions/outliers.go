@@ -54,7 +54,8 @@ type diskRecord struct {
 	slowFor   time.Duration // evidence for a demotion
 	reportFor time.Duration // evidence for a report, which includes the periods with a Finding.Doubt
 	normalFor time.Duration // evidence for a promotion
-	finding   Finding       // of the last slow period
+	finding   Finding       // of the last slow period, without its Doubt
+	doubt     string        // the last Finding.Doubt
 	slowAt    time.Time
 
 	relapses int
@@ -114,9 +115,9 @@ func (o *Outliers) Observe(i *meta.Image, id int32, f Flushes, now time.Time) {
 		most := (demoteAfter + 1) * o.Session
 		d.finding, d.slowAt, d.reportFor = Finding{Broker: id, Latency: f.Latency, Others: latency}, now, min(d.reportFor+period, most)
 		if witnesses < minWitnesses {
-			d.finding.Doubt = "only one other broker writes, and the comparison needs two"
+			d.doubt = "only one other broker writes, and the comparison needs two"
 		} else if f.rate() > max(busyRate, busyFactor*rate) {
-			d.finding.Doubt = "it writes more than twice as much as any fast broker, and may just be overloaded"
+			d.doubt = "it writes more than twice as much as any fast broker, and may just be overloaded"
 		} else {
 			d.slowFor = min(d.slowFor+period, most)
 		}
@@ -198,10 +199,10 @@ func (o *Outliers) slowest(i *meta.Image, now time.Time) *Finding {
 	for _, id := range slices.Sorted(maps.Keys(i.Registered)) {
 		switch d, enough := o.record(i, id, now), demoteAfter*o.Session; {
 		case now.Sub(d.slowAt) >= enough || i.Registered[id].Fenced:
-		case d.finding.Doubt == "" && d.slowFor >= enough:
+		case d.slowFor >= enough:
 			certain = append(certain, d.finding)
-		case d.finding.Doubt != "" && d.reportFor >= enough:
-			doubted = append(doubted, d.finding)
+		case d.reportFor >= enough:
+			doubted = append(doubted, Finding{id, d.finding.Latency, d.finding.Others, d.doubt})
 		}
 	}
 	for _, all := range [][]Finding{certain, doubted} {
