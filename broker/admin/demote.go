@@ -44,17 +44,20 @@ func (b brokerProblems) demoted(id int32) bool {
 	return slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted })
 }
 
-// caughtUpDemoted returns the demoted ones among some brokers that can join an ISR as soon as it needs them.
+// standsBy reports whether a broker is demoted, and can join an ISR as soon as that needs it.
+func (b brokerProblems) standsBy(id int32) bool {
+	return slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted && p.CaughtUp })
+}
+
+// caughtUpDemoted returns those of some brokers that stand by.
 func (b brokerProblems) caughtUpDemoted(ids []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
-		return !slices.ContainsFunc(b[id], func(p problem.Problem) bool { return p.Code == problem.Demoted && p.CaughtUp })
-	})
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !b.standsBy(id) })
 }
 
 // demotionAdvice explains why the demoted ones among some brokers cannot join an ISR yet.
 func (b brokerProblems) demotionAdvice(ids []int32) (advice string) {
 	for _, id := range ids {
-		if b.demoted(id) && len(b.caughtUpDemoted([]int32{id})) == 0 {
+		if b.demoted(id) && !b.standsBy(id) {
 			advice += fmt.Sprintf(" Broker %d is demoted, and can stand in only once it has caught up; "+
 				"if it cannot keep up, repair it or reduce the load.", id)
 		}

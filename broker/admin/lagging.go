@@ -99,7 +99,7 @@ func (f findings) lagWarnings() (out []string) {
 			why = "it does not respond, so its progress is unknown."
 		case l.offline:
 			why = "its replica is offline. Its log gives the reason."
-		case len(f.problems.caughtUpDemoted([]int32{l.broker})) > 0:
+		case f.problems.standsBy(l.broker):
 			why = "it is demoted."
 		case f.problems.demoted(l.broker):
 			why = "it is demoted, and has not caught up, so it cannot stand in for another broker yet."
