@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -219,9 +220,15 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, now: b.now,
-		latest: b.engine.LatestTime, steady: b.engine.SteadyTime, tier: b.tiering.reader(),
+		latest: b.engine.LatestTime, stamp: b.stampTime, steady: b.engine.SteadyTime, tier: b.tiering.reader(),
 		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
 	return b.coordinators.open(ctx, b.membership)
+}
+
+// stampTime dates commits and LogAppendTime records. It is the wall clock, as in Kafka, unless that seems to be behind:
+// they would then expire at its correction.
+func (b *Broker) stampTime() time.Time {
+	return slices.MaxFunc([]time.Time{b.now(), b.engine.LatestTime()}, time.Time.Compare)
 }
 
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
@@ -300,7 +307,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
 		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels,
-		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
+		Requests: requests, Now: b.now, AppendTime: b.stampTime, Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
 	deadLetters.Server = handlers

@@ -31,6 +31,7 @@ type coordination struct {
 	topics  *topics.Manager
 	now     func() time.Time // the wall clock
 	latest  func() time.Time // engine.Engine.LatestTime
+	stamp   func() time.Time // Broker.stampTime
 	steady  func() time.Time // engine.Engine.SteadyTime
 	budgets memory.States
 

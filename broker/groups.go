@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ func (c *coordination) openGroups(ctx context.Context) error {
 	limits := c.groupLimits()
 	c.groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
 		Open: func(_ context.Context, log partition.Leadership) (*group.Coordinator, error) {
-			offsets, err := group.OpenOffsets(log, c.groupTime)
+			offsets, err := group.OpenOffsets(log, c.stamp)
 			if err != nil {
 				return nil, err
 			}
@@ -74,7 +73,7 @@ func (c *coordination) groupLimits() group.Limits {
 		ShareMaxSize: s.Int("group.share.max.size"), ShareSettings: c.shareSettings, Brokers: c.preferredLeaders,
 		Retention:     c.offsetsRetention,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),
-		Now:           c.groupTime, Steady: c.steady,
+		Now:           c.stamp, Steady: c.steady,
 		Log: group.NewRebalanceLog(c.logger), Budget: c.budgets.Groups, MemberBudget: c.budgets.Members,
 	}
 }
@@ -96,10 +95,4 @@ func (c *coordination) groupSettings(id string) group.Settings {
 
 func groupMillis(v *config.View, own map[string]string, key string) time.Duration {
 	return config.Millis(v.Group(own, key).Num)
-}
-
-// groupTime dates commits and changes of state. It is never before the wall clock, by which the console computes their
-// age, and which may be ahead of the cluster's limit.
-func (c *coordination) groupTime() time.Time {
-	return slices.MaxFunc([]time.Time{c.now(), c.latest()}, time.Time.Compare)
 }

@@ -30,8 +30,9 @@ func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }
 // clock, and bounds SteadyTime, LimitedTime and the age of producers. The zero time lifts it.
 func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
 
-// ConfirmTime gives the SteadyTime of an engine on another machine. A forward jump is accepted at once up to that time.
-func (e *Engine) ConfirmTime(other time.Time) { e.vol.ConfirmTime(other) }
+// ConfirmTime says that it is no earlier than reached, by the clocks of other machines. A forward jump is accepted at
+// once up to that time, and LatestTime does not fall behind it.
+func (e *Engine) ConfirmTime(reached time.Time) { e.vol.ConfirmTime(reached) }
 
 // clockKeeper carries the state of SteadyTime from one run to the next, and logs its changes. It belongs to Open, then
 // to the housekeeper, and then to Close.
@@ -119,7 +120,7 @@ func (k *clockKeeper) watch() {
 	case jump > max(k.jump, 0)+margin, jump < min(k.jump, 0)-margin:
 		k.e.o.Logger.Warn("the wall clock has jumped; until the wait ends, only what has expired by both the old and the new time is deleted",
 			jumpAttrs(jump, state)...)
-	case jump != 0 && state.Wait > k.wait:
+	case jump > 0 && state.Wait > k.wait:
 		k.e.o.Logger.Info("retention has accepted a jump or downtime, and waits for those that came after it", jumpAttrs(jump, state)...)
 	}
 	k.jump, k.wait = jump, state.Wait

@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const year = 365 * 24 * time.Hour
@@ -33,8 +34,8 @@ func startWithClock(t *testing.T, dir string) (*harness.FaultInjector, *harness.
 }
 
 // Clock jumps of seconds to a year, forward and back, lose nothing: offsets stay in order, retention and offset expiry
-// delete nothing recent, members stay in their group, and an open transaction commits. As in Kafka, records get the
-// producer's timestamp or the broker's current time, even if that has gone backwards.
+// delete nothing recent, members stay in their group, and an open transaction commits. Records get the producer's
+// timestamp or the broker's current time, but not one from which they would expire when the clock returns.
 func TestClockJumps(t *testing.T) {
 	t.Parallel()
 	dir := harness.MemDir(t)
@@ -66,7 +67,7 @@ func TestClockJumps(t *testing.T) {
 				t.Fatalf("%s, %v ahead: offset %d, want %d; %v", topic, skew, r.Offset, len(want), err)
 			}
 		}
-		want = append(want, time.Now().Add(skew))
+		want = append(want, time.Now().Add(max(skew, 0)))
 	}
 	write(0)
 	if member.PollFetches(ctx).NumRecords() == 0 {
@@ -253,4 +254,23 @@ func TestPeersConfirmDowntime(t *testing.T) {
 	c.Start(0)
 	c.Brokers[0].WantLog("the wall clock is far ahead of the last run")
 	c.Brokers[0].WantLog("retention follows the wall clock again")
+}
+
+// A new machine whose clock is a year behind has no earlier time of its own, and stamps by the majority's.
+func TestNewBrokerWithTheClockBehind(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, harness.MemDir, "log.message.timestamp.type=LogAppendTime")
+	faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
+	c.Failpoints[0] = own
+	c.StartAll()
+	faults.Recv()
+	cl := c.Client(kgo.ConsumeTopics("t"), kgo.DefaultProduceTopic("t"))
+	harness.AwaitController(t, cl)
+	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "t")
+	harness.Reassign(t, kadm.NewClient(cl), "t", 1)
+	testenv.Eventually(t, "broker 1 stamps a record with the true time", func() bool {
+		harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr())
+		records := cl.PollFetches(harness.Context(t)).Records()
+		return len(records) > 0 && time.Since(records[len(records)-1].Timestamp) < time.Hour
+	})
 }

@@ -73,12 +73,12 @@ func (t *times) ResumeClock(s ClockState) {
 	t.started = later(t.read()).Add(-elapsed)
 }
 
-// ConfirmTime accepts a forward jump up to a time that another machine's SteadyTime has reached.
-func (t *times) ConfirmTime(other time.Time) {
+// ConfirmTime advances the time without the jumps to one that has certainly been reached.
+func (t *times) ConfirmTime(reached time.Time) {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
 	t.read()
-	t.clock.confirm(other)
+	t.clock.confirm(reached)
 }
 
 // LimitTime keeps LimitedTime from passing a time that advances with the monotonic clock. The zero time lifts the limit.

@@ -53,10 +53,12 @@ func (c *steadyClock) read(wall time.Time, mono time.Duration) time.Time {
 	return c.wall
 }
 
-// confirm accepts a forward jump as far as another clock has reached the same time. It follows a read.
-func (c *steadyClock) confirm(other time.Time) {
-	if confirmed := min(other.Sub(c.wall), c.by); confirmed > 0 {
-		c.wall, c.by, c.oldest = c.wall.Add(confirmed), c.by-confirmed, max(c.oldest-confirmed, 0)
+// confirm takes a time that has certainly been reached, whatever the wall clock says. It accepts a forward jump up to
+// there, and restarts the wait of a jump back that it contradicts. It follows a read.
+func (c *steadyClock) confirm(reached time.Time) {
+	if gain := reached.Sub(c.wall); gain > -c.maxJump {
+		gain = max(gain, 0)
+		c.wall, c.oldest = c.wall.Add(gain), max(c.oldest-gain, 0)
 	}
 }
 

@@ -85,14 +85,21 @@ func TestSteadyClock(t *testing.T) {
 func TestSteadyClockIsConfirmed(t *testing.T) {
 	m := newMachine(5 * time.Second)
 	m.restart(3 * day)
-	for _, x := range []struct{ other, want time.Duration }{{-year, -3 * day}, {-day, -day}, {year, 0}} {
+	for _, x := range []struct{ other, want time.Duration }{{-year, -3 * day}, {-day, -day}, {0, 0}} {
 		m.confirm(m.now.Add(x.other))
 		if got := m.advance(time.Second, 0); got != x.want {
 			t.Errorf("with another clock at %v: offset %v, want %v", x.other, got, x.want)
 		}
 	}
-	if got := m.advance(time.Second, year); got != -year {
-		t.Errorf("a clock that was ahead has confirmed a later jump: offset %v", got)
+	for hour := range 50 { // this clock is behind, and is not accepted while the others contradict it
+		m.confirm(m.now.Add(year))
+		m.advance(0, 0)
+		if m.advance(time.Hour, 0); m.wall.Sub(m.now) != year {
+			t.Fatalf("after %d hours, the time is %v ahead of a clock that is a year behind", hour, m.wall.Sub(m.now))
+		}
+	}
+	if got := m.advance(time.Second, year); got != 0 {
+		t.Errorf("after its correction: offset %v", got)
 	}
 }
 

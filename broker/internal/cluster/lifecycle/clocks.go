@@ -72,8 +72,8 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 }
 
 // compareClocks limits the time by which this broker expires data to about the majority's. Below that limit, a time
-// that another broker has accepted needs no wait, so a broker's downtime does not delay retention. It reports whether a
-// majority has responded.
+// that another broker has accepted needs no wait, so a broker's downtime does not delay retention, and a clock that is
+// behind backdates nothing. It reports whether a majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
@@ -102,7 +102,7 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	}
 	l.o.Expiry.LimitTime(limit)
 	if !l.clock.Ahead {
-		l.o.Expiry.ConfirmTime(accepted)
+		l.o.Expiry.ConfirmTime(slices.MinFunc([]time.Time{accepted, limit.Add(-decisions.MaxClockSkew)}, time.Time.Compare))
 	}
 	return conclusive
 }

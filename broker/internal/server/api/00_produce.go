@@ -439,7 +439,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)
 	} else {
-		b, err = topic.Rules.Admit(b, r.s.Now().UnixMilli())
+		b, err = topic.Rules.Admit(b, r.s.admitTime(topic))
 	}
 	if err != nil {
 		return err
@@ -531,4 +531,12 @@ func validateBatch(records []byte, version int16) (batch.Batch, error) {
 		return nil, fmt.Errorf("%w: clients may not produce control batches", errRecords)
 	}
 	return b, nil
+}
+
+// admitTime returns the time in ms with which a topic's records are stamped, or against which they are validated.
+func (s *Server) admitTime(t *topics.Topic) int64 {
+	if t.Rules.AppendTime {
+		return s.AppendTime().UnixMilli()
+	}
+	return s.Now().UnixMilli()
 }

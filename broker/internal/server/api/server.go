@@ -54,7 +54,8 @@ type Options struct {
 	Levels            map[string]int16  // feature levels that are fixed until restart; other features follow the metadata
 	Requests          *metrics.Requests // optional
 	Console           *Console          // nil: nothing is recorded for the console
-	Now               func() time.Time  // the clock for setting and validating record timestamps; nil: time.Now
+	Now               func() time.Time  // the clock for validating record timestamps; nil: time.Now
+	AppendTime        func() time.Time  // the clock for LogAppendTime; nil: Now
 	Logger            *slog.Logger
 	Draining          <-chan struct{} // closed at shutdown, which ends long polls
 }
@@ -116,6 +117,9 @@ func New(o Options) *Server {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.AppendTime == nil {
+		o.AppendTime = o.Now
 	}
 	if o.Quotas == nil {
 		o.Quotas = quota.New(quota.Windows{})
