@@ -10,8 +10,9 @@ const MaxClockSkew = 5 * time.Second
 
 // PeerClock is another broker's clock, as its greeting gave it.
 type PeerClock struct {
-	Now  time.Time
-	Skew time.Duration // by how much it was ahead of this broker's at that moment
+	Now    time.Time
+	Skew   time.Duration // by how much it was ahead of this broker's at that moment
+	Steady time.Time     // the time by which it expires data; zero if unknown
 }
 
 // Clock decides by which time a broker expires data: its own, unless that is ahead of the majority's. A clock that agrees
@@ -47,6 +48,23 @@ func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit t
 		return c.trusted.Add(MaxClockSkew), true, conclusive
 	}
 	return time.Time{}, false, conclusive
+}
+
+// Confirmed returns the latest time that the majority has reached and that another broker already trusts, or the zero
+// time. It follows a Compare of the same clocks that has set a limit.
+func (c *Clock) Confirmed(others []PeerClock) (reached time.Time) {
+	if c.Ahead {
+		return time.Time{}
+	}
+	for _, o := range others {
+		if o.Steady.After(reached) {
+			reached = o.Steady
+		}
+	}
+	if reached.After(c.trusted) {
+		return c.trusted
+	}
+	return reached
 }
 
 // majorityTime returns the latest time that the clocks of a majority of the brokers have reached. If too few have

@@ -95,3 +95,24 @@ func TestClockJumpsBackBesideOnePeer(t *testing.T) {
 		}
 	}
 }
+
+// A time is confirmed only if the majority has reached it, and a peer trusts it.
+func TestClockConfirmed(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	hourAgo, inAnHour := now.Add(-time.Hour), now.Add(time.Hour)
+	for name, x := range map[string]struct{ own, other, steady, want time.Time }{
+		"the peers have kept running": {now, now, now, now},
+		"all have been down":          {now, now, hourAgo, hourAgo},
+		"older peers":                 {now, now, time.Time{}, time.Time{}},
+		"its own clock is behind":     {hourAgo, now, now, now},
+		"its own clock is ahead":      {inAnHour, now, now, time.Time{}},
+		"one peer is ahead":           {now, inAnHour, inAnHour, now},
+	} {
+		var c Clock
+		others := []PeerClock{{Now: x.other, Skew: x.other.Sub(x.own), Steady: x.steady}, {Now: now, Skew: now.Sub(x.own)}}
+		c.Compare(x.own, others, 3)
+		if got := c.Confirmed(others); !got.Equal(x.want) {
+			t.Errorf("%s: %v, want %v", name, got, x.want)
+		}
+	}
+}

@@ -79,13 +79,9 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	l.clockMu.Lock()
 	defer l.clockMu.Unlock()
 	var others []decisions.PeerClock
-	var accepted time.Time
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			others, l.skews[k.broker] = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew}), g.ClockSkew
-			if g.Steady.After(accepted) {
-				accepted = g.Steady
-			}
+			others, l.skews[k.broker] = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady}), g.ClockSkew
 		}
 	}
 	wasAhead := l.clock.Ahead
@@ -101,9 +97,7 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 			"ahead", own.Sub(limit).Round(time.Second))
 	}
 	l.o.Expiry.LimitTime(limit)
-	if !l.clock.Ahead {
-		l.o.Expiry.ConfirmTime(slices.MinFunc([]time.Time{accepted, limit.Add(-decisions.MaxClockSkew)}, time.Time.Compare))
-	}
+	l.o.Expiry.ConfirmTime(l.clock.Confirmed(others))
 	return conclusive
 }
 
