@@ -48,7 +48,7 @@ type localLog interface {
 type uploader struct {
 	*Reader
 	commit      func(context.Context, decisions.PointerCommit) error // returns when the local image has the result
-	steadyTime  func() time.Time                                     // Options.Now
+	steadyTime  func() time.Time                                     // Options.Steady
 	latestTime  func() time.Time                                     // Options.Latest
 	puts        *semaphore
 	congestion  *congestion // gives puts its limit

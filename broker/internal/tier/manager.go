@@ -34,7 +34,7 @@ type Options struct {
 	Dir        string // the data directory
 	CacheBytes int64
 	Retention  time.Duration    // between retention checks
-	Now        func() time.Time // the time by which objects expire: engine.Engine.SteadyTime
+	Steady     func() time.Time // the time by which objects expire: engine.Engine.SteadyTime
 	Latest     func() time.Time // the time that dates them: engine.Engine.LatestTime
 	Logger     *slog.Logger
 }
@@ -89,9 +89,8 @@ func Open(o Options) *Manager {
 	m.onDefect, m.refills = m.suspectBelow, &semaphore{limit: func() int { return maxRefills }}
 	m.outage.after = o.Retention
 	link := &congestion{configured: func() int { return settings().Uploads }}
-	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, steadyTime: o.Now, latestTime: o.Latest,
-		objectBytes: format.MaxObjectBytes,
-		puts:        &semaphore{limit: link.limit}, congestion: link,
+	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, steadyTime: o.Steady, latestTime: o.Latest,
+		objectBytes: format.MaxObjectBytes, puts: &semaphore{limit: link.limit}, congestion: link,
 		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)
 	if err := m.known.load(o.FS, o.Dir); err != nil {
