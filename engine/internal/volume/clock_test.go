@@ -22,7 +22,7 @@ func TestTimes(t *testing.T) {
 		"right, beside one that is behind": {0, 0, -year, -year, -year, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			v := New(Options{Now: func() time.Time { return time.Now().Round(0).Add(x.wall) }})
+			v := New(Options{MaxJump: time.Hour, Now: func() time.Time { return time.Now().Round(0).Add(x.wall) }})
 			v.ResumeClock(ClockState{Time: time.Now().Round(0).Add(x.last)})
 			v.LimitTime(time.Now().Add(x.limit))
 			if x.limit == none {

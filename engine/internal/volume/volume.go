@@ -7,7 +7,6 @@
 package volume
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,7 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Options configures a Volume. All fields except MaxJump and Filled are required.
+// Options configures a Volume. All fields except Filled are required.
 type Options struct {
 	FS      disk.FS
 	Dir     string           // the data directory
@@ -26,7 +25,7 @@ type Options struct {
 	Ballast string           // the path of the ballast file
 	Retry   time.Duration    // delay between retries during a shortage
 	Now     func() time.Time // the wall clock, without a monotonic reading
-	MaxJump time.Duration    // the largest jump of the wall clock that SteadyTime follows at once; 0 for an hour
+	MaxJump time.Duration    // the largest jump of the wall clock that SteadyTime follows at once
 	Logger  *slog.Logger
 	Filled  func() // called when the disk becomes full; must not block; may be nil
 }
@@ -53,7 +52,7 @@ func New(o Options) *Volume {
 	v.shortages.begun = make(chan struct{}, 1)
 	v.ballast.token = make(chan struct{}, 1)
 	v.claims.changed.L = &v.claims.mu
-	v.clock.maxJump = cmp.Or(o.MaxJump, time.Hour)
+	v.clock.maxJump = o.MaxJump
 	v.started = v.SteadyTime() // the first reading, so that a jump right after startup is detected
 	return v
 }
