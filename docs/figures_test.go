@@ -5,10 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // source matches the comment that ties figures to a file in bench/results; see the package comment.
@@ -68,8 +69,7 @@ func recorded(t *testing.T, file, name, unit string) (float64, bool) {
 	if len(runs) == 0 {
 		return 0, false
 	}
-	slices.Sort(runs)
-	return (runs[(len(runs)-1)/2] + runs[len(runs)/2]) / 2, true
+	return stats.Median(runs), true
 }
 
 // TestFiguresAreCurrent checks that no newer run contradicts a quoted figure. Runs are noisy, so it allows a margin.
