@@ -328,7 +328,7 @@ test-docs: build ## run every shell block of the guides that is not marked as sk
 # FLIPS         bit flips; -1 flips every bit (about an hour)
 # LIES          histories within which each planted bug must be caught
 # SEEDS         simulated clusters
-# PLANTED       bugs to plant in the simulator, each of which recompiles it; -1 plants all
+# PLANTED       pattern for the tables of tools/planted whose bugs are planted; each bug recompiles its test
 # MODELS        histories that compare the simulator's log with the engine
 # LEADERS       kill -9 of leaders in a three-broker cluster
 # CHAOS         network, disk and process faults in such a cluster
@@ -343,17 +343,18 @@ crash: FAULTS ?= 10
 crash: FLIPS ?= -1
 crash: LIES ?= 2000
 crash: SEEDS ?= 1000000
-crash: PLANTED ?= -1
+crash: PLANTED ?= .
 crash: MODELS ?= 10000
 crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
 crash: export TEST_NIGHTLY := 1
-crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 CUTS=-1 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 PLANTED=-1 MODELS=10000 LEADERS=5000 CHAOS=2000
+crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 CUTS=-1 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 PLANTED=. MODELS=10000 LEADERS=5000 CHAOS=2000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Shortage)Anywhere$$' -crash.states=$(CRASH_STATES) -shortage.states=$(LACKS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker/tests/durability -run '^TestPowerCut' -broker.cuts=$(CUTS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)
-	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestCorruption|TestAdminOperations|TestForceQuorum|TestPipelining|TestBursts|TestFullDisks|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=$(PLANTED) -model.histories=$(MODELS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestCorruption|TestAdminOperations|TestForceQuorum|TestPipelining|TestBursts|TestFullDisks|TestModel)$$' -sim.seeds=$(SEEDS) -model.histories=$(MODELS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./tools/planted -run '^TestPlanted$$/$(PLANTED)'
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./scripts -run '^Test(LeaderKills|Chaos)$$' -scripts.kills=$(LEADERS) -scripts.faults=$(CHAOS)
 
 # PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka to validate the tests.

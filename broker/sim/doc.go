@@ -46,7 +46,6 @@
 //
 //	oracle_test.go           invariants of the committed records and the metadata
 //	protocol_test.go         invariants of each broker's behaviour, which fail before data is lost
-//	planted_test.go          bugs planted in the product, each of which the simulator must find
 //	losses_test.go           with losses_brokers_test.go: known bugs of other systems, scripted with scenario_test.go
 //	known_losses_test.go     checks testdata/losses.txt, which maps those bugs to tests
 //

@@ -54,11 +54,11 @@ const (
 // flushedLogs each have a drive of their own, as have the commit log and the checkpoint.
 var flushedLogs = []string{"t-0", "t-1"}
 
-// lostData begins the message of a power cut that lost something.
+// lostData begins the message of a power cut that lost something. tools/planted looks for it.
 const lostData = "the power cut lost data"
 
 // TestFlush runs the engine's real I/O paths on drives that drop unflushed writes. It cuts the power at the moments when
-// the engine has just made a promise, and recovers each image. TestPlantedFlushes shows that it needs every flush.
+// the engine has just made a promise, and recovers each image. tools/planted shows that it needs every flush.
 func TestFlush(t *testing.T) {
 	for _, kind := range testenv.Size([]fileSystem{ext4}, []fileSystem{ext4, xfs, btrfs}) {
 		for _, s := range syncStrategies {

@@ -1,16 +1,6 @@
-package sim
+package planted
 
-import (
-	"os"
-	"path/filepath"
-	"strings"
-	"testing"
-
-	"github.com/streambus/streambus/tools/testenv"
-)
-
-// edit is a text replacement in a source file.
-type edit struct{ file, old, new string }
+import "regexp"
 
 const (
 	core             = "broker/internal/replicas/partition/core.go"
@@ -34,19 +24,13 @@ const (
 	reconcileReplica = "broker/internal/replicas/topics/reconcile/replica.go"
 )
 
-// bug is a source change that the simulator must detect.
-type bug struct {
-	name  string
-	edits []edit
-}
-
 var restartKeepsEpoch = []edit{{brokers,
 	"b.Fenced, b.ShuttingDown = true, false\n\tc := r.on(i)\n\twasAlive := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && wasAlive(id) }",
 	"b.Fenced, b.ShuttingDown = old == nil, false\n\tc := r.on(i)",
 }}
 
-// planted are general bugs. Most have occurred in another system or in this one.
-var planted = []bug{
+// plantedGeneral are general bugs. Most have occurred in another system or in this one.
+var plantedGeneral = []bug{
 	{"followers report unflushed records", []edit{
 		{position, "end := log.FlushedEnd()", "end := log.EndOffset()"},
 		{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"},
@@ -129,8 +113,6 @@ var plantedProducers = []bug{
 	{"a delayed marker ends the next transaction",
 		[]edit{{"engine/internal/logstate/state.go", "open && m.Producers.Ended(b) {", "open && false {"}}},
 }
-
-const coordinatorTests = "^TestLoadBelowMinISR$" // in package coordinators
 
 // plantedLoad are bugs in the goroutine that loads a coordinator, which the simulator does not run.
 var plantedLoad = []bug{
@@ -279,9 +261,7 @@ const (
 	sharePersist = "broker/internal/coordination/share/persist.go"
 	shareLease   = "broker/internal/coordination/share/lease.go"
 	shareWindow  = "broker/internal/coordination/share/window/"
-	orderTests   = "^TestOrderAgainstModel$" // in package window
 	shareState   = "broker/internal/coordination/group/share/partitions.go"
-	shareTests   = "^TestSimulation$" // in package share
 )
 
 const (
@@ -289,7 +269,6 @@ const (
 	tierLeader  = "broker/internal/tier/leader.go"
 	tierObject  = "broker/internal/tier/object.go"
 	tierCommits = "broker/internal/cluster/decisions/tiers.go"
-	tierTests   = "^TestTiering$" // in package tier
 )
 
 // plantedTier are bugs of tiered storage.
@@ -318,7 +297,6 @@ const (
 	backupCollect = "broker/internal/tier/backup/collect.go"
 	backupClaim   = "broker/internal/tier/backup/claim.go"
 	restorePlan   = "broker/internal/tier/restore/plan.go"
-	backupTests   = "^TestModel$" // in package restore
 )
 
 // plantedBackup are bugs of backups, garbage collection and restore.
@@ -370,36 +348,36 @@ var plantedRebuild = []bug{
 	{"a new leader does not restore the backlogs", []edit{{shareWindow + "codec.go", "		w.index.storedEnd = w.End()\n", ""}}},
 }
 
-// plans assign each bug to the tests that must find it.
-var plans = []struct {
-	tests string
-	bugs  []bug
-}{
-	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
-	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
-	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
-	{"^TestLostTails$", plantedLostTails}, {"^TestDamageModel$", plantedReads}, {"^TestLayoutChanges$", plantedLayout},
-	{"^TestDemotions$", plantedDemotion},
-	{"^TestCompaction$", plantedCompaction}, {"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
-	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
-	{"^TestAutopilot$", plantedAutopilot},
-	{tierTests, plantedTier}, {backupTests, plantedBackup},
+// violation matches the line in which a simulator reports that an invariant does not hold.
+var violation = regexp.MustCompile(`_test\.go:.*(: V|violation of |scenario timed out).*`)
+
+// simulation returns the tests of a package that has the flag -sim.seeds. They get about ten times the seeds that the
+// rarest bug needs. A run ends at the first violation, so only a miss takes long.
+func simulation(pkg, names string) test {
+	return test{pkg: pkg, run: "^(" + names + ")$", flags: []string{"-sim.seeds=100000"}, failure: violation}
 }
 
-// TestPlantedBugsApply checks that each bug still matches the source, and edits only code that ships.
-// TestPlanted, which rebuilds the simulator for each bug, plants most of them only in a nightly run.
-func TestPlantedBugsApply(t *testing.T) {
-	for _, plan := range plans {
-		for _, bug := range plan.bugs {
-			for _, e := range bug.edits {
-				src, err := os.ReadFile(filepath.Join(testenv.Root(), e.file))
-				if n := strings.Count(string(src), e.old); err != nil || n != 1 {
-					t.Errorf("%s: %s contains %q %d times, want once: %v", bug.name, e.file, e.old, n, err)
-				}
-				if strings.HasSuffix(e.file, "_test.go") {
-					t.Errorf("%s: %s does not ship", bug.name, e.file)
-				}
-			}
-		}
-	}
+var simulations = []plan{
+	{simulation("broker/sim", "TestLosses|TestSeeds"), plantedGeneral},
+	{simulation("broker/sim", "TestTransactions"), plantedTxn},
+	{simulation("broker/sim", "TestCorruption"), plantedCorruption},
+	{simulation("broker/sim", "TestAdminOperations"), plantedAdmin},
+	{simulation("broker/sim", "TestForceQuorum"), plantedForceQuorum},
+	{simulation("broker/sim", "TestPipelining"), plantedPipelining},
+	{simulation("broker/sim", "TestBursts"), plantedBursts},
+	{simulation("broker/sim", "TestFullDisks"), plantedFull},
+	{simulation("broker/sim", "TestLostTails"), plantedLostTails},
+	{simulation("broker/sim", "TestDamageModel"), plantedReads},
+	{simulation("broker/sim", "TestLayoutChanges"), plantedLayout},
+	{simulation("broker/sim", "TestDemotions"), plantedDemotion},
+	{simulation("broker/sim", "TestCompaction"), plantedCompaction},
+	{simulation("broker/sim", "TestProducers"), plantedProducers},
+	{simulation("broker/sim", "TestAutopilot"), plantedAutopilot},
+	{test{pkg: "broker/internal/coordination/coordinators", run: "^TestLoadBelowMinISR$", failure: violation}, plantedLoad},
+	{simulation("broker/internal/coordination/share", "TestSimulation"), plantedShare},
+	{simulation("broker/internal/coordination/share", "TestSimulation"), plantedOrder},
+	{simulation("broker/internal/coordination/share/window", "TestOrderAgainstModel"), plantedOrder},
+	{simulation("broker/internal/coordination/share/window", "TestOrderAgainstModel"), plantedRebuild},
+	{simulation("broker/internal/tier", "TestTiering"), plantedTier},
+	{simulation("broker/internal/tier/restore", "TestModel"), plantedBackup},
 }

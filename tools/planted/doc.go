@@ -1,0 +1,11 @@
+// Package planted plants bugs in the source, and requires the tests to find them. A test that passes with its bug
+// planted proves nothing.
+//
+// A bug is a text replacement in files that ship. A plan assigns bugs to the test that must fail with each of them:
+//
+//	simulations_test.go   bugs of the protocols, which a simulator must report as the violation of an invariant
+//	flushes_test.go       removed flushes, without which the engine must lose data in a power cut
+//
+// TestBugsApply checks at every commit that the edits and the names of the tests still match the source. TestPlanted
+// compiles and runs a test for each bug, with `go test -overlay`, so it belongs to the nightly tier.
+package planted
