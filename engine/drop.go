@@ -237,7 +237,7 @@ func (x *drops) move() error {
 				to = logdir.Deleted(e.o.FS, e.o.Dir, id).Path
 			}
 			// the directory may have been lost
-			if err := e.o.FS.Rename(path.Join(e.o.Dir, d.name), to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := logdir.In(e.o.FS, e.o.Dir, d.name).Move(to); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("drop log %s: %w", d.name, err)
 			}
 			d.moved = to

@@ -120,7 +120,11 @@ func (x *opener) makeDir() error {
 		return tmp.Make(s.ID, s.End)
 	})
 	if err == nil {
-		if err = e.o.FS.Rename(tmp.Path, to); errors.Is(err, fs.ErrExist) { // created since the start; the disk is healthy
+		err = e.o.FS.Rename(tmp.Path, to)
+		if errors.Is(err, fs.ErrExist) && logdir.In(e.o.FS, e.o.Dir, s.Name).Vacate() {
+			err = e.o.FS.Rename(tmp.Path, to)
+		}
+		if errors.Is(err, fs.ErrExist) { // created since the start; the disk is healthy
 			_ = tmp.Delete()
 			return fmt.Errorf("%w: %w", ErrCorrupt, orphanError(to))
 		}

@@ -101,7 +101,8 @@ func (e *Engine) CheckNameAvailable(name string) error {
 	if !orphan {
 		return nil
 	}
-	if _, err := e.o.FS.ReadDir(dir); errors.Is(err, fs.ErrNotExist) { // moved away since the start
+	entries, err := e.o.FS.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) { // see logdir.Dir.Vacate
 		return nil
 	}
 	return orphanError(dir)

@@ -43,8 +43,8 @@ type FS interface {
 	Create(name string) (File, error)
 	// Open opens an existing file for reading and writing.
 	Open(name string) (File, error)
-	// Rename replaces newName if it is a file, and returns fs.ErrExist if it is a directory. Both names must be in the
-	// same directory. The change is durable after SyncDir.
+	// Rename replaces newName if it is a file, and returns fs.ErrExist if it is a directory. The change is durable after
+	// SyncDir of both parents. overlayfs answers syscall.EXDEV for a directory that a lower layer has.
 	Rename(oldName, newName string) error
 	// Remove deletes a file or an empty directory.
 	Remove(name string) error

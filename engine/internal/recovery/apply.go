@@ -344,7 +344,7 @@ func (a *applier) remove(l *LogPlan) error {
 	a.o.Logger.Info("removing a log whose deletion was interrupted", "dir", a.o.file(l.Dir))
 	gone := logdir.Deleted(a.o.FS, a.o.Dir, l.State.ID)
 	a.Remains = append(a.Remains, gone)
-	return a.o.FS.Rename(a.o.file(l.Dir), gone.Path)
+	return a.o.logDir(l.Dir).Move(gone.Path)
 }
 
 // keep completes an interrupted Engine.SetAside.
@@ -355,7 +355,7 @@ func (a *applier) keep(l *LogPlan) error {
 	if err := a.o.FS.MkdirAll(dir); err != nil {
 		return err
 	}
-	if err := a.o.FS.Rename(a.o.file(l.Dir), to); err != nil {
+	if err := a.o.logDir(l.Dir).Move(to); err != nil {
 		return err
 	}
 	return a.o.FS.SyncDir(dir)

@@ -47,9 +47,9 @@ func RepairDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err err
 			x = RepairStep{path.Join(f.Path, logdir.MetaFile), logdir.MetaFile, "rebuilt from the checkpoint: " + why.Error()}
 			do = func() error { return f.RewriteMeta(s.ID) }
 		case !exists && s.Name != "" && len(ids[s.ID]) == 1:
-			from := path.Join(dir, ids[s.ID][0])
-			x = RepairStep{from, s.Name, "its log.meta and the checkpoint identify it as this log's directory"}
-			do = func() error { return errors.Join(fsys.Rename(from, f.Path), fsys.SyncDir(dir)) }
+			from := logdir.In(fsys, dir, ids[s.ID][0])
+			x = RepairStep{from.Path, s.Name, "its log.meta and the checkpoint identify it as this log's directory"}
+			do = func() error { return errors.Join(from.Move(f.Path), fsys.SyncDir(dir)) }
 		default:
 			continue
 		}
