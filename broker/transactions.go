@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/coordination/txn/remote"
@@ -41,6 +42,7 @@ func (c *coordination) txnOptions(log txn.Log) txn.Options {
 			ExpireInterval: millis(s, "transaction.remove.expired.transaction.cleanup.interval.ms"),
 			AdmitWait:      c.waits.markers,
 			Version:        c.txnLevel(), Now: c.latest, Steady: c.steady, Budget: c.budgets.Transactions,
+			Ambiguous: meta.Ambiguous,
 		},
 		Log: log, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
 		IDBudget: c.budgets.TransactionalIDs, FeatureLevel: c.txnLevel,

@@ -212,6 +212,14 @@ const foreignBit ProducerID = 1 << 62
 // Foreign reports whether the ID belongs to a producer of another cluster.
 func (id ProducerID) Foreign() bool { return id >= 0 && id&foreignBit != 0 }
 
+// Original returns the ID by which the producer knows itself: the one that Adopt has marked as foreign.
+func (id ProducerID) Original() ProducerID {
+	if id.Foreign() {
+		return id &^ foreignBit
+	}
+	return id
+}
+
 // Adopt converts a batch from another cluster in place: it sets the leader epoch and marks the producer ID as foreign.
 func (b Batch) Adopt(epoch Epoch) {
 	b.Stamp(b.BaseOffset(), epoch)

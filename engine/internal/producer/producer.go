@@ -21,6 +21,8 @@
 //	    in flight during the failover, and could arrive in the middle of the next transaction (KAFKA-9144).
 //	I6  Ended orders two markers of one coordinator by their numbers. Snapshots omit the numbers, because a request
 //	    sent to one process never reaches the next.
+//	I7  A mirrored batch of a producer shows that it has continued on another cluster, so its sequences here are
+//	    forgotten, and it may return with any.
 package producer
 
 import (
@@ -167,6 +169,9 @@ func (t *Table) Update(h batch.Batch) {
 	id := h.ProducerID()
 	if id == batch.NoProducerID {
 		return
+	}
+	if id.Foreign() && !h.Control() { // I7
+		t.drop(id.Original())
 	}
 	s := t.of[id]
 	if s == nil {

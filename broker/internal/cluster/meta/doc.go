@@ -38,7 +38,7 @@
 //
 //	M1  A record takes effect only when it is durable: no caller sees an Image that a crash could undo.
 //	M2  Replaying the log yields the last published Image, or a later one.
-//	M3  A producer ID is allocated once, across all restarts.
+//	M3  A producer ID is allocated once, across all restarts, and by one cluster.
 //	M4  A topic ID is never reused, and a name belongs to one topic at a time.
 //	M5  A published Image is immutable. (A draft is modified in place, but is not shared.)
 //	M6  A snapshot is written once the log has a thousand records and twice as many as the snapshot would have. The

@@ -131,8 +131,8 @@ func TestFailedWriteChangesNothing(t *testing.T) {
 		t.Error("M1: the image changed without a durable record")
 	}
 	j.failWith = nil
-	if id, err := s.NewProducerID(t.Context()); err != nil || id != 0 {
-		t.Errorf("ID %d, %v; want 0: a block that failed to persist is not allocated", id, err)
+	if id, err := s.NewProducerID(t.Context()); err != nil || int64(id)+producerIDBlock != s.Image().NextProducerID {
+		t.Errorf("ID %d, %v; want the first of the block that is on record", id, err)
 	}
 }
 
@@ -165,6 +165,40 @@ func TestProducerIDsAreUnique(t *testing.T) {
 			s = open(t, j)
 		}
 	})
+}
+
+// Two clusters with the same metadata, as after a restore, assign different IDs, also if they have counted from 0.
+func TestProducerIDsOfTwoClusters(t *testing.T) {
+	for _, counted := range []int64{0, 3000, 1_800_000_000_000} { // the last follows a rebuild of the metadata
+		var ids [2]batch.ProducerID
+		for n := range ids {
+			s := open(t, &memJournal{})
+			err := s.SkipAhead(t.Context(), 0, counted)
+			if err == nil {
+				ids[n], err = s.NewProducerID(t.Context())
+			}
+			if err != nil || Ambiguous(ids[n]) || ids[n] >= 1<<53 {
+				t.Fatalf("after %d IDs: %d, %v", counted, ids[n], err)
+			}
+		}
+		if ids[0] == ids[1] {
+			t.Errorf("M3: after %d IDs, both clusters assign %d", counted, ids[0])
+		}
+	}
+}
+
+// During a rolling upgrade, a broker stops assigning ambiguous IDs as soon as the controller does.
+func TestProducerIDsOfAnEarlierController(t *testing.T) {
+	blocks := []batch.ProducerID{0, firstUniqueID}
+	x := newIDAllocator(func(context.Context) (lo, hi batch.ProducerID, err error) {
+		lo, blocks = blocks[0], blocks[1:]
+		return lo, lo + producerIDBlock, nil
+	})
+	for _, want := range []batch.ProducerID{0, firstUniqueID, firstUniqueID + 1} {
+		if id, err := x.allocate(t.Context()); err != nil || id != want {
+			t.Errorf("got %d, %v; want %d", id, err, want)
+		}
+	}
 }
 
 // anyRecord draws a record of any kind, with the fields that the kind stores.

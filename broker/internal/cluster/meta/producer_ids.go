@@ -3,12 +3,25 @@ package meta
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/streambus/streambus/engine/batch"
 )
 
 // producerIDBlock is how many producer IDs are allocated with one flush.
 const producerIDBlock = 1000
+
+// A cluster counts its producer IDs from a random point in [firstUniqueID, lastUniqueID), because a running client keeps
+// its ID when it moves to another cluster (M3). The point is drawn with the first block, not derived from the cluster ID,
+// so a cluster that is restored from an earlier backup draws another. The IDs stay exact in a JSON reader's float64.
+const (
+	firstUniqueID = 1 << 44
+	lastUniqueID  = 1<<53 - 1<<44
+)
+
+// Ambiguous reports whether another cluster may have given the same ID to another producer. Apache Kafka and earlier
+// releases count from 0.
+func Ambiguous(id batch.ProducerID) bool { return id >= 0 && id < firstUniqueID }
 
 // idAllocator hands out this broker's block of producer IDs, [next, end). The rest of a block is lost at shutdown,
 // never reused (M3).
@@ -36,6 +49,9 @@ func (x *idAllocator) allocate(ctx context.Context) (batch.ProducerID, error) {
 			return batch.NoProducerID, err
 		}
 		x.next, x.end = lo, hi
+		if Ambiguous(lo) { // the controller runs an earlier release; its successor may not
+			x.end = lo + 1
+		}
 	}
 	x.next++
 	return x.next - 1, nil
@@ -54,7 +70,11 @@ func (s *Store) NewProducerID(ctx context.Context) (batch.ProducerID, error) {
 // ProducerIDs allocates a new block of producer IDs, [lo, hi). Errors: ErrNotController, the journal's or the quorum's.
 func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err error) {
 	err = s.change(ctx, func(i *Image) (record, error) {
-		lo, hi = batch.ProducerID(i.NextProducerID), batch.ProducerID(i.NextProducerID+producerIDBlock)
+		lo = batch.ProducerID(i.NextProducerID)
+		if Ambiguous(lo) {
+			lo = firstUniqueID + rand.N[batch.ProducerID](lastUniqueID-firstUniqueID)
+		}
+		hi = lo + producerIDBlock
 		return record{kind: producerIDs, next: uint64(hi)}, nil
 	})
 	return lo, hi, err

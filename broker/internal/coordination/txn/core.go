@@ -20,6 +20,10 @@ type Limits struct {
 	RetryBackoff   time.Duration // initial backoff for a failed marker or record, doubled up to maxDoublings times: 100 ms
 	Version        int16         // the finalized transaction.version, 0 to 2; no default
 
+	// Ambiguous reports whether another cluster may have given a producer ID to a client with the same transactional ID,
+	// which would pass for this cluster's if it moved here. The next producer gets a new ID. nil: no ID is ambiguous.
+	Ambiguous func(batch.ProducerID) bool
+
 	// Budget limits the memory for the partitions of all open transactions. nil: no limit.
 	Budget *memory.State
 

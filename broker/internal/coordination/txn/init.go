@@ -8,7 +8,7 @@ import "github.com/streambus/streambus/engine/batch"
 //	unknown ID                            new producer ID, epoch 0
 //	Prepare state                         ErrConcurrent
 //	Ongoing                               abort with a bumped epoch, ErrConcurrent
-//	otherwise, the request has no epoch   bump the epoch; new producer ID if the epochs are exhausted
+//	otherwise, the request has no epoch   bump the epoch; new producer ID if the epochs are exhausted, or it is ambiguous
 //	           the current epoch          the same, and remember that epoch for a retry
 //	           the previous epoch         return the current epoch: the last response was lost
 //	           any other epoch            ErrFenced
@@ -72,7 +72,8 @@ func (t *Txn) couldBeCurrent(p Producer) bool {
 
 func (t *Txn) bump(e Init, last batch.ProducerEpoch, fail func(error)) {
 	next := Producer{t.meta.ID, t.meta.Epoch + 1}
-	if exhausted(t.meta.Epoch) {
+	ambiguous := e.Expected == nil && t.limits.Ambiguous != nil && t.limits.Ambiguous(t.meta.ID)
+	if exhausted(t.meta.Epoch) || ambiguous {
 		id, ok := t.takeProducerID(e, fail)
 		if !ok {
 			return

@@ -243,3 +243,23 @@ func TestInitRetriesAfterRotation(t *testing.T) {
 		checkErr(t, name+", after a new producer", l.init(&old).Err, ErrFenced)
 	}
 }
+
+// A new producer leaves an ambiguous ID behind, so that a client of another cluster cannot pass for it. A running one keeps
+// its ID.
+func TestInitReplacesAnAmbiguousID(t *testing.T) {
+	l := harnessAt(t, meta(CompleteCommit, 7, 5, 2))
+	l.core.limits.Ambiguous = func(id batch.ProducerID) bool { return id == 7 }
+	for _, step := range []struct {
+		expected *Producer
+		want     InitResult
+	}{
+		{&Producer{7, 5}, InitResult{Producer{7, 6}, nil}},
+		{nil, InitResult{Producer{101, 0}, nil}},
+		{&Producer{7, 6}, InitResult{None, ErrFenced}},
+		{nil, InitResult{Producer{101, 1}, nil}},
+	} {
+		if got := l.init(step.expected); got.Producer != step.want.Producer || !errors.Is(got.Err, step.want.Err) {
+			t.Fatalf("after %v: %+v, want %+v", step.expected, got, step.want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
@@ -65,6 +66,8 @@ type ack struct {
 	to   *partition.Partition
 	err  error
 	done atomic.Bool // err is set
+
+	retry batch.Batch // the batch, if it passed for a retry and checkRetry must confirm that
 }
 
 var pendingProduces = sync.Pool{New: func() any { return &pendingProduce{done: make(chan struct{}, 1)} }}
@@ -118,6 +121,8 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 			refuseBatch(p.s, a.part, a.timeoutError())
 		} else if a.err != nil {
 			refuseBatch(p.s, a.part, a.err)
+		} else if err := a.checkRetry(); err != nil {
+			refuseBatch(p.s, a.part, err)
 		}
 	}
 	p.addLeaderHints()
@@ -484,6 +489,10 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		a.to = nil
 		unflushed.Add(-1)
 		return err
+	}
+	if at.Duplicate && meta.Ambiguous(b.ProducerID()) {
+		a.retry = b
+		a.p.failed.Store(true) // it may, and the check reads the log
 	}
 	a.part.BaseOffset, a.part.LogStartOffset = int64(at.Base), int64(to.LogStart())
 	return nil

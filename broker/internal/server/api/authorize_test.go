@@ -72,16 +72,25 @@ func (f *fixture) populate(t testing.TB, p string) wire.UUID {
 	}
 	operator := f.as("operator")
 	operator.setIdentity(&Identity{Principal: "User:operator", Super: true})
+	var producer wire.InitProducerIDResponse
 	for _, m := range sampleRequests(p, wire.UUID(topic.ID)) {
 		switch m := m.(type) {
 		case *wire.ConsumerGroupHeartbeatRequest:
 			if m.SubscribedTopicRegex == nil {
 				f.raw(t, operator, 1, m)
 			}
-		case *wire.FindCoordinatorRequest, *wire.OffsetCommitRequest, *wire.InitProducerIDRequest,
+		case *wire.FindCoordinatorRequest, *wire.OffsetCommitRequest,
 			*wire.ShareGroupHeartbeatRequest, *wire.AlterShareGroupOffsetsRequest:
 			f.raw(t, operator, table[m.Key()].max, m)
+		case *wire.InitProducerIDRequest:
+			const header = 8 // the size and the correlation ID
+			if frame := f.raw(t, operator, 1, m); m.TransactionalID != nil {
+				if err := wire.Decode(&producer, 1, frame[header:]); err != nil {
+					t.Fatal(err)
+				}
+			}
 		case *wire.AddPartitionsToTxnRequest:
+			m.ProducerID = producer.ProducerID
 			f.raw(t, operator, 3, m)
 		case *wire.CreateACLsRequest:
 			f.raw(t, operator, 3, m)

@@ -18,7 +18,7 @@
 //	cluster.go         what handlers need from the controller and the other brokers
 //	standalone.go      the same for a standalone broker
 //	leaders.go         leader lookup, and brief waits for leader changes
-//	produce_*.go       transaction verification, mirroring and pipelined retries
+//	produce_*.go       transaction verification, mirroring and retries
 //	fetch_*.go         fetch sessions, and fetching from followers
 //	*_remote.go        fetches and offset lookups that need tiered storage
 //	dead_letters.go    producing the dead letters of share groups
