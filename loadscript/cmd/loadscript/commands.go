@@ -357,8 +357,8 @@ func newPlan(stdout, stderr io.Writer) *cobra.Command {
 	var asJSON bool
 	var width int
 	cmd := scriptCommand("plan SCRIPT [flags]", "Preview a script's load without running it",
-		`Shows a script's offered rate over time, its totals and its cluster requirements. With --brokers, it also checks,
-read-only, which of the plan's topics and consumer groups are already in use and how a run would treat them. With
+		`Shows a script's offered rate over time, its totals, its cluster requirements and sample records. With --brokers, it also
+checks, read-only, which of the plan's topics and consumer groups are already in use and how a run would treat them. With
 --json, it prints the plan exactly as the engine receives it and does not contact the cluster.`,
 		`  loadscript plan scripts/spike.star
   loadscript plan scripts/spike.star --spike-rate 50k/s --duration 1m
@@ -388,6 +388,9 @@ read-only, which of the plan's topics and consumer groups are already in use and
 				return err
 			}
 			commands.describe(stdout)
+			if err := printSamples(stdout, l.plan, time.Now()); err != nil {
+				return err
+			}
 			if len(l.brokers) == 0 {
 				return nil
 			}

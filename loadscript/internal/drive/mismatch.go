@@ -21,8 +21,8 @@ func (s *scenario) checkSchemas() {
 		}
 	}
 	for _, sh := range s.shards {
-		add(sh.flow.Topic.Name, sh.values, sh.keys.Generator())
-		add(sh.flow.Topic.Name, sh.headers...)
+		add(sh.flow.Topic.Name, sh.generators.Values, sh.generators.Keys.Generator())
+		add(sh.flow.Topic.Name, sh.generators.Headers...)
 	}
 	for _, f := range s.consumers {
 		if f.process != nil {

@@ -191,30 +191,13 @@ func (p *prober) builder(shard int) (_ *probeBuilder, err error) {
 // the topic can parse them. Only the stamp identifies a probe. Generated IDs differ from the load's, so that an
 // application does not take a record of the load for a duplicate.
 type probeBuilder struct {
-	run     *execution
-	keys    *gen.Keys
-	values  *gen.Values
-	headers []*gen.Values
+	run *execution
+	*gen.Records
 }
 
 func newProbeBuilder(run *execution, flow *plan.Produce, worker, workers int) (*probeBuilder, error) {
-	keys, err := gen.NewKeys(flow.Key, run.plan.Seed, worker, workers)
-	if err != nil {
-		return nil, err
-	}
-	values, err := gen.NewValues(flow.Value, run.plan.Seed, worker, workers)
-	if err != nil {
-		return nil, err
-	}
-	g := &probeBuilder{run: run, keys: keys, values: values}
-	for _, h := range flow.Headers {
-		v, err := gen.NewValues(h.Value, run.plan.Seed, worker, workers)
-		if err != nil {
-			return nil, fmt.Errorf("header %q: %w", h.Key, err)
-		}
-		g.headers = append(g.headers, v)
-	}
-	return g, nil
+	generators, err := gen.NewRecords(flow, run.plan.Seed, 0, worker, workers)
+	return &probeBuilder{run, generators}, err
 }
 
 // sizeTries is the number of values of varying size from which a probe takes the shortest. A size that the broker
@@ -228,21 +211,21 @@ func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
 	now := g.run.clocks.NowNs()
 	r := &kgo.Record{Topic: sh.topic.plan.Name, Partition: partition}
 	value := func() {
-		if r.Value = g.values.Append([]byte{}, now); g.values.Null() {
+		if r.Value = g.Values.Append([]byte{}, now); g.Values.Null() {
 			r.Value = nil
 		}
 		for i := 1; i < sizeTries && sh.flow.Value.Sizes != nil; i++ {
-			if other := g.values.Append([]byte{}, now); len(other) < len(r.Value) {
+			if other := g.Values.Append([]byte{}, now); len(other) < len(r.Value) {
 				r.Value = other
 			}
 		}
 	}
-	value()
 	for range keyTries {
-		key, keyed := g.keys.Append([]byte{}, now)
-		if g.keys.OfValue() {
+		g.Begin()
+		key, keyed := g.Keys.Append([]byte{}, now)
+		if g.Keys.OfValue() {
 			value()
-			key, keyed = g.keys.Member(nil, g.values.Document(r.Value))
+			key, keyed = g.Keys.Member(nil, g.Values.Document(r.Value))
 		}
 		if !keyed {
 			break
@@ -251,11 +234,14 @@ func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
 			break
 		}
 	}
-	for i, v := range g.headers {
+	if !g.Keys.OfValue() {
+		value() // after the key, with which it may share values
+	}
+	for i, v := range g.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
 	}
 	var stamp []byte
-	if !g.values.Stamped() || len(r.Value) < gen.StampSize {
+	if !g.Values.Stamped() || len(r.Value) < gen.StampSize {
 		stamp = make([]byte, gen.StampSize)
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
 	}

@@ -39,11 +39,9 @@ type shard struct {
 	replies     *replyReader       // nil unless its records are requests
 	clients     []*producer
 	turn        int
-	values      *gen.Values
-	keys        *gen.Keys
-	headers     []*gen.Values // one generator per record header
-	pool        sync.Pool     // of *record
-	closed      atomic.Bool   // errors are final from now on
+	generators  *gen.Records
+	pool        sync.Pool   // of *record
+	closed      atomic.Bool // errors are final from now on
 
 	delay, lag       *hist.Recorder // lag excludes delay caused by the in-flight limit
 	latency, service *hist.Recorder // used by the clients' callbacks
@@ -106,27 +104,15 @@ func (s *scenario) openProducers() error {
 		part := s.metrics.Submetric(flow.Topic.Name, "")
 		for i := range shards {
 			worker, workers := s.opts.Segment.Worker(i, shards)
-			keys, err := gen.NewKeys(flow.Key, s.plan.Seed+uint64(f), worker, workers)
-			if err != nil {
-				return err
-			}
-			values, err := gen.NewValues(flow.Value, s.plan.Seed^uint64(f)<<32, worker, workers)
+			generators, err := gen.NewRecords(flow, s.plan.Seed, f, worker, workers)
 			if err != nil {
 				return err
 			}
 			sh := &shard{
-				run: s.execution, flow: flow, topic: state, keys: keys,
+				run: s.execution, flow: flow, topic: state, generators: generators,
 				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
-				values: values,
-				delay:  s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
+				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
 				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
-			}
-			for h, header := range flow.Headers {
-				v, err := gen.NewValues(header.Value, s.plan.Seed^uint64(f)<<32^uint64(h+1)<<48, worker, workers)
-				if err != nil {
-					return fmt.Errorf("header %q: %w", header.Key, err)
-				}
-				sh.headers = append(sh.headers, v)
 			}
 			sh.pool.New = func() any { return sh.newRecord() }
 			s.shards = append(s.shards, sh)
@@ -222,9 +208,9 @@ func codec(name string) kgo.CompressionCodec {
 
 func (sh *shard) newRecord() *record {
 	rec := &record{shard: sh}
-	rec.buf = make([]byte, gen.StampSize, gen.StampSize+gen.MaxKeySize+sh.values.Size())
-	rec.ends = make([]int, len(sh.headers))
-	rec.headers = make([]kgo.RecordHeader, 0, len(sh.headers)+1)
+	rec.buf = make([]byte, gen.StampSize, gen.StampSize+gen.MaxKeySize+sh.generators.Values.Size())
+	rec.ends = make([]int, len(sh.generators.Headers))
+	rec.headers = make([]kgo.RecordHeader, 0, len(sh.generators.Headers)+1)
 	rec.done = rec.finish
 	if sh.flow.Transaction != nil {
 		rec.done = rec.produced
@@ -306,22 +292,23 @@ func (rec *record) markSent(now time.Duration) {
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
-	buf, keyed := sh.keys.Append(rec.buf[:gen.StampSize], now)
+	sh.generators.Begin()
+	buf, keyed := sh.generators.Keys.Append(rec.buf[:gen.StampSize], now)
 	keyAt, keyEnd := gen.StampSize, len(buf)
-	buf = sh.values.Append(buf, now)
+	buf = sh.generators.Values.Append(buf, now)
 	valueAt, valueEnd := keyEnd, len(buf)
-	if sh.keys.OfValue() {
-		buf, keyed = sh.keys.Member(buf, sh.values.Document(buf[valueAt:]))
+	if sh.generators.Keys.OfValue() {
+		buf, keyed = sh.generators.Keys.Member(buf, sh.generators.Values.Document(buf[valueAt:]))
 		keyAt, keyEnd = valueEnd, len(buf)
 	}
 	headerAt := len(buf)
-	for i, v := range sh.headers {
+	for i, v := range sh.generators.Headers {
 		buf = v.Append(buf, now)
 		rec.ends[i] = len(buf)
 	}
 	rec.buf = buf // buf may have grown; it is not reallocated below
 	stamp, key, value := buf[:gen.StampSize:gen.StampSize], buf[keyAt:keyEnd:keyEnd], buf[valueAt:valueEnd:valueEnd]
-	if sh.values.Null() {
+	if sh.generators.Values.Null() {
 		value = nil
 	}
 	partition := p.sticky
@@ -339,13 +326,13 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	rec.headers = rec.headers[:0]
 	for i, end := range rec.ends {
 		header := kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: buf[headerAt:end:end]}
-		if sh.headers[i].Null() {
+		if sh.generators.Headers[i].Null() {
 			header.Value = nil
 		}
 		rec.headers = append(rec.headers, header)
 		headerAt = end
 	}
-	if sh.values.Stamped() && len(value) >= gen.StampSize {
+	if sh.generators.Values.Stamped() && len(value) >= gen.StampSize {
 		stamp = nil
 	} else {
 		rec.headers = append(rec.headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})

@@ -91,18 +91,10 @@ func shardWithoutClient(t testing.TB, sc *plan.Scenario) *shard {
 		pool: sync.Pool{},
 	}
 	var err error
-	if sh.values, err = gen.NewValues(flow.Value, 1, 0, 1); err != nil {
+	keyed := *flow
+	keyed.Key = plan.Key{Kind: "uniform", N: 10}
+	if sh.generators, err = gen.NewRecords(&keyed, 1, 0, 0, 1); err != nil {
 		t.Fatal(err)
-	}
-	if sh.keys, err = gen.NewKeys(plan.Key{Kind: "uniform", N: 10}, 1, 0, 1); err != nil {
-		t.Fatal(err)
-	}
-	for _, h := range flow.Headers {
-		v, err := gen.NewValues(h.Value, 1, 0, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sh.headers = append(sh.headers, v)
 	}
 	sh.pool.New = func() any { return sh.newRecord() }
 	sh.clients = []*producer{{streams: []*ledger.Stream{sh.topic.ledger.Stream(0, 0)}}}

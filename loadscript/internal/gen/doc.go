@@ -9,6 +9,7 @@
 //	G2  Decode(Encode(x)) = x, and any change to a stamped record's key, value or stamp is detected (CRC-32C).
 //	G3  Partition(key, n) matches the default partitioner of Kafka's Java client.
 //	G4  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf or JSON Schema that is
-//	    encoded per record is the exception, as are Avro documents with escapes in their strings.
+//	    encoded per record is the exception, as are strings with escapes that are encoded or shared.
 //	G5  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
+//	G6  A shared value is drawn at most once per record, so all its uses in the key, value and headers agree.
 package gen

@@ -2,6 +2,8 @@ package gen
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +22,8 @@ import (
 // it.
 type encoded struct {
 	source     *Values
+	plainText  bool // the source yields text that stands for a JSON string, even if it looks like a number
+	typed      bool // the source yields JSON values
 	encoder    schema.Encoder
 	header     []byte
 	valid      encoding // the last one that matched the schema
@@ -34,7 +38,7 @@ type encoding struct{ document, body []byte }
 // fallbackTries limits the search for a first valid value, which stands in if a worker's first one is invalid.
 const fallbackTries = 1000
 
-func newEncoded(v plan.Value, seed uint64, worker, workers int) (*encoded, error) {
+func (c compiler) encoded(v plan.Value) (*encoded, error) {
 	if v.Schema == nil || len(v.List) != 1 {
 		return nil, errors.New("gen: an encoded value needs a schema and one generator")
 	}
@@ -42,18 +46,32 @@ func newEncoded(v plan.Value, seed uint64, worker, workers int) (*encoded, error
 	if err != nil {
 		return nil, fmt.Errorf("gen: %s: %w", v.Path, err)
 	}
-	p := &encoded{encoder: encoder, header: v.Header}
-	if p.source, err = NewValues(v.List[0], SampleSeed, 0, 1); err != nil {
+	source := v.List[0]
+	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == "field",
+		plainText: isText(source) && source.Kind != "template" && source.Kind != "pool"}
+	compile := func(c compiler) error {
+		p.source = c.values()
+		if p.typed {
+			p.source.root, err = c.json(source)
+		} else {
+			p.source.root, err = c.topLevel(source)
+		}
+		return err
+	}
+	sample := newCompiler(SampleSeed, 0, 1, newScope())
+	sample.encoders = new([]*encoded)
+	if err := compile(sample); err != nil {
 		return nil, err
 	}
+	p.source.alone = true
 	for range fallbackTries {
 		if null := p.generate(SampleTime); !null {
 			break
 		}
 	}
 	p.mismatches, p.firstErr = 0, nil
-	p.source, err = NewValues(v.List[0], seed, worker, workers)
-	return p, err
+	*c.encoders = append(*c.encoders, p)
+	return p, compile(c)
 }
 
 // The seed and the Unix time in nanoseconds of values that are generated before a run. They are fixed, so that the same
@@ -96,7 +114,27 @@ func (p *encoded) append(g *Values, dst []byte) []byte {
 	if g.null = p.generate(g.nowNs); g.null {
 		return dst
 	}
+	g.document = p.valid.document
 	return append(append(dst, p.header...), p.valid.body...)
+}
+
+// embedded is an encoded value inside text or JSON: in base64, unless it is JSON itself.
+type embedded struct {
+	*encoded
+	isJSON bool
+}
+
+func (p embedded) append(g *Values, dst []byte) []byte {
+	null := p.generate(g.nowNs)
+	switch {
+	case null && p.isJSON:
+		return append(dst, "null"...)
+	case null:
+		return dst
+	case p.isJSON:
+		return append(dst, p.valid.body...)
+	}
+	return base64.StdEncoding.AppendEncode(dst, p.valid.body)
 }
 
 // generate encodes the next document into p.valid, unless it is a tombstone or violates the schema.
@@ -120,9 +158,8 @@ func (p *encoded) generate(nowNs int64) (null bool) {
 
 // isText reports whether the source's output is bare text, such as a UUID, which stands for a JSON string.
 func (p *encoded) isText(document []byte) bool {
-	switch p.source.kind {
-	case "uuid", "now", "text":
-		return true
+	if p.plainText || p.typed {
+		return p.plainText
 	}
 	start := bytes.TrimLeft(document, " \t\r\n")
 	return len(start) == 0 || start[0] != '{' && start[0] != '[' && start[0] != '"' && !json.Valid(start)
@@ -130,19 +167,20 @@ func (p *encoded) isText(document []byte) bool {
 
 // Document returns the JSON from which the last value was encoded, or value itself if the generator has no schema.
 func (g *Values) Document(value []byte) []byte {
-	if p, ok := g.root.(*encoded); ok && !g.null {
-		return p.valid.document
+	if g.document != nil {
+		return g.document
 	}
 	return value
 }
 
 // Mismatches returns the number of values that violated their schema and were replaced by an earlier value, and the
 // error of the first. g can be nil.
-func (g *Values) Mismatches() (int64, error) {
-	if g != nil {
-		if p, ok := g.root.(*encoded); ok {
-			return p.mismatches, p.firstErr
-		}
+func (g *Values) Mismatches() (n int64, first error) {
+	if g == nil {
+		return 0, nil
 	}
-	return 0, nil
+	for _, p := range g.encoders {
+		n, first = n+p.mismatches, cmp.Or(first, p.firstErr)
+	}
+	return n, first
 }

@@ -10,35 +10,65 @@ import (
 // ok is false if the field is missing or null. It stops scanning at the field, and allocates only for strings with
 // escapes.
 func Field(value []byte, path []string) (member []byte, ok bool) {
-	s := scanner{value}
-	for i, name := range path {
-		if !s.enter(name) {
-			return nil, false
-		}
-		if i < len(path)-1 {
-			continue
-		}
-		s.skipSpace()
-		after := s.after()
-		raw := bytes.TrimRight(s.rest[:len(s.rest)-len(after)], " \t\r\n")
-		switch {
-		case after == nil || len(raw) == 0 || string(raw) == "null":
-			return nil, false
-		case raw[0] != '"':
-			return raw, true
-		case stringEnd(raw) != len(raw):
-			return nil, false
-		case bytes.IndexByte(raw, '\\') < 0:
-			return raw[1 : len(raw)-1], true
-		}
-		var text string
-		if json.Unmarshal(raw, &text) != nil {
-			return nil, false
-		}
-		return []byte(text), true
+	raw := rawField(value, path)
+	switch {
+	case raw == nil || string(raw) == "null":
+		return nil, false
+	case raw[0] != '"':
+		return raw, true
+	case bytes.IndexByte(raw, '\\') < 0:
+		return raw[1 : len(raw)-1], true
 	}
-	return nil, false
+	var text string
+	if json.Unmarshal(raw, &text) != nil {
+		return nil, false
+	}
+	return []byte(text), true
 }
+
+// rawField returns the JSON of the field at path, or nil.
+func rawField(value []byte, path []string) []byte {
+	s := scanner{value}
+	for _, name := range path {
+		if !s.enter(name) {
+			return nil
+		}
+	}
+	s.skipSpace()
+	after := s.after()
+	raw := bytes.TrimRight(s.rest[:len(s.rest)-len(after)], " \t\r\n")
+	if after == nil || len(raw) == 0 || (raw[0] == '"' && stringEnd(raw) != len(raw)) {
+		return nil
+	}
+	return raw
+}
+
+// appendText appends a JSON value as text: a string without its quotes and escapes, and anything else verbatim.
+func appendText(dst, value []byte) []byte {
+	if len(value) < 2 || value[0] != '"' {
+		return append(dst, value...)
+	}
+	if bytes.IndexByte(value, '\\') < 0 {
+		return append(dst, value[1:len(value)-1]...)
+	}
+	return append(dst, unescaped(value)...)
+}
+
+// unescaped returns the content of a JSON string, or "" if it is invalid.
+func unescaped(quoted []byte) (text string) {
+	_ = json.Unmarshal(quoted, &text) // leaves text empty
+	return text
+}
+
+// IsDocument reports whether data is a JSON object or array.
+func IsDocument(data []byte) bool {
+	s := scanner{data}
+	s.skipSpace()
+	return len(s.rest) > 0 && (s.rest[0] == '{' || s.rest[0] == '[') && json.Valid(data)
+}
+
+// Quote returns text as a JSON string.
+func Quote(text []byte) []byte { return appendString(nil, text) }
 
 // FieldPath splits a path.
 func FieldPath(path string) []string { return strings.Split(path, ".") }
@@ -46,7 +76,11 @@ func FieldPath(path string) []string { return strings.Split(path, ".") }
 // scanner walks JSON without validating it. For invalid input it yields some of the bytes, or nothing.
 type scanner struct{ rest []byte }
 
-func (s *scanner) skipSpace() { s.rest = bytes.TrimLeft(s.rest, " \t\r\n") }
+func (s *scanner) skipSpace() {
+	for len(s.rest) > 0 && s.rest[0] <= ' ' {
+		s.rest = s.rest[1:]
+	}
+}
 
 // enter advances into an object, to the value of the named field.
 func (s *scanner) enter(name string) bool {
@@ -64,7 +98,8 @@ func (s *scanner) enter(name string) bool {
 		if end < 0 {
 			return false
 		}
-		same := string(s.rest[1:end-1]) == name
+		key := s.rest[:end]
+		same := string(key[1:end-1]) == name || (bytes.IndexByte(key, '\\') >= 0 && unescaped(key) == name)
 		s.rest = s.rest[end:]
 		s.skipSpace()
 		if len(s.rest) == 0 || s.rest[0] != ':' {

@@ -29,6 +29,11 @@ type Keys struct {
 // NewKeys returns the key generator of one worker. round_robin and sequential keys are interleaved, so the workers
 // together cover all of them.
 func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
+	return newKeys(k, seed, worker, workers, nil)
+}
+
+// newKeys is NewKeys for a key that shares values with the rest of its record, unless record is nil.
+func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys, error) {
 	g := &Keys{
 		kind:    k.Kind,
 		n:       uint64(max(k.N, 0)),
@@ -48,7 +53,7 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 		g.path = FieldPath(k.Path)
 	case "generated":
 		var err error // the seed is salted, so that random keys are independent of the values
-		if g.values, err = NewValues(*k.Value, seed^0x8ebc6af09c88c6e3, worker, workers); err != nil {
+		if g.values, err = newValues(*k.Value, newCompiler(seed^0x8ebc6af09c88c6e3, worker, workers, record)); err != nil {
 			return nil, err
 		}
 	case "zipf":

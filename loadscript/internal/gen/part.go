@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
+	"sort"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -28,13 +28,36 @@ type part interface {
 //	uuid      0b2f…                        "0b2f…"
 //	now       2026-11-23T18:00:00.000001Z  "2026-11-23T18:00:00.000001Z"
 //	const     its text                     as it stands; None is no value, in a template nothing, in JSON null
-//	pool      the line                     "the line", escaped
+//	pool      the line                     "the line", escaped; a document as it stands
+//	encoded   base64                       "base64"; the document of a JSON Schema as it stands
 //	bytes     letters and digits           "letters and digits"
 type compiler struct {
 	seed            uint64
 	worker, workers uint64
-	backwards       bool // see ProbeWorker
+	backwards       bool        // see ProbeWorker
+	scope           *scope      // of the record
+	encoders        *[]*encoded // collects those of the key, value or header
 }
+
+func newCompiler(seed uint64, worker, workers int, record *scope) compiler {
+	c := compiler{seed: seed, worker: uint64(worker), workers: uint64(max(workers, 1)), scope: record}
+	if worker < 0 {
+		c.worker, c.backwards = uint64(-1-worker), true
+	}
+	return c
+}
+
+// values returns a generator with the compiler's seed and scope, and no root yet.
+func (c compiler) values() *Values {
+	stream := c.worker
+	if c.backwards {
+		stream = ^stream
+	}
+	return &Values{scope: c.scope, rng: rand.New(rand.NewPCG(c.seed, 0xda3e39cb94b95bdb^stream))}
+}
+
+// isUse reports whether v reads a cell.
+func isUse(v plan.Value) bool { return v.Shared != 0 || v.Kind == "field" }
 
 // noiseBytes is the size of the pool of random bytes or words from which values are sliced. Slices repeat within a
 // batch, so each value is also XORed with its own random word to keep it incompressible.
@@ -57,32 +80,43 @@ func (c compiler) words() (words []byte) {
 	return words
 }
 
-// json compiles an object (Fields), an array (List), or a leaf as JSON.
+// json compiles a value as JSON.
 func (c compiler) json(v plan.Value) (part, error) {
+	if isUse(v) {
+		return c.use(v, asJSON)
+	}
 	switch v.Kind {
 	case "json":
+		inner, err := c.container(v)
+		if err != nil {
+			return nil, err
+		}
+		return c.padded(v, inner)
 	case "pick":
 		return c.pick(v, c.json)
-	case "seq", "int":
-		return c.plain(v)
 	case "const":
 		if !json.Valid([]byte(v.Text)) {
 			return nil, fmt.Errorf("gen: the constant %q is not JSON", v.Text)
 		}
 		return literal(v.Text), nil
 	case "pool":
-		escaped := make([][]byte, 0, len(v.Pool))
-		for _, line := range v.Pool {
-			escaped = append(escaped, appendString(nil, line))
-		}
-		return c.pool(escaped, v)
-	case "template":
-		inner, err := c.plain(v)
-		return quoted{inner}, err
-	default: // its text needs no escape
+		return c.pool(v, asJSON)
+	case "uuid", "text", "bytes", "filler": // their text needs no escape
 		inner, err := c.plain(v)
 		return list{literal(`"`), inner, literal(`"`)}, err
 	}
+	inner, err := c.plain(v)
+	switch {
+	case v.Kind == "now" && v.Text == "":
+		return list{literal(`"`), inner, literal(`"`)}, err
+	case isText(v), v.Schema != nil && v.Schema.Kind != "json":
+		return &quoted{inner: inner}, err
+	}
+	return inner, err
+}
+
+// container compiles an object (Fields) or an array (List).
+func (c compiler) container(v plan.Value) (part, error) {
 	var l list
 	if len(v.Fields) == 0 && len(v.List) > 0 {
 		for i, e := range v.List {
@@ -111,6 +145,12 @@ func (c compiler) json(v plan.Value) (part, error) {
 // topLevel compiles a record or header value. It is like plain, except that None yields a tombstone.
 func (c compiler) topLevel(v plan.Value) (part, error) {
 	switch {
+	case isUse(v):
+		return c.use(v, asTopLevel)
+	case v.Kind == "encoded":
+		return c.encoded(v)
+	case v.Kind == "pool":
+		return c.pool(v, asTopLevel)
 	case v.Kind == "pick":
 		return c.pick(v, c.topLevel)
 	case v.Kind == "const" && v.Text == "null":
@@ -121,7 +161,13 @@ func (c compiler) topLevel(v plan.Value) (part, error) {
 
 // plain compiles a standalone value or a template placeholder.
 func (c compiler) plain(v plan.Value) (part, error) {
+	if isUse(v) {
+		return c.use(v, asText)
+	}
 	switch v.Kind {
+	case "encoded":
+		inner, err := c.encoded(v)
+		return embedded{inner, v.Schema != nil && v.Schema.Kind == "json"}, err
 	case "bytes":
 		r, err := c.random(v)
 		return printable{r}, err
@@ -131,9 +177,13 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	case "json":
 		return c.json(v)
 	case "template":
-		return c.template(v)
+		inner, err := c.template(v)
+		if err != nil {
+			return nil, err
+		}
+		return c.padded(v, inner)
 	case "pool":
-		return c.pool(v.Pool, v)
+		return c.pool(v, asText)
 	case "seq":
 		if c.backwards {
 			return &counter{next: math.MaxInt32 - c.worker, step: -c.workers}, nil
@@ -142,14 +192,14 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	case "uuid":
 		return uuid{}, nil
 	case "now":
-		return now{}, nil
-	case "int":
+		return compileTime(v.Text)
+	case "int", "float":
 		if v.Lo > v.Hi {
 			return nil, fmt.Errorf("gen: empty int range from %d to %d", v.Lo, v.Hi)
 		}
-		return integer{v.Lo, uint64(v.Hi) - uint64(v.Lo)}, nil
+		return number{v.Lo, uint64(v.Hi) - uint64(v.Lo), 1, v.Decimals}, nil
 	case "filler":
-		return filler{}, nil
+		return c.padded(v, filler{})
 	case "pick":
 		return c.pick(v, c.plain)
 	case "const":
@@ -179,18 +229,43 @@ func (c compiler) pick(v plan.Value, compile func(plan.Value) (part, error)) (pa
 		}
 		p = append(p, inner)
 	}
-	return p, nil
+	if v.Weights == nil {
+		return p, nil
+	}
+	if len(v.Weights) != len(p) {
+		return nil, fmt.Errorf("gen: %d choices with %d weights", len(p), len(v.Weights))
+	}
+	w, sum := weighted{choices: p}, 0.0
+	for _, weight := range v.Weights {
+		sum += weight
+		w.bounds = append(w.bounds, sum)
+	}
+	return w, nil
 }
 
-func (c compiler) pool(lines [][]byte, v plan.Value) (part, error) {
+func (c compiler) pool(v plan.Value, as rendering) (part, error) {
+	lines := v.Pool
 	if len(lines) == 0 {
 		return nil, fmt.Errorf("gen: %q contains no values", v.Path)
 	}
+	if as == asJSON || v.Documents {
+		lines = slices.Clone(lines)
+	}
+	for i, line := range lines {
+		switch {
+		case as == asJSON && len(line) == 0:
+			lines[i] = []byte("null")
+		case as == asJSON && !v.Documents:
+			lines[i] = appendString(nil, line)
+		case as != asJSON && v.Documents && len(line) > 0 && line[0] == '"':
+			lines[i] = appendText(nil, line)
+		}
+	}
 	n := uint64(len(lines))
 	if c.backwards {
-		return &pool{lines: lines, next: n - 1 - c.worker%n, step: n - c.workers%n}, nil
+		return &pool{lines: lines, next: n - 1 - c.worker%n, step: n - c.workers%n, tombstones: as == asTopLevel}, nil
 	}
-	return &pool{lines: lines, next: c.worker % n, step: c.workers % n}, nil
+	return &pool{lines: lines, next: c.worker % n, step: c.workers % n, tombstones: as == asTopLevel}, nil
 }
 
 var placeholder = regexp.MustCompile(`\{\{(\d+)\}\}`)
@@ -260,17 +335,30 @@ type pick []part
 
 func (p pick) append(g *Values, dst []byte) []byte { return p[g.rng.IntN(len(p))].append(g, dst) }
 
+// weighted is a pick with weights.
+type weighted struct {
+	choices []part
+	bounds  []float64 // cumulative weights
+}
+
+func (p weighted) append(g *Values, dst []byte) []byte {
+	at := g.rng.Float64() * p.bounds[len(p.bounds)-1]
+	i := sort.Search(len(p.bounds)-1, func(i int) bool { return p.bounds[i] > at })
+	return p.choices[i].append(g, dst)
+}
+
 // pool cycles through its lines. An empty line is a tombstone: files yield no empty lines, and gen.custom encodes None
 // this way.
 type pool struct {
 	lines      [][]byte
 	next, step uint64
+	tombstones bool // the pool is a whole key, value or header
 }
 
 func (p *pool) append(g *Values, dst []byte) []byte {
 	line := p.lines[p.next]
 	p.next = (p.next + p.step) % uint64(len(p.lines))
-	g.null = len(line) == 0
+	g.null = p.tombstones && len(line) == 0
 	return append(dst, line...)
 }
 
@@ -282,18 +370,31 @@ func (p *counter) append(_ *Values, dst []byte) []byte {
 	return dst
 }
 
-// integer is lo plus [0, span].
-type integer struct {
-	lo   int64
-	span uint64
+// number is step times an integer from lo to lo + span, written with a point before its last decimals digits.
+type number struct {
+	lo       int64
+	span     uint64
+	step     int64
+	decimals int
 }
 
-func (p integer) append(g *Values, dst []byte) []byte {
+func (p number) append(g *Values, dst []byte) []byte {
 	n := g.rng.Uint64()
 	if p.span+1 != 0 {
 		n = g.rng.Uint64N(p.span + 1)
 	}
-	return strconv.AppendInt(dst, int64(uint64(p.lo)+n), 10)
+	value, digits := int64(uint64(p.lo)+n)*p.step, len(dst)
+	dst = strconv.AppendInt(dst, value, 10)
+	if p.decimals == 0 {
+		return dst
+	}
+	if value < 0 {
+		digits++
+	}
+	for len(dst)-digits <= p.decimals {
+		dst = slices.Insert(dst, digits, '0')
+	}
+	return slices.Insert(dst, len(dst)-p.decimals, '.')
 }
 
 // uuid is a random UUID (version 4, RFC 9562).
@@ -312,13 +413,6 @@ func (uuid) append(g *Values, dst []byte) []byte {
 		dst = append(dst, digits[b>>4], digits[b&15])
 	}
 	return dst
-}
-
-// now is the send time: RFC 3339, UTC, microseconds, always 27 bytes.
-type now struct{}
-
-func (now) append(g *Values, dst []byte) []byte {
-	return time.Unix(0, g.nowNs).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000Z")
 }
 
 // filler marks where Append pads the value to its size. Only a value's first filler grows.
@@ -390,20 +484,23 @@ func (p printable) append(g *Values, dst []byte) []byte {
 }
 
 // quoted encodes its content as a JSON string.
-type quoted struct{ inner part }
+type quoted struct {
+	inner part
+	text  []byte
+}
 
-func (p quoted) append(g *Values, dst []byte) []byte {
+func (p *quoted) append(g *Values, dst []byte) []byte {
 	had := g.fillAt
 	g.fillAt = -1
-	g.scratch = p.inner.append(g, g.scratch[:0])
+	p.text = p.inner.append(g, p.text[:0])
 	cut := g.fillAt
 	dst = append(dst, '"')
 	if cut >= 0 { // escaping moves the filler's position
-		dst = appendEscaped(dst, g.scratch[:cut])
+		dst = appendEscaped(dst, p.text[:cut])
 		g.fillAt = len(dst)
-		dst = appendEscaped(dst, g.scratch[cut:])
+		dst = appendEscaped(dst, p.text[cut:])
 	} else {
-		dst = appendEscaped(dst, g.scratch)
+		dst = appendEscaped(dst, p.text)
 	}
 	if had >= 0 {
 		g.fillAt = had

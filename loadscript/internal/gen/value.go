@@ -10,49 +10,45 @@ import (
 
 // Values generates record values. It is not safe for concurrent use: each worker has its own.
 type Values struct {
-	root    part
-	kind    string
-	sizes   *sizes // target size for padding; nil: no padding
-	mean    int
-	rng     *rand.Rand
-	nowNs   int64  // timestamp of the current value
-	fillAt  int    // offset of the current value's first filler; -1: none yet
-	null    bool   // the current value is a tombstone
-	scratch []byte // for templates inside JSON
+	root     part
+	stamped  bool
+	mean     int
+	rng      *rand.Rand
+	scope    *scope
+	alone    bool       // it has the scope to itself, so each value is a record
+	encoders []*encoded // all that root contains
+
+	nowNs    int64  // timestamp of the current value
+	fillAt   int    // offset of the current value's first filler; -1: none yet
+	null     bool   // the current value is a tombstone
+	document []byte // the JSON from which the current value was encoded; nil: it is not encoded
 }
 
 // NewValues returns the value generator of one worker. Sequences (gen.seq, lines of a file) are interleaved, so the
 // workers together cover all items.
 func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) {
-	g := &Values{kind: v.Kind, mean: v.Size, rng: rand.New(rand.NewPCG(seed, 0xda3e39cb94b95bdb^uint64(worker)))}
-	if g.kind == "" {
-		g.kind = "bytes"
+	return newValues(v, newCompiler(seed, worker, workers, nil))
+}
+
+func newValues(v plan.Value, c compiler) (g *Values, err error) {
+	alone := c.scope == nil
+	if alone {
+		c.scope = newScope()
 	}
-	c := compiler{seed: seed, worker: uint64(worker), workers: uint64(max(workers, 1))}
-	if worker < 0 {
-		c.worker, c.backwards = uint64(-1-worker), true
+	g = c.values()
+	g.alone, g.mean, c.encoders = alone, v.Size, &g.encoders
+	if v.Kind == "" {
+		v.Kind = "bytes"
 	}
-	var err error
-	switch g.kind {
-	case "bytes":
+	if g.stamped = v.Kind == "bytes" && v.Shared == 0; g.stamped {
 		g.root, err = c.random(v)
-	case "json":
-		g.root, err = c.json(v)
-	case "encoded":
-		g.root, err = newEncoded(v, seed, worker, workers)
-	default:
+	} else {
 		g.root, err = c.topLevel(v)
 	}
 	if err != nil {
 		return nil, err
 	}
-	switch g.kind {
-	case "json", "template", "filler": // kinds with a natural length, which are padded to the planned size
-		if v.Size > 0 || v.Sizes != nil {
-			g.sizes, err = newSizes(v.Size, v.Sizes)
-		}
-	}
-	return g, err
+	return g, nil
 }
 
 // ProbeWorker returns the worker number for a generator of probe records. Its random values are independent of those
@@ -84,7 +80,7 @@ func (g *Values) Size() int { return g.mean }
 
 // Stamped reports whether the stamp may overwrite the start of a value, which is true only for random bytes. Other
 // kinds carry the stamp in a header, so JSON stays valid.
-func (g *Values) Stamped() bool { return g.kind == "bytes" }
+func (g *Values) Stamped() bool { return g.stamped }
 
 // Null reports whether the last value was a tombstone, for which Append appended nothing.
 func (g *Values) Null() bool { return g.null }
@@ -92,13 +88,35 @@ func (g *Values) Null() bool { return g.null }
 // Append appends the next value to dst; nowNs is the Unix time for gen.now(). It does not allocate once dst fits the
 // longest value.
 func (g *Values) Append(dst []byte, nowNs int64) []byte {
-	g.nowNs, g.fillAt, g.null = nowNs, -1, false
-	if g.sizes == nil {
-		return g.root.append(g, dst)
+	if g.alone {
+		g.scope.record++
 	}
+	g.nowNs, g.fillAt, g.null, g.document = nowNs, -1, false, nil
+	return g.root.append(g, dst)
+}
+
+// padded brings a value with a natural length to its planned size.
+type padded struct {
+	inner  part
+	sizes  *sizes
+	isJSON bool
+}
+
+// padded returns inner, padded if v has a size.
+func (c compiler) padded(v plan.Value, inner part) (part, error) {
+	if v.Size == 0 && v.Sizes == nil {
+		return inner, nil
+	}
+	s, err := newSizes(v.Size, v.Sizes)
+	return &padded{inner, s, v.Kind == "json"}, err
+}
+
+func (p *padded) append(g *Values, dst []byte) []byte {
+	earlier := g.fillAt
+	g.fillAt = -1
 	start := len(dst)
-	want := g.sizes.draw(g.rng)
-	dst = g.root.append(g, dst)
+	want := p.sizes.draw(g.rng)
+	dst = p.inner.append(g, dst)
 	missing := want - (len(dst) - start)
 	switch {
 	case missing <= 0: // already too long; truncation would break it
@@ -106,10 +124,13 @@ func (g *Values) Append(dst []byte, nowNs int64) []byte {
 		dst = appendFiller(dst, missing)
 		copy(dst[g.fillAt+missing:], dst[g.fillAt:len(dst)-missing])
 		fill(dst[g.fillAt : g.fillAt+missing])
-	case g.kind == "json":
+	case p.isJSON:
 		dst = pad(dst, start, missing)
 	default:
 		dst = appendFiller(dst, missing)
+	}
+	if earlier >= 0 {
+		g.fillAt = earlier
 	}
 	return dst
 }

@@ -219,7 +219,6 @@ func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 			Sizes: &plan.Sizes{Kind: "lognormal", A: 700, B: 3000, Max: 4000}}) {
 		g := values(t, v, 1)
 		buf, key, header := make([]byte, 0, 4096), make([]byte, 0, MaxKeySize), make([]byte, StampSize)
-		g.scratch = make([]byte, 0, 100)
 		if n := testing.AllocsPerRun(100, func() {
 			value := g.Append(buf, at)
 			got, _ := k.Append(key, 0)

@@ -7,7 +7,8 @@ import (
 )
 
 // ValueKinds lists the valid values of Value.Kind.
-var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "filler", "const", "encoded"}
+var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "float",
+	"filler", "const", "encoded", "field", "sampled"}
 
 // maxDepth limits the nesting of a value.
 const maxDepth = 32
@@ -61,7 +62,7 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 		return // its generator has produced the samples
 	case v.Kind == "pick" && len(v.List) == 0:
 		c.add(pos, arg, "there is nothing to pick", `gen.pick(["de", "fr"])`)
-	case v.Kind == "int" && v.Lo > v.Hi:
+	case (v.Kind == "int" || v.Kind == "float") && v.Lo > v.Hi:
 		c.add(pos, arg, fmt.Sprintf("the range from %d to %d is empty", v.Lo, v.Hi), "gen.int(1, 100)")
 	case v.Kind == "text" && v.Size < 1 && depth > 0:
 		c.add(pos, arg, "text size must be at least 1B", `gen.text("300B")`)

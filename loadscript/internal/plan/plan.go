@@ -156,7 +156,8 @@ type Commit struct {
 // Value is a tree of generators for a record value. Its leaves draw from the flow's seeded random source.
 type Value struct {
 	// "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int",
-	// "filler", "const", "encoded"
+	// "float", "filler", "const", "encoded", "field" (the member Text of List[0]), "sampled" (random documents of the
+	// enclosing encoded value's schema, in which Fields replace the members at their paths)
 	Kind string `json:"kind"`
 	// total bytes; the mean for Sizes and pool; json, template: 0 = natural length, otherwise a "filler" pads to it
 	Size         int     `json:"size"`
@@ -164,7 +165,8 @@ type Value struct {
 	Compressible float64 `json:"compressible"`     // bytes: the compressible fraction
 	Fields       []Field `json:"fields,omitempty"` // json: an object's members in script order
 	List         []Value `json:"list,omitempty"`   // json: array elements; pick: the choices
-	// template: text with {{0}}, {{1}} … for List's values; const: JSON, with strings unquoted outside json
+	// template: text with {{0}}, {{1}} … for List's values; const: JSON, with strings unquoted outside json;
+	// now: the format, or empty for RFC 3339
 	Text string   `json:"text,omitempty"`
 	Lo   int64    `json:"lo,omitempty"`   // int: smallest
 	Hi   int64    `json:"hi,omitempty"`   // int: largest
@@ -174,6 +176,12 @@ type Value struct {
 	Schema  *Schema `json:"schema,omitempty"`
 	Largest int     `json:"largest,omitempty"` // encoded: bytes of the largest sample
 	Header  []byte  `json:"header,omitempty"`  // from the schema registry; the values in Pool already start with it
+
+	Weights   []float64 `json:"weights,omitempty"`   // pick: of the choices; nil: equal
+	Decimals  int       `json:"decimals,omitempty"`  // float: digits after the point; Lo and Hi count the last one's unit
+	Documents bool      `json:"documents,omitempty"` // pool: the values are JSON; outside JSON, strings lose their quotes
+	Shared    int       `json:"shared,omitempty"`    // values with the same positive number are drawn once per record
+	Origin    int       `json:"-"`                   // only while a script runs: identifies the call that made the value
 }
 
 // Schema is the schema of a key or value.
@@ -182,16 +190,25 @@ type Schema struct {
 	Subject     string      `json:"subject,omitempty"`    // empty: the topic's key or value subject
 	Text        string      `json:"text,omitempty"`       // avro, json
 	AvroJSON    bool        `json:"avro_json,omitempty"`  // avro: documents are in Avro's JSON encoding
-	References  []Reference `json:"references,omitempty"` // avro: each follows those that it uses
-	Uses        []string    `json:"uses,omitempty"`       // avro: the names of the references that Text uses directly
+	References  []Reference `json:"references,omitempty"` // avro, json: each follows those that it uses
+	Uses        []string    `json:"uses,omitempty"`       // avro, json: the names of the references that Text uses directly
 	Message     string      `json:"message,omitempty"`    // protobuf: full name
 	Place       []byte      `json:"place,omitempty"`      // protobuf: the message indexes within its file
 	Descriptors [][]byte    `json:"-"`                    // protobuf: one descriptor set
 }
 
-// Reference is an Avro schema that defines types for another.
+// Subject is the latest version of a subject in a schema registry.
+type Subject struct {
+	Name       string
+	ID         uint32
+	Kind       string // as in Schema
+	Text       string
+	References []Reference // direct and indirect; each follows those that it uses
+}
+
+// Reference is a schema that defines types for another.
 type Reference struct {
-	Name    string   `json:"name"`              // full name of its type
+	Name    string   `json:"name"`              // Avro: the full name of its type; otherwise as the referrer writes it
 	Subject string   `json:"subject,omitempty"` // empty: Name
 	Text    string   `json:"text"`
 	Uses    []string `json:"uses,omitempty"` // as in Schema

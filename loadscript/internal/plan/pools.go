@@ -4,39 +4,23 @@ package plan
 // plans.
 func (p *Plan) Pools() []*[][]byte {
 	var found []*[][]byte
-	var value func(v *Value)
-	value = func(v *Value) {
-		if v == nil {
-			return
-		}
+	visit := func(v *Value) {
 		if v.Kind == "pool" {
 			found = append(found, &v.Pool)
 		}
 		if v.Schema != nil && v.Schema.Kind == "protobuf" {
 			found = append(found, &v.Schema.Descriptors)
 		}
-		for i := range v.Fields {
-			value(&v.Fields[i].Value)
-		}
-		for i := range v.List {
-			value(&v.List[i])
-		}
 	}
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
-		for j := range s.Produce {
-			f := &s.Produce[j]
-			value(&f.Value)
-			value(f.Key.Value)
-			for k := range f.Headers {
-				value(&f.Headers[k].Value)
-			}
-			if f.Key.Kind == "file" {
-				found = append(found, &f.Key.Pool)
-			}
+		for _, v := range s.Generators() {
+			v.Walk(visit)
 		}
-		for _, f := range s.Processes() {
-			value(f.Process.Value)
+		for j := range s.Produce {
+			if key := &s.Produce[j].Key; key.Kind == "file" {
+				found = append(found, &key.Pool)
+			}
 		}
 	}
 	return found

@@ -80,13 +80,19 @@ func (v Value) MeanSize() float64 {
 		}
 		return sum
 	case "pick":
-		sum := 0.0
-		for _, e := range v.List {
-			sum += e.MeanSize()
+		sum, weights := 0.0, 0.0
+		for i, e := range v.List {
+			weight := 1.0
+			if v.Weights != nil {
+				weight = v.Weights[i]
+			}
+			sum, weights = sum+weight*e.MeanSize(), weights+weight
 		}
-		return sum / float64(max(len(v.List), 1))
+		return sum / max(weights, math.SmallestNonzeroFloat64)
 	case "int":
 		return float64(len(strconv.FormatInt(v.Hi, 10)))
+	case "float":
+		return float64(max(len(strconv.FormatInt(v.Hi, 10)), v.Decimals+1) + 1)
 	case "const":
 		return float64(len(v.Text))
 	case "seq":
@@ -154,6 +160,42 @@ func (v Value) HasFiller() bool {
 		}
 	}
 	return false
+}
+
+// Walk calls visit for the value, and then for each generator inside it.
+func (v *Value) Walk(visit func(*Value)) {
+	visit(v)
+	for i := range v.Fields {
+		v.Fields[i].Value.Walk(visit)
+	}
+	for i := range v.List {
+		v.List[i].Walk(visit)
+	}
+}
+
+// Generators returns the generators of the flow's value, key and headers.
+func (p *Produce) Generators() []*Value {
+	list := []*Value{&p.Value}
+	if p.Key.Value != nil {
+		list = append(list, p.Key.Value)
+	}
+	for i := range p.Headers {
+		list = append(list, &p.Headers[i].Value)
+	}
+	return list
+}
+
+// Generators returns the generators of all the scenario's flows.
+func (s *Scenario) Generators() (list []*Value) {
+	for i := range s.Produce {
+		list = append(list, s.Produce[i].Generators()...)
+	}
+	for _, f := range s.Processes() {
+		if f.Process.Value != nil {
+			list = append(list, f.Process.Value)
+		}
+	}
+	return list
 }
 
 // Contains reports whether the value or a generator inside it has one of the kinds.

@@ -22,8 +22,15 @@ import (
 func (r *Registry) Register(ctx context.Context, p *plan.Plan) error {
 	defer r.client.Close()
 	var err error
-	add := func(subject string, v *plan.Value) {
-		if err == nil && v != nil && v.Schema != nil && v.Header == nil {
+	var add func(subject string, v *plan.Value)
+	add = func(subject string, v *plan.Value) {
+		switch {
+		case err != nil || v == nil:
+		case v.Kind == "pick": // several types of event, or tombstones among them
+			for i := range v.List {
+				add(subject, &v.List[i])
+			}
+		case v.Schema != nil && v.Header == nil:
 			err = r.addHeader(ctx, cmp.Or(v.Schema.Subject, subject), v)
 		}
 	}

@@ -77,11 +77,11 @@ func buildProduce(c *call) (any, error) {
 	}
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
-		if p.Key.Kind == "field" {
-			p.Value = withDocuments(c)
-		}
 	}
-	p.Value = clamped(p.Value, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes))
+	c.link(p)
+	for _, v := range p.Generators() {
+		v.Walk(func(v *plan.Value) { *v = clamped(*v, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes)) })
+	}
 	c.producerDefaults(p)
 	if p.Key.Kind == "field" && c.has("value") {
 		checkKeyInValue(c, p)
@@ -105,17 +105,13 @@ func clamped(v plan.Value, limit int) plan.Value {
 // checkKeyInValue verifies that at least one generated value contains the key field.
 func checkKeyInValue(c *call, p *plan.Produce) {
 	const tries = 100
-	source := p.Value
-	if source.Kind == "encoded" {
-		source = source.List[0]
-	}
-	values, err := gen.NewValues(source, 1, 0, 1)
+	values, err := gen.NewValues(p.Value, 1, 0, 1)
 	if err != nil {
 		return // reported elsewhere
 	}
 	path, value := gen.FieldPath(p.Key.Path), []byte(nil)
-	for range max(tries, len(source.Pool)) {
-		value = values.Append(value[:0], 0)
+	for range max(tries, longestPool(p.Value)) {
+		value = values.Document(values.Append(nil, gen.SampleTime))
 		if _, ok := gen.Field(value, path); ok {
 			return
 		}
@@ -180,8 +176,9 @@ func (c *call) fetchSize(param string) int {
 func buildProcess(c *call) (any, error) {
 	p := &plan.Process{To: c.topicOf("to").Topic, Transaction: arg[*plan.Txn](c, "transaction")}
 	if c.has("value") {
-		v := arg[plan.Value](c, "value")
-		p.Value = &v
+		output := plan.Produce{Value: arg[plan.Value](c, "value")}
+		c.link(&output)
+		p.Value = &output.Value
 	}
 	return flow{topic: c.topic(), consume: &plan.Consume{
 		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"),

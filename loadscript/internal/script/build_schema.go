@@ -227,25 +227,36 @@ func (p *protoFiles) find(name string) (string, error) {
 	}
 }
 
-// encoded checks samples of the call's JSON generator against the schema. If cycling through the samples sends what the
-// script says, it returns them as a pool, which costs nothing under load. Otherwise it returns a value that is encoded
-// for each record.
-func encoded(c *call, s *plan.Schema, path string) plan.Value {
+// encoded checks samples of the call's JSON generator against the schema, and returns a value that is encoded for each
+// record. It also prepares the cheaper forms that the flow may use instead.
+func encoded(c *call, s *plan.Schema, path string) *encoding {
 	s.Subject = arg[string](c, "subject")
-	source, limit := arg[plan.Value](c, "value"), arg[int](c, "pool")
-	v := plan.Value{Kind: "encoded", Path: path, Schema: s, List: []plan.Value{source}}
-	values, err := gen.NewValues(v, gen.SampleSeed, 0, 1)
+	return sampleEncoding(c, "value", plan.Value{Kind: "encoded", Path: path, Schema: s, List: []plan.Value{arg[plan.Value](c, "value")}})
+}
+
+// encoding is the result of a built-in that encodes values.
+type encoding struct {
+	plan.Value             // encodes each record
+	limit      int         // the pool argument; 0: None
+	pool       *plan.Value // the samples, which cost nothing under load; nil unless cycling through them sends what the script says
+}
+
+// sampleEncoding encodes samples of v, and blames the parameter for one that does not match the schema.
+func sampleEncoding(c *call, param string, v plan.Value) *encoding {
+	source, limit := v.List[0], arg[int](c, "pool")
+	values, err := gen.NewValues(c.s.withSharing(v), gen.SampleSeed, 0, 1)
 	if err != nil {
-		c.reject("value", err.Error(), "", c.table.Example)
-		return v
+		c.reject(param, strings.TrimPrefix(err.Error(), "gen: "), "", c.table.Example)
+		return nil
 	}
 	n, pooled := limit, !source.Contains("now")
 	if limit == 0 {
 		n = defaultSamples
-		if source.Kind == "pool" {
-			n = min(len(source.Pool), maxSamples)
+		if source.Contains("pool") {
+			n = min(longestPool(source), maxSamples)
 		}
-		pooled = pooled && !source.Contains("seq", "uuid") && n >= len(source.Pool)
+		isFile := source.Kind == "pool" && n == len(source.Pool)
+		pooled = isFile || !source.Contains("now", "seq", "uuid", "pool", "sampled")
 	}
 	var pool [][]byte
 	var body []byte
@@ -253,55 +264,44 @@ func encoded(c *call, s *plan.Schema, path string) plan.Value {
 	for range n {
 		body = values.Append(body[:0], gen.SampleTime)
 		if _, err := values.Mismatches(); err != nil {
-			c.reject("value", err.Error(), "", c.table.Example)
-			return v
+			c.reject(param, err.Error(), "", c.table.Example)
+			return nil
 		}
 		sum, v.Largest = sum+len(body), max(v.Largest, len(body))
 		if sum > maxPoolBytes && pooled && limit > 0 {
 			c.reject("pool", "generates more than 64MiB in total: choose a smaller pool", "", c.table.Example)
-			return v
+			return nil
 		}
 		// A pool cannot tell an empty encoding from a tombstone.
 		if pooled = pooled && len(body) > 0 && sum <= maxPoolBytes; pooled {
 			pool = append(pool, slices.Clone(body))
 		}
 	}
+	v.Size = max((sum+n/2)/n, 1)
+	e := &encoding{Value: v, limit: limit}
 	if pooled {
-		return plan.Value{Kind: "pool", Path: path, Schema: s, Pool: pool, Size: meanLength(pool)}
+		e.pool = &plan.Value{Kind: "pool", Path: v.Path, Schema: v.Schema, Header: v.Header, Pool: pool, Size: meanLength(pool)}
 	}
-	v.List[0], v.Size = limited(source, limit), max((sum+n/2)/n, 1)
-	return v
+	return e
 }
 
-// limited returns a generator that cycles through the first n documents of source, or source itself if n is 0 or the
-// documents contain the send time.
-func limited(source plan.Value, n int) plan.Value {
-	if n == 0 || source.Contains("now") {
-		return source
+// cheapest returns the cheapest form of v, which is the encoding in a flow and shares nothing with the rest of its
+// record. A pool of encoded values has lost their JSON, so it is no option if the flow needs that.
+func (e *encoding) cheapest(v plan.Value, needsJSON bool) plan.Value {
+	if e.pool != nil && !needsJSON {
+		return *e.pool
 	}
-	values, err := gen.NewValues(source, gen.SampleSeed, 0, 1)
-	if err != nil {
-		return source // reported by encoded
-	}
-	v := plan.Value{Kind: "pool", Path: source.Path}
-	for range n {
-		v.Pool = append(v.Pool, values.Append(nil, gen.SampleTime))
-	}
-	return v
-}
-
-// withDocuments returns the call's value in a form that has each record's JSON at run time, as keys.field requires. A
-// pool of encoded values has lost it, so it is replaced by its generator.
-func withDocuments(c *call) plan.Value {
-	v := arg[plan.Value](c, "value")
-	if v.Kind != "pool" || v.Schema == nil {
+	if e.limit == 0 || v.Contains("now") {
 		return v
 	}
-	call := c.given[c.table.index("value")].(*built)
-	source, n := call.args[call.table.index("value")].(*built).value.(plan.Value), 0
-	if pool := call.args[call.table.index("pool")]; pool != nil && pool != starlark.None {
-		n = len(v.Pool)
+	values, err := gen.NewValues(v, gen.SampleSeed, 0, 1)
+	if err != nil {
+		return v // reported by sampleEncoding
 	}
-	return plan.Value{Kind: "encoded", Path: v.Path, Schema: v.Schema, Size: v.Size, Largest: v.LargestSize(),
-		List: []plan.Value{limited(source, n)}}
+	documents := plan.Value{Kind: "pool", Path: v.List[0].Path}
+	for range e.limit {
+		documents.Pool = append(documents.Pool, slices.Clone(values.Document(values.Append(nil, gen.SampleTime))))
+	}
+	v.List = []plan.Value{documents}
+	return v
 }

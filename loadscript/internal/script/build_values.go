@@ -2,12 +2,15 @@ package script
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.starlark.net/lib/json"
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
@@ -156,7 +159,7 @@ func samplesOf(c *call, how layout) [][]byte {
 		c.reject("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", c.table.Example)
 	}
 	for _, note := range notes {
-		c.s.notes = append(c.s.notes, plan.Problem{Pos: c.pos, Message: name + ": " + note})
+		c.s.note(c.pos, name+": "+note)
 	}
 	return pool
 }
@@ -167,7 +170,8 @@ func buildFile(c *call) (any, error) {
 		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
 	}
 	pool := samplesOf(c, how)
-	return plan.Value{Kind: "pool", Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool)}, nil
+	return plan.Value{Kind: "pool", Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool),
+		Documents: !slices.ContainsFunc(pool, func(record []byte) bool { return !gen.IsDocument(record) })}, nil
 }
 
 func buildCustom(c *call) (any, error) {
@@ -179,6 +183,7 @@ func buildCustom(c *call) (any, error) {
 	}
 	v := plan.Value{Kind: "pool", Path: "custom " + fn.Name()}
 	sum := 0
+	var texts []int // the entries that are strings or bytes
 	for i := range n {
 		var args starlark.Tuple
 		if takes {
@@ -200,8 +205,15 @@ func buildCustom(c *call) (any, error) {
 		if b, isBytes := made.(starlark.Bytes); isBytes {
 			text, ok = string(b), true
 		}
-		if !ok {
+		if ok {
+			texts = append(texts, i)
+		} else {
 			encoded, err := starlark.Call(c.thread, encode, starlark.Tuple{made}, nil)
+			if err != nil && strings.Contains(err.Error(), errGeneratorAsJSON.Error()) { // the encoder does not wrap errors
+				c.reject("fn", "returned a generator, which would be a constant: gen.custom computes its values before the "+
+					"run, so put generators in gen.json instead", "", `gen.json({"n": gen.seq(), "id": gen.uuid(), "at": gen.now()})`)
+				return nil, nil
+			}
 			if err != nil {
 				c.reject("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()),
 					"", c.table.Example)
@@ -220,11 +232,71 @@ func buildCustom(c *call) (any, error) {
 		v.Pool = append(v.Pool, []byte(text))
 	}
 	v.Size = meanLength(v.Pool)
+	v.Documents = len(texts) < n && quoteTexts(v.Pool, texts)
 	return v, nil
 }
 
+// quoteTexts replaces the given entries of a pool by JSON strings, so that they keep their type among other JSON values.
+// It does nothing and returns false if JSON cannot hold one of them.
+func quoteTexts(pool [][]byte, texts []int) bool {
+	for _, i := range texts {
+		if !utf8.Valid(pool[i]) {
+			return false
+		}
+	}
+	for _, i := range texts {
+		pool[i] = gen.Quote(pool[i])
+	}
+	return true
+}
+
 func buildPick(c *call) (any, error) {
-	return plan.Value{Kind: "pick", List: arg[[]plan.Value](c, "items")}, nil
+	v := arg[plan.Value](c, "items")
+	if !c.has("weights") {
+		return v, nil
+	}
+	switch weights := arg[[]float64](c, "weights"); {
+	case v.Weights != nil:
+		c.reject("weights", "the dict already gives the weights", "", c.table.Example)
+	case len(weights) != len(v.List):
+		c.reject("weights", fmt.Sprintf("needs one weight for each of the %d items, not %d", len(v.List), len(weights)), "",
+			`gen.pick(["de", "fr", "jp"], weights = [70, 20, 10])`)
+	default:
+		v.Weights = weights
+	}
+	return v, nil
+}
+
+func buildFloat(c *call) (any, error) {
+	lo, hi, decimals := arg[float64](c, "lo"), arg[float64](c, "hi"), arg[int](c, "decimals")
+	scale := math.Pow10(decimals)
+	if max(math.Abs(lo), math.Abs(hi))*scale > 1e15 {
+		c.reject("decimals", "the numbers would have more than 15 digits: use fewer decimals or a smaller range", "", c.table.Example)
+		return nil, nil
+	}
+	v := plan.Value{Kind: "float", Decimals: decimals, Lo: int64(math.Round(lo * scale)), Hi: int64(math.Round(hi * scale))}
+	if float64(v.Lo)/scale < lo {
+		v.Lo++
+	}
+	if float64(v.Hi)/scale > hi {
+		v.Hi--
+	}
+	switch {
+	case hi < lo:
+		c.reject("hi", fmt.Sprintf("%v is less than %v", hi, lo), "", c.table.Example)
+	case v.Hi < v.Lo || (v.Hi == v.Lo && hi > lo):
+		c.reject("decimals", fmt.Sprintf("%d decimals are too few for the range from %v to %v", decimals, lo, hi), "",
+			"gen.float(0.001, 0.009, decimals = 4)")
+	}
+	return v, nil
+}
+
+func buildNow(c *call) (any, error) {
+	v := plan.Value{Kind: "now", Text: arg[string](c, "format")}
+	if err := gen.CheckTimeFormat(v.Text); err != nil {
+		c.reject("format", err.Error(), "", c.table.Example)
+	}
+	return v, nil
 }
 
 func buildInt(c *call) (any, error) {

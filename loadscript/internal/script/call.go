@@ -42,7 +42,14 @@ func (s *session) builtin(t *Builtin) *starlark.Builtin {
 			if v, ok := v.(starlark.Value); ok {
 				return v, nil
 			}
-			return &built{table: t, pos: c.pos, args: c.given, value: v}, nil
+			made := &built{table: t, pos: c.pos, args: c.given, value: v}
+			switch v.(type) {
+			case plan.Value, *encoding:
+				return s.newGenerator(made), nil
+			case flow:
+				s.flows = append(s.flows, made)
+			}
+			return made, nil
 		})
 }
 

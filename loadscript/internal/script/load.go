@@ -125,7 +125,10 @@ func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName
 	thread := s.newThread(ctx, src, moduleName)
 	release := context.AfterFunc(ctx, func() { thread.Cancel(context.Cause(ctx).Error()) })
 	defer release()
+	importer := s.running
+	s.running = thread
 	globals, err := prog.Init(thread, s.env)
+	s.running = importer
 	globals.Freeze()
 	if err != nil {
 		s.diags.reportEval(src, err, s.opts.MaxSteps)
@@ -187,6 +190,7 @@ func (s *session) limitSteps(thread *starlark.Thread) {
 }
 
 func (s *session) print(thread *starlark.Thread, msg string) {
+	s.excuseConversions(msg)
 	where := ""
 	for depth := 1; depth < thread.CallStackDepth(); depth++ {
 		if p := thread.CallFrame(depth).Pos; s.sources.files[p.Filename()] != nil {

@@ -37,6 +37,7 @@ func buildScenario(c *call) (any, error) {
 	for _, r := range c.rest {
 		addFlow(&s, r.(*built).value.(flow))
 	}
+	c.s.excuseConversions(s.Name)
 	addReplies(c, &s)
 	addSchedule(c, &s)
 	addInvariants(c, &s)

@@ -42,15 +42,13 @@ func loadProduce(t *testing.T, args string, more map[string]string) (*plan.Produ
 // records returns the keys and values that a producer sends at the Unix times 0 ms, 1 ms, and so on. Null is "null".
 func records(t *testing.T, f *plan.Produce, n int) (keys, values []string) {
 	t.Helper()
-	k, err := gen.NewKeys(f.Key, 7, 0, 1)
+	r, err := gen.NewRecords(f, 7, 0, 0, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := gen.NewValues(f.Value, 7, 0, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	k, v := r.Keys, r.Values
 	for i := range int64(n) {
+		r.Begin()
 		key, keyed := k.Append(nil, i*1e6)
 		value := v.Append(nil, i*1e6)
 		if k.OfValue() {
@@ -159,7 +157,6 @@ func TestSchemaErrors(t *testing.T) {
 		`value = gen.avro("id.avsc", gen.json({"id": gen.now()}))`:                                  `field "id": want long`,
 		`value = gen.avro("decimal.avsc", gen.pick([1.234]))`:                                       "too many digits after the point",
 		`value = gen.avro("id.avsc", gen.json({"id": 1})), key = keys.field("ID")`:                  `no value has the field "ID"`,
-		`value = gen.json([gen.avro("string.avsc", gen.uuid())])`:                                   "cannot contain gen.avro",
 		`value = gen.avro("string.avsc", gen.pick([gen.uuid(), gen.text("2KiB")])), batch = "2KiB"`: "does not fit into a batch",
 		`value = gen.json_schema("id.json", gen.json({"ID": 1}))`:                                   "missing property",
 		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  "self-contained",

@@ -8,8 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"go.starlark.net/syntax"
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -29,7 +32,9 @@ type Options struct {
 	Timeout  time.Duration      // for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
-	Defaults plan.Defaults // for the client settings that a flow omits
+	Defaults plan.Defaults  // for the client settings that a flow omits
+	Subjects []plan.Subject // those that an earlier evaluation has missed; a script cannot use the network
+	DataDir  string         // the directory of a bundled script's files
 
 	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
 
@@ -39,11 +44,12 @@ type Options struct {
 
 // Script is the result of Load. It is partly filled on errors too, so that help can still be printed.
 type Script struct {
-	Plan   *plan.Plan     // nil if there are errors
-	Doc    string         // docstring of the file
-	Params []plan.Param   // declared parameters, in order
-	Notes  []plan.Problem // what the user should know about how the input was read
-	Unused []Setting      `json:"-"` // settings that no param() declares; nil if the script stopped early
+	Plan            *plan.Plan     // nil if there are errors
+	Doc             string         // docstring of the file
+	Params          []plan.Param   // declared parameters, in order
+	Notes           []plan.Problem // what the user should know about how the input was read
+	MissingSubjects []string       // that the script reads, and Options.Subjects lacks; each is also an error
+	Unused          []Setting      `json:"-"` // settings that no param() declares; nil if the script stopped early
 }
 
 // ErrTimeout is the cancellation cause of a script that exceeds its time limit.
@@ -79,6 +85,13 @@ func (s *session) open() ([]byte, error) {
 	src := s.opts.Source
 	if s.opts.Bundled && src == nil {
 		s.dir.root = embeddedFS{}
+		if s.opts.DataDir != "" {
+			root, err := os.OpenRoot(s.opts.DataDir)
+			if err != nil {
+				return nil, &fs.PathError{Op: "open", Path: s.opts.DataDir, Err: errors.New(reason(err))}
+			}
+			s.dir.root, s.dir.dir = diskFS{root}, s.opts.DataDir
+		}
 		return scripts.Files.ReadFile(filepath.Base(s.opts.Path))
 	}
 	if src == nil {
@@ -113,7 +126,11 @@ func (s *session) open() ([]byte, error) {
 
 // finish builds the plan and validates it.
 func (s *session) finish(src *source, runErr error) (*Script, error) {
-	out := &Script{Doc: src.docstring(), Notes: s.notes}
+	if runErr == nil && len(s.diags.found) == 0 {
+		s.reportConversions()
+		s.noteUnusedFlows(src)
+	}
+	out := &Script{Doc: src.docstring(), Notes: s.notes, MissingSubjects: s.missingSubjects}
 	if runErr == nil { // a script that stopped may have declared more further down
 		out.Unused = s.params.unused()
 	}
@@ -142,6 +159,39 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 	}
 	out.Plan = p
 	return out, nil
+}
+
+// noteUnusedFlows warns about each flow that is a statement of its own. One in a variable may be for another choice of
+// parameters.
+func (s *session) noteUnusedFlows(src *source) {
+	syntax.Walk(src.file, func(n syntax.Node) bool {
+		statement, ok := n.(*syntax.ExprStmt)
+		if !ok {
+			return true
+		}
+		e := statement.X
+		if parens, ok := e.(*syntax.ParenExpr); ok {
+			e = parens.X
+		}
+		calls := []syntax.Expr{e}
+		if tuple, ok := e.(*syntax.TupleExpr); ok {
+			calls = tuple.List
+		}
+		for _, call := range calls {
+			pos := src.node(call).pos
+			if i := slices.IndexFunc(s.flows, func(b *built) bool { return b.pos == pos }); i >= 0 {
+				s.note(pos, s.flows[i].table.Name+"(…) has no effect outside a scenario: pass it to scenario(…)")
+			}
+		}
+		return false
+	})
+}
+
+// note tells the user, once, about something that is valid but may not be what the script means.
+func (s *session) note(pos plan.Pos, message string) {
+	if !slices.ContainsFunc(s.notes, func(n plan.Problem) bool { return n.Pos == pos && n.Message == message }) {
+		s.notes = append(s.notes, plan.Problem{Pos: pos, Message: message})
+	}
 }
 
 // reportProblem positions a plan validation error at its argument if the call has it, and otherwise at the call.

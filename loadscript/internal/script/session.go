@@ -15,13 +15,18 @@ type session struct {
 	tables  []*Builtin         // builtins; a field, to avoid an initialization cycle with the build functions
 	env     starlark.StringDict
 
-	diags     diagnostics
-	params    params
-	topics    []plan.Topic // defined by topic(…), in order
-	scenarios []plan.Scenario
-	notes     []plan.Problem
-	printed   int
-	testing   bool // evaluating a test file
+	diags           diagnostics
+	params          params
+	topics          []plan.Topic // defined by topic(…), in order
+	scenarios       []plan.Scenario
+	notes           []plan.Problem
+	missingSubjects []string
+	printed         int
+	flows           []*built         // all that the script has made
+	generators      []*generator     // by plan.Value.Origin, from 1
+	formatted       []conversion     // of generators to text
+	running         *starlark.Thread // nil between files
+	testing         bool             // evaluating a test file
 }
 
 func newSession(opts Options, tables []*Builtin) *session {

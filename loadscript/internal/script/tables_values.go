@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-const forValue = "a generator, for produce(value = …)"
+const forValue = "a generator, for a value, key or header, or inside another generator"
 
 // valueTables define value generators, size distributions and key distributions.
 var valueTables = []*Builtin{
@@ -51,7 +51,8 @@ var valueTables = []*Builtin{
 	},
 	{
 		Name: "gen.file", Since: since, Max: 1, Returns: forValue, build: buildFile,
-		Doc: "Cycles through the records of a file. Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
+		Doc: `Cycles through the records of a file. Inside JSON, they are strings unless all are JSON objects or arrays; rows["name"] is a field of the current one. ` +
+			"Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
 			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory and at most 64MiB.",
 		Example: `gen.file("lib/orders.ndjson")`,
 		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
@@ -121,17 +122,43 @@ var valueTables = []*Builtin{
 	},
 	leafTable("gen.seq", "0, 1, 2, … over all producers of the flow.", "gen.seq()"),
 	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed.", "gen.uuid()"),
-	leafTable("gen.now", "The time at which the record is sent.", "gen.now()"),
+	{
+		Name: "gen.now", Since: since, Max: 1, Returns: forValue, build: buildNow,
+		Doc: "The time at which the record is sent, in UTC.", Example: `gen.now("unix_ms")`,
+		Params: []Param{{Name: "format", Type: optional(typeString), Default: starlark.None, Example: `"unix_ms"`,
+			Doc: `"unix", "unix_ms", "unix_us" or "unix_ns" for a number, or strftime directives as in "%Y-%m-%d %H:%M:%S.%f", ` +
+				"where %f is microseconds and %L milliseconds; None: RFC 3339 with microseconds"}},
+	},
 	leafTable("gen.filler", "Padding that brings the enclosing gen.json or gen.template to its size.",
 		`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`),
 	{
-		Name: "gen.pick", Since: since, Max: 1, Returns: forValue + ", or inside gen.json and gen.template", build: buildPick,
-		Doc:     "A uniformly random item of a list. As a record value, None is a tombstone, which deletes its key in a compacted topic; in JSON it is null.",
+		Name: "gen.pick", Since: since, Max: 1, Returns: forValue, build: buildPick,
+		Doc:     "A random item of a list. As a record value, None is a tombstone, which deletes its key in a compacted topic; in JSON it is null.",
 		Example: `gen.pick(["de", "fr", "jp"])`,
-		Params:  []Param{{Name: "items", Type: typePickList, Doc: "constants or generators", Example: `["de", "fr", "jp"]`}},
+		Params: []Param{
+			{Name: "items", Type: typePickList, Example: `["de", "fr", "jp"]`,
+				Doc: `constants or generators, or a dict of constants and their weights such as {"de": 70, "fr": 30}`},
+			{Name: "weights", Type: optional(typeWeights), Default: starlark.None, Doc: "relative weight of each item; None: equal"},
+		},
 	},
 	{
-		Name: "gen.int", Since: since, Max: 2, Returns: forValue + ", or inside gen.json and gen.template", build: buildInt,
+		Name: "gen.float", Since: since, Max: 2, Returns: forValue, build: buildFloat,
+		Doc: "A uniformly random number with a fixed count of decimals.", Example: `gen.float(0.99, 499.99)`,
+		Params: []Param{
+			{Name: "lo", Type: typeNumber, Doc: "minimum, inclusive", Example: "0.99"},
+			{Name: "hi", Type: typeNumber, Doc: "maximum, inclusive", Example: "499.99"},
+			{Name: "decimals", Type: intRange(0, 15), Default: starlark.MakeInt(2), Doc: "digits after the point"},
+		},
+	},
+	{
+		Name: "gen.shared", Since: since, Max: 1, Returns: forValue, build: buildShared,
+		Doc: "A value that is drawn once per record, and is the same wherever the key, value and headers use it. " +
+			`Other generators are drawn again at each use. Taking a field of a generator of JSON objects, as in row["name"], shares that generator too.`,
+		Example: `gen.shared(gen.uuid())`,
+		Params:  []Param{{Name: "value", Type: typeValue, Doc: "the generator", Example: "gen.uuid()"}},
+	},
+	{
+		Name: "gen.int", Since: since, Max: 2, Returns: forValue, build: buildInt,
 		Doc: "A uniformly random integer.", Example: `gen.int(1, 100)`,
 		Params: []Param{
 			{Name: "lo", Type: typeInt64, Doc: "minimum, inclusive", Example: "1"},
@@ -205,7 +232,7 @@ var (
 
 func leafTable(name, doc, example string) *Builtin {
 	_, kind, _ := cutMember(name)
-	return &Builtin{Name: name, Doc: doc, Example: example, Since: since, Returns: "a generator, for gen.json and gen.template",
+	return &Builtin{Name: name, Doc: doc, Example: example, Since: since, Returns: forValue,
 		build: func(*call) (any, error) { return plan.Value{Kind: kind}, nil }}
 }
 

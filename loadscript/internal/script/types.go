@@ -225,6 +225,9 @@ func unpackName(c *conv, v starlark.Value) any {
 // result returns v if one of the named built-ins or modules built it, and otherwise reports an error.
 func result(c *conv, v starlark.Value, want string, kinds ...string) *built {
 	b, ok := v.(*built)
+	if g, isGenerator := v.(*generator); isGenerator {
+		b, ok = g.built, true
+	}
 	if ok && slices.ContainsFunc(kinds, func(k string) bool { return k == b.table.Name || strings.HasPrefix(b.table.Name, k+".") }) {
 		return b
 	}

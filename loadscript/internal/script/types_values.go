@@ -2,6 +2,8 @@ package script
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,7 +40,7 @@ func unpackSizes(c *conv, v starlark.Value) any {
 			return s
 		}
 	}
-	if _, isBuilt := v.(*built); isBuilt {
+	if _, isBuilt := v.(units.CallResult); isBuilt {
 		c.err(units.WrongType(v, wantSizes), "")
 		return plan.Sizes{}
 	}
@@ -105,8 +107,8 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 	case broken:
 		t.c.broken = true
 		return plan.Value{}
-	case *built:
-		return t.generator(v)
+	case *generator:
+		return v.plan()
 	case *starlark.Dict:
 		out := plan.Value{Kind: "json", Fields: []plan.Field{}}
 		for _, kv := range v.Items() { // insertion order
@@ -141,17 +143,6 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 	return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(v)))
 }
 
-func (t *tree) generator(b *built) plan.Value {
-	v, ok := b.value.(plan.Value)
-	switch {
-	case !ok:
-		return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(b)))
-	case v.Kind == "bytes" || v.Kind == "pool" || v.Kind == "encoded" || v.Kind == "template":
-		return t.reject(fmt.Sprintf("cannot contain %s(…): use gen.text, gen.pick or gen.json", b.table.Name))
-	}
-	return v
-}
-
 func unpackJSONTree(c *conv, v starlark.Value) any {
 	switch v.(type) {
 	case *starlark.Dict, *starlark.List, starlark.Tuple:
@@ -174,14 +165,52 @@ func unpackNamedValues(c *conv, v starlark.Value) any {
 	return t.value(d, 0).Fields
 }
 
+// unpackPickList returns a pick of a list's items, or of a dict's keys with its values as their weights.
 func unpackPickList(c *conv, v starlark.Value) any {
-	var list []plan.Value
+	pick := plan.Value{Kind: "pick"}
+	if d, ok := v.(*starlark.Dict); ok {
+		var weights starlark.Tuple
+		for _, kv := range d.Items() {
+			weights = append(weights, kv[1])
+		}
+		v, pick.Weights = starlark.Tuple(d.Keys()), unpackWeights(c, weights).([]float64)
+	}
 	t := &tree{c: c}
-	items(c, v, `a list such as ["de", "fr"]`, func(v starlark.Value) { list = append(list, t.value(v, 0)) })
-	if len(list) == 0 && len(c.problems) == 0 && !c.broken {
+	items(c, v, `a list such as ["de", "fr"]`, func(v starlark.Value) { pick.List = append(pick.List, t.value(v, 0)) })
+	if len(pick.List) == 0 && len(c.problems) == 0 && !c.broken {
 		c.reject(problem{off: -1, msg: "the list is empty: there is nothing to pick"})
 	}
-	return list
+	return pick
+}
+
+const wantWeights = "a list of numbers such as [70, 20, 10]"
+
+var (
+	typeWeights = &argType{name: "weights", want: wantWeights, example: "[70, 20, 10]", unpack: unpackWeights}
+	typeNumber  = &argType{name: "float", want: "a number", example: "0.5", unpack: unpackNumber}
+)
+
+func unpackWeights(c *conv, v starlark.Value) any {
+	var weights []float64
+	items(c, v, wantWeights, func(v starlark.Value) {
+		w, ok := starlark.AsFloat(v)
+		if !ok || !(w >= 0 && w < 1e12) {
+			c.reject(problem{off: -1, msg: "a weight must be a number from 0, not " + units.Describe(v)})
+		}
+		weights = append(weights, w)
+	})
+	if len(c.problems) == 0 && len(weights) > 0 && slices.Max(weights) == 0 {
+		c.reject(problem{off: -1, msg: "all weights are 0: there is nothing to pick"})
+	}
+	return weights
+}
+
+func unpackNumber(c *conv, v starlark.Value) any {
+	f, ok := starlark.AsFloat(v)
+	if !ok || math.IsNaN(f) {
+		c.err(units.WrongType(v, "a number"), "")
+	}
+	return f
 }
 
 // maxConfig is far above the number of topic settings that Kafka has.
@@ -260,12 +289,6 @@ func unpackHeaders(c *conv, v starlark.Value) any {
 		if !ok || name == "" || len(name) > 200 {
 			c.reject(problem{off: -1, msg: "needs names of 1 to 200 bytes as keys, not " + units.Describe(kv[0])})
 			continue
-		}
-		if b, ok := kv[1].(*built); ok {
-			if v, ok := b.value.(plan.Value); ok {
-				headers = append(headers, plan.Header{Key: name, Value: v})
-				continue
-			}
 		}
 		headers = append(headers, plan.Header{Key: name, Value: (&tree{c: c}).value(kv[1], 0)})
 	}

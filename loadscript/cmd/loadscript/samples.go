@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+const (
+	sampleRecords = 3    // of each flow
+	sampleFlows   = 10   // a script can make thousands
+	sampleBytes   = 1000 // of each key, value and header
+)
+
+// printSamples prints the first records of the flows that send more than random bytes.
+func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
+	var out strings.Builder
+	flows := 0
+	for _, s := range p.Scenarios {
+		for n := range s.Produce {
+			flow := &s.Produce[n]
+			if flow.Value.Kind == "bytes" && len(flow.Generators()) == 1 {
+				continue
+			}
+			if flows++; flows > sampleFlows {
+				continue
+			}
+			records, err := gen.NewRecords(flow, s.Seed, n, 0, 1)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(&out, "\nsample records of %s in scenario %q\n", flow.Topic.Name, s.Name)
+			for i := range sampleRecords {
+				printSample(&out, i+1, flow, records.Sample(now.UnixNano()))
+			}
+		}
+	}
+	if flows > sampleFlows {
+		fmt.Fprintf(&out, "\n%d more flows are not sampled\n", flows-sampleFlows)
+	}
+	_, err := io.WriteString(w, out.String())
+	return err
+}
+
+func printSample(out *strings.Builder, n int, flow *plan.Produce, s gen.Sample) {
+	number := fmt.Sprint(n)
+	line := func(part, text string) {
+		fmt.Fprintf(out, "  %1s %-6s  %s\n", number, part, text)
+		number = ""
+	}
+	if s.Key != nil {
+		line("key", displayed(s.Key))
+	}
+	for i, h := range s.Headers {
+		line("header", displayed([]byte(flow.Headers[i].Key))+": "+displayed(h))
+	}
+	line("value", displayed(s.Value))
+}
+
+// displayed returns data as one line that is safe for a terminal.
+func displayed(data []byte) string {
+	switch {
+	case data == nil:
+		return "(null)"
+	case !utf8.Valid(data):
+		return fmt.Sprintf("%x… (%s, binary)", data[:min(len(data), 16)], plan.FormatSize(float64(len(data))))
+	}
+	text := strings.ToValidUTF8(string(data[:min(len(data), sampleBytes)]), "")
+	if strings.ContainsFunc(text, unicode.IsControl) {
+		text = fmt.Sprintf("%q", text)
+	}
+	if len(data) > sampleBytes {
+		text += fmt.Sprintf("… (%s)", plan.FormatSize(float64(len(data))))
+	}
+	return text
+}

@@ -1,0 +1,181 @@
+package gen
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// Records holds the generators of one worker's records. They share the values that the plan marks as shared, so the
+// caller must call Begin before each record. It is not safe for concurrent use.
+type Records struct {
+	Keys    *Keys
+	Values  *Values
+	Headers []*Values // in the plan's order
+
+	scope *scope
+}
+
+// NewRecords returns the generators of one worker of a scenario's nth produce flow.
+func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Records, error) {
+	r := &Records{scope: newScope()}
+	valueSeed := seed ^ uint64(n)<<32
+	var err error
+	if r.Values, err = newValues(flow.Value, newCompiler(valueSeed, worker, workers, r.scope)); err != nil {
+		return nil, err
+	}
+	if r.Keys, err = newKeys(flow.Key, seed+uint64(n), worker, workers, r.scope); err != nil {
+		return nil, err
+	}
+	for i, h := range flow.Headers {
+		v, err := newValues(h.Value, newCompiler(valueSeed^uint64(i+1)<<48, worker, workers, r.scope))
+		if err != nil {
+			return nil, fmt.Errorf("header %q: %w", h.Key, err)
+		}
+		r.Headers = append(r.Headers, v)
+	}
+	return r, nil
+}
+
+// Begin starts a record: each shared value is drawn again at its next use.
+func (r *Records) Begin() { r.scope.record++ }
+
+// Sample is a record for display. An encoded key or value appears as the JSON from which it was encoded, and nil is
+// null.
+type Sample struct {
+	Key, Value []byte
+	Headers    [][]byte // in the plan's order
+}
+
+// Sample returns the next record.
+func (r *Records) Sample(nowNs int64) Sample {
+	r.Begin()
+	shown := func(g *Values, data []byte) []byte {
+		if g.Null() {
+			return nil
+		}
+		return append([]byte{}, g.Document(data)...)
+	}
+	key, keyed := r.Keys.Append([]byte{}, nowNs)
+	s := Sample{Value: shown(r.Values, r.Values.Append(nil, nowNs))}
+	if r.Keys.OfValue() {
+		key, keyed = r.Keys.Member([]byte{}, s.Value)
+	} else if g := r.Keys.Generator(); g != nil {
+		key = shown(g, key)
+	}
+	if keyed {
+		s.Key = key
+	}
+	for _, g := range r.Headers {
+		s.Headers = append(s.Headers, shown(g, g.Append(nil, nowNs)))
+	}
+	return s
+}
+
+// scope is the state that the generators of a record have in common.
+type scope struct {
+	record uint64        // number of the current record
+	cells  map[int]*cell // by plan.Value.Shared
+}
+
+func newScope() *scope { return &scope{record: 1, cells: map[int]*cell{}} }
+
+// cell is a shared value. The first use in a record draws it, and later uses repeat it.
+type cell struct {
+	source *Values
+	isJSON bool // data is a JSON value rather than text
+	record uint64
+	data   []byte
+}
+
+// cell returns the cell of v. All values with the same Shared number get the same one; 0 gets a new one.
+func (c compiler) cell(v plan.Value) (*cell, error) {
+	number := v.Shared
+	if found := c.scope.cells[number]; found != nil {
+		return found, nil
+	}
+	v.Shared = 0
+	c.seed ^= uint64(cmp.Or(number, -1)) * 0x9e3779b97f4a7c15
+	made := &cell{source: c.values(), isJSON: !isText(v)}
+	compile := c.plain
+	if made.isJSON {
+		compile = c.json
+	}
+	var err error
+	made.source.root, err = compile(v)
+	if number != 0 {
+		c.scope.cells[number] = made
+	}
+	return made, err
+}
+
+// isText reports whether v yields text, which JSON holds as a string, rather than a JSON value of any type.
+func isText(v plan.Value) bool {
+	switch v.Kind {
+	case "bytes", "text", "uuid", "template", "filler":
+		return true
+	case "now":
+		return unixUnits[v.Text] == 0
+	case "pool":
+		return !v.Documents
+	}
+	return false
+}
+
+func (c *cell) get(g *Values) []byte {
+	if c.record != g.scope.record {
+		c.record, c.data = g.scope.record, c.source.Append(c.data[:0], g.nowNs)
+	}
+	return c.data
+}
+
+// use is one use of a cell, or of a field of the cell's JSON.
+type use struct {
+	cell *cell
+	path []string
+	as   rendering
+}
+
+// rendering is the way in which a place writes values.
+type rendering int
+
+const (
+	asText     rendering = iota // a string without its quotes, and null as nothing
+	asTopLevel                  // likewise, but null is a tombstone
+	asJSON
+)
+
+// use compiles a shared value or a field.
+func (c compiler) use(v plan.Value, as rendering) (part, error) {
+	p := use{as: as}
+	for ; v.Kind == "field" && len(v.List) == 1; v = v.List[0] {
+		p.path = append([]string{v.Text}, p.path...)
+	}
+	var err error
+	p.cell, err = c.cell(v)
+	return p, err
+}
+
+func (p use) append(g *Values, dst []byte) []byte {
+	data, isJSON := p.cell.get(g), p.cell.isJSON
+	isNull := len(data) == 0
+	if p.path != nil {
+		data, isJSON = rawField(data, p.path), true
+	}
+	if isJSON {
+		isNull = data == nil || string(data) == "null"
+	}
+	switch {
+	case isNull && p.as == asJSON:
+		return append(dst, "null"...)
+	case isNull:
+		g.null = g.null || p.as == asTopLevel
+		return dst
+	case p.as == asJSON && !isJSON:
+		return appendString(dst, data)
+	case p.as != asJSON && isJSON:
+		return appendText(dst, data)
+	}
+	return append(dst, data...)
+}

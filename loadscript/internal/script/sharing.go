@@ -1,0 +1,134 @@
+package script
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// A generator is drawn once per record if gen.shared made it, or if the record uses one of its fields. The latter is
+// known only when the record is complete, so values carry their origin until their flow links them.
+
+func buildShared(c *call) (any, error) {
+	v := arg[plan.Value](c, "value")
+	if v.Kind == "encoded" {
+		c.reject("value", "share the generator that the schema encodes instead", "", `gen.avro("order.avsc", gen.shared(order))`)
+	}
+	b := &built{table: c.table, pos: c.pos, args: c.given, value: v}
+	g := c.s.newGenerator(b)
+	g.shared = true
+	return g, nil
+}
+
+// link completes the generators of a flow's records.
+func (c *call) link(p *plan.Produce) {
+	p.Headers = slices.Clone(p.Headers)
+	record := p.Generators()
+	c.s.share(record)
+	c.noteIndependentUses(record)
+	for _, v := range record {
+		if v.Kind != "encoded" {
+			continue
+		}
+		e := c.s.generators[v.Origin-1].encoding
+		if !sharesWithOthers(v, record) {
+			*v = e.cheapest(*v, v == &p.Value && p.Key.Kind == "field")
+		} else if e.limit > 0 && !v.Contains("now") {
+			c.reject("value", "values from a pool cannot be shared with the rest of the record: remove pool", "", "")
+		}
+	}
+	for _, v := range record {
+		v.Walk(func(v *plan.Value) { v.Origin = 0 })
+	}
+}
+
+// share replaces the generators of a record by copies in which the shared values are numbered.
+func (s *session) share(record []*plan.Value) {
+	numbers := map[int]int{} // by origin
+	add := func(origin int) {
+		if origin != 0 && numbers[origin] == 0 {
+			numbers[origin] = len(numbers) + 1
+		}
+	}
+	for _, v := range record {
+		v.Walk(func(v *plan.Value) {
+			v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List)
+			if v.Kind == "field" {
+				add(v.List[0].Origin)
+			} else if v.Origin != 0 && s.generators[v.Origin-1].shared {
+				add(v.Origin)
+			}
+		})
+	}
+	for _, v := range record {
+		v.Walk(func(v *plan.Value) { v.Shared = numbers[v.Origin] })
+	}
+}
+
+// withSharing returns v as it would be in a record of its own.
+func (s *session) withSharing(v plan.Value) plan.Value {
+	s.share([]*plan.Value{&v})
+	return v
+}
+
+// sharesWithOthers reports whether a shared value occurs both in v and in another generator of the record.
+func sharesWithOthers(v *plan.Value, record []*plan.Value) (found bool) {
+	own := map[int]bool{}
+	v.Walk(func(v *plan.Value) { own[v.Shared] = v.Shared != 0 })
+	for _, other := range record {
+		if other != v {
+			other.Walk(func(v *plan.Value) { found = found || own[v.Shared] })
+		}
+	}
+	return found
+}
+
+// noteIndependentUses warns about a random generator that a record uses twice, as if it were a variable that holds
+// one value.
+func (c *call) noteIndependentUses(record []*plan.Value) {
+	uses := map[int]int{}
+	for _, v := range record {
+		addUses(uses, draws(*v), 1)
+	}
+	for _, origin := range slices.Sorted(maps.Keys(uses)) {
+		if uses[origin] > 1 {
+			g := c.s.generators[origin-1]
+			c.s.note(g.pos, g.table.Name+"(…) is used in several places of a record, and each gets its own value: "+
+				"wrap it in gen.shared(…) for one value, or call it once for each place")
+		}
+	}
+}
+
+// draws counts how often v draws each random generator, by origin. The items of an array are meant to differ, so
+// they do not add up.
+func draws(v plan.Value) map[int]int {
+	uses := map[int]int{}
+	if v.Shared != 0 {
+		return uses
+	}
+	if v.Origin != 0 && slices.Contains([]string{"uuid", "int", "float", "pick", "text", "bytes"}, v.Kind) {
+		uses[v.Origin] = 1
+		return uses
+	}
+	for _, f := range v.Fields {
+		addUses(uses, draws(f.Value), 1)
+	}
+	for i, e := range v.List {
+		if v.Kind == "template" {
+			addUses(uses, draws(e), strings.Count(v.Text, plan.Placeholder(i)))
+			continue
+		}
+		for origin, n := range draws(e) {
+			uses[origin] = max(uses[origin], n)
+		}
+	}
+	return uses
+}
+
+func addUses(sum, uses map[int]int, times int) {
+	for origin, n := range uses {
+		sum[origin] += n * times
+	}
+}
