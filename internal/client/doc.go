@@ -12,4 +12,5 @@
 //	jaas.go             the syntax of sasl.jaas.config
 //	oauth.go            tokens from an identity provider
 //	msk.go              AWS credentials for Amazon MSK
+//	visibility.go       whether ACLs hide topics from the user
 package client
