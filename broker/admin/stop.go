@@ -9,7 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/internal/client"
 )
 
 // ErrUnsafeToStop is wrapped by the error of CanStop if stopping the broker would make something unavailable.
@@ -21,7 +25,10 @@ type StopOptions struct {
 	Leaving bool          // the broker will not come back, so it must also have no replica and no vote
 	// PreStop says that the broker is stopped as soon as the call returns, and that others may be asking too.
 	PreStop bool
-	Notify  func(text string) // optional; called with what the call waits for, and with what waiting cannot prevent
+	// WaiveTopics lets the check pass although the caller may not describe every topic, and WaiveHealth although the
+	// caller may not read the brokers' problems, such as expired certificates.
+	WaiveTopics, WaiveHealth bool
+	Notify                   func(text string) // optional; called with what the call waits for, and with what waiting cannot prevent
 }
 
 // preStopDelay is about how long a stopped broker takes to leave the ISRs, and how far apart the hooks of pods start
@@ -29,8 +36,8 @@ type StopOptions struct {
 const preStopDelay = 2 * time.Second
 
 // CanStop returns nil once a broker can be stopped without taking a partition below its min ISR, or the metadata
-// quorum below a majority, and once the other brokers can authenticate it and its clients. It sees only the topics
-// that the caller may describe. Errors: ErrUnsafeToStop, or the reason why the cluster could not be checked for
+// quorum below a majority, and once the other brokers can authenticate it and its clients. The caller must be
+// allowed to see all of that. Errors: ErrUnsafeToStop, or the reason why the cluster could not be checked for
 // Options.Timeout, such as that it has no controller.
 func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 	began, reported, waited := time.Now(), "", false
@@ -42,7 +49,10 @@ func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 		reported = text
 	}
 	for confirmed := false; ctx.Err() == nil; {
-		s, err := c.viewForStop(ctx)
+		s, err := c.viewForStop(ctx, o)
+		if errors.Is(err, ErrUnsafeToStop) { // waiting does not help
+			return fmt.Errorf("broker %d is %w", id, err)
+		}
 		if err != nil {
 			if time.Since(began) >= o.Wait || time.Since(checked) >= c.o.Timeout {
 				return s.problems.explain(err)
@@ -89,7 +99,7 @@ type stopView struct {
 	problems brokerProblems
 }
 
-func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
+func (c *Client) viewForStop(ctx context.Context, o StopOptions) (s stopView, err error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	nodes, _, informant, err := describeNodes(ctx, c)
@@ -98,6 +108,16 @@ func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
 	}
 	if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Controller }) {
 		return s, errors.New("the cluster has no active controller, so the ISRs are unknown; `streambus cluster` says what to do")
+	}
+	if !o.WaiveTopics {
+		if err := c.checkSeesAllTopics(ctx, informant); err != nil {
+			return s, err
+		}
+	}
+	if !o.WaiveHealth && len(nodes) > 1 {
+		if err := c.checkSeesProblems(ctx, nodes); err != nil {
+			return s, err
+		}
 	}
 	s.problems = c.problemsOf(ctx, nodes)
 	// This request goes to the controller, so the metadata that follows it is current.
@@ -115,6 +135,37 @@ func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
 		s.voters = append(s.voters, v.ReplicaID)
 	}
 	return s, err
+}
+
+// checkSeesAllTopics returns an error that wraps ErrUnsafeToStop if ACLs hide topics from the caller.
+func (c *Client) checkSeesAllTopics(ctx context.Context, from kmsg.Requestor) error {
+	hidden, err := client.HiddenTopics(ctx, from)
+	if err != nil {
+		return c.explain("check for hidden topics", err)
+	}
+	if hidden == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: the ISRs of hidden topics are unknown; get DESCRIBE and DESCRIBE_CONFIGS on topic %s, "+
+		"or check only the topics that you can see with --waive topics", ErrUnsafeToStop, hidden)
+}
+
+// checkSeesProblems returns an error that wraps ErrUnsafeToStop if ACLs hide the brokers' problems from the caller.
+func (c *Client) checkSeesProblems(ctx context.Context, nodes []Node) error {
+	id := nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.Controller })].ID
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: brokerResource(id).Broker, ConfigNames: []string{problem.Key}},
+	}
+	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(id))})
+	if err != nil {
+		return c.explain("describe the brokers' problems", err)
+	}
+	if len(resp.Resources) > 0 && resp.Resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return fmt.Errorf("%w: the state of the brokers' certificates and signing keys is unknown; get DESCRIBE_CONFIGS on the cluster, "+
+			"or skip that check with --waive health", ErrUnsafeToStop)
+	}
+	return nil
 }
 
 // risks describes what would become unavailable if a broker stopped now, although it need not: the other replicas or

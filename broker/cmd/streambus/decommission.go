@@ -114,6 +114,7 @@ const nodeIDVariable = variablePrefix + "NODE_ID"
 
 func canStopCommand(r *remote) *cobra.Command {
 	var o admin.StopOptions
+	var waive []string
 	c := &cobra.Command{
 		Use: "can-stop [ID]", Short: "Check that a broker can be stopped without making anything unavailable", Args: cobra.MaximumNArgs(1),
 		Long: `Check that a broker can be stopped now: no partition would fall below min.insync.replicas, the other quorum voters are a
@@ -121,7 +122,10 @@ majority, and no other broker would reject it or its clients because of an expir
 keys. The exit code is 0 if so, and otherwise 1, with the reasons. Without ID, the broker is $` + nodeIDVariable + `.
 
 A topic whose replication factor is not above min.insync.replicas rejects writes during any restart. Waiting cannot help
-it, so it only causes a warning. The check covers the topics that you may describe; --data-dir covers all.
+it, so it only causes a warning.
+
+The check fails if ACLs hide anything from it. It needs DESCRIBE and DESCRIBE_CONFIGS on the cluster and on every topic, or
+--data-dir.
 
 The answer reserves nothing, so stop one broker at a time. With --wait, the command gives up early if the cluster has no
 controller or does not respond for --timeout.`,
@@ -131,6 +135,16 @@ controller or does not respond for --timeout.`,
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		if args = append(args, os.Getenv(nodeIDVariable)); args[0] == "" {
 			return nil, fmt.Errorf("%w: name the broker, as in `streambus cluster can-stop 2`", errUsage)
+		}
+		for _, check := range waive {
+			switch check {
+			case "topics":
+				o.WaiveTopics = true
+			case "health":
+				o.WaiveHealth = true
+			default:
+				return nil, fmt.Errorf("%w: --waive %s: must be topics or health", errUsage, check)
+			}
 		}
 		id, err := brokerID(args[0])
 		if err == nil {
@@ -143,6 +157,8 @@ controller or does not respond for --timeout.`,
 	})
 	c.Flags().DurationVar(&o.Wait, "wait", 0, "wait up to this long until the broker can be stopped")
 	c.Flags().BoolVar(&o.Leaving, "leaving", false, "the broker will not come back: also require that it has no replica and no vote")
+	c.Flags().StringSliceVar(&waive, "waive", nil,
+		"pass although ACLs hide something from a `check`: topics, or health (the brokers' certificates and signing keys)")
 	c.Flags().BoolVar(&o.PreStop, "pre-stop", false,
 		"for a pod's preStop hook: pause so that pods deleted together all stop, and pods that had to wait stop in turn")
 	return c

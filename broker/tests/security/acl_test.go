@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
@@ -57,6 +58,36 @@ func TestACLsAuthorizeClients(t *testing.T) {
 }
 
 // ACLs and quotas apply to the authenticated principal, not to the client ID.
+func TestCanStopDoesNotPassBlind(t *testing.T) {
+	t.Parallel()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir, harness.EnforceACLs, "super.users=User:ANONYMOUS")
+	b.CreateACL(true, kmsg.ACLOperationAll, "orders")
+	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe).ResourcePatternType(kadm.ACLPatternLiteral).
+		Allow("User:ANONYMOUS").AllowHosts()
+	if _, err := b.Admin().CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	brokers, err := b.Admin().ListBrokers(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := brokers[0].NodeID
+	if err := harness.Connect(t, b.Endpoint).CanStop(t.Context(), id, admin.StopOptions{}); err != nil {
+		t.Errorf("as a superuser: %v", err)
+	}
+	b.Stop()
+
+	operator := harness.Connect(t, harness.Start(t, dir, harness.EnforceACLs).Endpoint)
+	err = operator.CanStop(t.Context(), id, admin.StopOptions{Wait: time.Hour})
+	if !errors.Is(err, admin.ErrUnsafeToStop) || !strings.Contains(err.Error(), "on topic *") || !strings.Contains(err.Error(), "--waive topics") {
+		t.Errorf("with hidden topics: %v", err)
+	}
+	if err := operator.CanStop(t.Context(), id, admin.StopOptions{WaiveTopics: true}); err != nil {
+		t.Errorf("with the waiver: %v", err)
+	}
+}
+
 func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 	t.Parallel()
 	l := harness.StartSASL(t, harness.MemDir(t))
