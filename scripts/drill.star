@@ -3,8 +3,9 @@
   loadscript run drill.star --command-config client.properties --hook restart='kubectl delete pod "kafka-$BROKER_ID"'
   loadscript run drill.star --command-config client.properties --while ./upgrade.sh
 
-With --hook, loadscript restarts each broker in turn. With --while, your command does. With neither, the run watches for
---duration, such as during a provider's maintenance. It fails if it sees no incident, because it has then shown nothing.
+With --hook, loadscript restarts each broker in turn. With --while, your command does, and the run lasts until every broker
+has restarted. With neither, the run watches for --duration, such as during a provider's maintenance. It fails if it sees
+no incident, because it has then shown nothing.
 Takes 20 seconds, or as long as the restarts take.
 """
 

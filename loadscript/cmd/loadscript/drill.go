@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,9 +25,12 @@ type drillFlags struct {
 	args    []string
 	while   string
 	timeout time.Duration
+	waived  []string
+	expect  string
 
-	hooks drill.Hooks // set by check
-	rolls bool        // the hooks restart every broker, rather than apply the script's faults
+	hooks    drill.Hooks // set by check
+	rolls    bool        // the hooks restart every broker, rather than apply the script's faults
+	restarts int         // the brokers that the command of --while must restart, as in drive.Operation
 }
 
 func (f *drillFlags) add(flags *pflag.FlagSet) {
@@ -35,12 +39,22 @@ func (f *drillFlags) add(flags *pflag.FlagSet) {
 			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK")
 	flags.StringVar(&f.while, "while", "", "hold the load while this shell `command` runs, such as your rolling upgrade")
 	flags.DurationVar(&f.timeout, "hook-timeout", drill.DefaultTimeout, "give up if a hook, or the return to full ISRs, takes this `time`")
+	flags.StringSliceVar(&f.waived, "waive", nil,
+		"let hooks stop brokers without a safety `check`: topics (that you may describe them all) or quorum (that its voters are up)")
+	flags.StringVar(&f.expect, "expect-restarts", "",
+		"with --while, hold the load until `N` brokers have restarted, or all (default: all if the script limits recovery.time, else 0)")
 }
 
 // check parses the flags, and refuses a plan that would not use them.
 func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string) (err error) {
 	if f.hooks, err = drill.ParseHooks(f.args); err != nil {
 		return usagef("--hook: %v", err)
+	}
+	if err := f.checkWaivers(); err != nil {
+		return err
+	}
+	if f.restarts, err = f.expectedRestarts(p); err != nil {
+		return err
 	}
 	flag := "--hook"
 	switch {
@@ -72,6 +86,34 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	return nil
 }
 
+func (f *drillFlags) checkWaivers() error {
+	for _, name := range f.waived {
+		if !slices.Contains(drill.Waivers, name) {
+			return usagef("--waive %s: must be %s", name, strings.Join(drill.Waivers, " or "))
+		}
+		if len(f.hooks) == 0 {
+			return usagef("--waive needs --hook: loadscript checks the cluster only before it stops a broker itself")
+		}
+	}
+	return nil
+}
+
+func (f *drillFlags) expectedRestarts(p *plan.Plan) (int, error) {
+	switch {
+	case f.expect != "" && f.while == "":
+		return 0, usagef("--expect-restarts needs --while")
+	case f.expect == "all", f.expect == "" && slices.ContainsFunc(p.Scenarios, plan.Scenario.AwaitsIncidents):
+		return drive.AllBrokers, nil
+	case f.expect == "":
+		return 0, nil
+	}
+	n, err := strconv.Atoi(f.expect)
+	if err != nil || n < 0 {
+		return 0, usagef("--expect-restarts %s: must be a number of brokers, or all", f.expect)
+	}
+	return n, nil
+}
+
 func stopsBrokers(faults []plan.Fault) bool {
 	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
 		return f.Kind == "kill" || f.Kind == "restart" || stopsBrokers(f.Choices)
@@ -91,7 +133,13 @@ func (f *drillFlags) extend(a plan.Capabilities) plan.Capabilities {
 func (f *drillFlags) describe(w io.Writer) {
 	switch {
 	case f.while != "":
-		fmt.Fprintf(w, "\nthe last stage lasts until this command has exited and the cluster has recovered\n  %s\n", f.while)
+		restarted := ""
+		if f.restarts == drive.AllBrokers {
+			restarted = ", every broker has restarted,"
+		} else if f.restarts > 0 {
+			restarted = ", " + text.Plural(f.restarts, "broker") + " restarted,"
+		}
+		fmt.Fprintf(w, "\nthe last stage lasts until this command has exited%s and the cluster has recovered\n  %s\n", restarted, f.while)
 	case f.rolls:
 		fmt.Fprintf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
 	case len(f.hooks) > 0:
@@ -105,22 +153,32 @@ func (f *drillFlags) describe(w io.Writer) {
 }
 
 // use gives the engine the commands. Their output goes to a file in dir, which done closes.
-func (f *drillFlags) use(o *drive.Options, dir string) (done func(), err error) {
+func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (done func(), err error) {
 	if f.while == "" && len(f.hooks) == 0 {
 		return func() {}, nil
+	}
+	operator := &drill.Operator{
+		Hooks: f.hooks, Waived: f.waived, Client: kclient.Config{Brokers: o.Brokers, Security: o.Security}, Timeout: f.timeout, Note: o.Note,
+	}
+	if len(f.hooks) > 0 {
+		if err := operator.CheckAccess(ctx); err != nil {
+			return nil, err
+		}
 	}
 	log, err := os.OpenFile(filepath.Join(dir, drill.LogFile), os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	operator := &drill.Operator{
-		Hooks: f.hooks, Client: kclient.Config{Brokers: o.Brokers, Security: o.Security}, Timeout: f.timeout, Log: log, Note: o.Note,
+	operator.Log = log
+	process := processOf(ctx)
+	if o.Control == nil { // otherwise the brokers end with the run
+		process.exitWarning.Store(new(operator.Aftermath))
 	}
 	switch {
 	case f.while != "":
-		o.Operation = &drive.Operation{Name: "--while", Timeout: f.timeout,
+		o.Operation = &drive.Operation{Name: "--while", Timeout: f.timeout, Restarts: f.restarts,
 			Run: func(ctx context.Context, _ func(context.Context)) (string, error) {
-				return "exit code 0", operator.Run(ctx, f.while)
+				return "exit code 0", operator.Run(ctx, process.interrupt, f.while)
 			}}
 	case f.rolls:
 		o.Operation = &drive.Operation{Name: "rolling restart", Timeout: f.timeout,

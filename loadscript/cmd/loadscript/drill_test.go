@@ -90,7 +90,7 @@ func TestHooks(t *testing.T) {
 		for _, h := range list {
 			args = append(args, "--hook", h)
 		}
-		return args
+		return append(args, "--waive", "quorum") // kfake has none
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -100,6 +100,7 @@ func TestHooks(t *testing.T) {
 		args        []string
 		script      string
 		signal      syscall.Signal // sent to the process group once a command is blocked
+		twice       bool           // the signal is repeated until loadscript exits
 		code        plan.ExitCode
 		calls, text string
 	}{
@@ -122,6 +123,14 @@ func TestHooks(t *testing.T) {
 			code: plan.ExitSignal, calls: "down0 up0"},
 		"SIGKILL in the stop hook": {args: hooks("stop="+blocked+";"+down, "start="+up), signal: syscall.SIGKILL, code: -1,
 			calls: "down0 up0"},
+		"a second Ctrl-C after a start that came too early": {signal: syscall.SIGINT, twice: true, code: plan.ExitKilled,
+			args:  hooks("stop="+down, "start=[ -e blocked ] || exec touch blocked; "+up),
+			calls: "down0 up0", text: "may be down: its start hook will run"},
+		"the quorum cannot be checked": {args: []string{"--hook", "restart=" + down}, code: plan.ExitConfig, text: "add --waive quorum"},
+		"SIGHUP does not reach --while": {args: []string{"--while", "BROKER_ID=0;" + down + ";" + blocked + "; sleep 0.3;" + up}, signal: syscall.SIGHUP,
+			code: plan.ExitSignal, calls: "down0 up0"},
+		"--while leaves a broker down": {args: []string{"--while", "BROKER_ID=1;" + down + "; exit 4"}, code: plan.ExitUnreachable,
+			script: `verify = [], drain = "100ms"`, calls: "down1", text: "warning: broker 1 (127.0.0.1:"},
 		"--while fails": {args: []string{"--while", "exit 4"}, code: plan.ExitInvalid, text: "exit status 4"},
 		"Ctrl-C reaches --while": {args: []string{"--while", "trap 'echo trap >calls; exit 1' INT; touch blocked; while :; do sleep 0.1; done"},
 			signal: syscall.SIGINT, code: plan.ExitSignal, calls: "trap"},
@@ -156,7 +165,15 @@ func TestHooks(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				_ = cmd.Wait() // the exit code is checked below
+				exited := make(chan struct{})
+				go func() {
+					defer close(exited)
+					_ = cmd.Wait() // the exit code is checked below
+				}()
+				for c.twice && cmd.Process.Signal(c.signal) == nil {
+					time.Sleep(duplicateWindow)
+				}
+				<-exited
 				code, text := plan.ExitCode(cmd.ProcessState.ExitCode()), strings.Join(strings.Fields(out.String()), " ")
 				busy := code == plan.ExitInvalid && c.code != code && strings.Count(text, "measurement invalid:") ==
 					strings.Count(text, "measurement invalid: generator")
@@ -172,7 +189,7 @@ func TestHooks(t *testing.T) {
 					text, _ := os.ReadFile(filepath.Join(dir, "calls")) // missing if no hook ran
 					return strings.Join(strings.Fields(string(text)), " ")
 				}
-				if c.signal == syscall.SIGKILL {
+				if c.signal == syscall.SIGKILL || c.twice {
 					testenv.Eventually(t, "the start hook runs", func() bool { return strings.Contains(calls(), "up") })
 				}
 				if got := calls(); got != c.calls {
@@ -199,6 +216,11 @@ func TestDrillFlags(t *testing.T) {
 		"run @std/failover.star --brokers 127.0.0.1:1 --hook restart=x": "fault.kill needs --hook kill=",
 		"plan @std/drill.star --while ./upgrade.sh":                     "has recovered\n  ./upgrade.sh",
 		"run @std/drill.star --brokers 127.0.0.1:1 --hook stop=x":       "add --hook start=",
+		"run @std/drill.star --while y --waive topics":                  "--waive needs --hook",
+		"run @std/drill.star --hook restart=x --waive isr":              "must be topics or quorum",
+		"run @std/drill.star --expect-restarts 1":                       "needs --while",
+		"run @std/drill.star --while y --expect-restarts some":          "must be a number of brokers, or all",
+		"plan @std/drill.star --while y":                                "every broker has restarted",
 		"run @std/drill.star --while y --hook-timeout 0s":               "must be above 0s",
 	} {
 		var out bytes.Buffer

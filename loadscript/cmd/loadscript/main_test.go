@@ -39,6 +39,7 @@ func TestMain(m *testing.M) {
 var newerFlags = []string{"omb_driver", "only_new_topics", "prepare_limit", "run_id", "sasl_token_file", "tls_allow_cn",
 	"schema_registry", "schema_registry_ca", "schema_registry_cert", "schema_registry_key",
 	"schema_registry_password_file", "schema_registry_user", "segment", "start_at", "hook", "hook_timeout", "while",
+	"waive", "expect_restarts",
 	"tls_keystore", "tls_keystore_password_file", "tls_truststore", "tls_truststore_password_file"}
 
 // TestScriptsKeepTheirParameters: a new flag breaks no script.

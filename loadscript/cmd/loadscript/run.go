@@ -124,7 +124,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		defer c.Stop()
 		useCluster(c, &options)
 	}
-	closeLog, err := opts.Drill.use(&options, opts.Out)
+	closeLog, err := opts.Drill.use(ctx, &options, opts.Out)
 	if err != nil {
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -22,9 +23,10 @@ const (
 	pingInterval    = 100 * time.Millisecond
 	pingTimeout     = 5 * time.Second
 	metadataTimeout = 15 * time.Second
-	// checkInterval is the time between checks of the ISRs. Two consecutive checks must find them full, because the
-	// metadata of a broker lags behind the controller's.
-	checkInterval = time.Second
+	checkInterval   = time.Second
+	// confirmations is the number of consecutive checks that must find the cluster in sync, because the metadata of a
+	// broker lags behind the controller's.
+	confirmations = 2
 )
 
 // broker is a broker as the metadata describes it.
@@ -70,41 +72,54 @@ func ping(ctx context.Context, b *kgo.Broker) error {
 	return kclient.Ping(ctx, b)
 }
 
-// responds reports whether a known broker responds at its latest address.
-func (o *Operator) responds(id int32) bool {
-	o.mu.Lock()
-	b := o.brokers[id]
-	o.mu.Unlock()
-	_, stop, err := watchConnection(o.Client, b)
-	if err == nil {
-		stop()
+// responds reports whether a broker responds within limit.
+func (o *Operator) responds(b broker, limit time.Duration) bool {
+	config := o.Client
+	config.Brokers = []string{b.addr()}
+	client, err := kgo.NewClient(config.Opts("drill")...)
+	if err != nil {
+		return false
 	}
-	return err == nil
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return kclient.Ping(ctx, client.SeedBrokers()[0]) == nil
 }
 
-// awaitFullISRs waits up to limit until every known broker responds and the ISRs of all visible topics are full. If id
-// is not negative, that broker's own metadata must agree. It adds the brokers that it finds to the known ones.
-func (o *Operator) awaitFullISRs(ctx context.Context, id int32, limit time.Duration) error {
+// connect returns a client that knows every broker, because the bootstrap broker may be the one that is down.
+func (o *Operator) connect() (*kgo.Client, error) {
 	config := o.Client
 	config.Brokers = slices.Clone(config.Brokers)
-	o.mu.Lock()
-	for _, b := range o.brokers { // the bootstrap broker may be the one that is down
+	for _, b := range o.known() {
 		config.Brokers = append(config.Brokers, b.addr())
 	}
-	o.mu.Unlock()
-	client, err := kgo.NewClient(append(config.Opts("drill"), kgo.RequestRetries(2))...)
+	return kgo.NewClient(append(config.Opts("drill"), kgo.RequestRetries(2))...)
+}
+
+// check examines the cluster once.
+type check func(context.Context, *kgo.Client) error
+
+// await repeats the checks until they have all passed the given number of times in a row. It gives up after limit, and
+// at once if a check cannot be made.
+func (o *Operator) await(ctx context.Context, limit time.Duration, times int, checks ...check) error {
+	client, err := o.connect()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	deadline := time.Now().Add(limit)
-	for good := 0; ; {
-		if err := o.checkISRs(ctx, client, id); err == nil {
-			if good++; good == 2 {
-				return nil
-			}
-		} else if good = 0; ctx.Err() == nil && time.Now().After(deadline) {
+	for passed := 0; ; {
+		err := runChecks(ctx, client, checks)
+		passed++
+		switch {
+		case err == nil && passed == times:
+			return nil
+		case errors.Is(err, ErrCannotCheck):
+			return err
+		case err != nil && ctx.Err() == nil && time.Now().After(deadline):
 			return fmt.Errorf("the cluster was not in sync within %s (--hook-timeout): %w", o.Timeout, err)
+		case err != nil:
+			passed = 0
 		}
 		if err := pace.Sleep(ctx, checkInterval); err != nil {
 			return fmt.Errorf("waiting for full ISRs: %w", context.Cause(ctx))
@@ -112,28 +127,72 @@ func (o *Operator) awaitFullISRs(ctx context.Context, id int32, limit time.Durat
 	}
 }
 
-func (o *Operator) checkISRs(ctx context.Context, client *kgo.Client, id int32) error {
+func runChecks(ctx context.Context, client *kgo.Client, checks []check) error {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
+	for _, check := range checks {
+		if err := check(ctx, client); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// metadata fetches the metadata of all topics, and adds its brokers to the known ones.
+func (o *Operator) metadata(ctx context.Context, client *kgo.Client) (*kmsg.MetadataResponse, error) {
 	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 	if err != nil {
-		return fmt.Errorf("fetching metadata: %w", err)
+		return nil, fmt.Errorf("fetching metadata: %w", err)
 	}
-	for _, known := range o.learn(meta) {
-		if !slices.ContainsFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == known }) {
-			return fmt.Errorf("broker %d is not in the cluster", known)
-		}
-		if err := ping(ctx, client.Broker(int(known))); err != nil {
-			return fmt.Errorf("broker %d does not respond: %w", known, err)
-		}
-	}
-	if err := underReplicated(meta); err != nil || id < 0 {
+	o.learn(meta)
+	return meta, nil
+}
+
+// checkISRs returns an error unless every known broker responds and the ISRs of all visible topics are full.
+func (o *Operator) checkISRs(ctx context.Context, client *kgo.Client) error {
+	meta, err := o.metadata(ctx, client)
+	if err != nil {
 		return err
 	}
-	if meta, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.Broker(int(id))); err != nil {
-		return fmt.Errorf("fetching metadata from broker %d: %w", id, err)
+	for _, b := range o.known() {
+		if err := checkBroker(ctx, client, meta, b.id); err != nil {
+			return err
+		}
 	}
 	return underReplicated(meta)
+}
+
+// checkBroker returns an error unless a broker is in the metadata and responds.
+func checkBroker(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse, id int32) error {
+	if !slices.ContainsFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }) {
+		return fmt.Errorf("broker %d is not in the cluster", id)
+	}
+	if err := ping(ctx, client.Broker(int(id))); err != nil {
+		return fmt.Errorf("broker %d does not respond: %w", id, err)
+	}
+	return nil
+}
+
+// isBack returns a check that a broker responds. A restart may have changed its address.
+func (o *Operator) isBack(id int32) check {
+	return func(ctx context.Context, client *kgo.Client) error {
+		meta, err := o.metadata(ctx, client)
+		if err != nil {
+			return err
+		}
+		return checkBroker(ctx, client, meta, id)
+	}
+}
+
+// seesFullISRs returns a check that the ISRs are full in a broker's own metadata.
+func seesFullISRs(id int32) check {
+	return func(ctx context.Context, client *kgo.Client) error {
+		meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.Broker(int(id)))
+		if err != nil {
+			return fmt.Errorf("fetching metadata from broker %d: %w", id, err)
+		}
+		return underReplicated(meta)
+	}
 }
 
 // underReplicated returns an error if a partition lacks a leader or an in-sync replica.

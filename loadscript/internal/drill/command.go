@@ -18,8 +18,10 @@ const LogFile = "hooks.log"
 const (
 	// runNow holds descriptor 3, if any, until the command has exited, and keeps it from the command's children.
 	runNow = `/bin/sh -c "$1" 3>&-; exit $?`
-	// runLater waits for a line on its standard input, or for its end.
-	runLater = `read -r _; exec /bin/sh -c "$1" </dev/null`
+	// runIfOrphaned exits if a line arrives on its standard input. If the input ends instead, it runs the command, and
+	// again after $2 seconds.
+	runIfOrphaned = `read -r _ && exit; echo "== loadscript has exited, so the start hook for broker $BROKER_ID runs"; ` +
+		`/bin/sh -c "$1" </dev/null; sleep "$2"; exec /bin/sh -c "$1" </dev/null`
 )
 
 // command is a user's command that has been started.
@@ -116,31 +118,38 @@ func (c *command) signal(s syscall.Signal) {
 	}
 }
 
-// deferred is a command that waits on a pipe. It runs when it is released, or when every holder of the pipe has exited,
-// so it runs even if loadscript is killed (H4).
-type deferred struct {
-	*command
-	pipe *os.File
-}
+// guard is a process that waits on a pipe, and runs the start hook once every holder of the pipe has exited (H4). The
+// hooks hold the pipe too, so it never overlaps them. A nil guard does nothing.
+type guard struct{ pipe *os.File }
 
-func startDeferred(name, text string, log *os.File, env []string) (*deferred, error) {
+// startGuard starts a guard that runs text, and again after delay.
+func startGuard(text string, delay time.Duration, log *os.File, env []string) (*guard, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	c := newCommand(name, runLater, text, log, env)
+	c := newCommand("the guard of the start hook", runIfOrphaned, text, log, env)
+	c.cmd.Args = append(c.cmd.Args, strconv.Itoa(int(delay.Seconds())))
 	c.cmd.Stdin = r
 	if err := c.start(); err != nil {
 		_ = w.Close()
 		return nil, err
 	}
-	return &deferred{c, w}, nil
+	return &guard{w}, nil
 }
 
-// release lets the command run.
-func (d *deferred) release() {
-	d.announce()
-	_, _ = d.pipe.WriteString("\n") // if the process is gone, wait reports it
-	_ = d.pipe.Close()
+// waitFor makes the guard wait for a command that has not been started yet.
+func (g *guard) waitFor(c *command) {
+	if g != nil {
+		c.cmd.ExtraFiles = []*os.File{g.pipe}
+	}
+}
+
+// dismiss ends the guard.
+func (g *guard) dismiss() {
+	if g != nil {
+		_, _ = g.pipe.WriteString("\n") // fails only if the guard is gone
+		_ = g.pipe.Close()
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -23,13 +24,10 @@ const DefaultTimeout = 5 * time.Minute
 // effectTimeout is how long a broker may keep its connections after the hook that stops it has exited.
 const effectTimeout = 30 * time.Second
 
-// secondStartDelay is how long a broker may stay down after its start hook before that runs a second time. If a stop
-// hook returns early, as kafka-server-stop.sh does, the first start finds the old process or its lock.
-const secondStartDelay = time.Minute
-
-// Operator runs commands against a cluster. All exported fields but Hooks are required. It is safe for concurrent use.
+// Operator runs commands against a cluster. All exported fields but Hooks and Waived are required. It is safe for concurrent use.
 type Operator struct {
 	Hooks   Hooks
+	Waived  []string // some of Waivers
 	Client  kclient.Config
 	Timeout time.Duration // of each hook, and of each wait for full ISRs
 	Log     *os.File      // opened for reading and appending; receives the commands' output
@@ -39,10 +37,12 @@ type Operator struct {
 	brokers map[int32]broker // every broker that the metadata has listed; mu guards this and all fields below
 	turn    chan struct{}    // holds a token while brokers are being disrupted
 	failed  bool
+	guarded map[int32]bool // brokers whose guard would start them if loadscript exited now
+	command *command       // of --while, once it has been started
 }
 
-// Acquire waits until no other disruption is in progress and all ISRs are full (H3). The caller may then call Stop, and
-// calls release once the brokers are started again.
+// Acquire waits until no other disruption is in progress and the cluster is in sync (H3, H7). The caller may then call
+// Stop, and calls release once the brokers are started again.
 func (o *Operator) Acquire(ctx context.Context) (release func(), err error) {
 	o.mu.Lock()
 	if o.turn == nil {
@@ -61,7 +61,7 @@ func (o *Operator) Acquire(ctx context.Context) (release func(), err error) {
 	if failed {
 		err = errors.New("no further broker is stopped after a failure")
 	} else {
-		err = o.check(o.awaitFullISRs(ctx, -1, o.Timeout))
+		err = o.check(o.await(ctx, o.Timeout, confirmations, o.checkVisibility, o.checkQuorum, o.checkISRs))
 	}
 	if err != nil {
 		release()
@@ -78,8 +78,8 @@ func (o *Operator) check(err error) error {
 	return err
 }
 
-// learn records the brokers of a metadata response, and returns the IDs of all known ones in order.
-func (o *Operator) learn(meta *kmsg.MetadataResponse) []int32 {
+// learn records the brokers of a metadata response.
+func (o *Operator) learn(meta *kmsg.MetadataResponse) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.brokers == nil {
@@ -92,7 +92,13 @@ func (o *Operator) learn(meta *kmsg.MetadataResponse) []int32 {
 		}
 		o.brokers[b.NodeID] = found
 	}
-	return slices.Sorted(maps.Keys(o.brokers))
+}
+
+// known returns every broker that the metadata has listed, in the order of their IDs.
+func (o *Operator) known() []broker {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.SortedFunc(maps.Values(o.brokers), func(a, b broker) int { return cmp.Compare(a.id, b.id) })
 }
 
 // Stop applies a fault, "restart" or "kill", to a broker and confirms its effect (H2). The caller must call start, also
@@ -113,17 +119,16 @@ func (o *Operator) Stop(kind string, id int32) (start func() error, err error) {
 	}
 	defer unwatch()
 	hook := newCommand(hookName(name, b), runNow, o.Hooks[name], o.Log, b.environment())
-	var starter *deferred
-	if name != "restart" {
-		if starter, err = startDeferred(hookName("start", b), o.Hooks["start"], o.Log, b.environment()); err != nil {
-			return nothing, o.check(err)
-		}
-		hook.cmd.ExtraFiles = []*os.File{starter.pipe} // if loadscript is killed, the start hook waits for this one
+	guard, err := o.guard(b)
+	if err != nil {
+		return nothing, o.check(err)
 	}
+	guard.waitFor(hook)
 	o.Note("running %s", hook.name)
 	hook.announce()
 	if err = hook.start(); err == nil {
-		if err = o.explain(hook, hook.wait(o.Timeout)); err != nil && starter != nil {
+		err = o.explain(hook, hook.wait(o.Timeout))
+		if err != nil && name != "restart" {
 			hook.signal(syscall.SIGKILL) // after a timeout, it must not stop the broker once that has been started
 		}
 	}
@@ -131,8 +136,32 @@ func (o *Operator) Stop(kind string, id int32) (start func() error, err error) {
 		err = o.awaitEffect(hook, lost)
 	}
 	failed := o.check(err) != nil
-	return func() error { return o.check(o.start(b, starter, failed)) }, err
+	needsStart := guard != nil && (name != "restart" || failed)
+	return func() error { return o.check(o.start(b, guard, needsStart)) }, err
 }
+
+// guard starts the guard of a broker. It returns nil if there is no start hook.
+func (o *Operator) guard(b broker) (*guard, error) {
+	if o.Hooks["start"] == "" {
+		return nil, nil
+	}
+	g, err := startGuard(o.Hooks["start"], o.secondStartDelay(), o.Log, b.environment())
+	o.setGuarded(b.id, err == nil)
+	return g, err
+}
+
+func (o *Operator) setGuarded(id int32, guarded bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.guarded == nil {
+		o.guarded = map[int32]bool{}
+	}
+	o.guarded[id] = guarded
+}
+
+// secondStartDelay is how long a broker may stay down after its start hook before that runs a second time. If a stop
+// hook returns early, as kafka-server-stop.sh does, the first start finds the old process or its lock.
+func (o *Operator) secondStartDelay() time.Duration { return min(time.Minute, o.Timeout/2) }
 
 // explain shows the user the last output of a command that has failed, and returns err.
 func (o *Operator) explain(c *command, err error) error {
@@ -163,40 +192,47 @@ func (o *Operator) awaitEffect(hook *command, lost <-chan struct{}) error {
 	}
 }
 
-// start runs the start hook if the broker needs it, and waits for the broker. starter is nil after a restart hook, which
-// needs the start hook only if it failed.
-func (o *Operator) start(b broker, starter *deferred, failed bool) error {
+// start runs the start hook if the broker needs it, and waits until the cluster is in sync. It dismisses the guard once
+// the broker responds, or has had all its time.
+func (o *Operator) start(b broker, guard *guard, needsStart bool) error {
+	ctx := context.Background()
+	var hook *command
 	var hookErr error
-	if starter != nil || failed && o.Hooks["start"] != "" {
-		hookErr = o.runStart(b, starter)
+	if needsStart {
+		hook, hookErr = o.runStart(b, guard)
 	}
 	o.Note("waiting until broker %d is back and all ISRs are full", b.id)
-	began := time.Now()
-	err := o.awaitFullISRs(context.Background(), b.id, min(secondStartDelay, o.Timeout/2))
-	if err != nil && starter != nil && starter.hasExited() && !o.responds(b.id) {
+	deadline := time.Now().Add(o.Timeout)
+	err := o.await(ctx, o.secondStartDelay(), 1, o.isBack(b.id))
+	if err != nil && hook != nil && hook.hasExited() && !o.responds(b, pingTimeout) {
 		o.Note("broker %d is still down; does the hook that stops it wait until it has exited?", b.id)
-		hookErr = cmp.Or(hookErr, o.runStart(b, nil))
-		began = time.Now()
+		_, again := o.runStart(b, guard)
+		hookErr, deadline = cmp.Or(hookErr, again), time.Now().Add(o.Timeout)
 	}
 	if err != nil {
-		err = o.awaitFullISRs(context.Background(), b.id, o.Timeout-time.Since(began))
+		err = o.await(ctx, time.Until(deadline), 1, o.isBack(b.id))
+	}
+	guard.dismiss()
+	o.setGuarded(b.id, false)
+	if err == nil {
+		err = o.await(ctx, time.Until(deadline), confirmations, o.checkQuorum, o.checkISRs, seesFullISRs(b.id))
 	}
 	if err != nil {
-		o.Note("warning: broker %d (%s) may still be down: %v", b.id, b.addr(), err)
+		o.Note("warning: after the restart of broker %d (%s): %v", b.id, b.addr(), err)
 	}
 	return cmp.Or(hookErr, err)
 }
 
-// runStart runs the start hook, and waits for it. starter is the prepared hook, or nil.
-func (o *Operator) runStart(b broker, starter *deferred) (err error) {
-	if starter == nil {
-		if starter, err = startDeferred(hookName("start", b), o.Hooks["start"], o.Log, b.environment()); err != nil {
-			return err
-		}
+// runStart runs the start hook, and waits for it.
+func (o *Operator) runStart(b broker, guard *guard) (*command, error) {
+	hook := newCommand(hookName("start", b), runNow, o.Hooks["start"], o.Log, b.environment())
+	guard.waitFor(hook)
+	o.Note("running %s", hook.name)
+	hook.announce()
+	if err := hook.start(); err != nil {
+		return nil, err
 	}
-	o.Note("running %s", starter.name)
-	starter.release()
-	return o.explain(starter.command, starter.wait(o.Timeout))
+	return hook, o.explain(hook, hook.wait(o.Timeout))
 }
 
 // Roll restarts every broker once, in the order of their IDs, and calls pause between two. If ctx ends, it finishes the
@@ -207,43 +243,86 @@ func (o *Operator) Roll(ctx context.Context, pause func(context.Context)) (resta
 		if err != nil {
 			return restarted, cmp.Or(ctx.Err(), err)
 		}
-		ids := o.learn(&kmsg.MetadataResponse{})
-		next := slices.IndexFunc(ids, func(id int32) bool { return id > last })
+		brokers := o.known()
+		next := slices.IndexFunc(brokers, func(b broker) bool { return b.id > last })
 		if next < 0 {
 			release()
 			return restarted, errors.New("the metadata lists no broker")
 		}
-		last = ids[next]
+		last = brokers[next].id
 		start, err := o.Stop(o.Hooks.Faults()[0], last)
 		err = errors.Join(err, start())
 		release()
 		if err != nil {
 			return restarted, err
 		}
-		if next == len(ids)-1 {
+		if next == len(brokers)-1 {
 			return restarted + 1, nil
 		}
 		pause(ctx)
 	}
 }
 
-// Run runs the command of --while to its end. If ctx ends first, the command gets SIGINT, as it would from a terminal.
-func (o *Operator) Run(ctx context.Context, text string) error {
+// Run runs the command of --while to its end, also if the load ends first: an upgrade that is cut short may leave a
+// broker stopped. Only when interrupt ends does the command get SIGINT, as it would from a terminal.
+func (o *Operator) Run(load, interrupt context.Context, text string) error {
+	_ = o.await(load, 0, 1, o.checkISRs) // only to learn the brokers, for Aftermath
+	if err := load.Err(); err != nil {
+		return err
+	}
 	c := newCommand("the command of --while", `exec /bin/sh -c "$1"`, text, o.Log, nil)
 	o.Note("running %s; its output is in %s", c.name, o.Log.Name())
 	c.announce()
 	if err := c.start(); err != nil {
 		return err
 	}
-	select {
-	case <-c.exited:
-		return o.explain(c, c.result())
-	case <-ctx.Done():
+	o.mu.Lock()
+	o.command = c
+	o.mu.Unlock()
+	for ended := load.Done(); interrupt.Err() == nil; {
+		select {
+		case <-c.exited:
+			return o.explain(c, c.result())
+		case <-ended:
+			ended = nil
+			if interrupt.Err() == nil {
+				o.Note("the load has ended; waiting for %s, which Ctrl-C or SIGTERM interrupts", c.name)
+			}
+		case <-interrupt.Done():
+		}
 	}
 	o.Note("interrupting %s, and waiting for it to exit", c.name)
 	c.signal(syscall.SIGINT)
 	if err := c.wait(o.Timeout); err != nil {
 		o.Note("%v", err)
 	}
-	return ctx.Err()
+	return interrupt.Err()
+}
+
+// exitPingTimeout bounds Aftermath, because the user may have asked to exit at once.
+const exitPingTimeout = 2 * time.Second
+
+// Aftermath names what would be left behind if loadscript exited now: the brokers that are down, and the commands that
+// will still run. It returns "" if there is nothing.
+func (o *Operator) Aftermath() string {
+	brokers := o.known()
+	o.mu.Lock()
+	guarded, command := maps.Clone(o.guarded), o.command
+	o.mu.Unlock()
+	list := make([]string, len(brokers))
+	var wg sync.WaitGroup
+	for i, b := range brokers {
+		wg.Go(func() {
+			if guarded[b.id] {
+				list[i] = fmt.Sprintf("broker %d (%s) may be down: its start hook will run, and again after %s", b.id, b.addr(), o.secondStartDelay())
+			} else if !o.responds(b, exitPingTimeout) {
+				list[i] = fmt.Sprintf("broker %d (%s) is down", b.id, b.addr())
+			}
+		})
+	}
+	wg.Wait()
+	if command != nil && !command.hasExited() {
+		list = append(list, fmt.Sprintf("%s still runs as process %d", command.name, command.cmd.Process.Pid))
+	}
+	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return s == "" }), "; ")
 }

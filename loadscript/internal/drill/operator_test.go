@@ -1,6 +1,8 @@
 package drill
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 )
 
@@ -71,7 +74,7 @@ func TestNoHookRunsWhileAnISRIsIncomplete(t *testing.T) {
 			Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{0, 1}, ISR: []int32{0}}}}}
 		return resp, nil, true
 	})
-	o := &Operator{Hooks: Hooks{"restart": "true"}, Client: kclient.Config{Brokers: c.ListenAddrs()}, Timeout: time.Nanosecond,
+	o := &Operator{Hooks: Hooks{"restart": "true"}, Waived: Waivers, Client: kclient.Config{Brokers: c.ListenAddrs()}, Timeout: time.Nanosecond,
 		Log: newLog(t), Note: t.Errorf}
 	const want = "other/0 with leader 0, replicas [0 1] and ISR [0]; only broker 1 is out of sync"
 	if n, err := o.Roll(t.Context(), nil); n != 0 || err == nil || !strings.Contains(err.Error(), want) {
@@ -79,5 +82,112 @@ func TestNoHookRunsWhileAnISRIsIncomplete(t *testing.T) {
 	}
 	if _, err := o.Acquire(t.Context()); err == nil || !strings.Contains(err.Error(), "after a failure") {
 		t.Errorf("the next attempt: %v", err)
+	}
+}
+
+// H3: stale metadata can show full ISRs once.
+func TestOneGoodCheckIsNotEnough(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	isr := []int32{0, 1}
+	c.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		resp := r.ResponseKind().(*kmsg.MetadataResponse)
+		if r.(*kmsg.MetadataRequest).Topics == nil {
+			resp.Topics = []kmsg.MetadataResponseTopic{{Topic: kmsg.StringPtr("other"),
+				Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{0, 1}, ISR: isr}}}}
+			isr = isr[:1]
+		}
+		return resp, nil, true
+	})
+	o := &Operator{Waived: Waivers, Client: kclient.Config{Brokers: c.ListenAddrs()}, Timeout: time.Nanosecond}
+	if _, err := o.Acquire(t.Context()); err == nil || !strings.Contains(err.Error(), "under-replicated") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// H7.
+func TestChecksDoNotPassBlind(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "load", "secret",
+		kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: "loadscript-", Pattern: kmsg.ACLResourcePatternTypePrefixed,
+			Operation: kmsg.ACLOperationAll, Allow: true}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	config := kclient.Config{Brokers: c.ListenAddrs(), Security: client.Security{Mechanism: "PLAIN", User: "load", Password: "secret"}}
+	for waived, want := range map[string]string{
+		WaiveQuorum:     "--allow load --operation describe --topic '*'",
+		WaiveTopics:     "--waive quorum", // kfake has no quorum
+		"topics,quorum": "",
+	} {
+		o := &Operator{Waived: strings.Split(waived, ","), Client: config, Timeout: time.Hour}
+		_, acquireErr := o.Acquire(t.Context())
+		for _, err := range []error{o.CheckAccess(t.Context()), acquireErr} {
+			if errors.Is(err, ErrCannotCheck) != (want != "") || (err != nil && !strings.Contains(err.Error(), want)) {
+				t.Errorf("--waive %s: %v, want %q", waived, err, want)
+			}
+		}
+	}
+}
+
+func TestLaggingVoter(t *testing.T) {
+	type voter = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+	state := func(id int32, end, fetched, caughtUp int64) voter {
+		return voter{ReplicaID: id, LogEndOffset: end, LastFetchTimestamp: fetched, LastCaughtUpTimestamp: caughtUp}
+	}
+	for _, c := range []struct {
+		third voter
+		want  string
+	}{
+		{state(3, 100, 59_500, 59_500), ""},
+		{state(3, 99, 59_900, 59_500), ""},
+		{state(3, 100, 50_000, 50_000), "voter 3 of the metadata quorum is down"},
+		{state(3, -1, -1, -1), "voter 3 of the metadata quorum is down"},
+		{state(3, 20, 60_000, -1), "voter 3 of the metadata quorum has not caught up"},
+	} {
+		got := ""
+		voters := []voter{state(1, 100, -1, -1), state(2, 100, 60_000, 60_000), c.third}
+		if err := laggingVoter(kmsg.DescribeQuorumResponseTopicPartition{LeaderID: 1, HighWatermark: 100, CurrentVoters: voters}); err != nil {
+			got = err.Error()
+		}
+		if got != c.want {
+			t.Errorf("%+v: %q, want %q", c.third, got, c.want)
+		}
+	}
+}
+
+// An aborted run ends the load, and not the user's upgrade.
+func TestCommandOutlivesTheLoad(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	load, abort := context.WithCancel(t.Context())
+	defer abort()
+	proceed := filepath.Join(t.TempDir(), "proceed")
+	o := &Operator{Client: kclient.Config{Brokers: c.ListenAddrs()}, Timeout: time.Minute, Log: newLog(t), Note: func(format string, _ ...any) {
+		abort()
+		if strings.HasPrefix(format, "the load has ended") {
+			_ = os.WriteFile(proceed, nil, 0o600) // otherwise the test times out
+		}
+	}}
+	if err := o.Run(load, t.Context(), "until [ -e '"+proceed+"' ]; do sleep 0.05; done"); err != nil {
+		t.Error(err)
+	}
+	if got := o.Aftermath(); got != "" {
+		t.Errorf("aftermath %q", got)
+	}
+	want := "broker 0 (" + c.ListenAddrs()[0] + ") is down"
+	c.Close()
+	if got := o.Aftermath(); got != want {
+		t.Errorf("aftermath %q, want %q", got, want)
 	}
 }

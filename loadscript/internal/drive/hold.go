@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,11 +20,17 @@ import (
 // Operation is work on the cluster, such as a rolling restart, during which the run holds its load.
 type Operation struct {
 	Name    string        // for the report
-	Timeout time.Duration // how long its incidents may outlast it
+	Timeout time.Duration // how long its incidents may outlast it, and how long the next restart may take to begin
+	// Restarts is the number of brokers that must restart, or AllBrokers. Run may return before they have, as
+	// `kubectl rollout restart` does.
+	Restarts int
 	// Run does the work and describes the result. It may call settle to wait until the load has recovered. After ctx has
 	// ended, it returns an error that wraps context.Canceled, unless it has failed otherwise.
 	Run func(ctx context.Context, settle func(context.Context)) (result string, err error)
 }
+
+// AllBrokers stands for the number of brokers with which the load began.
+const AllBrokers = -1
 
 const (
 	// baselineTime is the undisturbed load before an operation, unless the script is shorter than twice that.
@@ -110,6 +117,7 @@ func (s *scenario) operate(ctx context.Context) []report.Finding {
 	}
 	findings := []report.Finding{{Name: op.Name, Required: "completed", Measured: result, Pass: true}}
 	_ = pace.Sleep(ctx, minSettle)
+	findings = append(findings, s.awaitRestarts(ctx)...)
 	over := await(ctx, op.Timeout, func() bool { return s.incidents.ongoing.Load() == 0 })
 	if over {
 		await(ctx, maxSettle, s.recovered)
@@ -126,6 +134,41 @@ func (s *scenario) operate(ctx context.Context) []report.Finding {
 		f.Warn, f.Detail = true, "no broker restarted and no leader changed, so the run shows nothing about such events"
 	}
 	return append(findings, f)
+}
+
+// awaitRestarts waits until the operation has restarted enough brokers, or has restarted none for its timeout.
+func (s *scenario) awaitRestarts(ctx context.Context) []report.Finding {
+	op, watcher := s.opts.Operation, s.incidents.watcher
+	restarted, others := watcher.Restarted()
+	want := op.Restarts
+	if want == AllBrokers {
+		want = len(restarted) + len(others)
+	}
+	for progress := true; progress && len(restarted) < want && len(others) > 0; {
+		s.opts.Note("waiting up to %s for a restart of %s; --expect-restarts sets how many brokers must restart", op.Timeout, brokerList(others))
+		before := len(restarted)
+		progress = await(ctx, op.Timeout, func() bool {
+			restarted, others = watcher.Restarted()
+			return len(restarted) > before
+		})
+	}
+	if want == 0 || ctx.Err() != nil {
+		return nil
+	}
+	f := report.Finding{Name: "brokers restarted", Required: fmt.Sprintf("%d (--expect-restarts)", want),
+		Measured: fmt.Sprint(len(restarted)), Pass: len(restarted) >= want}
+	if len(others) > 0 {
+		f.Measured += ", but not " + brokerList(others)
+	}
+	return []report.Finding{f}
+}
+
+func brokerList(ids []int32) string {
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+	if len(ids) == 1 {
+		return "broker " + list
+	}
+	return "brokers " + list
 }
 
 // settle waits until the load has recovered from the incidents so far, or maxSettle has passed.

@@ -181,6 +181,36 @@ func TestOperationHoldsTheLoad(t *testing.T) {
 	}
 }
 
+// The command only begins the roll, like `kubectl rollout restart`.
+func TestOperationAwaitsItsRestarts(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		after time.Duration // from the command to the restart
+		want  string
+	}{
+		"the restart follows": {20 * time.Second, "1"},
+		"it does not":         {time.Hour, "0, but not broker 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
+				o := newOutage(&opts)
+				opts.Operation = &Operation{Name: "upgrade", Timeout: 30 * time.Second, Restarts: AllBrokers,
+					Run: func(context.Context, func(context.Context)) (string, error) {
+						restart := time.AfterFunc(c.after, func() { o.begin(time.Second) })
+						t.Cleanup(func() { restart.Stop() })
+						return "done", nil
+					}}
+				res := Run(t.Context(), lightLoad(8*time.Second), opts)
+				findings := res.Scenarios[0].Validity.Findings
+				if res.Verdict.Pass != (c.want == "1") ||
+					!slices.ContainsFunc(findings, func(f report.Finding) bool { return f.Name == "brokers restarted" && f.Measured == c.want }) {
+					t.Errorf("verdict %+v, findings %+v", res.Verdict, findings)
+				}
+			})
+		})
+	}
+}
+
 // Applications with the Java client's defaults outlast this restart, so a drill does too.
 func TestDrillOutlastsALongRestart(t *testing.T) {
 	t.Parallel()

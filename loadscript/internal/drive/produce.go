@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -183,9 +182,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 // deliveryTimeout returns the default delivery timeout. A drill predicts what applications will see while their brokers
 // restart, so it has the Java client's. A run is a drill if it has commands, or limits the recovery from incidents.
 func (x *execution) deliveryTimeout() time.Duration {
-	awaitsIncidents := len(x.plan.Faults) == 0 &&
-		slices.ContainsFunc(x.plan.Thresholds, func(t plan.Threshold) bool { return t.Metric == "recovery.time" })
-	if x.opts.Hooks != nil || x.opts.Operation != nil || awaitsIncidents {
+	if x.opts.Hooks != nil || x.opts.Operation != nil || x.plan.AwaitsIncidents() {
 		return 2 * time.Minute
 	}
 	return 30 * time.Second

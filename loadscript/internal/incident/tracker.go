@@ -68,6 +68,7 @@ type Tracker struct {
 	partitions map[Partition]*partition
 	incidents  []*incident // those that can still change, in order of beginning
 	begun      time.Duration
+	restarted  map[int32]bool // has the brokers of the baseline
 }
 
 // partition is what the Tracker remembers of a partition.
@@ -93,6 +94,7 @@ func (t *Tracker) Observe(s State) (changed []report.Event) {
 	t.incidents = slices.DeleteFunc(t.incidents, func(in *incident) bool { return in.end > 0 && s.At-in.end > mergeWindow })
 	elected, missing := t.updatePartitions(s)
 	symptoms := t.symptoms(s, missing)
+	t.noteRestarts(s, symptoms)
 	var fresh *incident // brokers that fail together share an incident
 	for _, id := range slices.Sorted(maps.Keys(symptoms)) {
 		in := t.find(func(in *incident) bool { _, ok := in.brokers[id]; return ok })
@@ -139,6 +141,30 @@ func (t *Tracker) Observe(s State) (changed []report.Event) {
 	}
 	t.last = s
 	return changed
+}
+
+func (t *Tracker) noteRestarts(s State, symptoms map[int32]symptom) {
+	if t.restarted == nil {
+		t.restarted = map[int32]bool{}
+		for id := range s.Brokers {
+			t.restarted[id] = false
+		}
+	}
+	for id, was := range t.restarted {
+		t.restarted[id] = was || symptoms[id] >= disconnected
+	}
+}
+
+// Restarted divides the brokers of the baseline into those that have since been down or disconnected, and the others.
+func (t *Tracker) Restarted() (restarted, others []int32) {
+	for _, id := range slices.Sorted(maps.Keys(t.restarted)) {
+		if t.restarted[id] {
+			restarted = append(restarted, id)
+		} else {
+			others = append(others, id)
+		}
+	}
+	return restarted, others
 }
 
 // updatePartitions returns the partitions that have elected a leader, and for each broker those that miss it.

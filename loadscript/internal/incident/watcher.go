@@ -25,7 +25,8 @@ const (
 	requestTimeout = 5 * time.Second
 )
 
-// Watcher polls a cluster on connections of its own. One goroutine at a time may call its methods.
+// Watcher polls a cluster on connections of its own. One goroutine at a time may call its methods,
+// apart from Restarted.
 type Watcher struct {
 	client   *kgo.Client
 	topics   []string
@@ -38,6 +39,7 @@ type Watcher struct {
 	partitions  map[Partition]Replicas // replaced, never modified
 	fetching    bool                   // a metadata request is in flight
 	disconnects map[int32]int
+	tracker     Tracker
 }
 
 // peer is a broker that the metadata has listed.
@@ -71,14 +73,16 @@ func (w *Watcher) Close() {
 
 // Run passes each change of an incident to emit, as Tracker.Observe returns it. When ctx ends, it polls a last time.
 func (w *Watcher) Run(ctx context.Context, clock pace.Clock, emit func(report.Event)) {
-	var tracker Tracker
 	for n, partitions := 0, 0; ; n++ {
 		last := ctx.Err() != nil
 		metadata := last || n%(1+partitions/partitionsPerPoll) == 0
 		w.poll(w.ctx, metadata, pollInterval/2)
 		s := w.state(clock.Now())
 		partitions = len(s.Partitions)
-		for _, e := range tracker.Observe(s) {
+		w.mu.Lock()
+		changed := w.tracker.Observe(s)
+		w.mu.Unlock()
+		for _, e := range changed {
 			emit(e)
 		}
 		if last {
@@ -86,6 +90,13 @@ func (w *Watcher) Run(ctx context.Context, clock pace.Clock, emit func(report.Ev
 		}
 		_ = clock.Sleep(ctx, pollInterval) // the next iteration notices cancellation
 	}
+}
+
+// Restarted is Tracker.Restarted as of the latest poll.
+func (w *Watcher) Restarted() (restarted, others []int32) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tracker.Restarted()
 }
 
 // poll sends the requests that are not still in flight, and waits for them up to limit. A slow broker thus delays

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -228,6 +229,11 @@ func wholeRecords(total float64) float64 {
 		return near
 	}
 	return math.Ceil(total)
+}
+
+// AwaitsIncidents reports whether the scenario limits recovery.time without having faults, as a drill does.
+func (s Scenario) AwaitsIncidents() bool {
+	return len(s.Faults) == 0 && slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Metric == "recovery.time" })
 }
 
 // ReadsTransactions reports whether a read_committed consumer reads a topic that the scenario produces to
