@@ -25,7 +25,8 @@ Without --rates, a search starts at the script's rate (--rate), doubles it until
 before the cluster does, the result reads "at least". With the same --out, a sweep reuses its finished runs.
 
 The exit code is 0 if every variant has a rate within the SLO and no run failed. It is 99 if a variant has none or a run
-had too many errors, and 95 if loadscript was the limit at every rate. Any other failure of a run gives that run's code.`
+had too many errors, and 95 if loadscript was the limit at every rate or a quota could not be measured. Any other failure
+of a run gives that run's code.`
 
 // sweepFlags are the flags that apply to a sweep as a whole.
 type sweepFlags struct {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,8 +28,8 @@ type RunList struct {
 	stop    context.CancelFunc
 	ended   chan struct{} // closed when the heartbeat has stopped
 
-	commitLock chan struct{} // serializes commits; a mutex would block a synctest clock
-	beats      int64         // guarded by commitLock
+	commitLock chan struct{}    // serializes commits; a mutex would block a synctest clock
+	offsets    map[string]int64 // the last committed, by topic; guarded by commitLock
 	heartbeats map[string]heartbeat
 
 	mu   sync.Mutex
@@ -69,7 +70,7 @@ const (
 // New returns the handle of the run with the given ID. Nothing is written until Update.
 func New(admin *kadm.Client, runID uint64) *RunList {
 	return &RunList{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(),
-		commitLock: make(chan struct{}, 1),
+		commitLock: make(chan struct{}, 1), offsets: map[string]int64{},
 		heartbeats: map[string]heartbeat{}, mine: map[string]Entry{}}
 }
 
@@ -153,7 +154,7 @@ func (r *RunList) commit(ctx context.Context) error {
 	if len(mine) == 0 {
 		return nil
 	}
-	r.beats++
+	r.advance(ctx, slices.Collect(maps.Keys(mine)))
 	offsets := kadm.Offsets{}
 	for topic, e := range mine {
 		e.Process = r.Process
@@ -165,13 +166,25 @@ func (r *RunList) commit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: r.beats, LeaderEpoch: -1, Metadata: string(text)})
+		offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: r.offsets[topic], LeaderEpoch: -1, Metadata: string(text)})
 	}
 	committed, err := r.admin.CommitOffsets(ctx, r.Group, offsets)
 	if err != nil {
 		return err
 	}
 	return committed.Error()
+}
+
+// advance raises the offsets of the topics for the next commit. They follow the log end, because lag monitors would
+// otherwise take the group for a stuck consumer. They also rise in an idle topic, because that is the heartbeat.
+func (r *RunList) advance(ctx context.Context, topics []string) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatInterval/3)
+	defer cancel()
+	ends, _ := r.admin.ListEndOffsets(ctx, topics...) // a partition without a leader must not stop the heartbeat
+	for _, topic := range topics {
+		end, _ := ends.Lookup(topic, 0)
+		r.offsets[topic] = max(r.offsets[topic]+1, end.Offset)
+	}
 }
 
 // Others lists the other registered runs.
@@ -242,7 +255,7 @@ func (r *RunList) Close(ctx context.Context) error {
 	r.mu.Lock()
 	stay := len(r.mine) > 0
 	r.mu.Unlock()
-	if stay || r.beats == 0 {
+	if stay || len(r.offsets) == 0 {
 		return nil
 	}
 	return r.Remove(ctx, r.Group)

@@ -34,6 +34,7 @@ type consumeFlow struct {
 	reader    *ledger.Reader
 	recorders []*hist.Recorder // shared by the members
 	from      []int64          // start offset of each partition
+	unprobed  bool             // no probe record confirms that the members have their positions
 	limiter   *limiter         // nil if the flow has no rate limit
 	work      context.Context  // parent context of the members
 	cancel    context.CancelFunc
@@ -73,11 +74,12 @@ func (f *consumeFlow) name() string { return workload.ConsumerName(f.plan) }
 // openConsumers starts the members of all consume flows. They begin to fetch at once.
 func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 	s.fixtures.Groups.DescribeAll(ctx, s.plan)
+	probed := s.plan.ProbedTopics()
 	for i := range s.plan.Consume {
 		flow := &s.plan.Consume[i]
 		state := s.topics[flow.Topic.Name]
 		f := &consumeFlow{
-			run: s.execution, plan: flow, topic: state,
+			run: s.execution, plan: flow, topic: state, unprobed: !probed[flow.Topic.Name],
 			assignment: assignment{owners: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
 		}
 		if flow.Isolation == "read_committed" {
@@ -152,7 +154,7 @@ func (m *member) clientOpts() []kgo.Opt {
 	if f.plan.Group == "" {
 		partitions := map[int32]kgo.Offset{}
 		for p := range f.topic.partitions {
-			partitions[p] = start
+			partitions[p] = f.startOffset(p, start)
 			f.assignment.owners[p] = 1
 		}
 		return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.topic.plan.Name: partitions}))
@@ -167,10 +169,35 @@ func (m *member) clientOpts() []kgo.Opt {
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.revoked(f.known(gone)) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.lost(f.known(gone)) }),
 	)
+	if f.startsAtFrom() {
+		opts = append(opts, kgo.AdjustFetchOffsetsFn(f.adjustOffsets))
+	}
 	if f.plan.Protocol == "consumer" {
 		opts = append(opts, kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()))
 	}
 	return opts
+}
+
+// startsAtFrom reports whether "latest" must mean the log end during preparation. Without a probe, a member may look
+// the end up only after the load has begun, and would skip records.
+func (f *consumeFlow) startsAtFrom() bool { return f.unprobed && f.plan.Start == "latest" }
+
+// startOffset returns where a member starts in a partition without a committed offset.
+func (f *consumeFlow) startOffset(partition int32, reset kgo.Offset) kgo.Offset {
+	if f.startsAtFrom() && partition < f.topic.partitions && f.topic.base.Load() == 0 {
+		return kgo.NewOffset().At(f.from[partition])
+	}
+	return reset
+}
+
+func (f *consumeFlow) adjustOffsets(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	own := offsets[f.topic.plan.Name]
+	for p, o := range own {
+		if o.EpochOffset().Offset < 0 {
+			own[p] = f.startOffset(p, o)
+		}
+	}
+	return offsets, nil
 }
 
 // known filters out partitions that were added during the run. The group assigns them, but the run writes nothing to
@@ -417,17 +444,4 @@ func (f *consumeFlow) checkProtocol(ctx context.Context) error {
 			kclient.ErrUnreachable, f.name(), err)
 	}
 	return nil
-}
-
-// produces reports whether the scenario writes to the topic.
-func (p *prober) produces(f *topicState) bool {
-	if p.plan.Processed(f.plan.Name) {
-		return true
-	}
-	for _, sh := range p.shards {
-		if sh.topic == f {
-			return true
-		}
-	}
-	return false
 }

@@ -19,6 +19,7 @@ type Identity struct {
 	Brokers []int32
 	Config  []report.BrokerSetting // nil if the cluster does not disclose it
 	APIs    []string               // "broker key version"; most upgrades change them
+	Quotas  []string               // nil if the cluster does not disclose them
 	Topics  []string               // the layout and settings of the given topics that exist, unless a run has created them
 }
 
@@ -48,10 +49,22 @@ func Identify(ctx context.Context, opts Options, topics ...string) (Identity, er
 			broker.EachKeySorted(func(key, _, newest int16) { id.APIs = append(id.APIs, fmt.Sprint(broker.NodeID, key, newest)) })
 		}
 	}
+	id.Quotas = describeQuotas(ctx, admin)
 	if id.Topics, err = describeTopics(ctx, admin, topics); err != nil {
 		return Identity{}, opts.client().Explain(opts.Prepare, err)
 	}
 	return id, nil
+}
+
+func describeQuotas(ctx context.Context, admin *kadm.Client) (list []string) {
+	quotas, _ := admin.DescribeClientQuotas(ctx, false, nil) // it needs DESCRIBE_CONFIGS on the cluster
+	for _, q := range quotas {
+		for _, v := range q.Values {
+			list = append(list, fmt.Sprint(q.Entity, v))
+		}
+	}
+	slices.Sort(list)
+	return list
 }
 
 // describeTopics omits the topics that a killed run has left behind, so that they do not keep its sweep from resuming.

@@ -78,7 +78,7 @@ func (p *prober) run(ctx *setup.IdleContext) error {
 func (p *prober) notReady() (late, silent []string) {
 	for _, f := range p.consumers {
 		switch _, probed, alive := f.ready(); {
-		case probed || !p.produces(f.topic):
+		case probed || f.unprobed:
 		case alive && f.limiter != nil: // the run does not wait for a rate-limited consumer
 		case alive:
 			late = append(late, f.name())
@@ -98,7 +98,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	errs := make(chan failedProbe, 1)
 	var sent, completed, acked atomic.Int64
 	for i, sh := range p.shards {
-		if len(sh.clients) == 0 {
+		if len(sh.clients) == 0 || p.plan.SendsRowsOnce(sh.number) {
 			continue
 		}
 		probes, err := p.builder(i)
@@ -149,6 +149,9 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	default:
 	}
 	for _, sh := range p.shards {
+		if p.plan.SendsRowsOnce(sh.number) {
+			continue
+		}
 		for _, p := range sh.clients {
 			if p.txn == nil {
 				continue

@@ -54,7 +54,9 @@ func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits 
 	}
 	m := &Monitor{
 		schedule: schedule, timeline: timeline, limits: limits, aborted: make(chan struct{}),
-		recoveries: recoveries{faults: map[int]*faultTracker{}, scripted: len(schedule.Plan.Faults) > 0},
+		recoveries: recoveries{
+			faults: map[int]*faultTracker{}, scripted: len(schedule.Plan.Faults) > 0, lagging: laggingConsumers(schedule.Plan),
+		},
 	}
 	m.Reset()
 	return m

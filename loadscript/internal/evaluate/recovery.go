@@ -2,7 +2,6 @@ package evaluate
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -19,74 +18,21 @@ import (
 //	             ^begin   ^end  ^
 //	                      |-----| recovery.time
 //
-// The acknowledged rate is compared with the rate offered in the same second. A fault on a ramp or at the edge of a
-// spike is thus evaluated fairly, and working off a backlog does not count as recovered. A second without load is
-// within the baseline if nothing is in flight.
+// A second is within the baseline only if every flow is: see baseline. A recovery is unknown if there is no baseline,
+// or if the fault lasted until the load ended.
 //
 // A fault is tracked until the next one begins; later stalls belong to the next fault. Overlapping faults cannot be
 // told apart, so they share their effects, and recovery time counts from the end of the later one.
 //
 // An incident is tracked like a fault. It is noticed only after it began, and may resume after it has ended.
 const (
-	baselineRows    = 30   // seconds before the fault
-	minBaselineRows = 3    // with fewer there is no baseline
-	steadyRows      = 3    // consecutive seconds within the baseline
-	rateSlack       = 0.05 // fraction of the mean
-	latencySlack    = 1.2  // factor on the highest p99; it adds at least latencyFloor
-	latencyFloor    = 2 * time.Millisecond
+	baselineRows = 30 // seconds before the fault
+	steadyRows   = 3  // consecutive seconds within the baseline
 )
 
 // maxAftermath limits how long a healed fault counts as a disturbance, unless the fault itself lasted longer. Without a
 // limit, a cluster that never recovers would be exempt from thresholds outside faults for the rest of the run.
 const maxAftermath = time.Minute
-
-// baseline is the range of normal throughput and latency.
-type baseline struct {
-	low, high float64 // acknowledged records per offered record
-	p99       int64   // ns
-	known     bool
-}
-
-// newBaseline computes the baseline of undisturbed rows.
-func newBaseline(rows []report.Second) baseline {
-	b := baseline{low: math.Inf(1)}
-	var acked, offered float64
-	n := 0
-	for _, row := range rows {
-		if row.Offered <= 0 || row.WidthNs <= 0 {
-			continue
-		}
-		n++
-		fraction := float64(row.Acked) / row.Offered
-		b.low, b.high = min(b.low, fraction), max(b.high, fraction)
-		b.p99 = max(b.p99, row.Produce.P99Ns)
-		acked, offered = acked+float64(row.Acked), offered+row.Offered
-	}
-	if n < minBaselineRows || acked == 0 {
-		return baseline{}
-	}
-	mean := acked / offered
-	b.low, b.high = min(b.low, mean*(1-rateSlack)), max(b.high, mean*(1+rateSlack))
-	b.known = true
-	b.p99 = max(int64(float64(b.p99)*latencySlack), b.p99+int64(latencyFloor))
-	return b
-}
-
-// contains reports whether the row is within the baseline.
-func (b baseline) contains(row report.Second) bool {
-	if row.Offered <= 0 {
-		return row.InFlight == 0
-	}
-	fraction := float64(row.Acked) / row.Offered
-	return fraction >= b.low && fraction <= b.high && row.Produce.P99Ns <= b.p99
-}
-
-func (b baseline) String() string {
-	if !b.known {
-		return fmt.Sprintf("no baseline: fewer than %d undisturbed seconds before the fault", minBaselineRows)
-	}
-	return fmt.Sprintf("%.0f%% to %.0f%% of the offered rate, p99 up to %s", 100*b.low, 100*b.high, report.FormatLatency(b.p99))
-}
 
 // faultTracker tracks the recovery from one fault.
 type faultTracker struct {
@@ -95,6 +41,7 @@ type faultTracker struct {
 	inside    int   // consecutive rows within the baseline
 	since     int64 // start of the first of them
 	recovered bool
+	loaded    bool          // load was offered after the fault
 	next      *report.Event // the fault that began before recovery, if any
 }
 
@@ -104,7 +51,8 @@ func (r *faultTracker) observe(row report.Second) {
 	if r.event.EndNs == 0 || row.TNs <= r.event.EndNs {
 		return
 	}
-	if !r.baseline.known || !r.baseline.contains(row) {
+	r.loaded = r.loaded || row.Offered > 0
+	if r.baseline.unknown != "" || !r.baseline.contains(row) {
 		r.inside = 0
 		return
 	}
@@ -113,6 +61,9 @@ func (r *faultTracker) observe(row report.Second) {
 	}
 	r.recovered = r.inside >= steadyRows
 }
+
+// endedWithLoad is the reason for an unknown recovery that does not invalidate a run.
+const endedWithLoad = "it lasted until the load ended"
 
 // result returns the recovery after the last row; an unfinished streak within the baseline counts as recovered. others
 // lists all applied faults and may include this one.
@@ -123,14 +74,23 @@ func (r *faultTracker) result(others []report.Event, stalls []report.Silence) re
 	}
 	until := int64(math.MaxInt64)
 	switch {
+	case r.baseline.unknown != "":
+		out.Unknown = r.baseline.unknown
+	case r.inside > 0 && !r.loaded && r.since == r.event.EndNs:
+		out.Unknown = endedWithLoad
 	case r.inside > 0:
-		from := r.event.EndNs
+		from, since := r.event.EndNs, r.since
+		for _, q := range stalls { // a partition with little traffic does not show in the rate or the p99
+			if q.BeginNs >= r.event.TNs && q.BeginNs < r.since {
+				since = max(since, q.EndNs)
+			}
+		}
 		for _, o := range others {
 			if o.TNs < r.event.EndNs && o.EndNs <= r.since {
 				from = max(from, o.EndNs)
 			}
 		}
-		out.RecoveryNs, until = r.since-from, r.since
+		out.RecoveryNs, until = since-from, since
 	case r.next != nil:
 		out.Next, out.NextNs = r.next.Name, r.next.TNs
 	}
@@ -163,6 +123,7 @@ type recoveries struct {
 	// scripted is set if the scenario has faults. An incident is then a failure that the script did not ask for, and
 	// exempts no row from a threshold.
 	scripted bool
+	lagging  []string // the keys of Second.Lags that fall behind by design
 }
 
 // observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
@@ -174,7 +135,7 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 			if e.Kind == report.KindIncident {
 				rs.undisturbed = slices.DeleteFunc(rs.undisturbed, func(row report.Second) bool { return row.TNs > e.TNs })
 			}
-			r = &faultTracker{baseline: newBaseline(rs.undisturbed)}
+			r = &faultTracker{baseline: newBaseline(rs.undisturbed, rs.lagging)}
 			rs.faults[i] = r
 		}
 		if r != nil { // the fault was applied
@@ -213,7 +174,7 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 // pending reports whether a recovery can still be confirmed.
 func (rs *recoveries) pending() bool {
 	for _, r := range rs.faults {
-		if !r.recovered && r.next == nil && r.baseline.known {
+		if !r.recovered && r.next == nil && r.baseline.unknown == "" {
 			return true
 		}
 	}

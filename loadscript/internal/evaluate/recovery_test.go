@@ -34,7 +34,7 @@ func faulty(seconds int, row func(end int) report.Second) (report.Recovery, []in
 			disturbed = append(disturbed, end)
 		}
 	}
-	stalls := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 52e9},
+	stalls := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 50e9},
 		{BeginNs: 80e9, EndNs: 99e9}}
 	list := rs.results(stalls)
 	if len(list) != 1 {
@@ -82,6 +82,22 @@ func TestRecovery(t *testing.T) {
 				return second(end, 1000, 800, 10)
 			}
 			return calm(end)
+		}, -1, 90},
+		"a consumer works off its lag": {90, func(end int) report.Second {
+			row := calm(end)
+			row.Lags = map[string]int64{"billing": 10}
+			if end > 40 && end <= 57 {
+				row.Lags["billing"] = 3000
+			}
+			return row
+		}, 7 * time.Second, 60},
+		"the end-to-end latency stays": {90, func(end int) report.Second {
+			row := calm(end)
+			row.E2E.P99Ns = 20e6
+			if end > 40 {
+				row.E2E.P99Ns = 8e9
+			}
+			return row
 		}, -1, 90},
 		"another rate was asked for meanwhile": {90, func(end int) report.Second {
 			if end > 45 {
@@ -132,8 +148,8 @@ func TestNoBaselineNoRecovery(t *testing.T) {
 		rs.observe(second(end, 1000, 1000, 10), faults)
 	}
 	list := rs.results(nil)
-	if len(list) != 1 || list[0].Fault != "early" || list[0].RecoveryNs != -1 {
-		t.Errorf("%+v: want one, that never ended", list)
+	if len(list) != 1 || list[0].Fault != "early" || list[0].Unknown == "" {
+		t.Errorf("%+v: want one, that is unknown", list)
 	}
 }
 
@@ -235,5 +251,45 @@ func TestThresholdOnRecoveryAfterAnInterrupt(t *testing.T) {
 		if out := ev.Threshold(r, th); out.Pass || out.Skipped != interrupted {
 			t.Errorf("interrupted: %t: %+v", interrupted, out)
 		}
+	}
+}
+
+// What could not be measured is neither "immediate" nor "never".
+func TestUnknownRecovery(t *testing.T) {
+	t.Parallel()
+	for want, row := range map[string]func(end int) report.Second{
+		endedWithLoad: func(end int) report.Second {
+			if end > 50 {
+				return second(end, 0, 0, 0)
+			}
+			return second(end, 1000, 1000, 10)
+		},
+		"billing was already falling behind before it": func(end int) report.Second {
+			row := second(end, 1000, 1000, 10)
+			row.Lags = map[string]int64{"billing": int64(end) * 100}
+			return row
+		},
+	} {
+		got, _ := faulty(55, row)
+		if _, known := got.Took(); known || got.Unknown != want {
+			t.Errorf("%+v, want %q", got, want)
+		}
+		th := plan.Threshold{Metric: "recovery.time", Op: "<", Value: 30e9}
+		ev, r := minute(t, th), &report.Scenario{Recoveries: []report.Recovery{got}}
+		if out := ev.Threshold(r, th); out.Pass || out.Shown != notMeasured || ev.validity(r, false).Findings[0].Name != "recovery.time" {
+			t.Errorf("%s: %+v", want, out)
+		}
+		r.Recoveries = append(r.Recoveries, report.Recovery{Fault: "measured", RecoveryNs: 1e9})
+		if out := ev.Threshold(r, th); out.Pass != (want == endedWithLoad) {
+			t.Errorf("%s, beside a measured recovery: %+v", want, out)
+		}
+	}
+}
+
+func TestStalledPartitionHasNotRecovered(t *testing.T) {
+	t.Parallel()
+	r := faultTracker{event: report.Event{TNs: 40e9, EndNs: 50e9}, inside: steadyRows, since: 50e9, loaded: true}
+	if got := r.result(nil, []report.Silence{{BeginNs: 41e9, EndNs: 62e9}}); got.RecoveryNs != 12e9 {
+		t.Errorf("%+v, want 12 s", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -207,6 +208,9 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 	for i := range r.Recoveries {
 		rec := &r.Recoveries[i]
 		took, known := rec.Took()
+		if rec.Unknown != "" {
+			continue
+		}
 		if took < 0 {
 			never = rec.Fault
 			continue
@@ -219,7 +223,13 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 	if len(r.Recoveries) == 0 {
 		return "no fault was applied, and no incident was observed"
 	}
+	if why := unknownRecovery(r); why != "" && never == "" {
+		return why
+	}
 	longest(out, t.Stat, list)
+	if n := len(r.Recoveries) - len(list); n > 0 {
+		out.Detail = fmt.Sprintf("without %d of %d that lasted until the load ended", n, len(r.Recoveries))
+	}
 	if bound > 0 {
 		var most report.Threshold
 		longest(&most, t.Stat, bounds)
@@ -229,6 +239,18 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 	}
 	if never != "" {
 		out.Value, out.Detail = math.Inf(1), "never after "+never
+	}
+	return ""
+}
+
+// unknownRecovery returns why recovery.time has no value although there were faults or incidents, or "". A fault that
+// lasted until the load ended is left out if another was measured, because a recurring fault often does.
+func unknownRecovery(r *report.Scenario) string {
+	measured := slices.ContainsFunc(r.Recoveries, func(rec report.Recovery) bool { return rec.Unknown == "" })
+	for _, rec := range r.Recoveries {
+		if rec.Unknown != "" && (rec.Unknown != endedWithLoad || !measured) {
+			return fmt.Sprintf("unknown after %s: %s", rec.Fault, rec.Unknown)
+		}
 	}
 	return ""
 }

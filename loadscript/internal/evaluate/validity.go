@@ -43,6 +43,9 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	for _, f := range ev.outcome.Findings {
 		find(f)
 	}
+	if why := unknownRecovery(r); why != "" && ev.plan.LimitsRecovery() && !interrupted {
+		add("recovery.time", "load before and after each fault", why, false)
+	}
 	if ev.schedule.ConsumeOnly() {
 		if r.Totals.Delivered == 0 && len(ev.outcome.Consumers) > 0 && !interrupted {
 			add("records read", "> 0", "0: nothing was measured", false)

@@ -1,6 +1,9 @@
 package plan
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A scenario's stages give the combined rate of all its produce flows. A flow with its own rate takes that constant
 // amount out of the total, and the other flows share the rest evenly:
@@ -67,4 +70,49 @@ func (s *Scenario) ShareOf(i int) float64 {
 		return s.FlowRecords(i, s.Duration()) / all
 	}
 	return 1 / float64(len(s.Produce))
+}
+
+// SendsRowsOnce reports whether produce flow i takes its keys or values from a file or another list, and ends before
+// it has sent each entry twice. It is false if a share group reads the topic, whose start only a probe can confirm.
+func (s *Scenario) SendsRowsOnce(i int) bool {
+	p := &s.Produce[i]
+	if slices.ContainsFunc(s.Consume, func(c Consume) bool { return c.Share != nil && c.Topic.Name == p.Topic.Name }) {
+		return false
+	}
+	rows := max(p.Value.rows(), len(p.Key.Pool))
+	if p.Key.Value != nil {
+		rows = max(rows, p.Key.Value.rows())
+	}
+	records := s.FlowRecords(i, s.Duration())
+	if e := s.Executor; e != nil {
+		records = float64(e.Records) * s.ShareOf(i)
+	}
+	return records > 0 && records < 2*float64(rows)
+}
+
+// rows returns the length of the longest list of values in the tree.
+func (v *Value) rows() int {
+	n := len(v.Pool)
+	for i := range v.Fields {
+		n = max(n, v.Fields[i].Value.rows())
+	}
+	for i := range v.List {
+		n = max(n, v.List[i].rows())
+	}
+	return n
+}
+
+// ProbedTopics returns the topics that probe records reach before the load, from a producer or through process(…). A probe
+// looks like the flow's records, so it would repeat a row that the flow sends only once.
+func (s *Scenario) ProbedTopics() map[string]bool {
+	reached := map[string]bool{}
+	for i, p := range s.Produce {
+		reached[p.Topic.Name] = reached[p.Topic.Name] || !s.SendsRowsOnce(i)
+	}
+	for range s.Processes() { // each pass follows at least one more step of a chain
+		for _, c := range s.Processes() {
+			reached[c.Process.To.Name] = reached[c.Process.To.Name] || reached[c.Topic.Name]
+		}
+	}
+	return reached
 }

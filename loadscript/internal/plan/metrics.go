@@ -91,7 +91,7 @@ var metrics = []Metric{
 	{Name: "produce.unavailable", Unit: UnitDuration, Stats: longestStats, Bare: true,
 		Doc: "time during which a partition had records pending and acknowledged none; without a statistic, the longest"},
 	{Name: "recovery.time", Unit: UnitDuration, Stats: longestStats, Bare: true,
-		Doc: "from the end of a fault or an observed incident until rate and p99 return to their earlier range; without a statistic, the longest; fails if there was neither"},
+		Doc: "from the end of a fault or an observed incident until the rate, each p99 and each consumer's lag return to their earlier range; without a statistic, the longest; fails if there was neither"},
 	{Name: "rebalance.duration", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true,
 		Doc: "from a group's first revoked partition until all partitions are assigned again; without a statistic, the longest"},
 	{Name: "broker.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, PerSecond: true,

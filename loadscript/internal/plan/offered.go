@@ -233,7 +233,12 @@ func wholeRecords(total float64) float64 {
 
 // AwaitsIncidents reports whether the scenario limits recovery.time without having faults, as a drill does.
 func (s Scenario) AwaitsIncidents() bool {
-	return len(s.Faults) == 0 && slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Metric == "recovery.time" })
+	return len(s.Faults) == 0 && s.LimitsRecovery()
+}
+
+// LimitsRecovery reports whether the scenario has a threshold on recovery.time.
+func (s Scenario) LimitsRecovery() bool {
+	return slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Metric == "recovery.time" })
 }
 
 // ReadsTransactions reports whether a read_committed consumer reads a topic that the scenario produces to

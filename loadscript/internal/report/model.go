@@ -329,17 +329,21 @@ type Recovery struct {
 	BeginNs       int64  `json:"begin_ns"`
 	EndNs         int64  `json:"end_ns"`         // when the fault was healed; 0 if it has not ended
 	UnavailableNs int64  `json:"unavailable_ns"` // longest partition unavailability between BeginNs and the next fault
-	// from EndNs until rate and p99 returned to their pre-fault range; -1: never, or see Next
+	// from EndNs until all flows returned to their pre-fault range; -1: never, or see Next and Unknown
 	RecoveryNs int64 `json:"recovery_ns"`
 	// the fault that started before recovery finished, leaving the recovery time unknown
-	Next   string `json:"next,omitempty"`
-	NextNs int64  `json:"next_ns,omitempty"`
-	Detail string `json:"detail,omitempty"` // the pre-fault range: "rate 2.9k to 3.1k/s, p99 below 24ms"
+	Next    string `json:"next,omitempty"`
+	NextNs  int64  `json:"next_ns,omitempty"`
+	Unknown string `json:"unknown,omitempty"` // why the recovery could not be measured
+	Detail  string `json:"detail,omitempty"`  // the pre-fault range: "rate 2.9k to 3.1k/s, p99 below 24ms"
 }
 
 // Took returns the recovery time, or -1 if the cluster never recovered. If the next fault started first, known is false
-// and the time is a lower bound.
+// and the time is a lower bound. If it could not be measured, that bound is 0.
 func (r *Recovery) Took() (ns int64, known bool) {
+	if r.Unknown != "" {
+		return 0, false
+	}
 	if r.Next != "" {
 		return r.NextNs - r.EndNs, false
 	}

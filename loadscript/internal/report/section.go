@@ -310,7 +310,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 	c := card{"Slowest recovery", formatRecovery(worst),
 		"of " + text.Plural(len(s.Recoveries), s.disruption()) + ", unavailable for up to " + FormatLatency(cmp.Or(silent, int64(MinSilence))), ""}
 	if unknown > 0 {
-		c.Note += fmt.Sprintf("; %d not recovered before the next %s", unknown, s.disruption())
+		c.Note += fmt.Sprintf("; unknown for %d", unknown)
 	}
 	switch {
 	case never && s.Partial:
@@ -318,7 +318,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 	case never:
 		c.Value, c.Class = "never", "bad"
 	case unknown == len(s.Recoveries):
-		c.Value = "–"
+		c.Value = "unknown"
 	}
 	return c, true
 }
@@ -350,6 +350,8 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 			row.Lasted = "not over"
 		}
 		switch took, known := r.Took(); {
+		case r.Unknown != "":
+			row.Recovery, row.Class = "unknown: "+r.Unknown, "warn"
 		case !known:
 			row.Recovery, row.Class = "not recovered before the next "+s.disruption()+", "+FormatLatency(took)+" later", "warn"
 		case took < 0 && s.Partial:

@@ -11,6 +11,8 @@
 // Invariants:
 //
 //	S1  A run is reused only if it finished with a valid measurement, saw no incident, and has the variant's fingerprint.
-//	S2  A point has the worst status of its runs, and only a point whose runs all passed can be the highest rate.
+//	S2  With --repeat, a point has the worst status of its runs. Without it, the highest rate and the next one are run
+//	    twice, and a third time if the two disagree; the majority decides. A run with an incident is made again.
 //	S3  A violated invariant is never measured again: it stays in the verdict of every sweep that resumes.
+//	S4  If a quota has throttled any run, no rate passes above the one that the cluster sustained while it throttled.
 package sweep

@@ -27,6 +27,7 @@ type line struct {
 	*Variant
 	dir    string   // of its runs, relative to the sweep's directory
 	points []*point // by rate
+	vote   bool     // as in point
 }
 
 func (l *line) at(rate float64) *point {
@@ -39,10 +40,36 @@ func (l *line) at(rate float64) *point {
 func (l *line) add(rate float64, r run) {
 	if p := l.at(rate); p != nil {
 		p.runs = append(p.runs, r)
-		return
+	} else {
+		l.points = append(l.points, &point{rate: rate, runs: []run{r}, vote: l.vote})
+		slices.SortFunc(l.points, func(a, b *point) int { return cmp.Compare(a.rate, b.rate) })
 	}
-	l.points = append(l.points, &point{rate, []run{r}})
-	slices.SortFunc(l.points, func(a, b *point) int { return cmp.Compare(a.rate, b.rate) })
+	l.applyQuota()
+}
+
+// bounds returns the highest point that has passed all its runs, and the lowest point above it that has not passed.
+// Either may be nil.
+func (l *line) bounds(o *Options) (highest, above *point) {
+	for _, p := range l.points {
+		switch {
+		case p.status() != Passed:
+			above = cmp.Or(above, p)
+		case len(p.runs) >= o.Repeat:
+			highest, above = p, nil
+		}
+	}
+	return highest, above
+}
+
+// unconfirmed returns the rate of a bound that rests on a single run (S2).
+func (l *line) unconfirmed(o *Options) (rate float64, ok bool) {
+	highest, above := l.bounds(o)
+	for _, p := range []*point{above, highest} {
+		if p != nil && p.vote && len(p.runs) == 1 && p.overQuota == "" {
+			return p.rate, true
+		}
+	}
+	return 0, false
 }
 
 // ended returns the point that ended the variant, or nil.
@@ -58,12 +85,15 @@ func (l *line) next(o *Options) (rate float64, ok bool) {
 	if l.ended() != nil {
 		return 0, false
 	}
+	if i := slices.IndexFunc(l.points, (*point).tied); i >= 0 {
+		return l.points[i].rate, true
+	}
 	missing := func(rate float64) bool { p := l.at(rate); return p == nil || len(p.runs) < o.Repeat }
 	if len(o.Rates) > 0 {
 		if i := slices.IndexFunc(o.Rates, missing); i >= 0 {
 			return o.Rates[i], true
 		}
-		return 0, false
+		return l.unconfirmed(o)
 	}
 	start, most := l.scenario().PeakRate(), cmp.Or(o.MaxRate, plan.MaxRate)
 	b := maxrate.Bisection{Start: start, Min: min(start, most) / (1 << halvings), Max: most, Tolerance: tolerance}
@@ -77,6 +107,9 @@ func (l *line) next(o *Options) (rate float64, ok bool) {
 		}
 		b.Record(l.at(rate).probe())
 		visited = append(visited, rate)
+	}
+	if rate, ok := l.unconfirmed(o); ok {
+		return rate, true
 	}
 	for _, f := range fractions {
 		rate := round(f * b.Low)
@@ -121,11 +154,8 @@ func (l *line) finding(o *Options) (f finding) {
 		return fmt.Sprintf("%s at %s: %s", p.status(), report.FormatRate(p.rate), p.worst().detail)
 	}
 	for _, p := range l.points {
-		for _, r := range p.runs {
+		for _, r := range p.counted() {
 			f.code = plan.Worse(f.code, r.code)
-		}
-		if p.status() == Passed && len(p.runs) == o.Repeat {
-			f.highest = p
 		}
 	}
 	switch p := l.ended(); {
@@ -135,21 +165,25 @@ func (l *line) finding(o *Options) (f finding) {
 		return finding{note: "not measured"}
 	}
 	_, unfinished := l.next(o)
-	var above *point // the lowest failing point above the highest rate
+	var above *point
+	f.highest, above = l.bounds(o)
 	for _, p := range l.points {
-		switch {
-		case p.status() == Passed:
-		case f.highest != nil && p.rate < f.highest.rate:
+		if p.status() != Passed && f.highest != nil && p.rate < f.highest.rate {
 			f.note = "; a lower rate did not pass: " + describe(p)
-		case above == nil:
-			above = p
 		}
+	}
+	switch t, _ := l.longestThrottle(); {
+	case t.lasted >= minThrottled:
+		f.note += "; a quota throttled the load to about " + report.FormatRate(t.rate)
+	case t.lasted > 0:
+		f.note += "; a quota throttled the load too briefly to measure, so the rate may include its burst: raise --duration"
+		f.code = plan.Worse(f.code, plan.ExitInvalid)
 	}
 	if above == nil {
 		f.atLeast, f.note = true, "no higher rate was measured"+f.note
 		return f
 	}
-	f.atLeast, f.note = unfinished || above.status() == Generator, describe(above)+f.note
+	f.atLeast, f.note = unfinished || above.status() == Generator || above.worst().incident, describe(above)+f.note
 	if f.highest == nil && !unfinished {
 		if f.code = plan.Worse(f.code, plan.ExitThreshold); above.status() == Generator {
 			f.code = plan.Worse(f.code, plan.ExitInvalid)

@@ -40,7 +40,8 @@ type run struct {
 	detail   string
 	started  time.Time
 	reused   bool
-	incident bool                      // a broker or a leader changed during the run
+	incident bool // a broker or a leader changed during the run
+	throttle throttle
 	achieved float64                   // acknowledged records per second
 	latency  map[string]report.Latency // by metric; only those with samples
 	shared   bool                      // the brokers and the generator shared a machine
@@ -58,7 +59,7 @@ func classify(res *report.Results) run {
 	if len(res.Scenarios) == 1 {
 		s = &res.Scenarios[0]
 	}
-	r.achieved = s.Totals.AckedRate
+	r.achieved, r.throttle = s.Totals.AckedRate, throttleOf(s)
 	for _, m := range s.Metrics {
 		if m.Whole.Count > 0 {
 			r.latency[m.Name] = m.Whole
@@ -122,13 +123,33 @@ func (r *run) reusable() bool {
 
 // point is the runs of one variant at one rate. It has at least one.
 type point struct {
-	rate float64
-	runs []run
+	rate      float64
+	runs      []run
+	vote      bool   // the sweep has no --repeat, so further runs only confirm the first (S2)
+	overQuota string // why the rate cannot be sustained, whatever its runs show (S4)
 }
 
-// worst returns the run that decides the point's status (S2).
+// tied reports whether two runs disagree, and a third must decide.
+func (p *point) tied() bool {
+	return p.vote && len(p.runs) == 2 && (p.runs[0].status == Passed) != (p.runs[1].status == Passed)
+}
+
+// counted returns the runs without one that two passes have outvoted.
+func (p *point) counted() []run {
+	kept := slices.DeleteFunc(slices.Clone(p.runs), func(r run) bool { return r.status != Passed && r.status < Failed })
+	if p.vote && len(kept) >= 2 {
+		return kept
+	}
+	return p.runs
+}
+
+// worst returns the run that decides the point's status (S2, S4).
 func (p *point) worst() run {
-	return slices.MaxFunc(p.runs, func(a, b run) int { return cmp.Compare(a.status, b.status) })
+	r := slices.MaxFunc(p.counted(), func(a, b run) int { return cmp.Compare(a.status, b.status) })
+	if r.status == Passed && p.overQuota != "" {
+		r.status, r.detail = Missed, p.overQuota
+	}
+	return r
 }
 
 func (p *point) status() Status { return p.worst().status }
@@ -149,7 +170,7 @@ type figures struct {
 
 func (p *point) figures(metric string) (f figures) {
 	var achieved, p50, p99 []float64
-	for _, r := range p.runs {
+	for _, r := range p.counted() {
 		if l, ok := r.latency[metric]; ok {
 			achieved, p50, p99 = append(achieved, r.achieved), append(p50, float64(l.P50Ns)), append(p99, float64(l.P99Ns))
 			f.weak = f.weak || !hist.Enough(l.Count, 0.99)

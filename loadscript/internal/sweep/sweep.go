@@ -41,7 +41,7 @@ func New(variants []Variant, o Options) *Sweep {
 	s := &Sweep{opts: o, saved: map[string]run{}, metric: chooseMetric(variants)}
 	for i := range variants {
 		prefix, whole := variants[i].directory()
-		l := &line{Variant: &variants[i], dir: path.Join("runs", whole)}
+		l := &line{Variant: &variants[i], dir: path.Join("runs", whole), vote: o.Repeat == 1}
 		s.lines = append(s.lines, l)
 		dirs, _ := fs.Glob(os.DirFS(o.Dir), "runs/"+prefix+"*/*/*") // the pattern is well formed
 		for _, dir := range dirs {
@@ -124,9 +124,9 @@ func (s *Sweep) Estimate() (e Estimate) {
 	}
 	var copies []*line
 	for _, l := range s.lines {
-		c := &line{Variant: l.Variant, dir: l.dir}
+		c := &line{Variant: l.Variant, dir: l.dir, vote: l.vote}
 		for _, p := range l.points {
-			c.points = append(c.points, &point{p.rate, slices.Clone(p.runs)})
+			c.points = append(c.points, &point{rate: p.rate, runs: slices.Clone(p.runs), vote: p.vote})
 		}
 		copies = append(copies, c)
 	}
@@ -134,7 +134,9 @@ func (s *Sweep) Estimate() (e Estimate) {
 		p := l.At(rate)
 		bytes := p.Scenarios[0].Bytes()
 		e.Runs, e.Load, e.Bytes, e.Largest = e.Runs+1, e.Load+p.Length(), e.Bytes+bytes, max(e.Largest, bytes)
-		if rate <= e.Assumed {
+		if earlier := l.at(rate); earlier != nil {
+			l.add(rate, run{status: earlier.runs[0].status})
+		} else if rate <= e.Assumed {
 			l.add(rate, run{status: Passed})
 		} else {
 			l.add(rate, run{status: Missed})
@@ -171,10 +173,14 @@ func (e Estimate) String() string {
 	return b.String()
 }
 
+// maxRetries is how often a run with an incident is made again. After that, its load is the likely cause.
+const maxRetries = 2
+
 // Run makes the missing runs, and writes the result files before and after each. Cancelling ctx stops it; the run in
 // progress then counts only if it has violated an invariant. An error means that the files could not be written.
 func (s *Sweep) Run(ctx context.Context) error {
 	err, done := s.writeFiles(), 0
+	disturbed := map[string]int{} // discarded runs, by directory
 	s.each(s.lines, func(l *line, rate float64, dir string) bool {
 		full := filepath.Join(s.opts.Dir, dir)
 		if err = errors.Join(err, report.RemoveResults(full)); err != nil || ctx.Err() != nil {
@@ -195,8 +201,13 @@ func (s *Sweep) Run(ctx context.Context) error {
 		if ctx.Err() != nil && r.status != Violated {
 			return false
 		}
+		if r.incident && r.status < Failed && disturbed[dir] < maxRetries {
+			disturbed[dir]++
+			fmt.Fprintf(s.opts.Log, "  discarded: %s\n", r.detail)
+			return true
+		}
 		l.add(rate, r)
-		fmt.Fprintf(s.opts.Log, "  %s\n", s.row(&point{rate, []run{r}}).summary())
+		fmt.Fprintf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
 		err = s.writeFiles()
 		return true
 	})

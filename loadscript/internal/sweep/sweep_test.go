@@ -225,7 +225,7 @@ func TestOutcomes(t *testing.T) {
 		"incident": {1000, func(r *report.Results) {
 			slow(r)
 			r.Scenarios[0].Recoveries = []report.Recovery{{Incident: true, Fault: "broker 2 down"}}
-		}, "1,000/s", plan.ExitPass, false},
+		}, "at least 1,000/s", plan.ExitPass, false},
 		"full disk": {1000, func(r *report.Results) {
 			busy(r)
 			r.Scenarios[0].Validity.Findings = append(r.Scenarios[0].Validity.Findings, report.Finding{Name: "free space"})
@@ -260,13 +260,66 @@ func TestSearch(t *testing.T) {
 		limit, most float64
 		want        []float64
 	}{
-		{5300, 0, []float64{1000, 2000, 4000, 8000, 6000, 5000, 5500, 5250, 1310, 2620, 4720}},
-		{9000, 2345, []float64{1000, 2000, 2345, 586, 1170, 1760}},
-		{0, 0, []float64{1000, 500, 250, 125, 62.5, 31.2}},
+		{5300, 0, []float64{1000, 2000, 4000, 8000, 6000, 5000, 5500, 5250, 5500, 5250, 1310, 2620, 4720}},
+		{9000, 2345, []float64{1000, 2000, 2345, 2345, 586, 1170, 1760}},
+		{0, 0, []float64{1000, 500, 250, 125, 62.5, 31.2, 31.2}},
 	} {
 		m := &model{limit: c.limit, spoil: slow}
 		if sweepOf(t, t.Context(), Options{MaxRate: c.most}, m.variant()); !slices.Equal(m.rates, c.want) {
 			t.Errorf("limit %v: ran %v, want %v", c.limit, m.rates, c.want)
+		}
+	}
+}
+
+func TestNoSingleRunDecides(t *testing.T) {
+	t.Parallel()
+	incident := func(r *report.Results) {
+		slow(r)
+		r.Scenarios[0].Recoveries = []report.Recovery{{Incident: true, Fault: "broker 2 down"}}
+	}
+	for name, c := range map[string]struct {
+		spoil func(run int, rate float64) func(*report.Results)
+		want  string
+	}{
+		"a restart in the first run": {func(run int, _ float64) func(*report.Results) { return map[int]func(*report.Results){1: incident}[run] }, "at least 4,000/s"},
+		"a cold broker":              {func(run int, _ float64) func(*report.Results) { return map[int]func(*report.Results){1: slow}[run] }, "at least 4,000/s"},
+		"a lucky run": {func(run int, rate float64) func(*report.Results) {
+			return map[bool]func(*report.Results){true: slow}[rate > 2000 && run != 3]
+		}, "2,000/s"},
+	} {
+		m, o := &model{}, Options{Dir: t.TempDir(), MaxRate: 4000}
+		m.spoil = func(r *report.Results) {
+			if spoil := c.spoil(len(m.rates), m.rates[len(m.rates)-1]); spoil != nil {
+				spoil(r)
+			}
+		}
+		s := sweepOf(t, t.Context(), o, m.variant())
+		if f := s.lines[0].finding(&s.opts); f.String() != c.want || s.ExitCode() != plan.ExitPass {
+			t.Errorf("%s: %s with exit code %d after runs at %v, want %s", name, f, s.ExitCode(), m.rates, c.want)
+		}
+		o.Repeat = 1
+		if e := New([]Variant{m.variant()}, o).Estimate(); e.Runs > 0 {
+			t.Errorf("%s: a resumed sweep has %d runs left", name, e.Runs)
+		}
+	}
+}
+
+// The quota allows 1,000/s. A run at 1,300/s ends within the burst, and one at 2,000/s does not.
+func TestQuotaBurstDoesNotCount(t *testing.T) {
+	t.Parallel()
+	for seconds, code := range map[int64]plan.ExitCode{10: plan.ExitPass, 2: plan.ExitInvalid} {
+		m := &model{limit: 1500, spoil: func(r *report.Results) {
+			slow(r)
+			rows := []report.Second{{TNs: 1e9, WidthNs: 1e9, Acked: 2000}, {TNs: 2e9, WidthNs: 1e9, Acked: 1700, ProduceThrottleNs: 1e8}}
+			for i := range seconds {
+				rows = append(rows, report.Second{TNs: (3 + i) * 1e9, WidthNs: 1e9, Acked: 1000, ProduceThrottleNs: 1e8})
+			}
+			r.Scenarios[0].Series = rows
+		}}
+		s := sweepOf(t, t.Context(), Options{Rates: []float64{900, 1300, 2000}}, m.variant())
+		f := s.lines[0].finding(&s.opts)
+		if s.ExitCode() != code || !strings.Contains(f.note, "a quota throttled") || (code == plan.ExitPass && f.String() != "900/s") {
+			t.Errorf("throttled for %d s: %s (%s) with exit code %d", seconds, f, f.note, s.ExitCode())
 		}
 	}
 }
@@ -280,10 +333,10 @@ func TestResume(t *testing.T) {
 		t.Errorf("an interrupted sweep has exit code %d, or its chart does not say so", s.ExitCode())
 	}
 	m.limit, m.rates = 9000, nil
-	if e := New([]Variant{m.variant()}, o).Estimate(); e != (Estimate{Runs: 1, Reused: 2, Load: 3 * time.Second, Bytes: 900_000, Largest: 900_000}) {
+	if e := New([]Variant{m.variant()}, o).Estimate(); e != (Estimate{Runs: 3, Reused: 2, Load: 9 * time.Second, Bytes: 2_400_000, Largest: 900_000}) {
 		t.Errorf("estimate %+v", e)
 	}
-	if s := sweepOf(t, t.Context(), o, m.variant()); s.ExitCode() != plan.ExitPass || !slices.Equal(m.rates, []float64{3000}) {
+	if s := sweepOf(t, t.Context(), o, m.variant()); s.ExitCode() != plan.ExitPass || !slices.Equal(m.rates, []float64{3000, 3000}) {
 		t.Errorf("resumed with %v and exit code %d", m.rates, s.ExitCode())
 	}
 	for name, change := range map[string]func(*Variant){
