@@ -16,7 +16,6 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -70,8 +69,8 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 				o.Config = []string{fmt.Sprint("autopilot.delay.ms=", max(delay, time.Second).Milliseconds())}
 			}
 		}
-		o.Links = o.Links || fault.NeedsLinks(p.Scenarios[i].Faults)
-		o.Failpoints = o.Failpoints || fault.NeedsFailpoints(p.Scenarios[i].Faults)
+		o.Links = o.Links || p.Scenarios[i].Injects(plan.OnLink)
+		o.Failpoints = o.Failpoints || p.Scenarios[i].Injects(plan.OnFailpoint)
 	}
 	if f.cluster == "" {
 		return o, nil
@@ -99,7 +98,7 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 
 // capabilities describes the run's cluster, for plan.CheckOn.
 func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
-	links := []string{"latency", "packet_loss", "bandwidth", "partition", "rebalance", "random"}
+	links := plan.FaultKinds(plan.OnLink, plan.OnGroup)
 	if len(brokers) > 0 {
 		// --brokers overrides local(…).
 		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control",
@@ -108,14 +107,14 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	}
 	a := plan.Capabilities{
 		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes,
-		Faults: append(links, "kill", "pause", "restart"), Roles: plan.TargetKinds, CanIsolate: true,
+		Faults: append(links, plan.FaultKinds(plan.OnProcess)...), Roles: plan.TargetKinds, CanIsolate: true,
 		Hint: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1),
 	}
 	if o.Nodes > 1 {
 		a.Name = fmt.Sprintf("%d StreamBus brokers", o.Nodes)
 	}
 	if o.Kind == cluster.StreamBus {
-		a.Faults = append(a.Faults, "slow_disk", "disk_full", "clock_skew", "corrupt_disk", "rollback_disk")
+		a.Faults = append(a.Faults, plan.FaultKinds(plan.OnFailpoint, plan.OnData)...)
 	}
 	if o.Kind == cluster.Kafka {
 		a.Name, a.Hint = fmt.Sprintf("%d brokers of Apache Kafka", o.Nodes), fmt.Sprintf("loadscript run --cluster kafka:%d …", o.Nodes+1)

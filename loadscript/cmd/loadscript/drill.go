@@ -76,7 +76,7 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	if flags.Changed("segment") {
 		return usagef("%s cannot be combined with --segment: disrupt the cluster from another shell, and the segments report the incidents", flag)
 	}
-	if len(f.hooks) > 0 && slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return stopsBrokers(s.Faults) }) {
+	if len(f.hooks) > 0 && slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return plan.AnyFault(s.Faults, (*plan.Fault).Exits) }) {
 		return nil
 	}
 	if err := drive.CheckOperation(p); err != nil {
@@ -112,12 +112,6 @@ func (f *drillFlags) expectedRestarts(p *plan.Plan) (int, error) {
 		return 0, usagef("--expect-restarts %s: must be a number of brokers, or all", f.expect)
 	}
 	return n, nil
-}
-
-func stopsBrokers(faults []plan.Fault) bool {
-	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		return f.Kind == "kill" || f.Kind == "restart" || stopsBrokers(f.Choices)
-	})
 }
 
 // extend adds the faults that the hooks can apply to the capabilities of the user's cluster.

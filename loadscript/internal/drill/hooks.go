@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // Names lists the hooks.
@@ -39,7 +41,7 @@ func ParseHooks(args []string) (Hooks, error) {
 
 // Faults returns the kinds of fault that the hooks can apply, the gentlest first.
 func (h Hooks) Faults() (kinds []string) {
-	for _, kind := range []string{"restart", "kill"} {
+	for _, kind := range []string{plan.FaultRestart, plan.FaultKill} {
 		if h.Applies(kind) != "" {
 			kinds = append(kinds, kind)
 		}
@@ -49,7 +51,7 @@ func (h Hooks) Faults() (kinds []string) {
 
 // Applies returns the name of the hook that begins a fault of the given kind, or "" if there is none.
 func (h Hooks) Applies(kind string) string {
-	for _, name := range map[string][]string{"restart": {"restart", "stop"}, "kill": {"kill"}}[kind] {
+	for _, name := range map[string][]string{plan.FaultRestart: {"restart", "stop"}, plan.FaultKill: {"kill"}}[kind] {
 		if h[name] != "" {
 			return name
 		}

@@ -67,7 +67,7 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
 		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until,
 			Records: workload.Split(records, sh.index, len(o.shards))}
-		if sh.concurrency == 0 || e.Kind == workload.ExecutorRecords && p.Records == 0 {
+		if sh.concurrency == 0 || (e.Records > 0 && p.Records == 0) {
 			return pace.Counts{} // there are more shards than clients or records
 		}
 		sh.responses = pace.NewResponses()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
@@ -26,10 +25,11 @@ func (l *links) open() (notes []string, err error) {
 	if len(l.plan.Faults) > 0 {
 		notes = append(notes, "clients refreshed metadata every "+plan.FormatDuration(metadataAge)+", because this scenario has faults")
 	}
-	if l.opts.Control != nil && fault.NeedsFailpoints(l.plan.Faults) {
+	if l.opts.Control != nil && l.plan.Injects(plan.OnFailpoint) {
 		notes = append(notes, "the broker ran with disk and clock failpoints from the start, because this scenario's faults need them")
 	}
-	if !fault.NeedsLinks(l.plan.Faults) {
+	// Clients use proxies from the start, so that their overhead is the same during and outside faults.
+	if !l.plan.Injects(plan.OnLink) {
 		return notes, nil
 	}
 	l.net, l.fronts = proxy.NewNet(upstream(l.opts)), map[string]*proxy.Front{}
@@ -72,7 +72,8 @@ func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
 		// By default the client waits 10 to 20 s (Kafka's Java client: 30 s) for a paused or partitioned broker, long
 		// after failover. With frequent metadata refreshes and a short timeout it moves to the new leader quickly, so
 		// the run measures the cluster's failover time and not the client's.
-		list = append(list, kgo.MetadataMaxAge(metadataAge), kgo.RequestTimeoutOverhead(metadataTimeout+4*maxAddedDelay(l.plan.Faults)))
+		// A response that takes four times the added delay is slow, not lost.
+		list = append(list, kgo.MetadataMaxAge(metadataAge), kgo.RequestTimeoutOverhead(metadataTimeout+4*plan.MaxAddedDelay(l.plan.Faults)))
 	}
 	return list
 }
@@ -83,21 +84,6 @@ const (
 	metadataAge     = time.Second
 	metadataTimeout = 2 * time.Second
 )
-
-// maxAddedDelay returns the longest one-way delay that a fault adds. A response that takes four times as long is slow,
-// not lost.
-func maxAddedDelay(faults []plan.Fault) (d time.Duration) {
-	for _, f := range faults {
-		d = max(d, maxAddedDelay(f.Choices))
-		switch f.Kind {
-		case "latency":
-			d = max(d, f.Delay+f.Jitter)
-		case "slow_disk": // a response may wait for five writes and flushes: the previous group commit, its mark, and its own
-			d = max(d, 5*f.Delay/4)
-		}
-	}
-	return d
-}
 
 // flowName returns the name by which faults target a flow. It must match plan.Scenario.FlowNames.
 func flowName(words ...string) string {

@@ -304,7 +304,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 			}
 		}
 	}
-	if s.plan.Executor != nil && s.plan.Executor.Kind == workload.ExecutorFindMaxRate {
+	if s.plan.Searches() {
 		s.searchWithIncidents(ctx, result) // a plan with find_max_rate has no faults
 		return nil
 	}
@@ -327,7 +327,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	case s.schedule.Closed():
 		executor.runClosed(ctx, begin)
 		heal()
-		if s.plan.Executor.Kind == workload.ExecutorRecords { // the stage lasts until the last record is acknowledged
+		if s.plan.Executor.Records > 0 { // the stage lasts until the last record is acknowledged
 			drain.awaitOutcomes(ctx)
 		}
 		stop()

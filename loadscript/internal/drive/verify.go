@@ -19,7 +19,6 @@ import (
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -156,7 +155,8 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
 	}
 	complete := false
-	mustReadBack := f.ledger.Diverged() || fault.DamagesData(a.plan.Faults) || a.disrupted && written(a.plan, f.plan.Name)
+	// After damage to the brokers' files, what consumers received says nothing about what the cluster still has.
+	mustReadBack := f.ledger.Diverged() || a.plan.Injects(plan.OnData) || (a.disrupted && written(a.plan, f.plan.Name))
 	for p, end := range ends {
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
 		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))

@@ -68,12 +68,10 @@ func (m *Monitor) Rearm() {
 	for _, t := range m.schedule.Plan.Thresholds {
 		m.trackers = append(m.trackers, newTracker(m.schedule, t))
 	}
-	if e := m.schedule.Plan.Executor; e != nil {
-		for _, t := range e.SLO {
-			w := newTracker(m.schedule, t)
-			w.slo = true
-			m.trackers = append(m.trackers, w)
-		}
+	for _, t := range m.schedule.Plan.SLO() {
+		w := newTracker(m.schedule, t)
+		w.slo = true
+		m.trackers = append(m.trackers, w)
 	}
 	for _, t := range m.schedule.Plan.Trends {
 		m.trends = append(m.trends, newTrend(t))

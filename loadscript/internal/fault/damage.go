@@ -14,7 +14,7 @@ import (
 // corruptDisks stops the targets and corrupts their logs. A killed broker would rewrite its newest records from its
 // commit log, so it stops them gracefully.
 func (s *activeFault) corruptDisks(ctx context.Context) error {
-	if err := s.processes(ctx); err != nil {
+	if err := s.shutDown(ctx); err != nil {
 		return err
 	}
 	total := 0

@@ -96,18 +96,18 @@ func (e *Engine) Run(ctx context.Context, faults []plan.Fault, end time.Duration
 
 // overdue reports whether slow hooks have delayed an injection beyond the end of the load, which inject must report (F3).
 func (e *Engine) overdue(ctx context.Context, b Injection) bool {
-	return e.Hooks != nil && stopsProcesses(b.Fault) && errors.Is(context.Cause(ctx), ErrEnd) && b.At < e.Clock.Now()
+	return e.Hooks != nil && b.Fault.Exits() && errors.Is(context.Cause(ctx), ErrEnd) && b.At < e.Clock.Now()
 }
 
 // inject runs one injection from start to healing. It returns the broker that target.rolling() selected last.
 func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
-	event := report.Event{Kind: "fault", Name: Name(b.Fault), Detail: parameters(b.Fault)}
+	event := report.Event{Kind: "fault", Name: Name(b.Fault), Detail: b.Fault.Detail()}
 	fail := func(what string, err error) {
 		failed := event
 		failed.Error = what + ": " + err.Error()
 		e.Event(failed)("")
 	}
-	if e.Hooks != nil && stopsProcesses(b.Fault) {
+	if e.Hooks != nil && b.Fault.Exits() {
 		release, err := e.Hooks.Acquire(ctx)
 		if err != nil {
 			if ctx.Err() == nil || errors.Is(context.Cause(ctx), ErrEnd) {
@@ -133,7 +133,7 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 	}
 	until := b.Until + max(e.Clock.Now()-b.At, 0) // waiting for the target does not shorten the fault
 	event.Target = targets.String()
-	if b.Fault.Kind == "rebalance" {
+	if b.Fault.Scope() == plan.OnGroup {
 		event.Target = "group " + b.Fault.Group
 	}
 	s := &activeFault{engine: e, fault: b.Fault, targets: targets}
@@ -176,14 +176,9 @@ func withAdvice(err error) error {
 	return err
 }
 
-// stopsProcesses reports whether a fault terminates broker processes.
-func stopsProcesses(f *plan.Fault) bool {
-	return f.Kind == "kill" || f.Kind == "restart" || f.Kind == "corrupt_disk"
-}
-
 // claim prevents two injections from stopping the same broker, which the first to end would restart for both.
 func (e *Engine) claim(f *plan.Fault, v Targets) error {
-	if !stopsProcesses(f) {
+	if !f.Exits() {
 		return nil
 	}
 	e.mu.Lock()
@@ -203,7 +198,7 @@ func (e *Engine) claim(f *plan.Fault, v Targets) error {
 }
 
 func (e *Engine) release(f *plan.Fault, v Targets) {
-	if !stopsProcesses(f) {
+	if !f.Exits() {
 		return
 	}
 	e.mu.Lock()

@@ -152,7 +152,7 @@ func TestLinkFaultsAreConfirmed(t *testing.T) {
 func TestRulesOfAPartition(t *testing.T) {
 	cut := side{ids: []int32{2}, addrs: []string{"b:1"}, flows: []string{"consume:orders"}}
 	for _, symmetric := range []bool{true, false} {
-		rules := cut.rules(&plan.Fault{Kind: "partition", Symmetric: symmetric}, nil)
+		rules := cut.partitionRules(&plan.Fault{Kind: "partition", Symmetric: symmetric}, nil)
 		for name, c := range map[string]struct {
 			link     *proxy.Link
 			up, down bool // held
@@ -183,7 +183,11 @@ func TestRulesOfAPartition(t *testing.T) {
 func TestRulesBetweenTwo(t *testing.T) {
 	one, other := side{ids: []int32{2}, addrs: []string{"b:1"}}, side{ids: []int32{3}, addrs: []string{"c:1"}}
 	for _, kind := range []string{"partition", "latency"} {
-		rules := one.rules(&plan.Fault{Kind: kind, Symmetric: true, Delay: time.Second}, &other)
+		rulesOf := one.shapingRules
+		if kind == plan.FaultPartition {
+			rulesOf = one.partitionRules
+		}
+		rules := rulesOf(&plan.Fault{Kind: kind, Symmetric: true, Delay: time.Second}, &other)
 		for link, want := range map[*proxy.Link]bool{
 			{From: 2, To: 3}: true, {From: 3, To: 2}: true, {From: 2, To: 1}: false, {From: 1, To: 2}: false, {From: 1, To: 3}: false,
 			{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}: false,

@@ -3,7 +3,6 @@ package fault
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -31,7 +30,7 @@ func Schedule(faults []plan.Fault, seed uint64, end time.Duration) [][]Injection
 		var injections []Injection
 		for n, at := range f.Occurrences(end, maxInjections) {
 			b := Injection{At: at, Fault: f, After: -1, Seed: seed + uint64(i)<<32 + uint64(n)}
-			if f.Kind == "random" {
+			if f.Scope() == plan.OnChoices {
 				b.Fault = &f.Choices[rng.IntN(len(f.Choices))]
 			}
 			b.Until = min(b.Fault.End(at, end), end)
@@ -45,37 +44,10 @@ func Schedule(faults []plan.Fault, seed uint64, end time.Duration) [][]Injection
 	return all
 }
 
-// NeedsLinks reports whether any fault is a network fault. Clients then use proxies from the start, so that the
-// proxies' overhead is the same during and outside faults.
-func NeedsLinks(faults []plan.Fault) bool {
-	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		switch f.Kind {
-		case "partition", "latency", "packet_loss", "bandwidth":
-			return true
-		}
-		return NeedsLinks(f.Choices)
-	})
-}
-
-// NeedsFailpoints reports whether any fault affects disks or clocks, which requires brokers started with failpoints.
-func NeedsFailpoints(faults []plan.Fault) bool {
-	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		return f.Kind == "slow_disk" || f.Kind == "disk_full" || f.Kind == "clock_skew" || NeedsFailpoints(f.Choices)
-	})
-}
-
-// DamagesData reports whether any fault changes what brokers have stored. What consumers received earlier then says
-// nothing about what the cluster still has.
-func DamagesData(faults []plan.Fault) bool {
-	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		return f.Kind == "corrupt_disk" || f.Kind == "rollback_disk" || DamagesData(f.Choices)
-	})
-}
-
 // Name returns a short name of a fault in the script's terms: "kill leader(payments/0)".
 func Name(f *plan.Fault) string {
-	if f.Kind == "rebalance" {
-		return "rebalance " + f.Group
+	if f.Scope() == plan.OnGroup {
+		return f.Kind + " " + f.Group
 	}
 	name := f.Kind + " " + targetNames(f.Targets)
 	if len(f.To) > 0 {
@@ -104,51 +76,4 @@ func targetName(t plan.Target) string {
 		return fmt.Sprintf("client(%s)", t.Flow)
 	}
 	return t.Kind + "()"
-}
-
-// parameters describes a fault's parameters.
-func parameters(f *plan.Fault) string {
-	switch f.Kind {
-	case "latency":
-		s := plan.FormatDuration(f.Delay)
-		if f.Jitter > 0 {
-			s += " ± " + plan.FormatDuration(f.Jitter)
-		}
-		return s + " in each direction"
-	case "packet_loss":
-		return fmt.Sprintf("%v %% of the segments", f.Loss*100)
-	case "bandwidth":
-		return plan.FormatSize(f.Bandwidth) + "/s in each direction"
-	case "partition":
-		if f.Symmetric {
-			return "both directions"
-		}
-		return "outbound traffic is blocked"
-	case "slow_disk":
-		return "each write and flush takes " + plan.FormatDuration(f.Delay) + " longer"
-	case "disk_full":
-		return "no free space"
-	case "corrupt_disk":
-		if f.Metadata {
-			return "its partitions and its metadata log"
-		}
-		return "its partitions"
-	case "rollback_disk":
-		return "it loses " + plan.FormatDuration(f.Duration) + " of writes"
-	case "clock_skew":
-		if f.Skew < 0 {
-			return "its clock is " + plan.FormatDuration(-f.Skew) + " behind"
-		}
-		return "its clock is " + plan.FormatDuration(f.Skew) + " ahead"
-	case "rebalance":
-		var s []string
-		if f.Leave > 0 {
-			s = append(s, fmt.Sprintf("%d leave", f.Leave))
-		}
-		if f.Join > 0 {
-			s = append(s, fmt.Sprintf("%d join", f.Join))
-		}
-		return strings.Join(s, ", ")
-	}
-	return ""
 }

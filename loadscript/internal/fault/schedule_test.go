@@ -149,8 +149,9 @@ func TestResolve(t *testing.T) {
 }
 
 func TestNeedsLinks(t *testing.T) {
-	if NeedsLinks([]plan.Fault{{Kind: "kill"}, {Kind: "rebalance"}}) ||
-		!NeedsLinks([]plan.Fault{{Kind: "random", Choices: []plan.Fault{{Kind: "bandwidth"}}}}) {
+	needsLinks := func(faults []plan.Fault) bool { return (&plan.Scenario{Faults: faults}).Injects(plan.OnLink) }
+	if needsLinks([]plan.Fault{{Kind: "kill"}, {Kind: "rebalance"}}) ||
+		!needsLinks([]plan.Fault{{Kind: "random", Choices: []plan.Fault{{Kind: "bandwidth"}}}}) {
 		t.Error("which faults need links is wrong")
 	}
 }
@@ -165,7 +166,7 @@ func TestNames(t *testing.T) {
 		{Kind: "partition", Targets: []plan.Target{{Kind: "controller"}, {Kind: "coordinator", Group: "g"}}},
 		{Kind: "rebalance", Group: "billing", Leave: 1, Join: 2},
 	} {
-		got = append(got, Name(&f)+": "+parameters(&f))
+		got = append(got, Name(&f)+": "+f.Detail())
 	}
 	if d := cmp.Diff([]string{
 		"kill leader(payments/0): ", "latency brokers(): 80ms ± 20ms in each direction", "packet_loss broker(2): 1 % of the segments",

@@ -26,9 +26,7 @@ const maxSubmetricLines = 8
 // addSubmetrics decides which topics and groups get a submetric.
 func (m *Metrics) addSubmetrics(sc *plan.Scenario) {
 	limits := slices.Clone(sc.Thresholds)
-	if sc.Executor != nil {
-		limits = append(limits, sc.Executor.SLO...)
-	}
+	limits = append(limits, sc.SLO()...)
 	add := func(names []string, named func(t plan.Threshold) string, make func(name string) *Submetric) {
 		all := len(names) > 1 && len(names) <= maxSubmetrics
 		for _, name := range names {

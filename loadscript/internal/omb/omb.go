@@ -425,7 +425,7 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 		}
 		s.Warmup = warmup
 		if w.fullSpeed() {
-			s.Executor = &plan.Executor{Kind: "full_speed", Pos: r.pos(r.at["producerRate"]), Duration: warmup + test}
+			s.Executor = &plan.Executor{Kind: plan.ExecutorFullSpeed, Pos: r.pos(r.at["producerRate"]), Duration: warmup + test}
 		} else {
 			s.Stages = r.stages(w, warmup, test)
 		}
@@ -469,7 +469,7 @@ func (r *parser) backlog(w *workload, s plan.Scenario) plan.Scenario {
 	s.Consume = nil
 	records := int64(math.Ceil(w.ConsumerBacklogSizeGB * (1 << 30) / float64(w.MessageSize) / float64(w.SubscriptionsPerTopic)))
 	if w.ProducerRate == 0 || w.fullSpeed() {
-		s.Executor = &plan.Executor{Kind: "records", Pos: r.pos(r.at["consumerBacklogSizeGB"]), Records: records}
+		s.Executor = &plan.Executor{Kind: plan.ExecutorRecords, Pos: r.pos(r.at["consumerBacklogSizeGB"]), Records: records}
 		return s
 	}
 	length := time.Duration(math.Ceil(float64(records) / w.ProducerRate * 1e9))
@@ -481,7 +481,7 @@ func (r *parser) backlog(w *workload, s plan.Scenario) plan.Scenario {
 // maxRateSearch searches for the highest sustainable rate. Above it, latency from the intended send time grows without
 // bound. The test duration allows about ten probes.
 func (r *parser) maxRateSearch(s plan.Scenario, test time.Duration) *plan.Executor {
-	e := &plan.Executor{Kind: "find_max_rate", Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05,
+	e := &plan.Executor{Kind: plan.ExecutorFindMaxRate, Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05,
 		Hold: min(max(test/10, 10*time.Second), time.Minute)}
 	metrics := []string{"produce.latency"}
 	if len(s.Consume) > 0 {

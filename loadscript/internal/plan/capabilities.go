@@ -49,10 +49,8 @@ func checkMeasured(found *problems, s *Scenario, a Capabilities) {
 	for _, t := range s.Trends {
 		check(t.Pos, t.Metric)
 	}
-	if s.Executor != nil {
-		for _, t := range s.Executor.SLO {
-			check(t.Pos, t.Metric)
-		}
+	for _, t := range s.SLO() {
+		check(t.Pos, t.Metric)
 	}
 	if s.Steady != nil {
 		check(s.Steady.Pos, s.Steady.Metric)
@@ -64,20 +62,17 @@ func checkSupported(found *problems, f *Fault, a Capabilities) {
 	for i := range f.Choices {
 		checkSupported(found, &f.Choices[i], a)
 	}
-	if f.Kind != "random" && !slices.Contains(a.Faults, f.Kind) {
+	if f.Scope() != OnChoices && !slices.Contains(a.Faults, f.Kind) {
 		msg := fmt.Sprintf("fault.%s cannot be applied to %s", f.Kind, a.Name)
 		hint := a.Hint
-		if what, ok := faultNeeds[f.Kind]; ok {
-			msg, hint = msg+": it needs "+what, ""
-		}
-		if slices.Contains(brokerFaults, f.Kind) || slices.Contains(dataFaults, f.Kind) {
-			hint = "loadscript run --cluster local:1 …"
+		if why := faultKinds[f.Kind].needs; why != "" {
+			msg, hint = msg+": it needs a StreamBus broker that the run starts itself, because "+why, "loadscript run --cluster local:1 …"
 		}
 		found.add(f.Pos, "", msg, hint)
 		return
 	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
-		if f.Kind == "partition" && t.Kind != "client" && !a.CanIsolate {
+		if f.Kind == FaultPartition && t.Kind != "client" && !a.CanIsolate {
 			found.add(t.Pos, "", fmt.Sprintf("fault.partition must also isolate target.%s from the other brokers, but on %s inter-broker traffic does not pass through this run's proxy", t.Kind, a.Name),
 				`fault.partition([target.client("produce:orders")], …) isolates a client on any cluster; `+a.Hint)
 			continue

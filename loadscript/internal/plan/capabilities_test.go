@@ -6,14 +6,14 @@ import (
 )
 
 func TestCheckOn(t *testing.T) {
-	every := append(append([]string{"rebalance"}, processFaults...), linkFaults...)
+	every := append(append([]string{"rebalance"}, FaultKinds(OnProcess)...), FaultKinds(OnLink)...)
 	local := Capabilities{Name: "three local brokers", Brokers: 3, MaxLocal: 3, Faults: every, Roles: TargetKinds,
 		CanIsolate: true, Hint: "use another cluster"}
 	external := Capabilities{Name: "the brokers of --brokers", MaxLocal: 3,
-		Faults: append([]string{"rebalance"}, linkFaults...), Roles: TargetKinds, Hint: "run it with --cluster kafka:3"}
+		Faults: append([]string{"rebalance"}, FaultKinds(OnLink)...), Roles: TargetKinds, Hint: "run it with --cluster kafka:3"}
 	one := Capabilities{Name: "one StreamBus broker", Brokers: 1, MaxLocal: 1, Faults: every, Roles: []string{"leader"}, CanIsolate: true}
 	withFailpoints := one
-	withFailpoints.Faults = append(append([]string{}, every...), brokerFaults...)
+	withFailpoints.Faults = append(append([]string{}, every...), FaultKinds(OnFailpoint)...)
 	at := func(kind string, targets ...Target) Fault { return Fault{Kind: kind, Targets: targets} }
 	client, leader := Target{Kind: "client", Flow: "produce:orders"}, Target{Kind: "leader", Topic: "orders"}
 	for name, c := range map[string]struct {

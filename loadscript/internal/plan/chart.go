@@ -191,7 +191,7 @@ func (s *Scenario) chartFaults(out *strings.Builder) {
 		f := &s.Faults[i]
 		lasts, times := "-", "1"
 		switch over := f.End(f.At, length) - f.At; {
-		case f.Kind == "kill" && f.RestartAfter == 0:
+		case f.lastsToTheEnd():
 			lasts = "to the end"
 		case over > 0:
 			lasts = FormatDuration(over)
@@ -246,7 +246,7 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 	}
 	t := s.Totals()
 	if s.Executor != nil {
-		row("load", "%s", s.Executor.describe())
+		row("load", "%s", s.Executor.kind().describe(s.Executor))
 	}
 	if d, known := s.Length(); known {
 		row("duration", "%s, then up to %s to drain", FormatDuration(d), FormatDuration(s.Drain))

@@ -7,50 +7,8 @@ import (
 	"time"
 )
 
-// Fault kinds, grouped by what they affect.
-var (
-	processFaults = []string{"kill", "pause", "restart"}
-	linkFaults    = []string{"partition", "latency", "packet_loss", "bandwidth"}
-	brokerFaults  = []string{"slow_disk", "disk_full", "clock_skew"} // injected through broker failpoints
-	dataFaults    = []string{"corrupt_disk", "rollback_disk"}        // applied to the data directory
-)
-
-// faultNeeds explains the requirements of faults that most clusters do not support.
-var faultNeeds = map[string]string{
-	"slow_disk":     "a StreamBus broker that the run starts itself, because failpoints inject the delay; other brokers need a delaying block device under the data directory, which requires root",
-	"disk_full":     "a StreamBus broker that the run starts itself, because failpoints inject the disk-full error; other brokers need a small dedicated file system for the data directory, which requires root",
-	"clock_skew":    "a StreamBus broker that the run starts itself, because failpoints shift its clock; changing the system clock requires root and affects every process",
-	"corrupt_disk":  "a StreamBus broker that the run starts itself, because it stops the broker and changes its files",
-	"rollback_disk": "a StreamBus broker that the run starts itself, because it replaces the broker's data directory",
-}
-
-// maxDiskDelay is the largest delay per write that StreamBus failpoints accept.
-const maxDiskDelay = time.Hour
-
-// maxSkew is the largest clock offset, in either direction, that StreamBus failpoints accept.
-const maxSkew = 10 * 365 * 24 * time.Hour
-
 // TargetKinds lists the valid values of Target.Kind.
 var TargetKinds = []string{"leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"}
-
-// End returns when the occurrence that started at begin is over. A kill without a restart lasts until end.
-func (f Fault) End(begin, end time.Duration) time.Duration {
-	switch {
-	case f.Kind == "kill" && f.RestartAfter == 0:
-		return max(end, begin)
-	case f.Kind == "kill":
-		return begin + f.RestartAfter
-	case f.Kind == "rebalance":
-		return begin + f.RejoinAfter
-	case f.Kind == "random":
-		longest := begin
-		for _, o := range f.Choices {
-			longest = max(longest, o.End(begin, end))
-		}
-		return longest
-	}
-	return begin + f.Duration
-}
 
 // MinBaseline is the undisturbed load before a fault without which its recovery cannot be measured.
 const MinBaseline = 3 * time.Second
@@ -81,7 +39,7 @@ func (c *faultChecker) scenario() {
 		c.add(c.s.Pos, "faults", fmt.Sprintf("%d faults: at most %s are allowed", len(c.s.Faults), FormatCount(MaxFaults)), "")
 		return
 	}
-	if len(c.s.Faults) > 0 && c.s.Executor != nil && c.s.Executor.Kind == "find_max_rate" {
+	if len(c.s.Faults) > 0 && c.s.Searches() {
 		c.add(c.s.Pos, "faults", "find_max_rate(…) cannot be combined with faults: they would affect only some of the probed rates",
 			`executor = full_speed("1m"), or stages`)
 	}
@@ -114,7 +72,7 @@ func (c *faultChecker) repetition(f *Fault, length time.Duration) {
 	if f.Every <= 0 {
 		return
 	}
-	if lasts := f.End(f.At, length) - f.At; lasts > f.Every && !(f.Kind == "kill" && f.RestartAfter == 0 && f.At+f.Every >= length) {
+	if lasts := f.End(f.At, length) - f.At; lasts > f.Every && !(f.lastsToTheEnd() && f.At+f.Every >= length) {
 		c.add(f.Pos, "every", fmt.Sprintf("fault.%s repeats every %s but lasts %s: its occurrences would overlap",
 			f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
 			fmt.Sprintf("every = %q", FormatDuration(2*lasts)))
@@ -150,7 +108,7 @@ func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) 
 }
 
 func sameTarget(a, b *Fault) bool {
-	stops := func(f *Fault) bool { return slices.Contains(processFaults, f.Kind) || f.Kind == "corrupt_disk" }
+	stops := func(f *Fault) bool { return f.Scope() == OnProcess || f.Exits() }
 	process := stops(a) && stops(b)
 	if !process && a.Kind != b.Kind {
 		return false
@@ -164,12 +122,12 @@ func sameTarget(a, b *Fault) bool {
 			}
 		}
 	}
-	return a.Kind == "rebalance" && a.Group == b.Group
+	return a.Scope() == OnGroup && a.Group == b.Group
 }
 
 func targetNoun(f *Fault) string {
 	switch {
-	case f.Kind == "rebalance":
+	case f.Scope() == OnGroup:
 		return "group"
 	case len(f.Targets) > 0 && f.Targets[0].Kind == "client":
 		return "client"
@@ -182,66 +140,40 @@ func (c *faultChecker) fault(f *Fault) {
 	if f.At < 0 || f.Every < 0 || f.Duration < 0 || f.RestartAfter < 0 || f.RejoinAfter < 0 || f.Delay < 0 || f.Jitter < 0 {
 		c.add(f.Pos, "", fmt.Sprintf("fault.%s has a negative time", f.Kind), "")
 	}
-	switch {
-	case f.Kind == "random":
+	kind := faultKinds[f.Kind]
+	switch kind.scope {
+	case OnChoices:
 		if len(f.Choices) == 0 || f.Every <= 0 {
 			c.add(f.Pos, "choices", "fault.random needs choices and every", "")
 		}
 		for i := range f.Choices {
-			if f.Choices[i].Kind == "random" {
+			if f.Choices[i].Scope() == OnChoices {
 				c.add(f.Pos, "choices", "fault.random cannot contain another fault.random", "")
 				continue
 			}
 			c.fault(&f.Choices[i])
 		}
 		return
-	case f.Kind == "rebalance":
+	case OnGroup:
 		c.rebalance(f)
 		return
-	case slices.Contains(slices.Concat(processFaults, linkFaults, brokerFaults, dataFaults), f.Kind):
-	default:
+	case 0:
 		c.add(f.Pos, "", fmt.Sprintf("unknown fault %q", f.Kind), "fault.kill(target.random(), at = \"30s\")")
 		return
 	}
-	if f.Kind != "kill" && f.Kind != "restart" && f.Kind != "corrupt_disk" && f.Duration == 0 {
+	if !kind.instant && f.Duration == 0 {
 		c.add(f.Pos, "duration", fmt.Sprintf("fault.%s must last longer than 0s", f.Kind), `duration = "30s"`)
 	}
-	c.faultParams(f)
+	if kind.check != nil {
+		if arg, message, example := kind.check(f); message != "" {
+			c.add(f.Pos, arg, message, example)
+		}
+	}
 	if len(f.Targets) == 0 {
 		c.add(f.Pos, "target", fmt.Sprintf("fault.%s has no target", f.Kind), "target.random()")
 	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
 		c.target(t, f)
-	}
-}
-
-func (c *faultChecker) faultParams(f *Fault) {
-	switch f.Kind {
-	case "latency":
-		if f.Delay == 0 || f.Jitter > f.Delay {
-			c.add(f.Pos, "jitter", fmt.Sprintf("delay %s with jitter %s: the delay must be above 0s, and the jitter must not exceed it",
-				FormatDuration(f.Delay), FormatDuration(f.Jitter)),
-				`delay = "80ms", jitter = "20ms"`)
-		}
-	case "slow_disk":
-		if f.Delay == 0 || f.Delay > maxDiskDelay {
-			c.add(f.Pos, "delay", fmt.Sprintf("delay %s: must be above 0s and at most %s", FormatDuration(f.Delay),
-				FormatDuration(maxDiskDelay)), `delay = "200ms"`)
-		}
-	case "packet_loss":
-		if !(f.Loss > 0 && f.Loss < 1) {
-			c.add(f.Pos, "loss", fmt.Sprintf("loss %s: must be above 0%% and below 100%% (use fault.partition to drop all traffic)",
-				FormatPercent(f.Loss)), `loss = "1%"`)
-		}
-	case "bandwidth":
-		if !(f.Bandwidth >= 1) {
-			c.add(f.Pos, "limit", "the limit must be at least 1B/s (use fault.partition to drop all traffic)", `limit = "1MiB/s"`)
-		}
-	case "clock_skew":
-		if f.Skew == 0 || f.Skew.Abs() > maxSkew {
-			c.add(f.Pos, "skew", fmt.Sprintf("skew %s: must not be 0s, and at most %s ahead or behind",
-				FormatDuration(f.Skew), FormatDuration(maxSkew)), `skew = "-5s"`)
-		}
 	}
 }
 
@@ -252,7 +184,7 @@ func (c *faultChecker) target(t Target, f *Fault) {
 	case "coordinator":
 		c.knownGroup(t.Pos, "group", t.Group, c.s)
 	case "client":
-		if !slices.Contains(linkFaults, f.Kind) {
+		if f.Scope() != OnLink {
 			c.add(t.Pos, "", fmt.Sprintf("fault.%s applies only to brokers: a client target accepts only network faults",
 				f.Kind), "fault.latency(target.client(\"produce:orders\"), …), or fault.rebalance(\"billing\", leave = 1, …)")
 			return

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 )
 
 // loadChecker validates a scenario's executor or stages, and its run settings.
@@ -38,51 +37,16 @@ func (c *loadChecker) executor() {
 				`duration = "30s" instead of the executor`)
 		}
 	}
-	switch e.Kind {
-	case "clients", "full_speed":
-		if e.Duration <= 0 || e.Duration > MaxDuration {
-			c.add(e.Pos, "duration",
-				fmt.Sprintf("%s must last longer than 0s, and at most %s", e.Kind, FormatDuration(MaxDuration)), e.Kind+`("1m")`)
-		}
-		if e.Kind == "clients" && (e.Clients < 1 || e.Clients > MaxClients) {
-			c.add(e.Pos, "n", fmt.Sprintf("%d clients: must be between 1 and %d", e.Clients, MaxClients), `clients(50, "1m")`)
-		}
-		if e.InFlight < 0 {
-			c.add(e.Pos, "in_flight", "must not be negative", "")
-		}
-	case "records":
-		if e.Records < 1 {
-			c.add(e.Pos, "n", "at least one record must be sent", `records("1M")`)
-		}
-	case "find_max_rate":
-		c.findMaxRate(e)
-	default:
+	if check := e.kind().check; check != nil {
+		check(c, e)
+	} else {
 		c.add(e.Pos, "", fmt.Sprintf("unknown executor %q", e.Kind), `full_speed("1m")`)
 	}
-	if e.Kind == "find_max_rate" && (c.s.Warmup > 0 || c.s.Steady != nil) {
+	if c.s.Searches() && (c.s.Warmup > 0 || c.s.Steady != nil) {
 		c.add(c.s.Pos, "warmup", "find_max_rate(…) does not support a warm-up: each probed rate is evaluated in full", "")
 	} else if c.s.Steady != nil {
 		c.add(c.s.Steady.Pos, "", fmt.Sprintf("steady(…) warms up at the rate of the first stage, and %s(…) has none",
 			e.Kind), `warmup = "10s"`)
-	}
-}
-
-func (c *loadChecker) findMaxRate(e *Executor) {
-	if !(e.StartRate > 0 && e.StartRate <= MaxRate) {
-		c.add(e.Pos, "start", fmt.Sprintf("%s: must be above 0/s and at most %s", FormatRate(e.StartRate),
-			FormatRate(MaxRate)), `start = "10k/s"`)
-	}
-	if e.Hold < time.Second {
-		c.add(e.Pos, "hold", fmt.Sprintf("%s is too short to evaluate a rate: use at least 1s", FormatDuration(e.Hold)), `hold = "30s"`)
-	}
-	if !(e.Tolerance > 0 && e.Tolerance < 1) {
-		c.add(e.Pos, "tolerance", "must be between 0% and 100%", `tolerance = "5%"`)
-	}
-	if len(e.SLO) == 0 {
-		c.add(e.Pos, "slo", "find_max_rate needs at least one threshold", `find_max_rate("produce.latency.p99 < 20ms")`)
-	}
-	for i := range e.SLO {
-		(&thresholdChecker{c.problems, c.s}).threshold(&e.SLO[i])
 	}
 }
 

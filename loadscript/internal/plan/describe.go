@@ -28,41 +28,14 @@ func (f *Fault) describe() string {
 	for _, t := range f.To {
 		words = append(words, "to "+t.describe())
 	}
-	switch f.Kind {
-	case "rebalance":
-		words = append(words, "group "+f.Group)
-		if f.Join > 0 {
-			words = append(words, fmt.Sprintf("%s join", text.Plural(f.Join, "member")))
-		}
-		if f.Leave > 0 {
-			words = append(words, fmt.Sprintf("%s leave", text.Plural(f.Leave, "member")))
-		}
-	case "random":
-		for i := range f.Choices {
-			words = append(words, f.Choices[i].Kind)
-		}
-		return "random: " + strings.Join(words, ", ")
-	case "latency":
-		words = append(words, FormatDuration(f.Delay))
-		if f.Jitter > 0 {
-			words = append(words, "+- "+FormatDuration(f.Jitter))
-		}
-	case "slow_disk":
-		words = append(words, FormatDuration(f.Delay))
-	case "packet_loss":
-		words = append(words, FormatPercent(f.Loss))
-	case "bandwidth":
-		words = append(words, FormatSize(f.Bandwidth)+"/s")
-	case "corrupt_disk":
-		if f.Metadata {
-			words = append(words, "with metadata")
-		}
-	case "clock_skew":
-		words = append(words, FormatDuration(f.Skew))
-	case "partition":
-		if !f.Symmetric {
-			words = append(words, "one way")
-		}
+	for i := range f.Choices {
+		words = append(words, f.Choices[i].Kind)
+	}
+	if f.Scope() == OnChoices {
+		return f.Kind + ": " + strings.Join(words, ", ")
+	}
+	if params := faultKinds[f.Kind].params; params != nil {
+		words = append(words, params(f)...)
 	}
 	return f.Kind + " " + strings.Join(words, ", ")
 }
@@ -87,33 +60,11 @@ func (t Target) describe() string {
 	return t.Kind
 }
 
-func (e *Executor) describe() string {
-	switch e.Kind {
-	case "clients":
-		s := fmt.Sprintf("%s, each with one record in flight", text.Plural(e.Clients, "client"))
-		if e.Think > 0 {
-			s += ", think time " + FormatDuration(e.Think)
-		}
-		return s
-	case "full_speed":
-		if e.InFlight > 0 {
-			return fmt.Sprintf("full speed, %s records in flight", FormatCount(int64(e.InFlight)))
-		}
-		return "full speed"
-	case "records":
-		return FormatCount(e.Records) + " records at full speed"
-	}
-	return fmt.Sprintf("search for the highest passing rate, from %s, %s per probe, to within %s",
-		FormatRate(e.StartRate), FormatDuration(e.Hold), FormatPercent(e.Tolerance))
-}
-
 // criteria returns one line per threshold and trend.
 func (s *Scenario) criteria() []string {
 	var lines []string
-	if s.Executor != nil {
-		for _, t := range s.Executor.SLO {
-			lines = append(lines, t.Expr+", at each probed rate")
-		}
+	for _, t := range s.SLO() {
+		lines = append(lines, t.Expr+", at each probed rate")
 	}
 	for _, t := range s.Thresholds {
 		line := t.Expr
@@ -256,12 +207,12 @@ func (p *Plan) needs() []string {
 	}
 	var fault func(f *Fault)
 	fault = func(f *Fault) {
-		switch {
-		case slices.Contains(processFaults, f.Kind), slices.Contains(dataFaults, f.Kind):
+		switch f.Scope() {
+		case OnProcess, OnData:
 			add(&process, f.Kind)
-		case slices.Contains(linkFaults, f.Kind):
+		case OnLink:
 			add(&link, f.Kind)
-		case slices.Contains(brokerFaults, f.Kind):
+		case OnFailpoint:
 			add(&broker, f.Kind)
 		}
 		for i := range f.Choices {

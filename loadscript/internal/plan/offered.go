@@ -33,7 +33,7 @@ func (s Scenario) Duration() time.Duration {
 // Length returns the duration of the stages or the executor. It is unknown for the records and find_max_rate executors.
 func (s Scenario) Length() (d time.Duration, known bool) {
 	if e := s.Executor; e != nil {
-		return e.Duration, e.Kind == "clients" || e.Kind == "full_speed"
+		return e.Duration, e.kind().timed
 	}
 	return s.Duration(), true
 }

@@ -335,7 +335,7 @@ type Steady struct {
 
 // Executor is load without a rate schedule.
 type Executor struct {
-	Kind      string        `json:"kind"` // "clients", "full_speed", "records", "find_max_rate"
+	Kind      string        `json:"kind"` // one of the kinds in executor_kinds.go
 	Pos       Pos           `json:"pos"`
 	Clients   int           `json:"clients,omitempty"`       // clients: each has one record in flight
 	Think     time.Duration `json:"think_time_ns,omitempty"` // clients: pause after each acknowledgement
@@ -358,8 +358,7 @@ type Local struct {
 
 // Fault is one injected fault, or a recurring one if Every is set. At counts from the start of the stages.
 type Fault struct {
-	// "kill", "pause", "restart", "partition", "latency", "packet_loss", "bandwidth", "slow_disk", "disk_full",
-	// "clock_skew", "corrupt_disk", "rollback_disk", "rebalance", "random"
+	// one of the kinds in fault_kinds.go
 	Kind    string   `json:"kind"`
 	Pos     Pos      `json:"pos"`
 	Targets []Target `json:"targets,omitempty"` // partition: the side that is isolated from everything else

@@ -78,7 +78,7 @@ func (c *flowChecker) replies(s *Scenario) {
 		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout),
 			FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
 	}
-	if s.Executor != nil && s.Executor.Kind == "find_max_rate" {
+	if s.Searches() {
 		c.add(r.Pos, "", "find_max_rate(…) does not wait for replies between its rates: raise the rate with steps(…) and read reply.latency by stage",
 			`stages = steps("1k/s", "10k/s", step = "1k/s", each = "30s")`)
 	}

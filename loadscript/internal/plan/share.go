@@ -154,7 +154,7 @@ func (c *flowChecker) share(f *Consume, s *Scenario) {
 			break
 		}
 	}
-	if s.Executor != nil && s.Executor.Kind == "find_max_rate" {
+	if s.Searches() {
 		c.add(f.Pos, "", "find_max_rate(…) does not support share_consume(…): raise the rate with steps(…) and read e2e.latency by stage",
 			`stages = steps("1k/s", "10k/s", step = "1k/s", each = "30s")`)
 	}

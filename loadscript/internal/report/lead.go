@@ -50,8 +50,8 @@ const maxStageCards = 6
 func (s *Scenario) aboutDistance() bool {
 	c := &s.Config
 	return len(c.Faults) > 0 && len(s.Stages) > 1 && len(s.Stages) <= maxStageCards &&
-		!slices.ContainsFunc(c.Faults, func(f plan.Fault) bool { return f.Kind != "latency" }) &&
-		!slices.ContainsFunc(c.Thresholds, func(t plan.Threshold) bool { return t.Metric == "recovery.time" })
+		!slices.ContainsFunc(c.Faults, func(f plan.Fault) bool { return f.Kind != plan.FaultLatency }) &&
+		!c.LimitsRecovery()
 }
 
 // stageLatencyCards shows the median produce latency of each stage.

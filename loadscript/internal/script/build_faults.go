@@ -149,7 +149,7 @@ func addTimes(c *call, f *faultValue) {
 }
 
 func buildRebalance(c *call) (any, error) {
-	f := faultValue{Fault: plan.Fault{Kind: "rebalance", Pos: c.pos, Group: arg[string](c, "group"),
+	f := faultValue{Fault: plan.Fault{Kind: plan.FaultRebalance, Pos: c.pos, Group: arg[string](c, "group"),
 		Join: arg[int](c, "join"), Leave: arg[int](c, "leave"),
 		RejoinAfter: time.Duration(arg[units.Dur](c, "rejoin_after"))}}
 	if f.Join == 0 && f.Leave == 0 {
@@ -160,14 +160,14 @@ func buildRebalance(c *call) (any, error) {
 }
 
 func buildRandomFault(c *call) (any, error) {
-	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))},
+	f := faultValue{Fault: plan.Fault{Kind: plan.FaultRandom, Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))},
 		choices: arg[[]faultValue](c, "choices")}
 	if len(f.choices) == 0 && !c.broken {
 		c.reject("choices", "the list is empty: give at least one fault", "", c.table.Example)
 	}
 	for i, o := range f.choices {
 		switch {
-		case o.Kind == "random":
+		case o.Kind == plan.FaultRandom:
 			c.reject("choices", fmt.Sprintf("item %d is itself a fault.random(…)", i+1), "", c.table.Example)
 		case o.hasAt || o.Every > 0:
 			c.reject("choices", fmt.Sprintf("item %d must not set at or every: fault.random schedules it", i+1), "", c.table.Example)

@@ -168,12 +168,12 @@ type executor struct {
 }
 
 func buildClients(c *call) (any, error) {
-	return executor{Executor: plan.Executor{Kind: "clients", Pos: c.pos, Clients: arg[int](c, "n"), Duration: c.positive("duration"),
+	return executor{Executor: plan.Executor{Kind: plan.ExecutorClients, Pos: c.pos, Clients: arg[int](c, "n"), Duration: c.positive("duration"),
 		Think: time.Duration(arg[units.Dur](c, "think_time"))}}, nil
 }
 
 func buildFullSpeed(c *call) (any, error) {
-	return executor{Executor: plan.Executor{Kind: "full_speed", Pos: c.pos, Duration: c.positive("duration"),
+	return executor{Executor: plan.Executor{Kind: plan.ExecutorFullSpeed, Pos: c.pos, Duration: c.positive("duration"),
 		InFlight: arg[int](c, "in_flight")}}, nil
 }
 
@@ -182,11 +182,11 @@ func buildRecords(c *call) (any, error) {
 	if n == 0 {
 		c.reject("n", "must be at least 1", "", c.table.Example)
 	}
-	return executor{Executor: plan.Executor{Kind: "records", Pos: c.pos, Records: n}}, nil
+	return executor{Executor: plan.Executor{Kind: plan.ExecutorRecords, Pos: c.pos, Records: n}}, nil
 }
 
 func buildFindMaxRate(c *call) (any, error) {
-	e := executor{Executor: plan.Executor{Kind: "find_max_rate", Pos: c.pos, Hold: c.positive("hold"),
+	e := executor{Executor: plan.Executor{Kind: plan.ExecutorFindMaxRate, Pos: c.pos, Hold: c.positive("hold"),
 		Tolerance: float64(arg[units.Percent](c, "tolerance"))},
 		start: arg[units.Rate](c, "start"), slo: arg[[]limit](c, "slo")}
 	for i := range e.slo {

@@ -161,7 +161,7 @@ func addStages(c *call, s *plan.Scenario, stages []*built) {
 // addExecutor resolves what depends on the flows.
 func addExecutor(c *call, s *plan.Scenario, e executor) {
 	out := e.Executor
-	if out.Kind == "find_max_rate" {
+	if out.Kind == plan.ExecutorFindMaxRate {
 		var ok bool
 		if out.StartRate, ok = inRecords(c, s, e.start, "executor"); !ok {
 			return

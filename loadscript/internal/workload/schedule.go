@@ -50,15 +50,10 @@ func (c *Schedule) addImplicitStages() {
 	sc := c.Plan
 	stages, warmup := sc.Stages, sc.Warmup
 	if e := sc.Executor; e != nil {
-		stage := plan.Stage{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Duration}
-		if e.Kind == ExecutorRecords {
-			stage.Duration = OpenEnded
-		}
-		if e.Kind == ExecutorFindMaxRate {
-			stage.Duration, stage.From, stage.To = e.Hold, e.StartRate, e.StartRate
+		stages = []plan.Stage{e.Stage()}
+		if sc.Searches() {
 			sc.Thresholds = slices.Concat(e.SLO, sc.Thresholds)
 		}
-		stages = []plan.Stage{stage}
 	}
 	if sc.Steady != nil && len(stages) > 0 {
 		first := plan.RateAt(stages, 0)
@@ -70,9 +65,7 @@ func (c *Schedule) addImplicitStages() {
 }
 
 // Closed reports whether the scenario is a closed model, in which responses rather than a schedule pace the load.
-func (c *Schedule) Closed() bool {
-	return c.Plan.Executor != nil && c.Plan.Executor.Kind != ExecutorFindMaxRate
-}
+func (c *Schedule) Closed() bool { return c.Plan.Closed() }
 
 // Concurrency returns this segment's limit on records in flight in a closed model, and 0 in an open model.
 func (c *Schedule) Concurrency() int {
@@ -85,8 +78,8 @@ func (c *Schedule) Concurrency() int {
 func (c *Schedule) totalConcurrency() int {
 	e := c.Plan.Executor
 	switch {
-	case e.Kind == ExecutorClients:
-		return max(e.Clients, 1)
+	case e.Clients > 0:
+		return e.Clients
 	case e.InFlight > 0:
 		return e.InFlight
 	case c.Plan.MaxInFlight > 0:
@@ -162,13 +155,6 @@ func (c *Schedule) Slot(t time.Duration) int {
 	}
 	return plan.StageAt(current.stages, t) + 1
 }
-
-// Executor kinds, as in plan.Executor.Kind.
-const (
-	ExecutorClients     = "clients"
-	ExecutorRecords     = "records"
-	ExecutorFindMaxRate = "find_max_rate"
-)
 
 // defaultConcurrency is the number of records in flight at full speed if the script sets none. It fills the batches of
 // a few dozen partitions, at tens of milliseconds of latency for a million records a second.

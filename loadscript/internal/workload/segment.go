@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/pace"
@@ -40,7 +39,7 @@ func (g Segment) Validate(p *plan.Plan) error {
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
 		switch {
-		case s.Executor != nil && s.Executor.Kind == ExecutorFindMaxRate:
+		case s.Searches():
 			return refuse(s, "find_max_rate(…) chooses each rate from the result of the previous one")
 		case s.Steady != nil:
 			return refuse(s, "steady(…) would end the warm-up at a different time in each segment")
@@ -68,10 +67,7 @@ func (g Segment) Validate(p *plan.Plan) error {
 // onlyNetworkFaults reports whether all faults act on client links. Each segment injects those on its own links at the
 // same time, so together they act as one fault.
 func onlyNetworkFaults(faults []plan.Fault) bool {
-	return !slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		return !slices.Contains([]string{"latency", "packet_loss", "bandwidth", "partition", "random"}, f.Kind) ||
-			!onlyNetworkFaults(f.Choices)
-	})
+	return !plan.AnyFault(faults, func(f *plan.Fault) bool { return f.Scope() != plan.OnLink })
 }
 
 // Distributed reports whether the run is divided into segments.
