@@ -261,7 +261,7 @@ func TestDisksAndClocks(t *testing.T) {
 		"one broker exited": {"slow_disk",
 			map[string]error{"felt 127.0.0.1:1": errors.New("-1"), "felt 127.0.0.1:2": errors.New("0")},
 			[]string{"because a broker has exited"}, "it had"},
-		"one cannot be applied": {"disk_full", map[string]error{"disk (1s, full true) 127.0.0.1:2": errors.New("no")},
+		"one cannot be applied": {"disk_full", map[string]error{"disk (0s, full true) 127.0.0.1:2": errors.New("no")},
 			[]string{"it could not be applied: no", "heal 127.0.0.1:1"}, "heal 127.0.0.1:2"},
 		"one cannot be healed": {"slow_disk", map[string]error{"heal 127.0.0.1:2": errors.New("no")},
 			[]string{"it could not be healed: no", "heal 127.0.0.1:1"}, "effect"},
