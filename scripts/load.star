@@ -6,6 +6,7 @@ Takes 30 seconds by default. loadscript runs this script if no other is named.
 name = param("topic", "loadscript-load", help = "topic to produce to; if missing, it is created and deleted afterwards")
 rate = param("rate", "1k/s", help = "records, or bytes, per second")
 duration = param("duration", "30s", help = "length of the run")
+count = param("records", 0, help = "send this many records at the rate, instead of running for a duration")
 size = param("size", "1KiB", help = "size of each value")
 partitions = param("partitions", 0, help = "partitions of a newly created topic; 0: the broker's default")
 producers = param("producers", 1, help = "number of producers")
@@ -20,4 +21,9 @@ flows = [produce(events, producers = producers, value = gen.bytes(size), acks = 
 if group:
     flows.append(consume(events, group = group))
 
-scenario("load", rate = rate, duration = duration, *flows)
+if not count:
+    scenario("load", rate = rate, duration = duration, *flows)
+elif duration == "30s":
+    scenario("load", rate = rate, executor = records(count), *flows)
+else:
+    fail("--records and --duration both set the length of the run: give only one")

@@ -65,3 +65,37 @@ func TestConsumeOnly(t *testing.T) {
 		expect(t, res, plan.ExitInvalid) // nothing was there to read
 	})
 }
+
+// The consumer handles 100 records a second while 20 arrive, so it needs 2.5 s for the backlog of 10 s.
+func TestLateConsumerDrainsBesideProducers(t *testing.T) {
+	t.Parallel()
+	for _, group := range []string{"", "billing"} {
+		p := lightLoad(20*time.Second, plan.Threshold{Expr: "consume.catch_up < 4s", Metric: "consume.catch_up", Op: "<", Value: 4e9},
+			plan.Threshold{Expr: "e2e.latency.max < 3s", Metric: "e2e.latency", Stat: "max", Op: "<", Value: 3e9})
+		f := &p.Scenarios[0].Consume[0]
+		f.Group, f.Start, f.Late, f.StartAfter, f.ThinkTime = group, "latest", true, 10*time.Second, 10*time.Millisecond
+		res := runVirtual(t, p)
+		expect(t, res, plan.ExitPass)
+		sc := res.Scenarios[0]
+		if got := sc.CatchUps[0]; got.Backlog < 190 || got.Backlog > 220 || got.TookNs < 2e9 || sc.Series[8].Delivered > 0 ||
+			sc.Totals.Delivered != 400 {
+			t.Errorf("group %q: %+v; totals %+v", group, got, sc.Totals)
+		}
+	}
+}
+
+func TestWeightedFlows(t *testing.T) {
+	t.Parallel()
+	p := lightLoad(0)
+	sc := &p.Scenarios[0]
+	sc.Stages = []plan.Stage{{Kind: "ramp", Name: "up", Duration: 10 * time.Second, To: 40}}
+	sc.Produce = append(sc.Produce, sc.Produce[0])
+	sc.Produce[0].Weight, sc.Produce[1].Weight, sc.Produce[1].Topic.Name = 9, 1, "refunds"
+	res := runVirtual(t, p)
+	expect(t, res, plan.ExitPass)
+	for _, v := range res.Scenarios[0].Ledger {
+		if want := map[string]int64{"orders": 180, "refunds": 20}[v.Topic]; v.Acked != want {
+			t.Errorf("%s: %d records, want %d", v.Topic, v.Acked, want)
+		}
+	}
+}

@@ -79,7 +79,7 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 		flow := &s.plan.Consume[i]
 		state := s.topics[flow.Topic.Name]
 		f := &consumeFlow{
-			run: s.execution, plan: flow, topic: state, unprobed: !probed[flow.Topic.Name],
+			run: s.execution, plan: flow, topic: state, unprobed: flow.Late || !probed[flow.Topic.Name],
 			assignment: assignment{owners: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
 		}
 		if flow.Isolation == "read_committed" {
@@ -257,7 +257,7 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 	}
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
-	if first && f.limiter == nil { // the latency of a rate-limited consumer says nothing about the cluster
+	if first && f.limiter == nil && !f.catchingUp() { // otherwise the latency says nothing about the cluster
 		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
 	}
 	return stamp

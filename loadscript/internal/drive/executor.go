@@ -49,6 +49,9 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 		defer done()
 		own := *sc
 		own.Stages = o.plan.FlowStages(sh.number, stages)
+		if sh.flow.Weight > 0 {
+			own.Seed += uint64(sh.number) // so that the flows' Poisson arrivals are independent
+		}
 		p := pace.Pacer{
 			Clock: clock, Schedule: pace.NewSchedule(&own, sh.stripe), Begin: begin, LateLimit: o.opts.LateLimit,
 			Deadline: end + o.plan.Drain, End: o.end,

@@ -165,14 +165,9 @@ func (m *member) pollLimit() int {
 func (m *member) poll(ctx context.Context) {
 	f := m.flow
 	limit, every := m.pollLimit(), commitInterval(f.plan)
-	var owed time.Duration            // accumulated think time, because sleeps under a millisecond are inaccurate
-	if f.run.schedule.ConsumeOnly() { // reading the backlog is what is timed
-		select {
-		case <-f.run.clocks.Started:
-		case <-ctx.Done():
-			return
-		}
-		f.checkCaughtUp()
+	var owed time.Duration // accumulated think time, because sleeps under a millisecond are inaccurate
+	if !f.awaitStart(ctx) {
+		return
 	}
 	due := time.Now().Add(every)
 	for {

@@ -96,7 +96,7 @@ func (s *scenario) openProducers() error {
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards := shardCount(n)
 		first, of := 0, 1 // position among the flows that share the schedule
-		if flow.Rate == 0 {
+		if s.plan.Interleaves(f) {
 			first, of = sharing, s.plan.Sharing()
 			sharing++
 		}

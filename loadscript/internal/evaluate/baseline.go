@@ -43,7 +43,7 @@ func p99sOf(row report.Second) p99s {
 // laggingConsumers returns the keys in report.Second.Lags of the consumers that the script makes fall behind.
 func laggingConsumers(s *plan.Scenario) (names []string) {
 	for _, c := range s.Consume {
-		if c.Rate > 0 {
+		if c.Rate > 0 || c.Late {
 			names = append(names, cmp.Or(c.Group, c.Topic.Name))
 		}
 	}

@@ -2,6 +2,7 @@ package evaluate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/ledger"
@@ -65,12 +66,10 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
 	r.Notes = append(r.Notes, throttleNotes(r.Series)...)
 	r.Notes = append(r.Notes, ev.errorNotes()...)
-	if ev.schedule.ConsumeOnly() {
-		r.Notes = append(r.Notes, ev.outcome.Consumers.catchUpNotes()...)
-		for _, f := range ev.outcome.Consumers {
-			r.CatchUps = append(r.CatchUps, report.CatchUp{Consumer: workload.ConsumerName(f.Plan), Backlog: f.Backlog,
-				Left: f.BacklogLeft, TookNs: int64(f.CatchUp)})
-		}
+	r.Notes = append(r.Notes, ev.withBacklog().catchUpNotes()...)
+	for _, f := range ev.withBacklog() {
+		r.CatchUps = append(r.CatchUps, report.CatchUp{Consumer: workload.ConsumerName(f.Plan), Backlog: f.Backlog,
+			Left: f.BacklogLeft, TookNs: int64(f.CatchUp)})
 	}
 	for _, v := range r.Ledger {
 		for _, view := range v.Views {
@@ -96,6 +95,11 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		}
 	}
 	setExitCode(r, failures(r, ev.outcome.Interrupted))
+}
+
+// withBacklog returns the consume flows that began with a backlog.
+func (ev *Evaluator) withBacklog() Consumers {
+	return slices.DeleteFunc(slices.Clone(ev.outcome.Consumers), func(f Consumer) bool { return !ev.plan.CatchesUp(f.Plan) })
 }
 
 // measurements fills in what was measured, without any verdict. r.Series must be set.

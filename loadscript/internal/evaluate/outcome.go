@@ -55,7 +55,7 @@ type Consumer struct {
 
 	Processed, Unprocessed int64 // for a processing flow
 
-	Backlog, BacklogLeft int64         // for a consume-only scenario: offsets at the start, and those still unread
+	Backlog, BacklogLeft int64         // see plan.Scenario.CatchesUp: offsets at the start, and those still unread
 	CatchUp              time.Duration // time needed for the backlog; 0 if it was not finished
 }
 
@@ -87,6 +87,9 @@ func (fs Consumers) catchUpNotes() (notes []string) {
 		switch {
 		case size == 0:
 			notes = append(notes, workload.ConsumerName(f.Plan)+" found nothing to read: it was already at the log end")
+		case took == 0 && f.Plan.Late:
+			notes = append(notes, fmt.Sprintf("%s started %s records behind, and ended %s behind",
+				workload.ConsumerName(f.Plan), plan.FormatCount(size), plan.FormatCount(f.BacklogLeft)))
 		case took == 0:
 			notes = append(notes, fmt.Sprintf("%s has read %s of its backlog of %s records",
 				workload.ConsumerName(f.Plan), plan.FormatCount(size-f.BacklogLeft), plan.FormatCount(size)))

@@ -77,7 +77,7 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		known = why == ""
 	case t.Metric == "consume.catch_up":
 		var times []time.Duration
-		if times, known = ev.outcome.Consumers.catchUpTimes(); known {
+		if times, known = ev.withBacklog().catchUpTimes(); known {
 			longest(&out, t.Stat, times)
 		} else {
 			why = "the backlog was not fully read when the run ended"

@@ -18,7 +18,40 @@ func (c *loadChecker) scenario() {
 	} else {
 		c.stages()
 	}
+	c.weights()
+	c.lateConsumers()
 	c.settings()
+}
+
+func (c *loadChecker) weights() {
+	const example = `produce("orders", weight = 70), produce("refunds", weight = 30)`
+	weighted := slices.ContainsFunc(c.s.Produce, func(p Produce) bool { return p.Weight != 0 })
+	for _, p := range c.s.Produce {
+		switch {
+		case !(p.Weight >= 0 && p.Weight <= MaxRate):
+			c.add(p.Pos, "weight", fmt.Sprintf("invalid weight %g", p.Weight), example)
+		case p.Weight > 0 && p.Rate > 0:
+			c.add(p.Pos, "weight", "a flow has either a weight or its own rate", example)
+		case p.Weight > 0 && c.s.Closed():
+			c.add(p.Pos, "weight", fmt.Sprintf("%s(…) has no rate to divide by weight", c.s.Executor.Kind), `rate = "1k/s", duration = "30s"`)
+		case weighted && p.Weight == 0 && p.Rate == 0:
+			c.add(p.Pos, "", "another flow has a weight, so this one needs a weight or its own rate", example)
+		}
+	}
+}
+
+func (c *loadChecker) lateConsumers() {
+	length, known := c.s.Length()
+	for _, f := range c.s.Consume {
+		switch {
+		case !f.Late:
+		case c.s.Searches() || c.s.Steady != nil:
+			c.add(f.Pos, "start_after", "with find_max_rate(…) or steady(…), the load has no fixed beginning to count from", `warmup = "10s"`)
+		case known && length > 0 && f.StartAfter >= length:
+			c.add(f.Pos, "start_after", fmt.Sprintf("the consumers would start after %s, but the load of scenario %q ends at %s",
+				FormatDuration(f.StartAfter), c.s.Name, FormatDuration(length)), fmt.Sprintf("start_after = %q", FormatDuration(length/2)))
+		}
+	}
 }
 
 // executor validates load that has no stages.
@@ -99,6 +132,10 @@ func (c *loadChecker) stages() {
 func (c *loadChecker) settings() {
 	if c.s.Arrivals != Uniform && c.s.Arrivals != Poisson {
 		c.add(c.s.Pos, "arrivals", fmt.Sprintf("unknown arrival process %q", c.s.Arrivals), `arrivals = "poisson"`)
+	}
+	if c.s.Count > 0 && (c.s.Arrivals == Poisson || c.s.Steady != nil || c.s.OwnRate() > 0) {
+		c.add(c.s.Pos, "executor", "Poisson arrivals, steady(…) and a flow with its own rate would each change the count of records(…)",
+			`rate = "500/s", duration = "30s"`)
 	}
 	if d, known := c.s.Length(); known && d > 0 && c.s.Warmup >= d {
 		c.add(c.s.Pos, "warmup", fmt.Sprintf("the warm-up of %s covers all of scenario %q, which lasts %s: nothing would be measured",

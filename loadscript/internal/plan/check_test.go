@@ -76,7 +76,7 @@ func TestCheckFinds(t *testing.T) {
 		{"nothing produces to", "topic", func(_ *Plan, s *Scenario) { s.Consume[0].Topic = Topic{Name: "order"} }},
 		{"its lag is already measured", "group", func(_ *Plan, s *Scenario) { s.Watch = []Watch{{Group: s.Consume[0].Group}} }},
 		{"is already watched", "group", func(_ *Plan, s *Scenario) { s.Watch = []Watch{{Group: "shop"}, {Group: "shop", Topic: "t"}} }},
-		{"needs a consumer-only scenario", "", func(_ *Plan, s *Scenario) {
+		{"needs a backlog", "", func(_ *Plan, s *Scenario) {
 			s.Thresholds[0] = Threshold{Expr: "x", Metric: "consume.catch_up", Op: "<", Value: 1}
 		}},
 		{"cannot be evaluated", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Stat = "p42" }},

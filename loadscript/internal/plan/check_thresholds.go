@@ -60,9 +60,9 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	if m.Writes && len(c.s.Consume) > 0 && len(c.s.Processes()) == 0 {
 		c.needsProcess(t.Pos, "", m)
 	}
-	if m.ConsumerOnly && len(c.s.Produce) > 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric,
-			c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
+	if m.Backlog && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Late }) {
+		c.add(t.Pos, "", fmt.Sprintf("%s needs a backlog, but the consumers of scenario %q start before its producers", t.Metric,
+			c.s.Name), `consume("orders", group = "g", start_after = "30s")`)
 	}
 	if t.Group != "" {
 		if !m.Groups {

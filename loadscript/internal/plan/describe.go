@@ -111,6 +111,9 @@ func (p Produce) describe() string {
 	if p.Rate > 0 {
 		s += ", " + FormatRate(p.Rate) + " (own rate)"
 	}
+	if p.Weight > 0 {
+		s += fmt.Sprintf(", weight %g", p.Weight)
+	}
 	s += fmt.Sprintf(", keys %s, acks=%s", p.Key.describe(), p.Acks)
 	if p.Idempotent {
 		s += ", idempotent"
@@ -180,6 +183,9 @@ func (c Consume) describe() string {
 	}
 	if c.Rate > 0 {
 		s += ", at most " + FormatRate(c.Rate)
+	}
+	if c.Late {
+		s += ", starts after " + FormatDuration(c.StartAfter)
 	}
 	switch c.Commit.Kind {
 	case "every":

@@ -6,7 +6,7 @@ import (
 )
 
 // A scenario's stages give the combined rate of all its produce flows. A flow with its own rate takes that constant
-// amount out of the total, and the other flows share the rest evenly:
+// amount out of the total, and the other flows share the rest, evenly or by weight:
 //
 //	rate     ______ 10k/s + 50/s
 //	        /      \            orders    10k/s in the middle stage
@@ -33,13 +33,24 @@ func (s *Scenario) Sharing() int {
 	return n
 }
 
-// FlowStages returns the stages of produce flow i. Flows that share the rate all get the combined stages, and each
-// sends every Sharing()th record.
-func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
-	own := s.OwnRate()
-	if own == 0 {
-		return stages
+// Interleaves reports whether produce flow i shares the rate evenly. Such flows all get the same stages, and each sends
+// every Sharing()th record. Any other flow has stages of its own.
+func (s *Scenario) Interleaves(i int) bool { return s.Produce[i].Rate == 0 && s.Produce[i].Weight == 0 }
+
+// SharedFraction returns the fraction of the shared rate that produce flow i gets, if it has no rate of its own.
+func (s *Scenario) SharedFraction(i int) float64 {
+	if s.Produce[i].Weight == 0 {
+		return 1 / float64(s.Sharing())
 	}
+	sum := 0.0
+	for _, p := range s.Produce {
+		sum += p.Weight
+	}
+	return s.Produce[i].Weight / sum
+}
+
+// FlowStages returns the stages of produce flow i: see Interleaves.
+func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
 	if rate := s.Produce[i].Rate; rate > 0 {
 		var length time.Duration
 		for _, st := range stages {
@@ -47,9 +58,15 @@ func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
 		}
 		return []Stage{{Kind: "hold", Duration: length, From: rate, To: rate}}
 	}
+	own, by := s.OwnRate(), 1.0
+	if !s.Interleaves(i) {
+		by = s.SharedFraction(i)
+	} else if own == 0 {
+		return stages
+	}
 	rest := make([]Stage, len(stages))
 	for j, st := range stages {
-		st.From, st.To = max(st.From-own, 0), max(st.To-own, 0)
+		st.From, st.To, st.Amplitude = max(st.From-own, 0)*by, max(st.To-own, 0)*by, st.Amplitude*by
 		rest[j] = st
 	}
 	return rest
@@ -58,7 +75,7 @@ func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
 // FlowRecords is the (real) number of records of produce flow i that are due in [0, t).
 func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
 	n := CumulativeRecords(s.FlowStages(i, s.Stages), t)
-	if s.Produce[i].Rate == 0 {
+	if s.Interleaves(i) {
 		n /= float64(s.Sharing())
 	}
 	return n
@@ -66,11 +83,24 @@ func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
 
 // ShareOf returns the fraction of all records that produce flow i offers.
 func (s *Scenario) ShareOf(i int) float64 {
-	if all := CumulativeRecords(s.Stages, s.Duration()); all > 0 && s.OwnRate() > 0 {
+	if s.OwnRate() == 0 {
+		return s.SharedFraction(i)
+	}
+	if all := CumulativeRecords(s.Stages, s.Duration()); all > 0 {
 		return s.FlowRecords(i, s.Duration()) / all
 	}
 	return 1 / float64(len(s.Produce))
 }
+
+// FitCount makes the only stage last until Count records are due.
+func (s *Scenario) FitCount() {
+	if st := &s.Stages[0]; st.From > 0 { // rounded down, so that no further record becomes due
+		st.Duration = time.Duration(min(float64(s.Count)*float64(time.Second)/st.From, 2*float64(MaxDuration)))
+	}
+}
+
+// CatchesUp reports whether a consume flow begins with a backlog, and consume.catch_up measures how it reads that.
+func (s *Scenario) CatchesUp(c *Consume) bool { return c.Late || len(s.Produce) == 0 }
 
 // SendsRowsOnce reports whether produce flow i takes its keys or values from a file or another list, and ends before
 // it has sent each entry twice. It is false if a share group reads the topic, whose start only a probe can confirm.

@@ -16,19 +16,19 @@ const (
 
 // Metric is a measured quantity that thresholds can refer to.
 type Metric struct {
-	Name         string
-	Unit         Unit
-	Stats        []string // the statistics it has; a threshold names one of them unless Bare
-	Bare         bool     // may be written without a statistic: "errors.rate < 0.1%"
-	Reads        bool     // needs a consume flow in the scenario
-	Groups       bool     // accepts a group label: "consume.lag.max{group=ledger}"
-	Topics       bool     // accepts a topic label: "produce.latency.p99{topic=payments}"
-	ConsumerOnly bool     // needs a consumer-only scenario
-	Writes       bool     // needs a process(…) flow
-	Replies      bool     // needs a replies(…) flow
-	Shares       bool     // needs a share_consume(…) flow
-	PerSecond    bool     // has a per-second series, as trend() and steady() require
-	Doc          string
+	Name      string
+	Unit      Unit
+	Stats     []string // the statistics it has; a threshold names one of them unless Bare
+	Bare      bool     // may be written without a statistic: "errors.rate < 0.1%"
+	Reads     bool     // needs a consume flow in the scenario
+	Groups    bool     // accepts a group label: "consume.lag.max{group=ledger}"
+	Topics    bool     // accepts a topic label: "produce.latency.p99{topic=payments}"
+	Backlog   bool     // needs consumers that begin with a backlog
+	Writes    bool     // needs a process(…) flow
+	Replies   bool     // needs a replies(…) flow
+	Shares    bool     // needs a share_consume(…) flow
+	PerSecond bool     // has a per-second series, as trend() and steady() require
+	Doc       string
 }
 
 var (
@@ -58,8 +58,8 @@ var metrics = []Metric{
 		Doc: "bytes of delivered values per second"},
 	{Name: "consume.lag", Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, PerSecond: true,
 		Doc: "records between a consumer's position and the log end offset, including records from other producers and from before the run"},
-	{Name: "consume.catch_up", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, ConsumerOnly: true,
-		Doc: "consumer-only scenarios: time to consume the backlog that existed when the load started; without a statistic, the slowest group's"},
+	{Name: "consume.catch_up", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, Backlog: true,
+		Doc: "time that consumers with start_after, or without producers, need to read their backlog and reach the log end; without a statistic, the slowest group's"},
 	{Name: "process.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, Writes: true, PerSecond: true, Groups: true,
 		Doc: "process(…): from a record's first delivery to the commit of the transaction that processed it"},
 	{Name: "process.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, Writes: true, PerSecond: true,

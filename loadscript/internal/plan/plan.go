@@ -48,6 +48,7 @@ type Scenario struct {
 	Watch    []Watch       `json:"watch,omitempty"`   // external groups whose lag is measured
 	Replies  *Replies      `json:"replies,omitempty"` // an external application's replies to the produced records
 	Stages   []Stage       `json:"stages"`            // combined rate of all produce flows
+	Count    int64         `json:"count,omitempty"`   // the records of records(n) at a rate, which set the length of the only stage
 	Arrivals Arrivals      `json:"arrivals"`
 	Warmup   time.Duration `json:"warmup_ns"`          // excluded from metrics, still verified
 	Drain    time.Duration `json:"drain_ns"`           // timeout of the drain phase after the last stage
@@ -84,12 +85,13 @@ type Config struct {
 }
 
 // Produce is a flow of records into a topic. A flow with its own rate keeps it throughout the stages; the other flows
-// share the remaining rate evenly.
+// share the remaining rate, evenly or by weight.
 type Produce struct {
 	Topic       Topic         `json:"topic"`
 	Pos         Pos           `json:"pos"`
 	Producers   int           `json:"producers"`
-	Rate        float64       `json:"rate,omitempty"` // records per second; 0: a share of the stages' rate
+	Rate        float64       `json:"rate,omitempty"`   // records per second; 0: a share of the stages' rate
+	Weight      float64       `json:"weight,omitempty"` // of that share; 0: the flows share evenly
 	Value       Value         `json:"value"`
 	Key         Key           `json:"key"`
 	Acks        string        `json:"acks"` // "all", "1", "0"
@@ -123,20 +125,22 @@ type Txn struct {
 // Consume is a flow of records out of a topic, read by a group or, if Group is empty, by one consumer of all
 // partitions.
 type Consume struct {
-	Topic     Topic         `json:"topic"`
-	Pos       Pos           `json:"pos"`
-	Group     string        `json:"group,omitempty"`
-	Members   int           `json:"members"`
-	ThinkTime time.Duration `json:"think_time_ns,omitempty"`
-	Isolation string        `json:"isolation"`           // "read_uncommitted", "read_committed"
-	Start     string        `json:"start"`               // "earliest", "latest"
-	Rate      float64       `json:"rate,omitempty"`      // limit in records per second over all members; 0 = no limit
-	Commit    Commit        `json:"commit,omitzero"`     // how a group's offsets are committed
-	Protocol  string        `json:"protocol,omitempty"`  // "classic", or "consumer" for KIP-848
-	Process   *Process      `json:"process,omitempty"`   // nil: consume only
-	Share     *Share        `json:"share,omitempty"`     // nil: not a share group
-	ClientID  string        `json:"client_id,omitempty"` // empty: loadscript's own
-	Fetch     Fetch         `json:"fetch,omitzero"`
+	Topic      Topic         `json:"topic"`
+	Pos        Pos           `json:"pos"`
+	Group      string        `json:"group,omitempty"`
+	Members    int           `json:"members"`
+	ThinkTime  time.Duration `json:"think_time_ns,omitempty"`
+	Isolation  string        `json:"isolation"`      // "read_uncommitted", "read_committed"
+	Start      string        `json:"start"`          // "earliest", "latest"
+	Rate       float64       `json:"rate,omitempty"` // limit in records per second over all members; 0 = no limit
+	Late       bool          `json:"late,omitempty"` // the members read nothing until StartAfter, not even before the load
+	StartAfter time.Duration `json:"start_after_ns,omitempty"`
+	Commit     Commit        `json:"commit,omitzero"`     // how a group's offsets are committed
+	Protocol   string        `json:"protocol,omitempty"`  // "classic", or "consumer" for KIP-848
+	Process    *Process      `json:"process,omitempty"`   // nil: consume only
+	Share      *Share        `json:"share,omitempty"`     // nil: not a share group
+	ClientID   string        `json:"client_id,omitempty"` // empty: loadscript's own
+	Fetch      Fetch         `json:"fetch,omitzero"`
 }
 
 // Watch is an external consumer group. The run measures its lag and never modifies it.

@@ -25,6 +25,9 @@ func (p *Plan) ScaleRate(perSecond float64) error {
 			st := &s.Stages[j]
 			st.From, st.To, st.Amplitude = st.From*by, st.To*by, st.Amplitude*by
 		}
+		if s.Count > 0 {
+			s.FitCount()
+		}
 		s.Produce = slices.Clone(s.Produce)
 		for j := range s.Produce {
 			s.Produce[j].Rate *= by
@@ -45,7 +48,7 @@ func (p *Plan) ScaleRate(perSecond float64) error {
 // ScaleDuration scales stages, warm-ups and faults so that the whole plan's load lasts d.
 func (p *Plan) ScaleDuration(d time.Duration) error {
 	for i := range p.Scenarios {
-		if _, known := p.Scenarios[i].Length(); !known {
+		if _, known := p.Scenarios[i].Length(); !known || p.Scenarios[i].Count > 0 {
 			return fmt.Errorf("cannot scale the duration of %s: scenario %q has no fixed duration", p.Script, p.Scenarios[i].Name)
 		}
 	}
@@ -75,6 +78,10 @@ func (s *Scenario) scaleTimes(by float64) {
 		s.Executor = &e
 	}
 	scale(&s.Warmup)
+	s.Consume = slices.Clone(s.Consume)
+	for i := range s.Consume {
+		scale(&s.Consume[i].StartAfter)
+	}
 	s.Faults = slices.Clone(s.Faults)
 	for i := range s.Faults {
 		s.Faults[i].scaleTimes(scale)

@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// CatchUp is how one consume flow of a consumer-only scenario read its backlog.
+// CatchUp is how one consume flow read its backlog.
 type CatchUp struct {
 	Consumer string `json:"consumer"`
 	Backlog  int64  `json:"backlog"` // records at the start

@@ -134,7 +134,7 @@ type Scenario struct {
 	Error       string                `json:"error,omitempty"`
 	Totals      Totals                `json:"totals"`
 	Replies     *Replies              `json:"replies,omitempty"`   // with replies(…)
-	CatchUps    []CatchUp             `json:"catch_ups,omitempty"` // consumer-only scenarios
+	CatchUps    []CatchUp             `json:"catch_ups,omitempty"` // consumers that began with a backlog
 	Metrics     []Metric              `json:"metrics"`
 	Drain       Drain                 `json:"drain"`
 	Ledger      []ledger.Verdict      `json:"ledger"`

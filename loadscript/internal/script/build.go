@@ -63,6 +63,7 @@ func buildProduce(c *call) (any, error) {
 	p := &plan.Produce{
 		Pos:         c.pos,
 		Producers:   arg[int](c, "producers"),
+		Weight:      arg[float64](c, "weight"),
 		Value:       plan.Value{Kind: "bytes", Size: 1024},
 		Key:         arg[plan.Key](c, "key"),
 		Acks:        arg[string](c, "acks"),
@@ -136,16 +137,18 @@ func setRate(c *call, p *plan.Produce, r units.Rate) {
 
 func buildConsume(c *call) (any, error) {
 	f := &plan.Consume{
-		Pos:       c.pos,
-		Group:     arg[string](c, "group"),
-		Members:   arg[int](c, "members"),
-		ThinkTime: time.Duration(arg[units.Dur](c, "think_time")),
-		Isolation: arg[string](c, "isolation"),
-		Start:     arg[string](c, "start"),
-		Rate:      arg[units.Rate](c, "rate").PerSecond,
-		Commit:    arg[plan.Commit](c, "commit"),
-		Protocol:  arg[string](c, "protocol"),
-		ClientID:  arg[string](c, "client_id"),
+		Pos:        c.pos,
+		Group:      arg[string](c, "group"),
+		Members:    arg[int](c, "members"),
+		ThinkTime:  time.Duration(arg[units.Dur](c, "think_time")),
+		Isolation:  arg[string](c, "isolation"),
+		Start:      arg[string](c, "start"),
+		Rate:       arg[units.Rate](c, "rate").PerSecond,
+		Late:       c.has("start_after"),
+		StartAfter: time.Duration(arg[units.Dur](c, "start_after")),
+		Commit:     arg[plan.Commit](c, "commit"),
+		Protocol:   arg[string](c, "protocol"),
+		ClientID:   arg[string](c, "client_id"),
 		Fetch: plan.Fetch{MinBytes: c.fetchSize("fetch_min"), MaxBytes: c.fetchSize("fetch_max"),
 			PartitionBytes: c.fetchSize("fetch_partition_max")},
 	}
@@ -225,6 +228,8 @@ func buildTrend(c *call) (any, error) {
 }
 
 func buildDur(c *call) (any, error) { return arg[units.Dur](c, "text"), nil }
+
+func buildPerSecond(c *call) (any, error) { return arg[units.Rate](c, "text"), nil }
 
 func buildFail(c *call) (any, error) {
 	d := Diagnostic{Message: arg[string](c, "msg")}

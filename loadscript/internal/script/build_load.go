@@ -3,7 +3,6 @@ package script
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"time"
 
 	"go.starlark.net/starlark"
@@ -108,23 +107,14 @@ func stageValue(c *call, st stage) *built {
 	for _, t := range c.s.tables {
 		if t.Name == st.kind {
 			args := make([]starlark.Value, len(t.Params))
-			args[0], args[1], args[2] = units.Dur(st.duration), starlark.String(exactRate(st.rate)), starlark.String(st.name)
+			args[0], args[1], args[2] = units.Dur(st.duration), starlark.String(st.rate.String()), starlark.String(st.name)
 			if st.from != nil {
-				args[3] = starlark.String(exactRate(*st.from))
+				args[3] = starlark.String(st.from.String())
 			}
 			return &built{table: t, pos: c.pos, value: st, args: args}
 		}
 	}
 	panic("script: no table for the stage " + st.kind)
-}
-
-// exactRate formats a rate in script syntax without rounding.
-func exactRate(r units.Rate) string {
-	unit := "/s"
-	if r.Bytes {
-		unit = "B/s"
-	}
-	return strconv.FormatFloat(r.PerSecond, 'f', -1, 64) + unit
 }
 
 func buildSpike(c *call) (any, error) {

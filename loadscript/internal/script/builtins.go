@@ -30,13 +30,13 @@ var scenarioTables = []*Builtin{
 		Doc: "Declares a load test: its flows and their rate over time. Scenarios run sequentially in declaration order, " +
 			"unless beside is set. Define the load with stages, with rate and duration, or with an executor.",
 		Rest: &Param{Name: "flows", Type: typeFlow,
-			Doc: "produce(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate evenly"},
+			Doc: "produce(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate, evenly or by weight"},
 		Params: []Param{
 			{Name: "name", Type: typeName, Doc: "unique name, shown in the report", Example: `"spike"`},
 			{Name: "stages", Type: optional(typeStages), Default: starlark.None,
 				Doc: "the load over time: hold(…), ramp(…), wave(…), steps(…), shape.…"},
 			{Name: "rate", Type: optional(typeRate), Default: starlark.None,
-				Unit: "records per second, all producers together", Doc: "constant rate, used with duration"},
+				Unit: "records per second, all producers together", Doc: "constant rate, used with duration or with executor = records(…)"},
 			{Name: "duration", Type: optional(typeDuration), Default: starlark.None,
 				Doc: "length of the load; in a consumer-only scenario, set it without rate"},
 			{Name: "executor", Type: optional(typeExecutor), Default: starlark.None,
@@ -96,6 +96,8 @@ var scenarioTables = []*Builtin{
 				Doc: "producer clients that share the flow's rate"},
 			{Name: "rate", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit,
 				Doc: "constant rate for this flow throughout the stages; None: a share of the scenario's rate", Example: `"50/s"`},
+			{Name: "weight", Type: optional(typeWeight), Default: starlark.None,
+				Doc: "the flow's share of the scenario's rate in every stage, relative to the other flows' weights; None: an even share"},
 			{Name: "value", Type: optional(typeValue), Default: starlark.None, Doc: `value generator; None: gen.bytes("1KiB")`},
 			{Name: "key", Type: typeKey, Default: starlark.None,
 				Doc: "key distribution, or a generator such as gen.uuid() or gen.avro(…); None: keys.none()"},
@@ -120,7 +122,7 @@ var scenarioTables = []*Builtin{
 	{
 		Name: "consume", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildConsume,
 		Doc: "Consumes records from a topic. A group's members share the partitions; without a group, one consumer reads them all. " +
-			"In a scenario without produce(…), consumers read the existing backlog, and consume.catch_up measures how long that takes.",
+			"With start_after, or in a scenario without produce(…), consumers begin with a backlog, and consume.catch_up measures how long that takes.",
 		Example: `consume("orders", group = "billing", members = 4)`,
 		Params: []Param{
 			{Name: "topic", Type: typeTopic, Doc: "source: a name or a topic(…)"},
@@ -138,6 +140,9 @@ var scenarioTables = []*Builtin{
 				Doc: "isolation.level: whether records of open and aborted transactions are delivered"},
 			{Name: "start", Type: typeStart, Default: starlark.String("earliest"),
 				Doc: "auto.offset.reset: where a group without committed offsets starts"},
+			{Name: "start_after", Type: optional(typeDuration), Default: starlark.None, Example: `"30s"`,
+				Doc: "read nothing until this long after the load begins; the flow counts in e2e.latency only once it has caught up; " +
+					"None: read from before the load"},
 			{Name: "protocol", Type: typeProtocol, Default: starlark.String("classic"),
 				Doc: `group.protocol: "classic", or "consumer" for the rebalance protocol of KIP-848`, Example: `"consumer"`},
 			{Name: "fetch_min", Type: optional(typeSize), Default: starlark.None,
@@ -271,6 +276,13 @@ var settingTables = []*Builtin{
 			`script syntax ("4m56s") and has the attribute seconds.`,
 		Example: `rest = dur("5m") - 2 * dur("2s")`,
 		Params:  []Param{{Name: "text", Type: typeDuration, Doc: "the duration"}},
+	},
+	{
+		Name: "per_second", Since: since, Max: 1, Returns: "a rate that supports + - * / and comparisons", build: buildPerSecond,
+		Doc: "Parses a rate for use in arithmetic. A rate times a dur(…) is a number of records or bytes. " +
+			`The value prints in script syntax ("1500/s").`,
+		Example: `peak = 3 * per_second("500/s")`,
+		Params:  []Param{{Name: "text", Type: typeRate, Doc: "the rate"}},
 	},
 	{
 		Name: "fail", Since: since, Max: 1, Effect: true, build: buildFail,

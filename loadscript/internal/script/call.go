@@ -25,6 +25,7 @@ func (s *session) builtin(t *Builtin) *starlark.Builtin {
 		func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
 			c := &call{s: s, thread: thread, site: s.sources.site(thread), arguments: arguments{table: t}}
 			c.unpack(args, kwargs)
+			c.rejectRepeatedRates()
 			s.diags.incomplete = s.diags.incomplete || c.skippedItem
 			if len(c.problems) > 0 || c.broken {
 				return c.abandon(), nil

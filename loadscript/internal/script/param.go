@@ -44,10 +44,11 @@ func buildParam(c *call) (any, error) {
 	}
 	text, kind, ok := paramText(def)
 	if !ok {
-		c.reject("default", "must be a string, a number, a bool or a dur, not "+units.Describe(def), "", c.table.Example)
+		c.reject("default", "must be a string, a number, a bool, a dur or a rate, not "+units.Describe(def), "", c.table.Example)
 		return nil, nil
 	}
 	d := declared{Param: plan.Param{Name: name, Default: text, Value: text, Help: arg[string](c, "help")}, pos: c.pos}
+	_, d.isString = def.(starlark.String)
 	value := def
 	if set := c.s.params.setting(name); set != nil {
 		d.Set, d.Value, d.flag, d.raw = true, set.Value, set.Flag, set.Value
@@ -106,6 +107,8 @@ func paramText(v starlark.Value) (text, kind string, ok bool) {
 		return strings.ToLower(v.String()), "true or false", true
 	case units.Dur:
 		return v.String(), units.WantDuration, true
+	case units.Rate:
+		return v.String(), units.WantRate, true
 	}
 	return "", "", false
 }
@@ -119,6 +122,13 @@ func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.
 			d.Message = fmt.Sprintf("%s needs a value: %s (the default is %s)", set.Flag, kind, shownDefault(text))
 		}
 		return nil, text, &d
+	}
+	badUnit := func(err error) (starlark.Value, string, *Diagnostic) {
+		suggest, uerr := "", units.AsError(err)
+		if uerr.Suggest != "" {
+			suggest = set.Flag + " " + uerr.Suggest
+		}
+		return bad(uerr.Reason+": want "+uerr.Want, suggest)
 	}
 	if _, isBool := def.(starlark.Bool); set.Bare && !isBool {
 		return bad("", "")
@@ -150,13 +160,37 @@ func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.
 		if err == nil {
 			return units.Dur(d), plan.FormatDuration(time.Duration(d)), nil
 		}
-		suggest, uerr := "", units.AsError(err)
-		if uerr.Suggest != "" {
-			suggest = set.Flag + " " + uerr.Suggest
+		return badUnit(err)
+	case units.Rate:
+		r, err := units.ParseRate(set.Value)
+		if err == nil {
+			return r, set.Value, nil
 		}
-		return bad(uerr.Reason+": want "+uerr.Want, suggest)
+		return badUnit(err)
 	}
 	return starlark.String(set.Value), set.Value, nil
+}
+
+// rejectRepeatedRates catches arithmetic on a parameter that is a string. Starlark repeats it, so "100" * 2 would be
+// the valid rate "100100".
+func (c *call) rejectRepeatedRates() {
+	for i, p := range c.table.Params {
+		text, isString := c.given[i].(starlark.String)
+		if _, isRate := c.values[i].(units.Rate); !isRate || !isString {
+			continue
+		}
+		if slices.ContainsFunc(c.s.params.declared, func(d declared) bool { return d.Value == string(text) }) {
+			continue
+		}
+		for _, d := range c.s.params.declared {
+			if d.isString && len(d.Value) > 1 && len(text) > 0 && strings.ReplaceAll(string(text), d.Value, "") == "" {
+				c.problems = slices.DeleteFunc(c.problems, func(other problem) bool { return other.param == p.Name })
+				c.reject(p.Name, fmt.Sprintf("%s repeats the parameter %s, because that is a string: convert it for arithmetic", text, d.Name),
+					"", fmt.Sprintf("2 * per_second(%s)", d.Name))
+				break
+			}
+		}
+	}
 }
 
 func shownDefault(text string) string {

@@ -72,6 +72,15 @@ func addFlow(s *plan.Scenario, f flow) {
 func addSchedule(c *call, s *plan.Scenario) {
 	stages, rate, duration := c.has("stages"), c.has("rate"), c.has("duration")
 	const either = `stages = [hold("30s", "2k/s")], or rate = "2k/s", duration = "30s"`
+	if e := arg[executor](c, "executor"); e.Records > 0 && rate && !stages && !duration {
+		r, _ := inRecords(c, s, arg[units.Rate](c, "rate"), "rate")
+		if r == 0 && len(c.problems) == 0 && !c.broken {
+			c.reject("rate", "must be more than 0/s", "", `executor = records(1000), rate = "500/s"`)
+		}
+		s.Count, s.Stages = e.Records, []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, From: r, To: r}}
+		s.FitCount()
+		return
+	}
 	if c.has("executor") {
 		for _, other := range []string{"stages", "rate", "duration"} {
 			if c.has(other) {
@@ -182,14 +191,13 @@ func inRecords(c *call, s *plan.Scenario, r units.Rate, param string) (float64, 
 	if !r.Bytes {
 		return r.PerSecond, true
 	}
-	size, n := 0.0, s.Sharing()
-	all := n == 0 // every flow sets its own rate
-	if all {
-		n = len(s.Produce)
-	}
-	for _, p := range s.Produce {
-		if mean, err := gen.Mean(p.Value); err == nil && (all || p.Rate == 0) { // an invalid generator is reported elsewhere
-			size += mean / float64(n)
+	size := 0.0
+	for i, p := range s.Produce {
+		mean, _ := gen.Mean(p.Value) // an invalid generator is reported elsewhere
+		if s.Sharing() == 0 {
+			size += mean / float64(len(s.Produce))
+		} else if p.Rate == 0 {
+			size += mean * s.SharedFraction(i)
 		}
 	}
 	if size == 0 {

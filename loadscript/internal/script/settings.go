@@ -29,6 +29,8 @@ type declared struct {
 	pos  plan.Pos
 	flag string // how the command line set it: "--rate"; empty = default
 	raw  string // the value as given
+
+	isString bool
 }
 
 // setting returns the last setting of the parameter, or nil, and marks all its settings as used.

@@ -134,8 +134,9 @@ func (b *built) String() string {
 }
 
 func argText(v starlark.Value) string {
-	if d, ok := v.(units.Dur); ok {
-		return fmt.Sprintf("%q", d.String())
+	switch v.(type) {
+	case units.Dur, units.Rate:
+		return fmt.Sprintf("%q", v.String())
 	}
 	return v.String()
 }

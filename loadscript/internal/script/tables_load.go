@@ -141,7 +141,7 @@ var executorTables = []*Builtin{
 	},
 	{
 		Name: "records", Since: since, Max: 1, Returns: "an executor, for scenario(executor = …)", build: buildRecords,
-		Doc: "Produces a fixed number of records as fast as possible.", Example: `records("1M")`,
+		Doc: "Produces a fixed number of records, at the scenario's rate or else as fast as possible.", Example: `records("1M")`,
 		Params: []Param{{Name: "n", Type: typeCount, Doc: "number of records, all producers together", Example: `"1M"`}},
 	},
 	{

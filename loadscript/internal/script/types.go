@@ -86,6 +86,7 @@ var (
 	typeAt         = &argType{name: "time", want: wantAt, example: `"90s"`, unpack: unpackAt}
 	typeSkew       = &argType{name: "duration", want: wantSkew, example: `"-5s"`, unpack: unpackSkew}
 	typeBytesRate  = &argType{name: "byte rate", want: `bytes per second such as "1MiB/s"`, example: `"1MiB/s"`, unpack: unpackBytesRate}
+	typeWeight     = &argType{name: "weight", want: wantWeight, example: "70", unpack: unpackWeight}
 	typeRecordRate = &argType{name: "rate", want: `records per second such as "1k/s"`, example: `"1k/s"`, unpack: unpackRecordRate}
 	typeCommit     = &argType{name: "commit", want: wantCommit, example: `"1s"`, unpack: unpackCommit}
 	typeWarmup     = &argType{name: "warmup", want: wantWarmup, example: `"10s"`, unpack: unpackWarmup}
@@ -132,6 +133,8 @@ func unitType[T any, P interface {
 		return dst
 	}}
 }
+
+const wantWeight = `a number such as 70, or "70%"`
 
 // intRange is the type of an integer in [lo, hi]; it unpacks to an int.
 func intRange(lo, hi int) *argType {

@@ -345,6 +345,22 @@ func unpackBytesRate(c *conv, v starlark.Value) any {
 	return r
 }
 
+func unpackWeight(c *conv, v starlark.Value) any {
+	weight, isNumber := starlark.AsFloat(v)
+	if !isNumber {
+		var percent units.Percent
+		if err := percent.Unpack(v); err != nil {
+			c.err(err, wantWeight)
+			return 0.0
+		}
+		weight = 100 * float64(percent)
+	}
+	if !(weight > 0) {
+		c.reject(problem{off: -1, msg: "must be more than 0"})
+	}
+	return weight
+}
+
 func unpackRecordRate(c *conv, v starlark.Value) any {
 	r := typeRate.unpack(c, v).(units.Rate)
 	if len(c.problems) == 0 && (r.Bytes || r.PerSecond <= 0) {

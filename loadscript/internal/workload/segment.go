@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/pace"
@@ -45,6 +46,8 @@ func (g Segment) Validate(p *plan.Plan) error {
 			return refuse(s, "steady(…) would end the warm-up at a different time in each segment")
 		case !onlyNetworkFaults(s.Faults):
 			return refuse(s, "only network faults can be injected in all segments at once: latency, packet_loss, bandwidth and partition")
+		case slices.ContainsFunc(s.Consume, func(c plan.Consume) bool { return c.Late }):
+			return refuse(s, "start_after measures the backlog of a whole group; run without --segment")
 		case s.Replies != nil:
 			return refuse(s, "replies(…) matches each reply in the process that sent its request; run without --segment")
 		case len(s.ShareConsumers()) > 0:
@@ -114,4 +117,5 @@ func (g Segment) DiscoveryID(runID uint64, index int) uint64 {
 }
 
 // Split returns worker i's share when n items are divided evenly among the given number of workers.
-func Split(n int64, i, of int) int64 { return n*int64(i+1)/int64(of) - n*int64(i)/int64(of) }
+// The remainder goes to the first workers, as when they take the rows of a file in turn.
+func Split(n int64, i, of int) int64 { return (n + int64(of-1-i)) / int64(of) }

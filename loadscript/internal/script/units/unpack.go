@@ -31,6 +31,13 @@ func (r *Rate) Unpack(v starlark.Value) error {
 	if text, ok := v.(starlark.String); ok {
 		return assign(r, string(text), parseRate)
 	}
+	if given, ok := v.(Rate); ok {
+		if given.PerSecond < 0 {
+			return fmt.Errorf("%s is negative", given)
+		}
+		*r = given
+		return nil
+	}
 	f, ok := starlark.AsFloat(v)
 	if !ok {
 		return WrongType(v, WantRate)
