@@ -16,6 +16,7 @@ var tables = []struct {
 	name  string
 	plans []plan
 }{
+	{"drills", drills},
 	{"flushes", flushes},
 	{"simulations", simulations},
 }

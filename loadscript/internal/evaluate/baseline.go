@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	minBaselineRows = int(plan.MinBaseline / time.Second)
+	minBaselineRows = 3    // with fewer there is no baseline
 	rateSlack       = 0.05 // fraction of the mean
 	slack           = 1.2  // factor on the highest p99 and the highest lag; it adds at least the floors
 	latencyFloor    = 2 * time.Millisecond

@@ -10,9 +10,6 @@ import (
 // TargetKinds lists the valid values of Target.Kind.
 var TargetKinds = []string{"leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"}
 
-// MinBaseline is the undisturbed load before a fault without which its recovery cannot be measured.
-const MinBaseline = 3 * time.Second
-
 // maxOccurrences limits how often one fault repeats in a run.
 const maxOccurrences = 100_000
 
@@ -51,10 +48,6 @@ func (c *faultChecker) scenario() {
 			c.add(f.Pos, "at", fmt.Sprintf("fault.%s begins at %s, but the load of scenario %q ends at %s", f.Kind,
 				FormatDuration(f.At), c.s.Name, FormatDuration(length)),
 				fmt.Sprintf("at = %q", FormatDuration(length/2)))
-		}
-		if f.At <= MinBaseline && c.s.Steady == nil && c.s.LimitsRecovery() {
-			c.add(f.Pos, "at", fmt.Sprintf("fault.%s begins at %s, but recovery.time needs more than %s of undisturbed load to compare with",
-				f.Kind, FormatDuration(f.At), FormatDuration(MinBaseline)), `at = "10s"`)
 		}
 		c.fault(f)
 		if len(*c.problems) > before {

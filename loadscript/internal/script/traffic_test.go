@@ -54,21 +54,20 @@ func TestRateArithmetic(t *testing.T) {
 func TestTrafficErrors(t *testing.T) {
 	const a, steady = `produce("a"), `, `, rate = "9/s", duration = "9s"`
 	for args, want := range map[string]string{
-		a + `produce("b", weight = 2)` + steady:                                                               "needs a weight or its own rate",
-		`produce("a", weight = 0)` + steady:                                                                   "must be more than 0",
-		`produce("a", weight = 1, rate = 5), duration = "1s"`:                                                 "either a weight or its own rate",
-		`produce("a", weight = 1), executor = records(5)`:                                                     "no rate to divide",
-		a + `executor = records(5), rate = 0`:                                                                 "must be more than 0/s",
-		a + `executor = records(5), rate = 5, arrivals = "poisson"`:                                           "change the count",
-		a + `executor = records(5)` + steady:                                                                  "given twice",
-		a + `consume("a", start_after = "9s")` + steady:                                                       "ends at 9s",
-		a + `consume("a"), thresholds = ["consume.catch_up < 1s"]` + steady:                                   "needs a backlog",
-		a + `duration = "1s", rate = text * 2`:                                                                "2 * per_second(text)",
-		a + `duration = "1s", rate = per_second(1) - per_second(2)`:                                           "is negative",
-		a + `duration = "1s", rate = per_second(1) + "5/s"`:                                                   `write per_second("5/s")`,
-		a + `duration = "1s", rate = per_second(1) + per_second("1B/s")`:                                      "different units",
-		a + `duration = "1s", rate = per_second(1) / 0`:                                                       "divided by zero",
-		a + `faults = [fault.kill(target.random(), at = "2s")], thresholds = ["recovery.time < 1m"]` + steady: "undisturbed load",
+		a + `produce("b", weight = 2)` + steady:                             "needs a weight or its own rate",
+		`produce("a", weight = 0)` + steady:                                 "must be more than 0",
+		`produce("a", weight = 1, rate = 5), duration = "1s"`:               "either a weight or its own rate",
+		`produce("a", weight = 1), executor = records(5)`:                   "no rate to divide",
+		a + `executor = records(5), rate = 0`:                               "must be more than 0/s",
+		a + `executor = records(5), rate = 5, arrivals = "poisson"`:         "change the count",
+		a + `executor = records(5)` + steady:                                "given twice",
+		a + `consume("a", start_after = "9s")` + steady:                     "ends at 9s",
+		a + `consume("a"), thresholds = ["consume.catch_up < 1s"]` + steady: "needs a backlog",
+		a + `duration = "1s", rate = text * 2`:                              "repeats the parameter text",
+		a + `duration = "1s", rate = per_second(1) - per_second(2)`:         "is negative",
+		a + `duration = "1s", rate = per_second(1) + "5/s"`:                 `write per_second("5/s")`,
+		a + `duration = "1s", rate = per_second(1) + per_second("1B/s")`:    "different units",
+		a + `duration = "1s", rate = per_second(1) / 0`:                     "divided by zero",
 	} {
 		_, err := Load(t.Context(), Options{Path: "x.star", Source: []byte(`text = param("text", "100")` + "\n" + `scenario("s", ` + args + `)`)})
 		if err == nil || !strings.Contains(err.Error(), want) {
