@@ -17,7 +17,7 @@ consumers = param("consumers", 2, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic; with fewer than brokers, some brokers lead none")
 replication = param("replication", 0, help = "replicas of each partition; 0: three, or as many as there are brokers")
 max_pause = param("max_pause", "15s", help = "longest time for which a partition may acknowledge nothing")
-max_recovery = param("max_recovery", "1m", help = "longest time after an incident until rate and latency are back to normal")
+max_recovery = param("max_recovery", "1m", help = "longest time after an incident until rate, latency and lag are back to normal")
 
 name = "loadscript-drill"
 orders = topic(name, partitions = partitions, replication = replication) if replication else topic(name, partitions = partitions)

@@ -82,13 +82,18 @@ func (s scenario) missedFaults() (missed []string) {
 	return missed
 }
 
-// invalid returns why the measurement is invalid, apart from an overloaded generator and from missedFaults.
+// lacksBaseline reports whether a recovery is unknown because a short form begins its first fault too early.
+func lacksBaseline(reason string) bool {
+	return strings.Contains(reason, "seconds of undisturbed load came before it")
+}
+
+// invalid returns why the measurement is invalid, apart from an overloaded generator, missedFaults and lacksBaseline.
 func (s scenario) invalid() (reasons []string) {
 	for _, f := range s.Validity.Findings {
 		overload := strings.HasPrefix(f.Name, "generator ") || f.Name == "records sent"
 		// A broker that does not come back is a failure of the broker, and not a fault that missed.
 		missed := strings.HasPrefix(f.Name, "fault ") && !strings.HasPrefix(f.Measured, "it could not be healed")
-		if !f.Pass && !overload && !missed {
+		if !f.Pass && !overload && !missed && !lacksBaseline(f.Measured) {
 			reasons = append(reasons, f.Name+": "+f.Measured)
 		}
 	}

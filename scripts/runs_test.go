@@ -123,7 +123,7 @@ func checkRun(t *testing.T, name string, flags []string) (missed []string) {
 			}
 		}
 		for _, th := range sc.Thresholds {
-			if th.Shown == "not measured" {
+			if th.Shown == "not measured" && !lacksBaseline(th.Detail) {
 				t.Errorf("scenario %s: %s is not measured: %s", sc.Name, th.Expr, th.Detail)
 			}
 			// No busy machine can miss these.

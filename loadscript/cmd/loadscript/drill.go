@@ -178,7 +178,11 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 		o.Operation = &drive.Operation{Name: "rolling restart", Timeout: f.timeout,
 			Run: func(ctx context.Context, settle func(context.Context)) (string, error) {
 				n, err := operator.Roll(ctx, settle)
-				return text.Plural(n, "broker") + " restarted", err
+				result := text.Plural(n, "broker") + " restarted"
+				if len(f.waived) > 0 {
+					result += " with --waive " + strings.Join(f.waived, ",")
+				}
+				return result, err
 			}}
 	default:
 		o.Hooks = operator

@@ -36,6 +36,11 @@ func leadCards(s *Scenario) (list []card) {
 	if s.aboutDistance() {
 		return append(list, stageLatencyCards(s)...)
 	}
+	// Recovery counts from the end of a fault, so it can be immediate although writes paused during the fault.
+	if longest := s.longestUnavailable(); longest > 0 {
+		list = append(list, card{"Longest write pause", FormatLatency(longest), "of a partition, in any " + s.disruption(),
+			s.classOf("produce.unavailable", "")})
+	}
 	if c, ok := recoveryCard(s); ok {
 		list = append(list, c)
 	}

@@ -62,4 +62,8 @@ func TestAddedLatencyLeadsWithTheStages(t *testing.T) {
 			t.Errorf("%s: lead cards %q, want %q last", kind, list, want)
 		}
 	}
+	s.Config.Faults, s.Recoveries = nil, []Recovery{{Fault: "kill", UnavailableNs: 388e6}}
+	if list := leadCards(s); list[len(list)-2].Value != "388 ms" {
+		t.Errorf("lead cards %q, want the write pause before the recovery", list)
+	}
 }

@@ -291,14 +291,21 @@ func (s *Scenario) disruption() string {
 	return "disruption"
 }
 
+// longestUnavailable returns the longest unavailability of a partition in any fault or incident, in nanoseconds.
+func (s *Scenario) longestUnavailable() (ns int64) {
+	for _, r := range s.Recoveries {
+		ns = max(ns, r.UnavailableNs)
+	}
+	return ns
+}
+
 // recoveryCard is the slowest recovery.
 func recoveryCard(s *Scenario) (card, bool) {
 	if len(s.Recoveries) == 0 {
 		return card{}, false
 	}
-	worst, silent, unknown, never := int64(0), int64(0), 0, false
+	worst, silent, unknown, never := int64(0), s.longestUnavailable(), 0, false
 	for _, r := range s.Recoveries {
-		silent = max(silent, r.UnavailableNs)
 		took, known := r.Took()
 		if !known {
 			unknown++
