@@ -54,7 +54,7 @@ func TestCompactionWaitsForTheUpload(t *testing.T) {
 	for _, uploaded := range []batch.Offset{0, 100} {
 		r.SetUploaded(uploaded)
 		if c.clean(); r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
-			t.Errorf("with %d records uploaded, compaction reached %d", uploaded, r.Cleaned())
+			t.Fatalf("with %d records uploaded, compaction reached %d", uploaded, r.Cleaned())
 		}
 	}
 }

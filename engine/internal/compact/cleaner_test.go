@@ -216,6 +216,18 @@ func TestUndecidedTombstonesStay(t *testing.T) {
 	wantOffsets(t, log, 1)
 }
 
+// A round that cannot tell how transactions ended keeps their tombstones, even past a horizon that an earlier one set.
+func TestUndecidedTombstonesOutliveTheirHorizon(t *testing.T) {
+	c := newCleaner(t, 1<<16, 1<<16)
+	log, end := logOf(t, spec{bits: transactionalBit, producer: 4, records: []rec{{ms: 1, key: []byte("a")}}})
+	committed := func(batch.Batch) bool { return false }
+	log, _ = run(t, c, Round{End: end, NowMs: 1000, DeleteRetentionMs: 1, Aborted: committed}, log)
+	log, _ = run(t, c, Round{Start: end, End: end, NowMs: 2000}, log)
+	wantOffsets(t, log, 0)
+	log, _ = run(t, c, Round{Start: end, End: end, NowMs: 2000, Aborted: committed}, log)
+	wantOffsets(t, log)
+}
+
 // Start and End need not be batch boundaries (K7).
 func TestRangeEndsInsideBatch(t *testing.T) {
 	log, end := logOf(t, spec{records: []rec{kv("a", "1"), kv("a", "2"), kv("a", "3"), kv("a", "4")}}, spec{records: []rec{kv("a", "5")}})

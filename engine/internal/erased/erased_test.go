@@ -37,6 +37,40 @@ func TestResume(t *testing.T) {
 	}
 }
 
+// A leader's second round may remove a tombstone below those of its first. A new replica that has copied the deleted
+// record, but not yet that tombstone, would keep the record forever.
+func TestRemovalBelowEarlierOnesRestartsACopy(t *testing.T) {
+	leader := Record{}.Raise(Offsets{Compacted: 90, Deletes: 50})
+	source := func() Source { return Source{Epoch: 3, Removals: leader.Removals} }
+	copying := Record{}.Inherit(leader.Offsets, source())
+
+	leader = leader.Raise(Offsets{Compacted: 95})
+	if got := copying.Resume(leader.Offsets, source(), 0, 10); got != Inherit {
+		t.Errorf("after a round that removed no tombstone: step %d, want Inherit", got)
+	}
+	leader = leader.Raise(Offsets{Deletes: 20})
+	if got := copying.Resume(leader.Offsets, source(), 0, 10); got != StartOver {
+		t.Errorf("after the removal of a tombstone that the copy lacks: step %d, want StartOver", got)
+	}
+}
+
+// The record may overstate what is missing, but never understates it (X1).
+func TestRecordNeverDecreases(t *testing.T) {
+	high := Offsets{Compacted: 90, Deletes: 50, Producers: 70}
+	r := Record{}.Raise(high).MarkStale(100)
+	if r = r.Raise(Offsets{1, 1, 1}).MarkStale(1); r.Offsets != high || r.Required != 100 {
+		t.Errorf("after lower offsets: %+v", r)
+	}
+}
+
+func TestShortBelowEachCommittedOffset(t *testing.T) {
+	for _, r := range []Record{{Offsets: Offsets{Compacted: 50}}, {Offsets: Offsets{Deletes: 50}}, {Required: 50}} {
+		if !r.Short(49) || r.Short(50) {
+			t.Errorf("%+v: short at 49: %t, at 50: %t", r, r.Short(49), r.Short(50))
+		}
+	}
+}
+
 func TestShortUntilComplete(t *testing.T) {
 	r := Record{}.Raise(Offsets{Compacted: 90, Deletes: 50, Producers: 70}).MarkStale(100)
 	if !r.Short(99) || r.Short(100) {
