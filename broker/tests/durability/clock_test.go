@@ -197,16 +197,24 @@ func TestStandaloneStartWithTheClockAhead(t *testing.T) {
 	committed.Add(kadm.Offset{Topic: "t", Partition: 0, At: 7, LeaderEpoch: -1})
 	harness.Must(t, tiered.Adm.CommitAllOffsets(ctx, "g", committed))
 	first := harness.AwaitBackup(t, store, map[string]int64{"t": 10}).ID
+	testenv.Eventually(t, "another backup follows, because the last one never expires", func() bool {
+		return harness.AwaitBackup(t, store, nil).ID != first
+	})
 	tiered.Stop()
 	for run := range 2 {
 		faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
 		b := harness.StartOverridden(t, override.Parts{Bucket: store}, broker.Options{Failpoints: own}, dir,
-			append(slices.Clone(harness.EagerTiering), "remote.backup.interval.ms=10", "offsets.retention.check.interval.ms=10")...)
+			append(slices.Clone(harness.EagerTiering), "log.retention.ms=604800000", "remote.backup.interval.ms=10",
+				"offsets.retention.check.interval.ms=10")...)
 		faults.Recv()
 		b.WantLog("the wall clock is far ahead of the last run")
 		end := 20 + 10*run
 		harness.ProduceNumbered(t, b.Client(harness.ManualPartitions), "t", 0, end-10, end)
-		harness.Dial(t, b.Endpoint).AwaitOffset("t", 0, harness.EarliestLocal, int64(end)) // so retention has run
+		raw := harness.Dial(t, b.Endpoint)
+		raw.AwaitOffset("t", 0, harness.EarliestLocal, int64(end)) // so retention has run in both tiers
+		if start := raw.OffsetAt("t", 0, harness.EarliestOffset); start != 0 {
+			t.Fatalf("the records below offset %d have expired, although the retention time is a week", start)
+		}
 		if at := harness.AwaitBackup(t, store, map[string]int64{"t": int64(end)}).ID.At(); time.Until(at) < year/2 {
 			t.Errorf("a backup is dated %v, and would be misdated after real downtime", at)
 		}

@@ -28,6 +28,39 @@ func deleteTopicAt(t *testing.T, addr string, version int16, topic string) wire.
 	return resp.Topics[0].ErrorCode
 }
 
+// The topics of the coordinators and of the schema registry cannot be deleted, by name or by ID.
+func TestBrokersOwnTopicsAreNotDeleted(t *testing.T) {
+	t.Parallel()
+	b := harness.Start(t, harness.MemDir(t))
+	ctx, adm := harness.Context(t), b.Admin()
+	b.CreateTopic("_schemas", "cleanup.policy=compact", "schema.registry.managed=true")
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "_schemas", At: 0, LeaderEpoch: -1})
+	harness.Must(t, adm.CommitAllOffsets(ctx, "g", offsets))
+	all, err := adm.ListTopicsWithInternal(ctx)
+	harness.Must(t, err)
+	for _, c := range []struct {
+		name         string
+		byName, byID wire.ErrorCode
+	}{
+		{"__consumer_offsets", wire.CodeInvalidTopicException, wire.CodeUnknownTopicID},
+		{"_schemas", wire.CodePolicyViolation, wire.CodePolicyViolation},
+	} {
+		if !all.Has(c.name) {
+			t.Fatalf("%s does not exist", c.name)
+		}
+		for requested, want := range map[wire.DeleteTopicsRequestTopic]wire.ErrorCode{
+			{Name: &c.name}: c.byName, {TopicID: wire.UUID(all[c.name].ID)}: c.byID,
+		} {
+			var resp wire.DeleteTopicsResponse
+			req := wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestTopic{requested}, TimeoutMs: int32(harness.Timeout.Milliseconds())}
+			if harness.Dial(t, b.Endpoint).Call(6, &req, &resp); len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != want {
+				t.Errorf("%s, as %+v: %+v, want %v", c.name, requested, resp.Topics, want)
+			}
+		}
+	}
+}
+
 // delete.topic.enable=false stops super users and the console too, until a dynamic value overrides it.
 func TestDeletionGuard(t *testing.T) {
 	t.Parallel()
