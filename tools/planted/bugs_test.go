@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ var tables = []struct {
 	name  string
 	plans []plan
 }{
+	{"deletions", slices.Concat(retention, compaction, recovery, tiers, topics, coordinators)},
 	{"drills", drills},
 	{"flushes", flushes},
 	{"simulations", simulations},
@@ -45,7 +47,8 @@ type bug struct {
 // edit replaces text that occurs once in a file. The path is relative to the repository.
 type edit struct{ file, old, new string }
 
-var anyFailure = regexp.MustCompile(`--- FAIL: .*`)
+// anyFailure matches a failed test or a failed assertion of the product, but not a build error.
+var anyFailure = regexp.MustCompile(`(?m)^(--- FAIL|panic): .*`)
 
 // unit returns a test of `make test`, for which any failure counts.
 func unit(pkg, name string) test {

@@ -5,6 +5,8 @@
 //
 //	simulations_test.go   bugs of the protocols, which a simulator must report as the violation of an invariant
 //	flushes_test.go       removed flushes, without which the engine must lose data in a power cut
+//	guards_test.go        the format of the other tables, one per area. Each row removes a condition that keeps the
+//	                      product from deleting, truncating or expiring something, and names the test in which it refuses.
 //
 // TestBugsApply checks at every commit that the edits and the names of the tests still match the source. TestPlanted
 // compiles and runs a test for each bug, with `go test -overlay`, so it belongs to the nightly tier.
