@@ -62,7 +62,17 @@ is a tombstone, which deletes its key from a compacted topic.
 			p.Made = func() {
 				fmt.Fprintf(c.ErrOrStderr(), "topic %s did not exist and was auto-created with the cluster's defaults\n", p.Topic)
 			}
-			all, err := a.Produce(ctx, p, c.InOrStdin())
+			in := c.InOrStdin()
+			if encode.value && p.Layout == "%v\n" {
+				check := func(value []byte) error { return p.Convert(&admin.Record{Value: value}) }
+				if in, err = newJSONInput(in, p.Null, check); err != nil {
+					return err
+				}
+			}
+			all, err := a.Produce(ctx, p, in)
+			if bad, ok := errors.AsType[inputError](err); ok {
+				err = bad // without the words about a layout
+			}
 			if err != nil && len(all) == 0 {
 				return err
 			}

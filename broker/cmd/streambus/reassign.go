@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -44,6 +45,9 @@ does a part of this by itself, after autopilot.delay.ms: it fills new brokers, r
 	return c
 }
 
+const reassignmentFileAdvice = "this command takes a topic and --to, not a reassignment file; Kafka's own tool applies one: " +
+	"kafka-reassign-partitions.sh --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
+
 func reassignCommand(r *remote) *cobra.Command {
 	var how admin.ReassignOptions
 	var to string
@@ -54,6 +58,9 @@ func reassignCommand(r *remote) *cobra.Command {
 		Args: func(c *cobra.Command, args []string) error {
 			if cancel {
 				return cobra.MaximumNArgs(1)(c, args)
+			}
+			if to == "" && len(args) == 1 && strings.HasSuffix(args[0], ".json") {
+				return errors.New(reassignmentFileAdvice)
 			}
 			return cobra.ExactArgs(1)(c, args)
 		},
@@ -91,6 +98,12 @@ The former name of this command, move, still works.`,
 			return nil, err
 		}
 		return a.Reassign(ctx, how, topic, partitions, brokers)
+	})
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if strings.Contains(err.Error(), "--reassignment-json-file") {
+			return fmt.Errorf("%w: %s", errUsage, reassignmentFileAdvice)
+		}
+		return c.Root().FlagErrorFunc()(c, err)
 	})
 	c.Flags().StringVar(&to, "to", "", "`ID,...` of the target brokers, as in 2,3,1")
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel the reassignments in progress")

@@ -99,6 +99,8 @@ func (d *recordDecoder) summarize() {
 const encodeHelp = `
 --encode reads each value as JSON and encodes it with the latest schema of the subject TOPIC-value, as a serializer would.
 --encode-key does the same for keys, with TOPIC-key. The command stops at the first record that does not match its schema.
+Without --layout, --encode also reads indented JSON, an array of records and blank lines, and it checks a file completely
+before it sends a record.
 --key-encoding int32, int64 or uuid writes keys as Java applications do.`
 
 // encodeFlags implements --encode and --encode-key.
