@@ -57,7 +57,7 @@ func TestMissingACLs(t *testing.T) {
 				options(c, Options{Security: client.Security{Mechanism: "PLAIN", User: run.user, Password: "secret"}, Note: t.Logf}))
 			expect(t, res, run.code)
 			reasons := strings.Join(res.Verdict.Reasons, "\n")
-			if run.code != plan.ExitPass && (!strings.Contains(reasons, run.why) ||
+			if run.code != plan.ExitPass && (!strings.Contains(reasons, run.why) || strings.Contains(reasons+res.Verdict.Meaning, "reached") ||
 				!strings.Contains(reasons, "acl create --allow "+run.user)) {
 				t.Errorf("%s: the reasons do not say %q, or not what allows it:\n%s", run.user, run.why, reasons)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -33,16 +34,20 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	err := runAll(ctx, p, opts, res)
 	if err != nil {
 		code = exitCode(err)
-		res.Verdict.Reasons = append(res.Verdict.Reasons, err.Error())
+		reasons := []string{err.Error()}
 		if kclient.IsDenied(err) {
-			res.Verdict.Reasons = append(res.Verdict.Reasons, kclient.ACLAdvice(opts.Security))
+			reasons = []string{strings.Replace(err.Error(), kclient.ErrUnreachable.Error(), denied, 1), kclient.ACLAdvice(opts.Security)}
 		}
+		res.Verdict.Reasons = append(res.Verdict.Reasons, reasons...)
 	}
 	res.Interrupted = ctx.Err() != nil
 	res.ElapsedNs = int64(time.Since(begun))
 	evaluate.Finish(res, code)
 	if errors.Is(err, kclient.ErrRejected) && res.Verdict.ExitCode == int(plan.ExitUnreachable) {
 		res.Verdict.Meaning = kclient.ErrRejected.Error()
+	}
+	if kclient.IsDenied(err) && res.Verdict.ExitCode == int(plan.ExitUnreachable) {
+		res.Verdict.Meaning = denied
 	}
 	if opts.Segment.Distributed() && res.Verdict.Pass {
 		res.Verdict.Meaning = fmt.Sprintf("segment %d of %d is complete; `loadscript merge` evaluates the run",
@@ -51,8 +56,10 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	return res
 }
 
-// errMismatch means that the cluster is reachable but lacks a topic, partition or feature that the script requires.
-var errMismatch = errors.New("the script does not fit the cluster")
+// denied describes an authorization failure, which has the exit code of an unreachable cluster.
+const denied = "the cluster denied access"
+
+var errMismatch = setup.ErrMismatch
 
 // exitCode classifies an error that stopped a run.
 func exitCode(err error) plan.ExitCode {

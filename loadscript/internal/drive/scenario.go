@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/distributed"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
@@ -234,7 +235,20 @@ func (s *scenario) openTopics(ctx *setup.IdleContext) error {
 				"add a consume(…), raise the topic's retention, or set verify = []", name)
 		}
 	}
+	s.noteIdleMembers()
 	return nil
+}
+
+// noteIdleMembers warns about each consumer group that has more members than its topic has partitions.
+func (s *scenario) noteIdleMembers() {
+	for _, f := range s.plan.Consume {
+		partitions := int(s.topics[f.Topic.Name].partitions)
+		if f.Share == nil && f.Members > partitions {
+			s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf(
+				"topic %s has %s, which leaves %d of the %d members of group %s idle: give it more partitions, as in topic(%[1]q, partitions = %[4]d)",
+				f.Topic.Name, text.Plural(partitions, "partition"), f.Members-partitions, f.Members, f.Group))
+		}
+	}
 }
 
 // stopClients closes the producers first, so that every outcome is final, and then the consumers.

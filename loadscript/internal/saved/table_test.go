@@ -128,3 +128,19 @@ func FuzzTable(f *testing.F) {
 		}
 	})
 }
+
+func TestTotalRow(t *testing.T) {
+	for _, c := range []struct{ text, want, note string }{
+		{"Sales\n\nsku,n\na,0.1\nb,0.2\n\nTotal,0.3\n", `{"sku":"a","n":0.1} {"sku":"b","n":0.2}`, "line 7 is skipped"},
+		{"id;n\r\n1;x\r\n2;y\r\nSumme:;\r\n", `{"id":1,"n":"x"} {"id":2,"n":"y"}`, "line 4 is skipped"},
+		{"brand,n\nShell,1\nTotal,5\n", `{"brand":"Shell","n":1} {"brand":"Total","n":5}`, `line 3 starts with "Total" but is sent`},
+		{"sku,n\na,1\nb,1\n", `{"sku":"a","n":1} {"sku":"b","n":1}`, ""},
+	} {
+		table := NewTable([]byte(c.text), FindHeader)
+		table.DropTotal()
+		got, notes := joined(table.Objects(nil, 1000)), strings.Join(table.Notes, "; ")
+		if got != c.want || !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
+			t.Errorf("%q: %s with the notes %q, want %s and %q", c.text, got, notes, c.want, c.note)
+		}
+	}
+}

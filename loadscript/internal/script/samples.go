@@ -131,6 +131,9 @@ func (l *layout) splitTable(raw []byte) (pool [][]byte, notes []string, err erro
 		skip = saved.FindHeader
 	}
 	table := saved.NewTable(text, skip)
+	if header {
+		table.DropTotal()
+	}
 	switch {
 	case l.json && !header:
 		err = errors.New("json = True needs a header, which names the fields")

@@ -23,6 +23,14 @@ import (
 // run leaves nothing that appears later.
 const partitionsPerRequest = 200
 
+// ErrMismatch means that the cluster is reachable, but lacks or refuses a topic, partition or feature that the script
+// requires.
+var ErrMismatch = errors.New("the script does not fit the cluster")
+
+// definitionErrors are the responses of a broker that refuses a topic as the script defines it.
+var definitionErrors = []error{kerr.InvalidConfig, kerr.InvalidReplicationFactor, kerr.InvalidPartitions,
+	kerr.InvalidReplicaAssignment, kerr.InvalidTopicException, kerr.InvalidRequest, kerr.PolicyViolation}
+
 // topics creates and tracks the topics that scenarios use.
 type topics struct {
 	admin       *kadm.Client
@@ -54,8 +62,8 @@ func (ts *topics) provision(ctx *IdleContext, sc *plan.Scenario) ([]plan.Topic, 
 			return nil, err
 		}
 		if have := ts.partitions[to.Name]; have < from {
-			return nil, fmt.Errorf("topic %s has %s but %s has %d, and a processed record keeps its partition number: use another output topic, or add partitions to it",
-				to.Name, text.Plural(have, "partition"), f.Topic.Name, from)
+			return nil, fmt.Errorf("%w: topic %s has %s but %s has %d, and a processed record keeps its partition number: use another output topic, or add partitions to it",
+				ErrMismatch, to.Name, text.Plural(have, "partition"), f.Topic.Name, from)
 		}
 	}
 	return list, nil
@@ -140,8 +148,16 @@ func (ts *topics) create(ctx context.Context, list []plan.Topic, progress func(p
 		names[i] = list[i].Name
 	}
 	failed := func(name string, err error, message string) error {
-		return fmt.Errorf("%w: creating topic %s (%d partitions, %d replicas): %w %s", kclient.ErrUnreachable, name,
-			partitions, replication, err, message)
+		kind := kclient.ErrUnreachable
+		if slices.ContainsFunc(definitionErrors, func(e error) bool { return errors.Is(err, e) }) {
+			kind = ErrMismatch
+		}
+		count := "the default number of partitions"
+		if t.Partitions > 0 {
+			count = text.Plural(t.Partitions, "partition")
+		}
+		return fmt.Errorf("%w: creating topic %s with %s and replication = %d on %s: %w %s", kind, name, count, replication,
+			text.Plural(ts.brokers, "broker"), err, message)
 	}
 	responses, err := ts.admin.CreateTopics(ctx, min(partitions, partitionsPerRequest), replication, configs, names...)
 	if err != nil {
