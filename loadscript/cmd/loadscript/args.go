@@ -18,9 +18,9 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/omb"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
-	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
 )
 
@@ -161,6 +161,8 @@ type scriptFlags struct {
 	config   string        // --command-config
 	files    clientFiles   // read from config and driver
 	defaults plan.Defaults // that config gave to the script
+
+	registry func() (*schema.Registry, error) // opens the one that the command's flags name; nil: it has no such flags
 }
 
 // read evaluates the script or imports the workload.
@@ -172,7 +174,7 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 			o.Settings = append(plainSettings(o.Defaults), settings...)
 		}
 		f.defaults = o.Defaults
-		return sandbox.Read(ctx, o)
+		return f.readWithSchemas(ctx, o, path == plainScript)
 	}
 	s, driver, err := omb.Load(path, f.driver, f.files.config)
 	f.files.driver = driver
@@ -324,6 +326,8 @@ func loadError(ctx context.Context, path string, err error, stderr io.Writer) er
 		return nil
 	case ctx.Err() != nil:
 		return &exit{code: plan.ExitSignal, msg: context.Cause(ctx).Error()}
+	case errors.As(err, new(*exit)):
+		return err
 	case errors.As(err, &diags):
 		diags.Print(stderr)
 		return &exit{code: diags.ExitCode()}

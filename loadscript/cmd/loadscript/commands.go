@@ -155,6 +155,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run scripts/spike.star --help
   loadscript run @std/spike.star                         # the bundled script, ignoring local files
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB
+  loadscript run --topic orders --brokers host1:9092 --schema-registry http://host1:8081
   loadscript run - < my.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			return run(cmd, cl, f, secure, repeats, part, opts)
 		})
@@ -168,6 +169,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
 	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
 	opts.addClusterFlags(flags)
+	f.useRegistry(&opts.RegistryFlags, secure)
 	opts.Drill.add(flags)
 	part.add(flags)
 	secure.add(flags)
@@ -251,8 +253,9 @@ func newCheck(stdout, stderr io.Writer) *cobra.Command {
 	f := &scriptFlags{}
 	var format string
 	cmd := scriptCommand("check SCRIPT… [flags]", "Check scripts for errors",
-		`Evaluates scripts as run does, without using the network, and reports every error with its position. The exit code is
-0 if there are none, 107 for script errors, and 104 if only the command line is invalid.`,
+		`Evaluates scripts as run does, and reports every error with its position. It uses the network only to read the subjects
+of gen.schema from --schema-registry. The exit code is 0 if there are no errors, 107 for script errors, and 104 if only
+the command line is invalid.`,
 		`  loadscript check scripts/*.star
   loadscript check scripts/spike.star --duration 30s     # check with these parameters
   loadscript check --format json scripts/spike.star      # for editors`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
@@ -262,6 +265,9 @@ func newCheck(stdout, stderr io.Writer) *cobra.Command {
 			return check(cmd, cl, f, format, stdout, stderr)
 		})
 	cmd.Flags().StringVar(&format, "format", "text", "output format: `text|json`")
+	registry := &registryFlags{}
+	registry.add(cmd.Flags())
+	f.useRegistry(registry, &securityFlags{})
 	return cmd
 }
 
@@ -398,6 +404,9 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 		})
 	secure.add(cmd.Flags())
 	commands.add(cmd.Flags())
+	registry := &registryFlags{}
+	registry.add(cmd.Flags())
+	f.useRegistry(registry, secure)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the plan as JSON")
 	cmd.Flags().IntVar(&width, "width", 0, "chart width in `columns` (default: the terminal width, or 100)")
 	return cmd

@@ -165,3 +165,59 @@ func TestRunWithRegistry(t *testing.T) {
 		}
 	}
 }
+
+// Without a script, a topic gets keys and values from its subjects, and plan shows them.
+func TestTopicIsLoadedFromItsSubjects(t *testing.T) {
+	t.Parallel()
+	responses := map[string]string{
+		"/subjects/orders-key/versions/latest":   `{"id": 3, "schema": "\"int\""}`,
+		"/subjects/orders-value/versions/latest": `{"id": 4, "schema": "\"S\"", "references": [{"name": "S", "subject": "s", "version": 2}]}`,
+		"/subjects/s/versions/2":                 `{"id": 1, "schema": "{\"type\": \"enum\", \"name\": \"S\", \"symbols\": [\"PAID\"]}"}`,
+	}
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if responses[r.URL.Path] == "" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, responses[r.URL.Path])
+	}))
+	defer registry.Close()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "state.json")
+	if err := os.WriteFile(file, []byte(`{"const": "from a file"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args []string
+		code plan.ExitCode
+		want string
+	}{
+		{[]string{"plan", "--topic", "orders"}, plan.ExitPass, `value   "PAID"`},
+		{[]string{"plan", "--topic", "other"}, plan.ExitPass, "so the values are random bytes"},
+		{[]string{"plan", "--schema", file}, plan.ExitPass, `value   "from a file"`},
+		{[]string{"check", "--subject", "none"}, plan.ExitConfig, "subject none: the registry has no such subject"},
+		{[]string{"check", "--schema", file, "--size", "1KiB"}, plan.ExitConfig, "--size does not apply"},
+		{[]string{"run", "--topic", "orders", "--rate", "10/s", "--duration", "300ms", "--brokers", cluster.ListenAddrs()[0], "-q", "--out", dir},
+			plan.ExitPass, ""},
+	} {
+		var out bytes.Buffer
+		code := execute(t.Context(), append(c.args, "--schema-registry", registry.URL), &out, &out)
+		if (code != c.code && code != plan.ExitInvalid) || !strings.Contains(out.String(), c.want) { // a busy machine makes a run invalid
+			t.Fatalf("%s: exit code %d, want %d and %q:\n%s", c.args, code, c.code, c.want, &out)
+		}
+	}
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ConsumeTopics("orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	for _, r := range consumer.PollFetches(t.Context()).Records() {
+		if !bytes.HasPrefix(r.Key, []byte{0, 0, 0, 0, 3}) || !bytes.Equal(r.Value, []byte{0, 0, 0, 0, 4, 0}) {
+			t.Errorf("key %x, value %x", r.Key, r.Value)
+		}
+	}
+}

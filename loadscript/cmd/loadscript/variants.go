@@ -160,6 +160,7 @@ func (f *sweepFlags) loadVariant(sweepCmd *cobra.Command, cl commandLine, common
 	v.add(flags)
 	*v = *common // the flags point into v
 	v.script.params = nil
+	v.script.useRegistry(&v.opts.RegistryFlags, &v.secure)
 	sweepCmd.Flags().Visit(func(set *pflag.Flag) {
 		if own := flags.Lookup(set.Name); own != nil {
 			own.Changed = true

@@ -10,9 +10,6 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
-	"github.com/streambus/streambus/wire/schema/avro"
-	"github.com/streambus/streambus/wire/schema/jsonschema"
-	"github.com/streambus/streambus/wire/schema/proto"
 )
 
 // encoded converts each document of a JSON generator to Avro or Protobuf, or validates it with a JSON Schema.
@@ -47,7 +44,7 @@ func (c compiler) encoded(v plan.Value) (*encoded, error) {
 		return nil, fmt.Errorf("gen: %s: %w", v.Path, err)
 	}
 	source := v.List[0]
-	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == "field",
+	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == "field" || source.Kind == "sampled",
 		plainText: isText(source) && source.Kind != "template" && source.Kind != "pool"}
 	compile := func(c compiler) error {
 		p.source = c.values()
@@ -80,35 +77,6 @@ const (
 	SampleSeed = 1
 	SampleTime = 1_800_000_000_000_000_000
 )
-
-func newEncoder(s *plan.Schema) (schema.Encoder, error) {
-	if s.Kind == "protobuf" {
-		return proto.Parse(bytes.Join(s.Descriptors, nil), s.Message)
-	}
-	if s.Kind == "json" {
-		parsed, err := jsonschema.Parse([]byte(s.Text), nil)
-		if err != nil {
-			return nil, err
-		}
-		return parsed.NewEncoder()
-	}
-	var references []*avro.Schema
-	for _, r := range s.References {
-		parsed, err := avro.Parse([]byte(r.Text), references...)
-		if err != nil {
-			return nil, err
-		}
-		references = append(references, parsed)
-	}
-	parsed, err := avro.Parse([]byte(s.Text), references...)
-	if err != nil {
-		return nil, err
-	}
-	if s.AvroJSON {
-		return parsed.NewEncoder(avro.Standard), nil
-	}
-	return parsed.NewEncoder(avro.Plain), nil
-}
 
 func (p *encoded) append(g *Values, dst []byte) []byte {
 	if g.null = p.generate(g.nowNs); g.null {
@@ -152,6 +120,9 @@ func (p *encoded) generate(nowNs int64) (null bool) {
 		p.valid, p.next = p.next, p.valid
 	} else if p.mismatches++; p.firstErr == nil {
 		p.firstErr = fmt.Errorf("%.60s does not match the schema: %w", document, err)
+		if p.source.unmet != "" {
+			p.firstErr = fmt.Errorf("%s: %w", p.source.unmet, p.firstErr)
+		}
 	}
 	return false
 }

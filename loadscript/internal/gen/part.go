@@ -101,6 +101,8 @@ func (c compiler) json(v plan.Value) (part, error) {
 		return literal(v.Text), nil
 	case "pool":
 		return c.pool(v, asJSON)
+	case "sampled":
+		return c.sampler(v)
 	case "uuid", "text", "bytes", "filler": // their text needs no escape
 		inner, err := c.plain(v)
 		return list{literal(`"`), inner, literal(`"`)}, err
@@ -174,7 +176,7 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	case "text":
 		s, err := newSizes(v.Size, v.Sizes)
 		return &prose{sizes: s, words: c.words()}, err
-	case "json":
+	case "json", "sampled":
 		return c.json(v)
 	case "template":
 		inner, err := c.template(v)

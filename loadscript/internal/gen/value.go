@@ -21,6 +21,7 @@ type Values struct {
 	nowNs    int64  // timestamp of the current value
 	fillAt   int    // offset of the current value's first filler; -1: none yet
 	null     bool   // the current value is a tombstone
+	unmet    string // a constraint that a sampled value could not satisfy
 	document []byte // the JSON from which the current value was encoded; nil: it is not encoded
 }
 

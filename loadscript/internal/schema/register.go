@@ -110,6 +110,9 @@ func (r *Registry) textHeader(ctx context.Context, subject string, s *plan.Schem
 	var build func(text string, uses []string) (request, error)
 	build = func(text string, uses []string) (request, error) {
 		req := request{Schema: text}
+		if s.Kind == "json" {
+			req.Type = string(schema.JSON)
+		}
 		for _, ref := range s.References {
 			if _, done := resolved[ref.Name]; done || !slices.Contains(uses, ref.Name) {
 				continue
@@ -133,9 +136,6 @@ func (r *Registry) textHeader(ctx context.Context, subject string, s *plan.Schem
 	req, err := build(s.Text, s.Uses)
 	if err != nil {
 		return nil, err
-	}
-	if s.Kind == "json" {
-		req.Type = string(schema.JSON)
 	}
 	found, err := r.ensure(ctx, subject, req)
 	if err != nil {

@@ -69,6 +69,8 @@ type response struct {
 	Version int     `json:"version"`
 	Type    string  `json:"schemaType"`
 	Schema  string  `json:"schema"`
+
+	References []reference `json:"references"`
 }
 
 func hasStatus(err error, status int) bool {

@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	defaultSamples = 1000    // documents that are encoded before the run
-	maxSamples     = 100_000 // a longer file is encoded during the run
+	defaultSamples = 1000     // documents that are encoded before the run
+	maxSamples     = 100_000  // a longer file is encoded during the run
+	sampledBytes   = 64 << 10 // of the documents that gen.schema checks, which can be large
 	maxReferences  = 200
 
 	wantReferences    = `a list of files such as ["lib/item.avsc"], or a dict from files to subjects`
@@ -83,21 +84,31 @@ func parseAvro(text string, references []*avro.Schema) (s *avro.Schema, uses []s
 }
 
 func buildAvro(c *call) (any, error) {
-	s := &plan.Schema{Kind: "avro", AvroJSON: arg[bool](c, "avro_json")}
+	path := arg[string](c, "schema")
+	s := avroFile(c, "schema", path)
+	if s != nil {
+		s.AvroJSON = arg[bool](c, "avro_json")
+	}
+	return encoded(c, s, path), nil
+}
+
+// avroFile reads the schema that a parameter names, with the call's references. It returns nil after an error, as do
+// jsonSchemaFile and protobufFile.
+func avroFile(c *call, param, path string) *plan.Schema {
+	s := &plan.Schema{Kind: "avro"}
 	references, ok := readReferences(c, s)
 	if !ok {
-		return nil, nil
+		return nil
 	}
-	path := arg[string](c, "schema")
 	var err error
 	if s.Text, err = schemaText(c, path); err == nil {
 		_, s.Uses, err = parseAvro(s.Text, references)
 	}
 	if err != nil {
-		rejectFile(c, "schema", path, err)
-		return nil, nil
+		rejectFile(c, param, path, err)
+		return nil
 	}
-	return encoded(c, s, path), nil
+	return s
 }
 
 // readReferences adds the referenced schemas to s, each after those that it uses, and returns them parsed.
@@ -136,49 +147,109 @@ func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
 
 func buildJSONSchema(c *call) (any, error) {
 	path := arg[string](c, "schema")
-	text, err := schemaText(c, path)
+	return encoded(c, jsonSchemaFile(c, "schema", path), path), nil
+}
+
+func jsonSchemaFile(c *call, param, name string) *plan.Schema {
+	s := &plan.Schema{Kind: "json"}
+	files := jsonFiles{c, s, path.Dir(name), map[string]bool{}}
+	var err error
+	if s.Text, s.Uses, err = files.read(path.Base(name)); err != nil {
+		rejectFile(c, param, name, err)
+		return nil
+	}
+	parsed, err := gen.ParseJSONSchema(s)
 	if err == nil {
-		if _, err = schema.Parse(schema.JSON, text); err != nil {
-			err = fmt.Errorf("is not a valid, self-contained JSON Schema: %w", err)
-		}
+		err = parsed.Validate()
 	}
 	if err != nil {
-		rejectFile(c, "schema", path, err)
-		return nil, nil
+		rejectFile(c, param, name, fmt.Errorf("is not a valid JSON Schema: %w", err))
+		return nil
 	}
-	return encoded(c, &plan.Schema{Kind: "json", Text: text}, path), nil
+	return s
+}
+
+// jsonFiles adds the files that a JSON Schema refers to by relative paths to its references.
+type jsonFiles struct {
+	c      *call
+	schema *plan.Schema
+	dir    string          // of the schema; names are relative to it
+	done   map[string]bool // false while a file's own references are being read
+}
+
+func (j jsonFiles) read(name string) (text string, uses []string, err error) {
+	if text, err = schemaText(j.c, path.Join(j.dir, name)); err != nil {
+		return "", nil, err
+	}
+	if len(text) > schema.MaxText || len(j.done) > maxReferences {
+		return "", nil, fmt.Errorf("is larger than 1MiB, or refers to more than %d files", maxReferences)
+	}
+	imports, err := schema.Imports(schema.JSON, text)
+	if err != nil {
+		return "", nil, fmt.Errorf("is not a valid JSON Schema: %w", err)
+	}
+	for _, written := range imports {
+		if strings.Contains(written, ":") {
+			continue // a URL, which can only be the $id of another reference
+		}
+		r := plan.Reference{Name: path.Join(path.Dir(name), written)}
+		if _, seen := j.done[r.Name]; !seen {
+			j.done[r.Name] = false
+			if r.Text, r.Uses, err = j.read(r.Name); err != nil {
+				return "", nil, fmt.Errorf("refers to %q: %w", diag.Clip(written, 60), err)
+			}
+			j.done[r.Name], j.schema.References = true, append(j.schema.References, r)
+		}
+		if j.done[r.Name] {
+			uses = append(uses, r.Name)
+		}
+	}
+	return text, uses, nil
 }
 
 func buildProtobuf(c *call) (any, error) {
-	path, name := arg[string](c, "descriptors"), arg[string](c, "message")
-	set, err := descriptorSet(c, path)
+	path := arg[string](c, "descriptors")
+	return encoded(c, protobufFile(c, "descriptors", path), path), nil
+}
+
+func protobufFile(c *call, param, path string) *plan.Schema {
+	set, name, err := descriptorSet(c, path, arg[string](c, "message"))
 	var message *proto.Message
 	if err == nil {
 		message, err = proto.Parse(set, name)
 	}
 	if err != nil {
-		rejectFile(c, "descriptors", path, err)
-		return nil, nil
+		rejectFile(c, param, path, err)
+		return nil
 	}
-	return encoded(c, &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()),
-		Descriptors: [][]byte{set}}, path), nil
+	return &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()), Descriptors: [][]byte{set}}
 }
 
-// descriptorSet reads a descriptor set, or compiles one from a .proto file.
-func descriptorSet(c *call, name string) ([]byte, error) {
+// descriptorSet reads a descriptor set, or compiles one from a .proto file. It also returns the full name of the
+// message, which in a .proto file may lack its package, or be empty for the first one.
+func descriptorSet(c *call, name, message string) (set []byte, fullName string, err error) {
 	if !strings.HasSuffix(name, ".proto") {
-		return c.s.dir.content(name)
+		if message == "" {
+			return nil, "", errors.New("is a descriptor set, so message must name one of its messages")
+		}
+		set, err = c.s.dir.content(name)
+		return set, message, err
 	}
 	name = path.Clean(strings.TrimPrefix(name, "//"))
 	text, err := schemaText(c, name)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	f, err := (&protoFiles{c, path.Dir(name), map[string]*proto.File{}}).compile(text)
 	if err != nil {
-		return nil, fmt.Errorf("does not compile: %w", err)
+		return nil, "", fmt.Errorf("does not compile: %w", err)
 	}
-	return f.DescriptorSet(name), nil
+	if m, _, err := f.Message(message); err == nil {
+		message = m.Name()
+	} else if message == "" {
+		return nil, "", errors.New("declares no message")
+	}
+	return f.DescriptorSet(name), message, nil
 }
 
 // protoFiles compiles a .proto file with its imports.
@@ -230,6 +301,9 @@ func (p *protoFiles) find(name string) (string, error) {
 // encoded checks samples of the call's JSON generator against the schema, and returns a value that is encoded for each
 // record. It also prepares the cheaper forms that the flow may use instead.
 func encoded(c *call, s *plan.Schema, path string) *encoding {
+	if s == nil {
+		return nil
+	}
 	s.Subject = arg[string](c, "subject")
 	return sampleEncoding(c, "value", plan.Value{Kind: "encoded", Path: path, Schema: s, List: []plan.Value{arg[plan.Value](c, "value")}})
 }
@@ -260,13 +334,18 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 	}
 	var pool [][]byte
 	var body []byte
-	sum := 0
-	for range n {
+	sum, documentBytes := 0, 0
+	for i := range n {
+		if limit == 0 && source.Kind == "sampled" && !source.Contains("pool") && documentBytes > sampledBytes {
+			n = i
+			break
+		}
 		body = values.Append(body[:0], gen.SampleTime)
 		if _, err := values.Mismatches(); err != nil {
 			c.reject(param, err.Error(), "", c.table.Example)
 			return nil
 		}
+		documentBytes += len(values.Document(body))
 		sum, v.Largest = sum+len(body), max(v.Largest, len(body))
 		if sum > maxPoolBytes && pooled && limit > 0 {
 			c.reject("pool", "generates more than 64MiB in total: choose a smaller pool", "", c.table.Example)

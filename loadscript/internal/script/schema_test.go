@@ -26,7 +26,7 @@ func loadProduce(t *testing.T, args string, more map[string]string) (*plan.Produ
 		"line.avsc":    `{"type": "record", "name": "a.Line", "fields": [{"name": "of", "type": "Id"}]}`,
 		"cart.avsc":    `{"type": "array", "items": "a.Line"}`,
 		"id.json":      `{"properties": {"id": {"type": "integer"}}, "required": ["id"]}`,
-		"ref.json":     `{"$ref": "id.json"}`,
+		"ref.json":     `{"$ref": "missing.json"}`,
 		"string.avsc":  `"string"`,
 		"time.avsc":    `{"type": "long", "logicalType": "timestamp-millis"}`,
 		"decimal.avsc": `{"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}`,
@@ -159,7 +159,7 @@ func TestSchemaErrors(t *testing.T) {
 		`value = gen.avro("id.avsc", gen.json({"id": 1})), key = keys.field("ID")`:                  `no value has the field "ID"`,
 		`value = gen.avro("string.avsc", gen.pick([gen.uuid(), gen.text("2KiB")])), batch = "2KiB"`: "does not fit into a batch",
 		`value = gen.json_schema("id.json", gen.json({"ID": 1}))`:                                   "missing property",
-		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  "self-contained",
+		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  `refers to "missing.json"`,
 		`key = gen.bytes("1MiB")`: "does not fit into a batch",
 		`key = gen.filler()`:      "a value of its own",
 	} {

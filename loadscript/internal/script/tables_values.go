@@ -78,6 +78,27 @@ var valueTables = []*Builtin{
 		},
 	},
 	{
+		Name: "gen.schema", Since: since, Max: 2, Returns: forValue, build: buildSampled,
+		Doc: "Random values of an Avro, Protobuf or JSON schema, encoded with it. The schema is a file, or the latest version of a subject " +
+			"in the registry that --schema-registry names. Timestamps are the send time, and everything else depends only on the seed. " +
+			"A required field that cannot be generated is an error, unless fields sets it.",
+		Example: `gen.schema("lib/order.avsc", fields = {"id": gen.seq()})`,
+		Params: []Param{
+			{Name: "file", Type: optional(typeString), Default: starlark.None, Example: `"lib/order.avsc"`,
+				Doc: "an .avsc or .proto file, a descriptor set or a JSON Schema, under the script's directory; None: read the subject"},
+			{Name: "fields", Type: typeNamedValues, Default: starlark.NewDict(0), Example: `{"id": gen.seq()}`,
+				Doc: `constants or generators for some fields, written as for gen.avro and gen.protobuf; "customer.id", or a nested dict, names a field ` +
+					"inside another, or inside each item of an array"},
+			{Name: "subject", Type: optional(typeName), Default: starlark.None, Example: `"orders-value"`,
+				Doc: "subject in the schema registry; None, with a file: the topic name followed by -value or -key"},
+			{Name: "message", Type: optional(typeName), Default: starlark.None, Example: `"shop.Order"`,
+				Doc: "Protobuf message type; None: the schema's first"},
+			{Name: "references", Type: typeReferences, Default: starlark.NewList(nil), Doc: "for an Avro file, as for gen.avro"},
+			{Name: "pool", Type: optional(intRange(1, maxPool)), Default: starlark.None, Example: "1000",
+				Doc: "encode this many values before the run and cycle through them, with one fixed time in all timestamps; None: encode each record"},
+		},
+	},
+	{
 		Name: "gen.avro", Since: since, Max: 2, Returns: forValue, build: buildAvro,
 		Doc: "Avro-encoded values. They are converted from a JSON generator (gen.json, gen.file or gen.custom), and can also be keys. " +
 			"A value that contains gen.seq(), gen.uuid() or gen.now() is encoded for each record; others are encoded before the run, which cycles through them. " +
@@ -112,7 +133,7 @@ var valueTables = []*Builtin{
 	},
 	{
 		Name: "gen.json_schema", Since: since, Max: 2, Returns: forValue, build: buildJSONSchema,
-		Doc: "JSON values that are validated with a JSON Schema, generated as for gen.avro. The schema cannot refer to other files. " +
+		Doc: "JSON values that are validated with a JSON Schema, generated as for gen.avro. The schema can refer to other files by relative paths, but not to URLs. " +
 			"With `run --schema-registry URL`, it is looked up, registered if it is missing, and each value is prefixed with its ID.",
 		Example: `gen.json_schema("lib/order.schema.json", gen.json({"id": gen.seq()}))`,
 		Params: append([]Param{

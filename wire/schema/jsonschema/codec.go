@@ -37,7 +37,19 @@ var validatorDrafts = map[int]*validator.Draft{4: validator.Draft4, 6: validator
 
 // NewEncoder compiles the schema for validation. Patterns that Go cannot evaluate, such as lookaheads, match anything.
 func (s *Schema) NewEncoder() (*Encoder, error) {
+	compiled, err := s.compile(false)
+	if err != nil {
+		return nil, err
+	}
+	return &Encoder{compiled}, nil
+}
+
+// compile builds the validator. allFormats asserts "format" even in the drafts that make it an annotation.
+func (s *Schema) compile(allFormats bool) (*validator.Schema, error) {
 	c := validator.NewCompiler()
+	if allFormats {
+		c.AssertFormat()
+	}
 	c.UseLoader(loader{s}) // the default one opens files
 	c.UseRegexpEngine(func(expression string) (validator.Regexp, error) {
 		if re, err := regexp.Compile(expression); err == nil {
@@ -49,7 +61,7 @@ func (s *Schema) NewEncoder() (*Encoder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot validate with this schema: %s", oneLine(err))
 	}
-	return &Encoder{compiled}, nil
+	return compiled, nil
 }
 
 // Append implements schema.Encoder.
