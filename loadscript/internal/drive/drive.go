@@ -59,11 +59,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 // denied describes an authorization failure, which has the exit code of an unreachable cluster.
 const denied = "the cluster denied access"
 
-var errMismatch = setup.ErrMismatch
-
 // exitCode classifies an error that stopped a run.
 func exitCode(err error) plan.ExitCode {
-	if errors.Is(err, setup.ErrOccupied) || errors.Is(err, errMismatch) {
+	if errors.Is(err, setup.ErrOccupied) || errors.Is(err, setup.ErrMismatch) {
 		return plan.ExitConfig
 	}
 	return plan.ExitUnreachable

@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -91,7 +92,7 @@ func (s *scenario) openProducers() error {
 		state := s.topics[flow.Topic.Name]
 		if flow.Pinned && flow.Partition >= int(state.partitions) {
 			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
-				errMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
+				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards := shardCount(n)

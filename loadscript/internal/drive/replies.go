@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
 // replyReader reads an application's replies and matches them to the scenario's requests.
@@ -66,7 +67,7 @@ func (s *scenario) openReplies(ctx context.Context) error {
 	}
 	topics, err := s.admin.ListTopics(ctx, flow.Topic)
 	if err = cmp.Or(err, topics[flow.Topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("%w: the reply topic %s does not exist; check its name, or create it before the run", errMismatch, flow.Topic)
+		return fmt.Errorf("%w: the reply topic %s does not exist; check its name, or create it before the run", setup.ErrMismatch, flow.Topic)
 	}
 	var ends []int64
 	if err == nil {

@@ -184,7 +184,7 @@ func (s *scenario) idleContext(parent context.Context, phase string, limit time.
 func (s *scenario) open(ctx *setup.IdleContext) error {
 	for _, f := range s.plan.ShareConsumers() {
 		if err := s.fixtures.Groups.CheckShare(ctx, f.Share); err != nil {
-			return fmt.Errorf("%w: %w", errMismatch, err)
+			return fmt.Errorf("%w: %w", setup.ErrMismatch, err)
 		}
 	}
 	if err := s.openTopics(ctx); err != nil {

@@ -24,14 +24,14 @@ import (
 func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err error) {
 	if f.topic.settings.Compacts() {
 		return fmt.Errorf("%w: topic %s is compacted, so %s would never receive some records; use cleanup.policy=delete",
-			errMismatch, f.topic.plan.Name, f.name())
+			setup.ErrMismatch, f.topic.plan.Name, f.name())
 	}
 	if t := f.plan.Share.DeadLetter; t != nil && s.topics[t.Name].settings[plan.DeadLetterEnable] == "false" {
-		return fmt.Errorf("%w: share groups may not write to topic %s; set %s=true on it", errMismatch, t.Name, plan.DeadLetterEnable)
+		return fmt.Errorf("%w: share groups may not write to topic %s; set %s=true on it", setup.ErrMismatch, t.Name, plan.DeadLetterEnable)
 	}
 	empty := !slices.ContainsFunc(f.topic.begin, func(end int64) bool { return end > 0 })
 	if f.group, err = s.fixtures.Groups.PrepareShare(ctx, f.plan, s.runID, empty); err != nil {
-		return fmt.Errorf("%w: %w", errMismatch, err)
+		return fmt.Errorf("%w: %w", setup.ErrMismatch, err)
 	}
 	f.share = f.topic.ledger.ShareGroup(f.reader, f.plan.Share.DeliveryLimit, f.plan.Share.DeadLetter != nil)
 	if s.plan.VerifiesKeyOrder(f.plan) {

@@ -150,7 +150,7 @@ func (c compiler) topLevel(v plan.Value) (part, error) {
 	case isUse(v):
 		return c.use(v, asTopLevel)
 	case v.Kind == "encoded":
-		return c.encoded(v)
+		return c.fork().encoded(v)
 	case v.Kind == "pool":
 		return c.pool(v, asTopLevel)
 	case v.Kind == "pick":
@@ -168,7 +168,7 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	}
 	switch v.Kind {
 	case "encoded":
-		inner, err := c.encoded(v)
+		inner, err := c.fork().encoded(v)
 		return embedded{inner, v.Schema != nil && v.Schema.Kind == "json"}, err
 	case "bytes":
 		r, err := c.random(v)

@@ -1,7 +1,6 @@
 package gen
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -77,6 +76,7 @@ func (r *Records) Sample(nowNs int64) Sample {
 type scope struct {
 	record uint64        // number of the current record
 	cells  map[int]*cell // by plan.Value.Shared
+	forks  uint64        // calls of compiler.fork
 }
 
 func newScope() *scope { return &scope{record: 1, cells: map[int]*cell{}} }
@@ -89,6 +89,13 @@ type cell struct {
 	data   []byte
 }
 
+// fork returns a compiler for a generator with its own random numbers, independent of all others in the record.
+func (c compiler) fork() compiler {
+	c.scope.forks++
+	c.seed ^= c.scope.forks * 0x9e3779b97f4a7c15
+	return c
+}
+
 // cell returns the cell of v. All values with the same Shared number get the same one; 0 gets a new one.
 func (c compiler) cell(v plan.Value) (*cell, error) {
 	number := v.Shared
@@ -96,7 +103,7 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 		return found, nil
 	}
 	v.Shared = 0
-	c.seed ^= uint64(cmp.Or(number, -1)) * 0x9e3779b97f4a7c15
+	c = c.fork()
 	made := &cell{source: c.values(), isJSON: !isText(v)}
 	compile := c.plain
 	if made.isJSON {

@@ -41,9 +41,13 @@ func newValues(v plan.Value, c compiler) (g *Values, err error) {
 	if v.Kind == "" {
 		v.Kind = "bytes"
 	}
-	if g.stamped = v.Kind == "bytes" && v.Shared == 0; g.stamped {
+	g.stamped = v.Kind == "bytes" && v.Shared == 0
+	switch {
+	case g.stamped:
 		g.root, err = c.random(v)
-	} else {
+	case v.Kind == "encoded": // the only user of the seed, so it needs no fork
+		g.root, err = c.encoded(v)
+	default:
 		g.root, err = c.topLevel(v)
 	}
 	if err != nil {

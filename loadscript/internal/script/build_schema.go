@@ -323,11 +323,12 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 		c.reject(param, strings.TrimPrefix(err.Error(), "gen: "), "", c.table.Example)
 		return nil
 	}
+	rows := min(longestPool(source), maxSamples)
 	n, pooled := limit, !source.Contains("now")
 	if limit == 0 {
 		n = defaultSamples
-		if source.Contains("pool") {
-			n = min(longestPool(source), maxSamples)
+		if rows > n || source.Kind == "pool" {
+			n = rows
 		}
 		isFile := source.Kind == "pool" && n == len(source.Pool)
 		pooled = isFile || !source.Contains("now", "seq", "uuid", "pool", "sampled")
@@ -336,7 +337,7 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 	var body []byte
 	sum, documentBytes := 0, 0
 	for i := range n {
-		if limit == 0 && source.Kind == "sampled" && !source.Contains("pool") && documentBytes > sampledBytes {
+		if limit == 0 && source.Kind == "sampled" && i >= rows && documentBytes > sampledBytes {
 			n = i
 			break
 		}

@@ -122,6 +122,21 @@ func TestSharedValuesAgree(t *testing.T) {
 	}
 }
 
+func TestOtherValuesAreIndependent(t *testing.T) {
+	files := map[string]string{"text.avsc": `"string"`, "s.json": `{"properties": {"a": {}, "b": {}}}`}
+	for _, value := range []string{
+		`gen.json([gen.shared(gen.uuid()), gen.shared(gen.uuid()), gen.uuid()])`,
+		`gen.json([gen.avro("text.avsc", gen.uuid()), gen.avro("text.avsc", gen.uuid())])`,
+		`gen.schema("s.json", {"a": gen.uuid(), "b": gen.uuid()})`,
+	} {
+		s, err := evaluate(t, files, "", "key = gen.shared(gen.uuid()), value = "+value)
+		ids := regexp.MustCompile(`[\w+/-]{36,}`).FindAllString(strings.Join(sampled(t, s, err, 10), " "), -1)
+		if len(ids) < 30 || distinct(ids) != len(ids) {
+			t.Errorf("%s repeats IDs: %s", value, ids)
+		}
+	}
+}
+
 func TestWeightsAndFloats(t *testing.T) {
 	for _, pick := range []string{`gen.pick({"a": 70, "b": 30, "c": 0})`, `gen.pick(["c", "b", "a"], weights = [0, 0.3, 0.7])`} {
 		s, err := evaluate(t, nil, "", `value = gen.json([`+pick+`, gen.float(0.99, 1.1)])`)
@@ -162,6 +177,7 @@ func TestGeneratorNeverBecomesConstant(t *testing.T) {
 		{"", `value = gen.json(dict(gen.file("people.csv"), id = 1))`, "pass json = True"},
 		{"", `key = gen.file("people.csv", json = True)["nane"]`, `did you mean "name"?`},
 		{`o = gen.json({"id": gen.int(1, 9)})`, `key = o["id"], value = gen.avro("id.avsc", o, pool = 5)`, "remove pool"},
+		{`o = gen.pick([gen.avro("id.avsc", gen.json({"id": 1}))])`, `key = o["id"], value = o`, "cannot be shared"},
 		{"", `value = gen.now("epoch")`, `"unix_ms"`},
 		{"", `value = gen.now("%Q")`, "%Q is not supported"},
 		{"", `value = gen.float(0.001, 0.009)`, "too few"},

@@ -28,20 +28,38 @@ func (c *call) link(p *plan.Produce) {
 	record := p.Generators()
 	c.s.share(record)
 	c.noteIndependentUses(record)
-	for _, v := range record {
-		if v.Kind != "encoded" {
-			continue
-		}
-		e := c.s.generators[v.Origin-1].encoding
-		if !sharesWithOthers(v, record) {
-			*v = e.cheapest(*v, v == &p.Value && p.Key.Kind == "field")
-		} else if e.limit > 0 && !v.Contains("now") {
-			c.reject("value", "values from a pool cannot be shared with the rest of the record: remove pool", "", "")
-		}
+	all := sharedUses(record...)
+	for _, root := range record {
+		root.Walk(func(v *plan.Value) {
+			switch {
+			case v.Kind == "encoded":
+				c.chooseEncoding(v, all, v != root || (v == &p.Value && p.Key.Kind == "field"))
+			case v.Shared != 0 && picksEncoded(*v):
+				c.reject("value", "a gen.pick of encoded values cannot be shared: share the fields that they have in common", "",
+					`id = gen.shared(gen.uuid())`)
+			}
+		})
 	}
 	for _, v := range record {
 		v.Walk(func(v *plan.Value) { v.Origin = 0 })
 	}
+}
+
+// chooseEncoding replaces an encoded value by its cheapest form, unless it shares values with the rest of its record.
+func (c *call) chooseEncoding(v *plan.Value, recordUses map[int]int, needsJSON bool) {
+	e, alone := c.s.generators[v.Origin-1].encoding, true
+	for number, n := range sharedUses(v) {
+		alone = alone && n == recordUses[number]
+	}
+	if alone {
+		*v = e.cheapest(*v, needsJSON)
+	} else if e.limit > 0 && !v.Contains("now") {
+		c.reject("value", "values from a pool cannot be shared with the rest of the record: remove pool", "", "")
+	}
+}
+
+func picksEncoded(v plan.Value) bool {
+	return v.Kind == "pick" && slices.ContainsFunc(v.List, func(e plan.Value) bool { return e.Kind == "encoded" || picksEncoded(e) })
 }
 
 // share replaces the generators of a record by copies in which the shared values are numbered.
@@ -73,16 +91,14 @@ func (s *session) withSharing(v plan.Value) plan.Value {
 	return v
 }
 
-// sharesWithOthers reports whether a shared value occurs both in v and in another generator of the record.
-func sharesWithOthers(v *plan.Value, record []*plan.Value) (found bool) {
-	own := map[int]bool{}
-	v.Walk(func(v *plan.Value) { own[v.Shared] = v.Shared != 0 })
-	for _, other := range record {
-		if other != v {
-			other.Walk(func(v *plan.Value) { found = found || own[v.Shared] })
-		}
+// sharedUses counts the uses of each shared value, by its number.
+func sharedUses(values ...*plan.Value) map[int]int {
+	uses := map[int]int{}
+	for _, v := range values {
+		v.Walk(func(v *plan.Value) { uses[v.Shared]++ })
 	}
-	return found
+	delete(uses, 0)
+	return uses
 }
 
 // noteIndependentUses warns about a random generator that a record uses twice, as if it were a variable that holds
