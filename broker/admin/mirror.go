@@ -14,11 +14,11 @@ import (
 // batches, so committed offsets are valid on both clusters.
 type MirrorOptions struct {
 	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _, and _schemas except in Cutover
-	Replicas int      // replication factor of new topics; 0: the cluster's default
+	Replicas int      // replication factor of new topics; 0: the source's, but at least the cluster's default
 	ACLs     bool     // mirror ACLs too
 	Quotas   bool     // mirror client quotas too
 	Until    bool     // end when the target has caught up with an idle source, and verify
-	Force    bool     // Cutover proceeds despite differences, or without a source that does not answer
+	Force    bool     // Cutover proceeds despite differences, and needs nothing from the source
 	Waive    []string // differences that verification accepts: the Kind of a MirrorCheck, or Kind:Name, where Name may be a pattern
 
 	// Deprecated: Use ACLs.
@@ -37,6 +37,9 @@ type MirrorStatus struct {
 	Topics          []MirrorRow
 	OffsetsCaughtUp time.Time // when the committed offsets of all groups were last mirrored; zero if they have not been
 	MissingUsers    int       // SCRAM users of the source that the target lacks; -1 if unknown
+
+	// Differences are those that lag does not explain and that Waive does not cover, including missing permissions.
+	Differences []MirrorCheck
 }
 
 // MirrorRow is the progress of one topic.
@@ -150,7 +153,9 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 		out.Show = func(rows []mirror.Row, notes []string) { o.Show(mirrorRows(rows), notes) }
 	}
 	if out.Quotas = o.Quotas; o.Observe != nil {
-		out.Observe = func(s mirror.Status) { o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers}) }
+		out.Observe = func(s mirror.Status) {
+			o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers, mirrorChecks(s.Differences)})
+		}
 	}
 	if o.Report != nil {
 		out.Report = func(checks []mirror.Check) { o.Report(mirrorChecks(checks)) }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,13 @@ func mirrorReadiness(s admin.MirrorStatus, now time.Time) httpd.Readiness {
 			checkAge("topic "+t.Topic, t.CaughtUp)
 		}
 	}
-	if checkAge("committed offsets", s.OffsetsCaughtUp); len(reasons) > 0 {
+	for _, c := range s.Differences {
+		if !slices.ContainsFunc(reasons, func(r httpd.Reason) bool { return r.Message == c.Detail }) {
+			reasons = append(reasons, httpd.Reason{Code: "differs", Message: fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Detail)})
+		}
+	}
+	checkAge("committed offsets", s.OffsetsCaughtUp)
+	if len(reasons) > 0 {
 		return httpd.Readiness{State: reasons[0].Code, Reasons: reasons}
 	}
 	return httpd.Readiness{Ready: true, State: "ready"}
@@ -74,6 +81,10 @@ func (h *mirrorHealth) metrics() metrics.MirrorState {
 	s := h.status.Load()
 	age := func(at time.Time) time.Duration { return min(time.Since(at), time.Since(h.began)) }
 	state := metrics.MirrorState{Ready: mirrorReadiness(*s, time.Now()).Ready, OffsetsAge: age(s.OffsetsCaughtUp), MissingUsers: s.MissingUsers}
+	state.Differences = map[string]int{}
+	for _, c := range s.Differences {
+		state.Differences[c.Kind]++
+	}
 	for _, t := range s.Topics {
 		state.Topics = append(state.Topics,
 			metrics.MirrorTopic{Name: t.Topic, Records: t.Copied, Lag: t.Lag, Age: age(t.CaughtUp), Failing: t.Error != ""})

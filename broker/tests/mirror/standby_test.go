@@ -82,6 +82,13 @@ func (s *site) write(topic string, values ...string) {
 	s.send(s.client(), topic, values...)
 }
 
+func (s *site) wantFenced(topic string) {
+	s.t.Helper()
+	if err := s.client().ProduceSync(s.ctx, &kgo.Record{Topic: topic}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
+		s.t.Errorf("a producer of %s gets %v", topic, err)
+	}
+}
+
 // begin leaves a transaction open, and returns the function that ends it.
 func (s *site) begin(id, topic string, values ...string) (end func(kgo.TransactionEndTry)) {
 	s.t.Helper()
@@ -273,6 +280,7 @@ func TestStandbyReverse(t *testing.T) {
 	member.PollRecords(a.ctx, 1)
 	_, err = a.reverse(b, admin.ReverseOptions{Save: dir})
 	wantError(t, err, "members on this cluster: active")
+	a.wantFenced("same")
 	member.Close()
 
 	// The command waits for the open transaction, and deletes nothing without a directory.
@@ -286,9 +294,7 @@ func TestStandbyReverse(t *testing.T) {
 	wantError(t, err, "topic stray is kept, and is not ready to be mirrored: it has diverged")
 	o.Until, o.Topics = true, []string{"stray"}
 	wantError(t, a.Mirror(a.ctx, b.Client, o), "is being reversed")
-	if err := a.client().ProduceSync(a.ctx, &kgo.Record{Topic: "stray"}).FirstErr(); !errors.Is(err, kerr.PolicyViolation) {
-		t.Errorf("a producer gets %v", err)
-	}
+	a.wantFenced("stray")
 	notDir := filepath.Join(dir, "file")
 	a.must(os.WriteFile(notDir, nil, 0o600))
 	_, err = a.reverse(b, admin.ReverseOptions{Save: notDir})

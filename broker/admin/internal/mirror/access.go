@@ -40,6 +40,7 @@ type policy struct {
 	literal  map[resource][]acl
 	patterns []acl           // prefixed and wildcard ACLs
 	mirrors  map[string]bool // principals that only run a mirror, and so prove nothing about applications
+	types    []string        // the types of principal that clients can have, such as User; nil if unknown
 }
 
 func newPolicy(acls map[acl]bool, fallback string) policy {
@@ -59,6 +60,28 @@ func newPolicy(acls map[acl]bool, fallback string) policy {
 }
 
 const anyUser = "User:*"
+
+// groupsClaim is the setting, possibly of one listener, by which a StreamBus broker gives clients Group principals.
+const groupsClaim = "sasl.oauthbearer.groups.claim.name"
+
+// principalTypes returns policy.types for a broker's settings. Other brokers than StreamBus may have any, such as roles.
+func principalTypes(broker settings) []string {
+	if _, streambus := broker["commit.log.file.bytes"]; !streambus {
+		return nil
+	}
+	for key, s := range broker {
+		if strings.HasSuffix(key, groupsClaim) && s.value != "" {
+			return []string{"User", "Group"}
+		}
+	}
+	return []string{"User"}
+}
+
+// knows reports whether a client can have a principal. A cluster stores the ACLs of any other, but they never apply.
+func (p policy) knows(principal string) bool {
+	kind, _, _ := strings.Cut(principal, ":")
+	return p.types == nil || slices.Contains(p.types, kind)
+}
 
 // rules are the ACLs that apply to one resource.
 type rules []acl
@@ -163,12 +186,20 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	mirrors := maps.Clone(c.target.mirrors)
 	maps.Copy(mirrors, c.source.mirrors)
 	grantees := slices.Concat(want, have).grantees(mirrors)
-	var lost, unusable []string
+	var lost, unusable, unknown []string
+	for _, a := range want { // also a DENY, which would expose the resource
+		if c.samePrincipals && c.source.knows(a.Principal) && !c.target.knows(a.Principal) && !slices.Contains(unknown, a.Principal) {
+			unknown = append(unknown, a.Principal)
+		}
+	}
+	slices.Sort(unknown)
 	for _, op := range r.operations() {
 		used, usable := !restricted, false
 		for _, g := range grantees {
-			before, after := want.allow(g, op), have.allow(g, op)
-			if used, usable = used || before, usable || after; before && !after && c.samePrincipals {
+			before := c.source.knows(g.principal) && want.allow(g, op)
+			after := c.target.knows(g.principal) && have.allow(g, op)
+			used, usable = used || before, usable || after
+			if before && !after && c.samePrincipals {
 				lost = append(lost, fmt.Sprintf("%s for %s", op, g))
 			}
 		}
@@ -177,6 +208,9 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 		}
 	}
 	switch {
+	case len(unknown) > 0:
+		return row("applies", "no effect", Differs, "no client of the target can have the principal "+abridge(unknown, ", ")+
+			"; set "+groupsClaim+" for groups, or create ACLs for the members and waive this check")
 	case len(lost) > 0:
 		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+abridge(lost, ", "))
 	case len(unusable) > 0 && restricted:

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,6 +96,7 @@ func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, erro
 			s.logs[i].route = route{partitionID{name, int32(i)}, t.TopicID, -1, -1}
 		}
 		for _, p := range t.Partitions {
+			s.replicas = min(cmp.Or(s.replicas, len(p.Replicas)), len(p.Replicas))
 			if p.Partition >= 0 && int(p.Partition) < len(s.logs) {
 				s.logs[p.Partition].leader, s.logs[p.Partition].epoch = p.Leader, p.LeaderEpoch
 			}

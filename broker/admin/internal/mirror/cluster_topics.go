@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -129,6 +130,27 @@ func (c *Cluster) createTopics(ctx context.Context, partitions map[string]int, r
 			}
 			return nil
 		})
+}
+
+// replicasFor returns a function that turns the replication factor of a source's topic into that of its copy on a cluster
+// with some brokers: the same if there are enough, but never below the cluster's default, for which it returns 0.
+func (c *Cluster) replicasFor(ctx context.Context, brokers int, probe string) func(source int) int {
+	usual := sync.OnceValue(func() int {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.TimeoutMillis, req.ValidateOnly = c.timeoutMillis(), true
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: probe, NumPartitions: 1, ReplicationFactor: -1}}
+		resp, err := send[*kmsg.CreateTopicsResponse](ctx, c, c.Client, req)
+		if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {
+			return brokers // the creation reports the error, or a comparison the lower factor
+		}
+		return int(resp.Topics[0].ReplicationFactor)
+	})
+	return func(source int) int {
+		if want := min(source, brokers); want > 1 && want > usual() {
+			return want
+		}
+		return 0
+	}
 }
 
 // createMirrorTopics is createTopics for mirror topics.

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -68,14 +67,6 @@ func (c *Cluster) orphansOn(ctx context.Context, leader int32, routes []route) (
 		}
 	}
 	return all, err
-}
-
-// transactionalIDs returns the transactional IDs that the cluster lists, sorted. Kafka before 3.0 lists none.
-func (c *Cluster) transactionalIDs(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	listed, _ := kadm.NewClient(c.Client).ListTransactions(ctx, nil, nil)
-	return listed.TransactionalIDs()
 }
 
 // endOrphans returns once topics that are cut over have no orphans, for which read_committed consumers would wait

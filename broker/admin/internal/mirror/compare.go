@@ -6,16 +6,33 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Check is one row of the verification table.
 type Check struct {
-	Kind   string // one of waivableKinds; a cutover without the source has others too
-	Name   string
-	Source string
-	Target string
-	Result string
-	Detail string // what differs, and what to do
+	Kind   string `json:"kind"` // one of waivableKinds; a forced cutover has others too
+	Name   string `json:"name"`
+	Source string `json:"source"`
+	Target string `json:"target"`
+	Result string `json:"result"`
+	Detail string `json:"detail"` // what differs, and what to do
+}
+
+func (c Check) String() string { return fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Detail) }
+
+// topic returns the one topic that a row is about, if there is one.
+func (c Check) topic() (name string, ok bool) {
+	switch at := strings.LastIndex(c.Name, "-"); {
+	case c.Name == "*":
+		return "", false
+	case c.Kind == "partition" && at >= 0:
+		return c.Name[:at], true
+	case c.Kind == "access":
+		return strings.CutPrefix(c.Name, "topic/")
+	}
+	name, _, _ = strings.Cut(c.Name, "/")
+	return name, c.Kind == "topic" || c.Kind == "setting"
 }
 
 // The results of a Check.
@@ -38,7 +55,7 @@ func verdict(checks []Check) error {
 	var lines []string
 	for _, c := range checks {
 		if c.Result == Differs {
-			lines = append(lines, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Detail))
+			lines = append(lines, c.String())
 		}
 	}
 	if len(lines) == 0 {
@@ -50,19 +67,19 @@ func verdict(checks []Check) error {
 // evidence is what was read from the logs for a comparison.
 type evidence struct {
 	tails map[partitionID]tail
-	heads map[partitionID]fetched // the source's first batch, where the target's log starts later
+	heads map[partitionID]fetched // the source's first batch, where the target's log starts later; nil if starts need not agree
 }
 
-// compareTopic compares the logs of a topic and, unless it fails back, its settings.
-func compareTopic(t *topic, e evidence, failback bool) (checks []Check) {
-	switch t.status {
-	case statusFailed:
+// compareTopic compares the logs of a topic.
+func compareTopic(t *topic, e evidence) (checks []Check) {
+	switch t.action {
+	case actionRefuse:
 		return []Check{{"topic", t.name, partitionCount(t.source), partitionCount(t.target), Differs, t.err.Error()}}
-	case statusSkipped:
+	case actionSkip:
 		return nil
-	case statusMissing:
+	case actionCreate:
 		return []Check{{"topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; " + runMirror}}
-	case statusCutOver:
+	case actionNone:
 		return []Check{compareCutOver(t, e)}
 	}
 	for i := range t.source.logs {
@@ -71,12 +88,9 @@ func compareTopic(t *topic, e evidence, failback bool) (checks []Check) {
 			checks = append(checks, Check{"partition", source.String(), "", "-", Differs, "the target does not have it; " + runMirror})
 			continue
 		}
-		checks = append(checks, comparePartition(source, &t.target.logs[i], e, t.compacted(), failback))
+		checks = append(checks, comparePartition(source, &t.target.logs[i], e, t.compacted()))
 	}
-	if failback {
-		return checks
-	}
-	return append(checks, compareSettings(t)...)
+	return checks
 }
 
 func partitionCount(s *side) string {
@@ -86,7 +100,7 @@ func partitionCount(s *side) string {
 	return fmt.Sprintf("partitions=%d", len(s.logs))
 }
 
-func comparePartition(source, target *partitionLog, e evidence, compacted, failback bool) Check {
+func comparePartition(source, target *partitionLog, e evidence, compacted bool) Check {
 	last, compared := e.tails[source.partitionID]
 	head := e.heads[source.partitionID]
 	if err := cmp.Or(source.err, target.err, last.err, head.err); err != nil {
@@ -101,7 +115,19 @@ func comparePartition(source, target *partitionLog, e evidence, compacted, failb
 			last.offset, remirror(source.topic))
 	case target.end != source.end:
 		c.Detail = fmt.Sprintf("the target is %d offsets behind; stop the producers and %s", source.end-target.end, runMirror)
-	case failback || target.start == source.start:
+	case e.heads == nil:
+		c.Result = OK
+	default:
+		return compareStarts(c, source, target, head)
+	}
+	return c
+}
+
+// compareStarts completes a partition's row. head is the source's first batch, if the target's log starts later.
+func compareStarts(c Check, source, target *partitionLog, head fetched) Check {
+	c.Result = Differs
+	switch {
+	case target.start == source.start:
 		c.Result = OK
 	case target.start < source.start:
 		c.Detail = "the target still has records that the source has deleted; " + runMirror
@@ -163,6 +189,20 @@ func compareSettings(t *topic) (checks []Check) {
 	}
 	n := fmt.Sprintf("settings=%d", compared)
 	return []Check{{"setting", t.name + "/*", n, n, OK, ""}}
+}
+
+// compareReplicas returns a row if a topic has fewer replicas than on the source. That is a difference unless the target
+// has too few brokers, or the operator has chosen a factor.
+func compareReplicas(t *topic, brokers, chosen int) []Check {
+	if t.target.replicas >= t.source.replicas {
+		return nil
+	}
+	c := Check{"setting", t.name + "/replication.factor", strconv.Itoa(t.source.replicas), strconv.Itoa(t.target.replicas), Note,
+		"it has fewer replicas than on the source"}
+	if t.target.replicas < min(t.source.replicas, brokers, cmp.Or(chosen, brokers)) {
+		c.Result, c.Detail = Differs, c.Detail+"; add some with `streambus topic reassign`, or waive this check"
+	}
+	return []Check{c}
 }
 
 // compareOverrides returns a row with a result for each override that decides what a topic keeps, and that a topic
@@ -271,6 +311,15 @@ func compareGroup(g *group) (checks []Check) {
 		c.Detail = "it has moved to the target, and keeps its offsets there"
 	}
 	return []Check{c}
+}
+
+// compareFrozen returns a row if a group's offsets on the target have stopped following those that it commits on the source.
+func compareFrozen(g *group) []Check {
+	if !slices.ContainsFunc(g.positions, g.frozen) {
+		return nil
+	}
+	return []Check{{"group", g.name, "", "", Differs, "it has consumed from the target, so its offsets there no longer follow " +
+		"the source's; stop its members on the target, and run `streambus group delete " + g.name + "` there"}}
 }
 
 func (c commit) String() string {

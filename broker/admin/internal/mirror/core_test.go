@@ -126,7 +126,7 @@ func TestStateFormat(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got := fmt.Sprint(s.topics[topicKey("t", false)], s.claimed(offsetsKey("c", "g", "t"), topicID{1}, 0), s.moved[movedKey("c", "g")],
+	got := fmt.Sprint(s.topics[topicKey("t")], s.claimed(offsetsKey("c", "g", "t"), topicID{1}, 0), s.moved[movedKey("c", "g")],
 		s.aclsOf("c"), s.aclsOf("other"))
 	if want := "{a c b true [segment.ms] why false [] [] []} [5 7] true map[ALLOW User:alice READ on TOPIC orders:revoked] map[]"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)

@@ -29,14 +29,14 @@ const (
 	currencyStepPerTopic = 10 * time.Millisecond
 )
 
-// recordCurrency ends a round. It saves what the progress says about the mirrored topics.
-func (m *mirror) recordCurrency(ctx context.Context, s *snapshot) error {
-	topics, caughtUp := s.with(statusMirrored), map[string]time.Time{}
+// recordCurrency saves what the progress says about the mirrored topics, if that is a step ahead of the state.
+func (m *mirror) recordCurrency(ctx context.Context, s *snapshot, step time.Duration) error {
+	topics, caughtUp := s.with(actionFollow), map[string]time.Time{}
 	for _, r := range m.progress.rows(m.streams) {
 		caughtUp[r.Topic] = r.CaughtUp
 	}
-	offsets := m.progress.update(func(*Status) {}).OffsetsCaughtUp
-	step := max(currencyStep, time.Duration(len(topics))*currencyStepPerTopic)
+	offsets := m.offsetsCaughtUp
+	var recorded []string
 	var entries []entry
 	for _, t := range topics {
 		c, changed := m.store.currencyOf(t), false
@@ -46,9 +46,16 @@ func (m *mirror) recordCurrency(ctx context.Context, s *snapshot) error {
 		if offsets.Sub(c.Offsets) >= step {
 			c.Offsets, changed = offsets, true
 		}
+		if !c.Records.IsZero() {
+			recorded = append(recorded, t.name)
+		}
 		if changed {
 			entries = append(entries, entry{currencyKey(t.name), c})
 		}
 	}
-	return m.store.write(ctx, entries)
+	if err := m.store.write(ctx, entries); err != nil {
+		return err
+	}
+	m.progress.publishRecorded(recorded)
+	return nil
 }

@@ -6,55 +6,51 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Cutover mirrors until the source is idle, verifies, and then lets producers write to the mirror topics. If
-// verification finds a difference it cuts no topic over, unless Force is set; Force also does without a source that does
-// not answer. It returns the topics that it cut over.
+// verification finds a difference it cuts no topic over. With Force it needs nothing from the source. It returns the
+// topics that it cut over.
 func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string, error) {
 	o.Once = true
 	m := newMirror(source, target, o)
 	m.cutover = true
-	v, err := m.run(ctx)
+	// The old registry's clients keep using it for a while, and the target needs the schemas that they add.
+	m.alsoSelected[schemasTopic] = false
+	m.whyNoRegistry = "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic
+	if o.Force {
+		return m.failOver(ctx)
+	}
+	v, err := m.run(ctx, m)
 	switch {
 	case errors.Is(err, errAllCutOver): // an earlier cutover may have died before its last step
-		s, observeErr := m.observe(ctx)
-		if observeErr != nil {
-			return nil, observeErr
-		}
-		return nil, errors.Join(err, target.endOrphans(ctx, namesOf(s.with(statusCutOver))))
-	case sourceLost(err) && o.Force:
-		return m.failOver(ctx, err)
-	case sourceLost(err):
+		return nil, errors.Join(err, target.endOrphans(ctx, namesOf(m.last.with(actionNone))))
+	case errors.As(err, new(unreachableError)):
 		return nil, fmt.Errorf("no topic was cut over: %w; if the source is lost, --force cuts over without it", err)
-	case err != nil && (v == nil || !o.Force):
-		if errors.Is(err, ErrDifferent) {
-			err = fmt.Errorf("%w\n--waive KIND[:NAME] accepts a difference", err)
-		}
+	case errors.Is(err, ErrDifferent):
+		return nil, fmt.Errorf("no topic was cut over: %w\n--waive KIND[:NAME] accepts a difference", err)
+	case err != nil:
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
 
 	// From here on an interrupt would only leave the work half done.
 	ctx = context.WithoutCancel(ctx)
-	opened := m.open(ctx, v.snapshot, v.matches(schemasTopic) && !schemasRestored(v.snapshot), false)
+	mirrored := slices.DeleteFunc(slices.Clone(v.topics), func(t *topic) bool { // with those whose failures are waived
+		return t.target == nil || !t.target.settings.mirrored() || t.action == actionSkip
+	})
+	opened := m.open(ctx, v.snapshot, mirrored, v.matches(schemasTopic) && !schemasRestored(v.snapshot))
 	for _, x := range opened.aborted {
 		m.progress.noteTopic(x.topic, "aborted a transaction that a producer of the source had left open")
 	}
 	if len(opened.topics) == 0 && opened.err != nil {
 		return nil, opened.err
 	}
-	errs := []error{opened.err}
-	var records []entry
-	for _, e := range v.stale() { // Force overrides the refusal, but the cutover has not succeeded
-		e.cutOver = true
-		errs = append(errs, fmt.Errorf("%w: %w", ErrDifferent, e))
-		at := slices.IndexFunc(v.topics, func(t *topic) bool { return t.name == e.id.topic })
-		records = append(records, entry{copyKey(e.id), copyRecord{TargetID: v.topics[at].target.id.String(), Stale: e.why}})
+	errs := []error{opened.err, m.recordCurrency(ctx, v.snapshot, time.Nanosecond), m.recordStale(ctx, v)}
+	for _, t := range mirrored { // a waiver overrides the refusal, but the cutover has not succeeded
+		errs = append(errs, verdict(knownDefects(m.store.state, t)))
 	}
-	errs = append(errs, m.store.write(ctx, records))
-	if !o.Force {
-		errs = append(errs, m.checkSourceIdle(ctx, v.with(statusMirrored)))
-	}
+	errs = append(errs, m.checkSourceIdle(ctx, v.with(actionFollow)))
 	if m.Show != nil {
 		m.Show(m.progress.rows(m.streams), m.progress.takeNotes())
 	}
@@ -80,25 +76,27 @@ type opening struct {
 	err     error
 }
 
-// open records where the mirror topics of a snapshot end, lets producers write to them, and ends the transactions that
+// open records where some mirror topics of a snapshot end, lets producers write to them, and ends the transactions that
 // the source has left open. Unless schemasVerified, the schema registry then skips the IDs that the source may have
-// assigned. With adopt, a built-in registry continues the source's.
-func (m *mirror) open(ctx context.Context, s *snapshot, schemasVerified, adopt bool) (o opening) {
+// assigned. With Force, a built-in registry continues the source's.
+func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemasVerified bool) (o opening) {
 	var names []string
 	var records []entry
 	plans := map[string]settingsPlan{}
-	for _, t := range s.topics {
-		if t.target == nil || !t.target.settings.mirrored() {
-			continue
+	for _, t := range topics {
+		if t.phase == phaseReversing { // abandoned, so that a later Reverse does not fence the topic again
+			abandoned := reversal{Generation: t.reversal.Generation, SourceID: t.reversal.SourceID}
+			records = append(records, entry{reversalKey(t.sourceCluster, t.name), abandoned})
 		}
-		r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), SourceCluster: s.sourceCluster, Inherited: true})
+		r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), Inherited: true})
+		r.SourceCluster = cmp.Or(t.sourceCluster, r.SourceCluster)
 		r.CutoverEnds = endsOf(t.target)
-		names, records, plans[t.name] = append(names, t.name), append(records, entry{topicKey(t.name, false), r}), mirrorPlan(false)
+		names, records, plans[t.name] = append(names, t.name), append(records, entry{topicKey(t.name), r}), mirrorPlan(false)
 		switch {
 		case t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name): // an older release skips no IDs
 		case schemasVerified: // the broker counts a takeover unless the request has the count
 			plans[t.name] = plans[t.name].withState(registryTakeovers, t.target.settings[registryTakeovers].value)
-		case adopt && r.Registry:
+		case m.Force && r.Registry:
 			plans[t.name], o.adopted = plans[t.name].withState(registryManaged, "true"), true
 		}
 	}
@@ -115,7 +113,7 @@ func (m *mirror) open(ctx context.Context, s *snapshot, schemasVerified, adopt b
 	}
 	errs = append(errs, m.checkNotReplaced(ctx, s, o.topics))
 	o.aborted = slices.DeleteFunc(open, func(x orphan) bool { return failures[x.topic] != nil })
-	o.err = errors.Join(append(errs, m.target.endOrphans(ctx, slices.Concat(o.topics, namesOf(s.with(statusCutOver)))))...)
+	o.err = errors.Join(append(errs, m.target.endOrphans(ctx, slices.Concat(o.topics, namesOf(s.with(actionNone)))))...)
 	return o
 }
 

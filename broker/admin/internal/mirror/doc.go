@@ -8,7 +8,7 @@
 // contents. Verify compares a fresh snapshot and changes nothing.
 //
 //	pure core   selection.go  which topics and ACLs are in scope
-//	            topic.go      what state a topic is in
+//	            phase.go      the phase of a topic, and what each command does in it
 //	            logs.go       offsets and batch identity of a partition
 //	            lease.go      for how long gaps in the source are harmless
 //	            audit.go      whether a copy lacks a tombstone or marker that the source has removed
@@ -26,7 +26,9 @@
 //	            store.go      the state, in a compacted topic
 //	            snapshot.go   reading both clusters; zip.go reads two logs side by side
 //	            reconcile*.go one round
-//	            replicator.go the streams; failback.go writes them to a cluster that is not StreamBus
+//	            differences.go what keeps the target from taking over
+//	            replicator.go the streams
+//	            back.go       the rounds of a failback; failback.go writes to a cluster that is not StreamBus
 //	            reverse.go    making a former primary a target; saved.go writes its records to files
 //	            run.go, verify*.go, cutover.go, failover.go, progress.go
 //

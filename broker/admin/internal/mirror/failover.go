@@ -16,47 +16,45 @@ type unreachableError struct{ error }
 
 func (e unreachableError) Unwrap() error { return e.error }
 
-// sourceLost reports whether the source does not answer, as opposed to refusing the principal.
-func sourceLost(err error) bool { return errors.As(err, new(unreachableError)) && !permanent(err) }
+// errSourceSlow ends a forced cutover's attempt to catch up.
+var errSourceSlow = errors.New("the source has not delivered everything and become idle within --timeout")
 
-// failOver cuts over without the source, and reports what is therefore uncertain. cause is the source's error.
-func (m *mirror) failOver(ctx context.Context, cause error) ([]string, error) {
-	var s *snapshot
-	err := retry(ctx, m.target.Timeout, func() (err error) {
-		s, err = m.observeTarget(ctx)
-		return err
-	})
+// failover is one forced cutover. The target's state decides what it opens. The source only adds what it can deliver in time.
+type failover struct {
+	*mirror
+	sources  []string      // the IDs of the clusters whose mirror topics it opens
+	verified *verification // nil unless every check could be made
+	cause    error         // why there is no verification
+}
+
+// failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
+// and was current at a known time.
+func (m *mirror) failOver(ctx context.Context) ([]string, error) {
+	f := &failover{mirror: m}
+	if err := f.catchUp(ctx); err != nil {
+		return nil, fmt.Errorf("no topic was cut over: %w", err)
+	}
+	s, err := f.observeTarget(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("no topic was cut over: %w; %w", cause, err)
+		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
-	mirrored := s.with(statusMirrored)
-	if len(mirrored) == 0 {
-		return nil, errors.Join(errAllCutOver, m.target.endOrphans(ctx, namesOf(s.topics)))
+	opening := slices.Concat(s.with(actionOpen), s.with(actionSalvage))
+	switch done := namesOf(s.with(actionNone)); {
+	case len(opening) == 0 && len(done) > 0:
+		return nil, errors.Join(errAllCutOver, m.target.endOrphans(ctx, done))
+	case len(opening) == 0:
+		return nil, fmt.Errorf("no topic was cut over: %w", errors.Join(f.cause, verdict(f.compare(ctx, s, nil)),
+			errors.New("the target has no record of a selected mirror topic; check --bootstrap-server, or name them with --topic")))
 	}
-	checks := []Check{{"cluster", s.sourceCluster, "?", "", Note, "nothing is verified: " + cause.Error()}}
-	var incomplete []error
-	for _, t := range mirrored {
-		checks = append(checks, uncertainties(m.store.state, t, time.Now())...)
-		incomplete = append(incomplete, knownDefects(m.store.state, t)...)
-	}
-	for key, old := range m.store.oldCopies {
-		if old.SourceCluster == s.sourceCluster && (len(m.selection) == 0 || m.selection.includes(old.Topic)) {
-			incomplete = append(incomplete, fmt.Errorf("%w: topic %s was being mirrored again, and may lack records; "+
-				"its earlier copy is in topic %s", ErrDifferent, old.Topic, key.Name))
-		}
-	}
-	checks = append(checks, m.checkMissingOffsets(ctx, s)...)
+	checks := f.compare(ctx, s, opening)
 
 	ctx = context.WithoutCancel(ctx) // from here on an interrupt would only leave the work half done
-	o := m.open(ctx, s, false, true)
+	o := m.open(ctx, s, opening, false)
 	for _, x := range o.aborted {
 		checks = append(checks, Check{"transaction", x.partitionID.String(), "?", fmt.Sprint(x.producer.CurrentTxnStartOffset, ".."), Note,
 			"aborted here; the source may have committed it, and so may other partitions"})
 	}
-	if len(s.unselected) > 0 {
-		checks = append(checks, Check{"topic", schemasTopic, "?", "", Note,
-			"it belongs to another schema registry, and stays a mirror topic; cut it over with --topic " + schemasTopic})
-	} else if slices.Contains(o.topics, schemasTopic) {
+	if slices.Contains(o.topics, schemasTopic) {
 		detail := "the built-in schema registry is read-only until `streambus schema adopt`"
 		if o.adopted {
 			detail = "the built-in schema registry has adopted it, and skips the IDs that the source may have assigned"
@@ -64,90 +62,290 @@ func (m *mirror) failOver(ctx context.Context, cause error) ([]string, error) {
 		checks = append(checks, Check{"registry", schemasTopic, "?", "", Note, detail})
 	}
 	if m.Report != nil {
-		m.Report(checks)
+		m.Report(slices.Concat(cmp.Or(f.verified, &verification{}).checks, checks))
 	}
-	return o.topics, errors.Join(append(incomplete, o.err)...)
+	err = verdict(checks)
+	if err != nil {
+		err = fmt.Errorf("%d topics accept producers now, but %w", len(o.topics), err)
+	}
+	return o.topics, errors.Join(err, o.err)
 }
 
-// observeTarget takes a snapshot of the selected topics that are or were mirror topics, without their sources. The
-// default selection is those in the state.
-func (m *mirror) observeTarget(ctx context.Context) (*snapshot, error) {
-	target, err := m.target.metadata(ctx)
-	if err == nil {
-		err = m.store.refresh(ctx)
+// catchUp finds out which cluster is meant, and mirrors what that still delivers. The source's failures go into cause.
+func (f *failover) catchUp(ctx context.Context) error {
+	mirrored, err := f.mirrorTopics(ctx)
+	if err != nil {
+		return err
 	}
+	attempt, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	deadline := time.AfterFunc(f.source.Timeout, func() { giveUp(errSourceSlow) })
+	defer deadline.Stop()
+	var source *metadata
+	if m, err := f.source.metadata(attempt); err == nil {
+		source = &m
+	} else {
+		f.cause = err
+	}
+	f.sources, err = lostSources(mirrored, source, f.selection)
+	switch {
+	case err != nil || source == nil:
+		return cmp.Or(err, ctx.Err())
+	case !slices.Contains(f.sources, source.clusterID):
+		f.cause = fmt.Errorf("--from is now cluster %s", source.clusterID)
+		return nil
+	}
+
+	current := map[string]bool{}
+	for _, t := range mirrored {
+		current[t.name] = !f.store.currencyOf(t).Records.IsZero()
+		f.alsoSelected[t.name] = t.name != schemasTopic || t.record.Registry
+	}
+	copied, observe := int64(0), f.Observe
+	f.Observe = func(s Status) { // a first copy is of no use until it is complete, so it goes on while it progresses
+		var sum int64
+		for _, r := range s.Rows {
+			if !current[r.Topic] && r.CaughtUp.IsZero() {
+				sum += r.Records
+			}
+		}
+		if sum != copied {
+			copied = sum
+			deadline.Reset(f.source.Timeout)
+		}
+		if observe != nil {
+			observe(s)
+		}
+	}
+	v, err := f.run(attempt, f.mirror)
+	switch {
+	case ctx.Err() != nil || (errors.Is(err, errBackwards) && len(mirrored) == 0):
+		return err
+	case v == nil:
+		f.cause = cmp.Or(context.Cause(attempt), err)
+	case slices.ContainsFunc(v.checks, func(c Check) bool { return c.Result == Differs && c.Source == "?" }):
+		f.cause = err
+	default:
+		f.verified = v
+	}
+	if f.last == nil {
+		return nil
+	}
+	return errors.Join(f.recordCurrency(ctx, f.last, time.Nanosecond), f.recordStale(ctx, v))
+}
+
+// recordStale puts the audits on record that a verification, which may be nil, has failed.
+func (m *mirror) recordStale(ctx context.Context, v *verification) error {
+	if v == nil {
+		return nil
+	}
+	var entries []entry
+	for _, t := range v.topics {
+		for _, l := range cmp.Or(t.target, &side{}).logs {
+			if e, ok := errors.AsType[staleError](l.err); ok {
+				entries = append(entries, entry{copyKey(e.id), copyRecord{TargetID: t.target.id.String(), Stale: e.why}})
+			}
+		}
+	}
+	return m.store.write(ctx, entries)
+}
+
+// describeTarget returns the target's topics that are selected, or by default all, with their settings and records.
+func (f *failover) describeTarget(ctx context.Context) (topics []*topic, err error) {
+	err = retry(ctx, f.target.Timeout, func() error {
+		target, err := f.target.metadata(ctx)
+		if err == nil {
+			err = f.store.refresh(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(target.topics, func(name string, _ *side) bool {
+			_, recorded := f.store.topics[topicKey(name)]
+			return !f.selection.includes(name) && (len(f.selection) > 0 || !recorded)
+		})
+		f.target.describeSettings(ctx, target.topics)
+		topics = nil
+		for _, name := range slices.Sorted(maps.Keys(target.topics)) {
+			t := &topic{name: name, source: &side{err: errSourceUnseen}, target: target.topics[name]}
+			t.record = f.store.recordOf(topicKey(name), t.target)
+			if t.record != nil || len(f.selection) > 0 {
+				err = cmp.Or(err, t.target.err)
+			}
+			topics = append(topics, t)
+		}
+		return err
+	})
+	return topics, err
+}
+
+// mirrorTopics returns the target's selected mirror topics whose source is on record.
+func (f *failover) mirrorTopics(ctx context.Context) ([]*topic, error) {
+	topics, err := f.describeTarget(ctx)
+	return slices.DeleteFunc(topics, func(t *topic) bool { return t.record == nil || !t.target.settings.mirrored() }), err
+}
+
+// lostSources returns the IDs of the clusters that --from stands for. source is what answers there, or nil. A primary that
+// has lost its disks answers with a new ID, and its clients may have created some of its topics again.
+func lostSources(mirrored []*topic, source *metadata, selected selection) ([]string, error) {
+	bySource, meant := map[string][]string{}, map[string]bool{}
+	for _, t := range mirrored {
+		id := t.record.SourceCluster
+		bySource[id] = append(bySource[id], t.name)
+		if source != nil && id == source.clusterID {
+			meant[id] = true
+		}
+	}
+	hasOthers := false
+	if source != nil {
+		for _, t := range mirrored {
+			if id := t.record.SourceCluster; source.topics[t.name] != nil {
+				meant[id] = true
+			}
+		}
+		hasOthers = slices.ContainsFunc(slices.Collect(maps.Keys(source.topics)), selected.includes)
+	}
+	ids := slices.Sorted(maps.Keys(bySource))
+	switch {
+	case len(meant) > 0:
+		return slices.Sorted(maps.Keys(meant)), nil
+	case len(ids) == 0 && source != nil:
+		return []string{source.clusterID}, nil
+	case len(ids) <= 1 && !hasOthers:
+		return ids, nil
+	}
+	var lists []string
+	for _, id := range ids {
+		lists = append(lists, fmt.Sprintf("cluster %s: %s", id, abridge(bySource[id], ", ")))
+	}
+	return nil, permanentf("--from may stand for several sources; select the topics of the lost one with --topic. The target mirrors:\n  %s",
+		strings.Join(lists, "\n  "))
+}
+
+// observeTarget takes a snapshot of the topics that the failover concerns. What the source has shown of a topic while the
+// failover caught up can only add a defect.
+func (f *failover) observeTarget(ctx context.Context) (*snapshot, error) {
+	topics, err := f.describeTarget(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var candidates []*topic
-	sides := map[string]*side{}
-	for _, name := range slices.Sorted(maps.Keys(target.topics)) {
-		t := &topic{name: name, target: target.topics[name]}
-		if t.record = m.store.recordOf(name, t.target, false); len(m.selection) == 0 && t.record != nil ||
-			len(m.selection) > 0 && m.selection.includes(name) {
-			candidates, sides[name] = append(candidates, t), t.target
-		}
+	seen := map[string]*topic{}
+	for _, t := range cmp.Or(f.last, &snapshot{}).topics {
+		seen[t.name] = t
 	}
-	m.target.listOffsets(ctx, logsOf(sides))
-	m.target.describeSettings(ctx, sides)
-	return selectFailover(candidates, m.selection)
-}
-
-// selectFailover decides which topics of the target a failover concerns. It fails unless they have a single source,
-// because only one is known to be lost.
-func selectFailover(candidates []*topic, selected selection) (*snapshot, error) {
-	s, bySource := &snapshot{}, map[string][]string{}
-	for _, t := range candidates {
-		switch {
-		case t.target.err != nil:
-			return nil, t.target.err
-		case t.target.settings.cutOver():
-			t.status = statusCutOver
-		case !t.target.settings.mirrored():
-			continue
-		case t.name == schemasTopic && len(selected) == 0 && !t.record.Registry:
-			s.unselected = append(s.unselected, t.name)
-			continue
-		default:
-			if t.status = statusMirrored; t.record != nil {
-				s.sourceCluster = t.record.SourceCluster
-				bySource[s.sourceCluster] = append(bySource[s.sourceCluster], t.name)
+	s, sides := &snapshot{}, map[string]*side{}
+	if len(f.sources) > 0 {
+		s.sourceCluster = f.sources[0]
+	}
+	for _, t := range topics {
+		cluster := s.sourceCluster
+		if t.record != nil {
+			cluster = t.record.SourceCluster
+		}
+		t.history = historyOf(t.name, cluster, "", f.store.state, newState())
+		for key, r := range f.store.reversals {
+			if key.Name == t.name && r.Pending == t.target.id.String() {
+				t.sourceCluster, t.reversal = key.Cluster, r
 			}
 		}
-		s.topics = append(s.topics, t)
+		t.decide(commandForce)
+		switch live := seen[t.name]; {
+		case t.phase == phaseUnrelated || t.phase == phaseUnknown:
+			continue // the target's own, unless the source has shown one of that name
+		case t.phase == phaseCutOver:
+		case len(f.sources) > 0 && !slices.Contains(f.sources, t.sourceCluster):
+			continue
+		case t.name == schemasTopic && len(f.selection) == 0 && (t.record == nil || !t.record.Registry):
+			s.unselected = append(s.unselected, t.name)
+			continue
+		case live != nil && live.phase == phaseStopped && t.sourceCluster == f.last.sourceCluster:
+			t.phase, t.action, t.err = live.phase, actions[live.phase][commandForce], live.err
+		}
+		delete(seen, t.name)
+		s.topics, sides[t.name] = append(s.topics, t), t.target
 	}
-	found := namesOf(s.topics)
-	for _, name := range selected.literals() {
-		if !slices.Contains(found, name) {
+	for _, name := range f.selection.literals() {
+		if sides[name] == nil {
 			return nil, permanentf("the target has no mirror topic %s", name)
 		}
 	}
-	if len(found) == 0 {
-		return nil, permanentf("the target has no record of a selected mirror topic; name them with --topic")
-	}
-	if len(bySource) > 1 {
-		var lists []string
-		for _, id := range slices.Sorted(maps.Keys(bySource)) {
-			lists = append(lists, fmt.Sprintf("cluster %s: %s", id, abridge(bySource[id], ", ")))
+	for _, name := range slices.Sorted(maps.Keys(seen)) {
+		if t := seen[name]; actions[t.phase][commandForce] == actionRefuse {
+			s.topics = append(s.topics, &topic{name: name, action: actionRefuse,
+				err: cmp.Or(t.err, fmt.Errorf("topic %s does not exist on the target", name))})
 		}
-		return nil, permanentf("the target mirrors several sources; select the topics of the lost one with --topic:\n  %s",
-			strings.Join(lists, "\n  "))
 	}
-	return s, nil
+	f.target.listOffsets(ctx, logsOf(sides))
+	return s, ctx.Err()
 }
 
-// uncertainties returns the rows that say what a topic may lack.
-func uncertainties(s *state, t *topic, now time.Time) []Check {
-	since := func(at time.Time) string {
-		if at.IsZero() {
-			return "no mirror has recorded when they were last current"
+// compare returns the rows that say what the target may lack once it has opened some topics of a snapshot.
+func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (checks []Check) {
+	var waivable []Check
+	for _, t := range slices.Concat(s.with(actionSalvage), s.with(actionRefuse)) {
+		waivable = append(waivable, Check{"topic", t.name, "?", partitionCount(t.target), Differs, t.err.Error()})
+	}
+	if len(opening) == 0 {
+		return waivable
+	}
+	for _, t := range opening {
+		waivable = append(waivable, uncertainties(f.store.state, t, time.Now())...)
+		checks = append(checks, knownDefects(f.store.state, t)...)
+	}
+	for key, old := range f.store.oldCopies {
+		if slices.Contains(f.sources, old.SourceCluster) && (len(f.selection) == 0 || f.selection.includes(old.Topic)) &&
+			(f.verified == nil || !f.verified.matches(old.Topic)) {
+			checks = append(checks, Check{"topic", old.Topic, "?", "", Differs,
+				"it was being mirrored again, and may lack records; its earlier copy is in topic " + key.Name})
 		}
-		return fmt.Sprintf("current as of %s, %v ago; later ones may be missing", at.UTC().Format(time.RFC3339), now.Sub(at).Round(time.Second))
+	}
+	waivable = append(waivable, f.target.checkProducerIDs(ctx)...)
+	if f.verified == nil {
+		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
+	}
+	waive(waivable, f.Waivers)
+	return append(waivable, checks...)
+}
+
+// compareUnverified returns what the target alone can tell in place of a verification.
+func (f *failover) compareUnverified(ctx context.Context, s *snapshot, opening []*topic) []Check {
+	checks := []Check{{"cluster", s.sourceCluster, "?", "", Note, "nothing is verified: " + strings.ReplaceAll(f.cause.Error(), "\n  ", " ")}}
+	if len(s.unselected) > 0 {
+		checks = append(checks, Check{"topic", schemasTopic, "?", "", Differs,
+			"it belongs to another schema registry, and stays a mirror topic; cut it over with --topic " + schemasTopic})
+	}
+	compared := false
+	for _, cluster := range f.sources {
+		differences, recorded := f.store.differencesOf(cluster)
+		compared = compared || recorded
+		for _, c := range differences {
+			if name, ok := c.topic(); !ok || len(f.selection) == 0 || f.selection.includes(name) {
+				checks = append(checks, c)
+			}
+		}
+	}
+	if !compared {
+		checks = append(checks, f.target.checkUsable(ctx, namesOf(opening))...)
+	}
+	return append(checks, f.checkMissingOffsets(ctx, s.sourceCluster, opening)...)
+}
+
+// uncertainties returns the rows that say up to which time a topic is current.
+func uncertainties(s *state, t *topic, now time.Time) []Check {
+	since := func(what string, at time.Time) string {
+		if at.IsZero() {
+			return what + ": no mirror has recorded that they were ever current"
+		}
+		return fmt.Sprintf("%s: current as of %s, %v ago; later ones may be missing",
+			what, at.UTC().Format(time.RFC3339), now.Sub(at).Round(time.Second))
 	}
 	c := s.currencyOf(t)
 	checks := []Check{
-		{"topic", t.name, "?", partitionCount(t.target), Note, "records: " + since(c.Records)},
-		{"group", "*/" + t.name, "?", "", Note, "committed offsets: " + since(c.Offsets)},
+		{"topic", t.name, "?", partitionCount(t.target), Note, since("records", c.Records)},
+		{"group", "*/" + t.name, "?", "", Note, since("committed offsets", c.Offsets)},
+	}
+	if c.Records.IsZero() {
+		checks[0].Result = Differs
 	}
 	for _, l := range t.target.logs {
 		if _, ok := s.copyOf(t, l.index); !ok && strings.Contains(t.target.settings["cleanup.policy"].value, "compact") {
@@ -158,32 +356,29 @@ func uncertainties(s *state, t *topic, now time.Time) []Check {
 	return checks
 }
 
-// knownDefects returns an ErrDifferent for each way in which a topic had stopped following its source, or may have.
-func knownDefects(s *state, t *topic) (all []error) {
-	if t.record != nil && t.record.Diverged != "" {
-		all = append(all, fmt.Errorf("%w: topic %s had diverged: %s", ErrDifferent, t.name, t.record.Diverged))
-	}
+// knownDefects returns a row for each partition that is on record as incomplete or stale.
+func knownDefects(s *state, t *topic) (checks []Check) {
 	for i, l := range t.target.logs {
+		defect := func(detail string) { checks = append(checks, Check{"partition", l.String(), "?", "", Differs, detail}) }
 		if t.record != nil && i < len(t.record.Emptied) && l.err == nil && l.end < t.record.Emptied[i] {
-			all = append(all, fmt.Errorf("%w: %s was emptied by `streambus mirror reverse`, and lacks the source's offsets from %d to "+
-				"at least %d", ErrDifferent, l.partitionID, l.end, t.record.Emptied[i]-1))
+			defect(fmt.Sprintf("%s was emptied by `streambus mirror reverse`, and lacks the source's offsets from %d to at least %d",
+				l.partitionID, l.end, t.record.Emptied[i]-1))
 		}
 		if r, ok := s.copyOf(t, l.index); ok && !r.Proven {
-			why := cmp.Or(r.Stale, unconfirmed)
-			all = append(all, fmt.Errorf("%w: %w", ErrDifferent, staleError{id: l.partitionID, why: why, cutOver: true}))
+			defect(staleError{id: l.partitionID, why: cmp.Or(r.Stale, unconfirmed), cutOver: true}.Error())
 		}
 	}
-	return all
+	return checks
 }
 
 // checkMissingOffsets names the groups that have consumed a topic, but lack an offset for one of its partitions.
-func (m *mirror) checkMissingOffsets(ctx context.Context, s *snapshot) (checks []Check) {
+func (m *mirror) checkMissingOffsets(ctx context.Context, cluster string, topics []*topic) (checks []Check) {
 	listed, err := m.target.listGroups(ctx)
 	if err != nil {
 		return []Check{{"group", "*", "?", "?", Note, err.Error()}}
 	}
-	names := slices.Sorted(slices.Values(m.store.groups(s.sourceCluster)))
-	groups, topics := m.target.fetchGroups(ctx, names, func(name string) bool { return listed[name].share }), s.with(statusMirrored)
+	names := slices.Sorted(slices.Values(m.store.groups(cluster)))
+	groups := m.target.fetchGroups(ctx, names, func(name string) bool { return listed[name].share })
 	for _, name := range names {
 		if err := groups[name].err; err != nil {
 			checks = append(checks, Check{"group", name, "?", "?", Note, err.Error()})
@@ -191,7 +386,7 @@ func (m *mirror) checkMissingOffsets(ctx context.Context, s *snapshot) (checks [
 		}
 		var missing []string
 		for _, t := range topics {
-			if len(m.store.claims[offsetsKey(s.sourceCluster, name, t.name)]) == 0 {
+			if len(m.store.claims[offsetsKey(cluster, name, t.name)]) == 0 {
 				continue
 			}
 			for _, l := range t.target.logs {

@@ -6,29 +6,35 @@ import (
 	"testing"
 )
 
-func TestSelectFailover(t *testing.T) {
-	mirrorOf := func(name, source, enabled string) *topic {
-		own := setting{value: enabled}
-		return &topic{name: name, record: &topicRecord{SourceCluster: source},
-			target: &side{settings: settings{mirrorEnable: own, defaultPrefix + mirrorEnable: own}}}
-	}
-	for want, c := range map[string]struct {
-		topics   []*topic
-		selected selection
+func TestLostSources(t *testing.T) {
+	for name, c := range map[string]struct {
+		mirrored  string // TOPIC:SOURCE …
+		responder string // its ID and its topics; empty if nothing answers
+		want      string
 	}{
-		"several sources":        {topics: []*topic{mirrorOf("a", "x", "true"), mirrorOf("b", "y", "true")}},
-		"[a] from x":             {topics: []*topic{mirrorOf("a", "x", "true"), mirrorOf("b", "y", "false"), mirrorOf(schemasTopic, "x", "true")}},
-		"[_schemas] from x":      {[]*topic{mirrorOf(schemasTopic, "x", "true")}, selection{schemasTopic}},
-		"has no mirror topic b":  {[]*topic{mirrorOf("a", "x", "true"), {name: "b", target: &side{}}}, selection{"a", "b"}},
-		"name them with --topic": {},
+		"lost":                        {"a:x b:x", "", "[x]"},
+		"one of two is lost":          {"a:x b:y", "", "several sources"},
+		"one of two answers":          {"a:x b:y", "y b", "[y]"},
+		"emptied":                     {"a:x", "new", "[x]"},
+		"emptied, and used again":     {"a:x b:y", "new a c", "[x]"},
+		"emptied, and mirrored again": {"a:x c:new", "new a c", "[new x]"},
+		"another cluster":             {"a:x", "z c", "several sources"},
+		"never mirrored":              {"", "z c", "[z]"},
 	} {
-		s, err := selectFailover(c.topics, c.selected)
-		got := fmt.Sprint(err)
-		if err == nil {
-			got = fmt.Sprint(namesOf(s.with(statusMirrored)), " from ", s.sourceCluster)
+		var mirrored []*topic
+		for word := range strings.FieldsSeq(c.mirrored) {
+			name, source, _ := strings.Cut(word, ":")
+			mirrored = append(mirrored, &topic{name: name, record: &topicRecord{SourceCluster: source}})
 		}
-		if !strings.Contains(got, want) {
-			t.Errorf("got %s, want %s", got, want)
+		var responder *metadata
+		if words := strings.Fields(c.responder); len(words) > 0 {
+			responder = &metadata{clusterID: words[0], topics: map[string]*side{}}
+			for _, name := range words[1:] {
+				responder.topics[name] = &side{}
+			}
+		}
+		if got := fmt.Sprint(lostSources(mirrored, responder, nil)); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
 }

@@ -28,9 +28,11 @@ type group struct {
 	settings      []settingDifference // of a share group that has not moved
 	positions     []position
 	unavailable   []position // in partitions with errors; only their claims are known
+	onSource      bool       // the source lists it
 	sourceMembers bool
 	targetMembers bool
 	moved         bool // according to the state
+	deleted       bool // on the target since it moved, so it follows the source again
 	err           error
 }
 
@@ -67,7 +69,7 @@ func (p position) claims(offset int64) bool { return slices.Contains(p.claimed, 
 
 // hasMoved reports whether the group consumes, or has consumed, from the target.
 func (g *group) hasMoved() bool {
-	moved := g.moved || g.targetMembers
+	moved := (g.moved && !g.deleted) || g.targetMembers
 	for _, p := range g.positions {
 		moved = moved || p.foreign()
 	}
@@ -110,4 +112,15 @@ func planOffset(p position, moved, targetMembers, final bool) offsetAction {
 		return offsetWait
 	}
 	return offsetCommit
+}
+
+// frozen reports whether a group goes on consuming from the source while its offset on the target no longer follows.
+func (g *group) frozen(p position) bool {
+	switch planOffset(p, g.hasMoved(), g.targetMembers, true) {
+	case offsetBlocked, offsetBehind:
+		return true
+	case offsetKeep:
+		return p.source != noCommit && (g.sourceMembers || !p.claims(p.want().offset))
+	}
+	return false
 }

@@ -26,6 +26,7 @@ type Status struct {
 	Rows            []Row
 	OffsetsCaughtUp time.Time // when the committed offsets of all groups were last mirrored
 	MissingUsers    int       // -1 if unknown
+	Differences     []Check   // those that lag does not explain, and that no waiver covers
 }
 
 // progress collects what rounds find for the goroutine that shows it.
@@ -37,14 +38,15 @@ type progress struct {
 	byTopic map[string][]string // notes that may concern thousands of topics, and those topics
 	seen    map[string]bool
 	status  Status
+
+	recorded map[string]bool // topics whose currency is in the state
 }
 
-// update changes the status, and returns it.
-func (p *progress) update(change func(*Status)) Status {
+// update changes the status.
+func (p *progress) update(change func(*Status)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change(&p.status)
-	return p.status
 }
 
 // maxSeen bounds the memory for notes that are not repeated.
@@ -107,13 +109,36 @@ func (p *progress) publish(s *snapshot) {
 	}
 	topics := []topic{}
 	for _, t := range s.topics {
-		if t.status != statusCutOver && t.status != statusSkipped {
-			topics = append(topics, topic{name: t.name, source: clone(t.source), target: clone(t.target), status: t.status, err: t.err})
+		if t.action != actionNone && t.action != actionSkip {
+			topics = append(topics, topic{name: t.name, source: clone(t.source), target: clone(t.target), action: t.action, err: t.err})
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.topics = topics
+}
+
+func (p *progress) publishRecorded(topics []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.recorded = map[string]bool{}
+	for _, name := range topics {
+		p.recorded[name] = true
+	}
+}
+
+// statusWith returns the status with some rows. A topic has not caught up until a failover could know that.
+func (p *progress) statusWith(rows []Row) Status {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.status
+	s.Rows = slices.Clone(rows)
+	for i, r := range rows {
+		if !p.recorded[r.Topic] {
+			s.Rows[i].CaughtUp = time.Time{}
+		}
+	}
+	return s
 }
 
 func (p *progress) publishGroups(groups []*group) {
@@ -143,7 +168,7 @@ func (p *progress) rows(streams *replicator) []Row {
 		t := &topics[i]
 		r := Row{
 			Topic: t.name, Partitions: len(t.source.logs), Records: streams.replicated(t.name), Groups: groups[t.name],
-			LagUnknown: t.status != statusMirrored, Err: streams.errorOf(t),
+			LagUnknown: t.action != actionFollow, Err: streams.errorOf(t),
 		}
 		for j, source := range t.source.logs {
 			s, end := streams.state(source.partitionID), source.start

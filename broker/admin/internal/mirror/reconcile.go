@@ -1,13 +1,16 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,39 +23,46 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !m.failback {
-		m.progress.publish(s)
-		if s, err = m.createTopics(ctx, s); err != nil {
-			return nil, err
-		}
+	m.progress.publish(s)
+	if s, err = m.createTopics(ctx, s); err != nil {
+		return nil, err
 	}
 	tails := m.checkTails(ctx, s)
 	if err := m.syncSettings(ctx, s); err != nil {
 		return nil, err
 	}
-	if !m.failback {
-		if err := m.syncAudits(ctx, s); err != nil {
-			return nil, err
-		}
-		m.syncRebuilds(ctx, s)
-		m.syncOffsetRanges(ctx, s)
+	if err := m.syncAudits(ctx, s); err != nil {
+		return nil, err
 	}
-	m.startStreams(ctx, s, tails)
+	m.syncRebuilds(ctx, s)
+	m.syncOffsetRanges(ctx, s)
+	m.streams.start(ctx, m.newStreams(s, tails))
 	m.reportTopics(s)
 	m.progress.publish(s)
-	if len(s.with(statusMirrored)) > 0 {
-		if m.report(m.syncGroups(ctx, s, final)); !m.failback {
-			m.report(m.recordCurrency(ctx, s))
-		}
+	m.last = s
+	if len(s.with(actionFollow)) > 0 {
+		m.report("group", m.syncGroups(ctx, s, m.observeGroups, final))
 		if m.ACLs {
-			m.report(m.syncACLs(ctx, s))
+			m.report("acl", m.syncACLs(ctx, s))
 		}
 		if m.ACLs || m.Observe != nil {
 			m.compareUsers(ctx)
 		}
 		if m.Quotas {
-			m.report(m.syncQuotas(ctx, s))
+			m.report("quota", m.syncQuotas(ctx, s))
 		}
+		if !m.cutover {
+			m.syncInstallation(ctx, s)
+		}
+	}
+	// The state comes last, and the status follows it, so a ready mirror has left a failover all that it needs.
+	if !m.cutover && len(s.topics) > len(s.with(actionNone))+len(s.with(actionSkip)) && ctx.Err() == nil {
+		if err := m.recordDifferences(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	if err := m.recordCurrency(ctx, s, max(currencyStep, time.Duration(len(s.topics))*currencyStepPerTopic)); err != nil {
+		return nil, err
 	}
 	return s, ctx.Err()
 }
@@ -60,30 +70,41 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 // createTopics creates the missing topics and partitions, and then takes a new snapshot. A topic gets its settings from
 // syncSettings, before its first record.
 func (m *mirror) createTopics(ctx context.Context, s *snapshot) (*snapshot, error) {
-	missing, short := map[string]int{}, map[string]int{}
+	missing, short := map[int]map[string]int{}, map[string]int{} // partition counts; the missing by replication factor
+	var replicasFor func(int) int
 	for _, t := range s.topics {
 		switch {
-		case t.status == statusMissing:
-			missing[t.name] = len(t.source.logs)
+		case t.action == actionCreate:
+			if replicasFor == nil {
+				replicasFor = m.target.replicasFor(ctx, s.targetBrokers, t.name)
+			}
+			replicas := cmp.Or(m.Replicas, replicasFor(t.source.replicas))
+			if missing[replicas] == nil {
+				missing[replicas] = map[string]int{}
+			}
+			missing[replicas][t.name] = len(t.source.logs)
 			m.created[t.name] = true
-		case t.status == statusMirrored && len(t.target.logs) < len(t.source.logs):
+		case t.action == actionFollow && len(t.target.logs) < len(t.source.logs):
 			short[t.name] = len(t.source.logs)
 		}
 	}
 	if len(missing)+len(short) == 0 {
 		return s, nil
 	}
-	failures := m.target.createMirrorTopics(ctx, missing, m.Replicas, nil)
+	failures := map[string]error{}
+	for replicas, partitions := range missing {
+		maps.Copy(failures, m.target.createMirrorTopics(ctx, partitions, replicas, nil))
+	}
 	for _, err := range m.target.growTopics(ctx, short) {
 		if !errors.Is(err, kerr.InvalidPartitions) { // another process was faster
-			m.report(err)
+			m.report("partition", err)
 		}
 	}
 	s, err := m.observe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range s.with(statusMissing) {
+	for _, t := range s.with(actionCreate) {
 		switch err := failures[t.name]; {
 		case errors.Is(err, kerr.InvalidConfig):
 			t.fail(fmt.Errorf("%w; the target must be a StreamBus cluster", err))
@@ -98,7 +119,7 @@ func (m *mirror) createTopics(ctx context.Context, s *snapshot) (*snapshot, erro
 // diverged. It first stops the streams whose leaders have changed.
 func (m *mirror) checkTails(ctx context.Context, s *snapshot) map[partitionID]tail {
 	m.retainStreams(s)
-	topics := s.with(statusMirrored)
+	topics := s.with(actionFollow)
 	running := map[partitionID]tail{}
 	tails := m.readTails(ctx, topics, func(id partitionID) bool {
 		if !m.streams.state(id).running {
@@ -126,7 +147,7 @@ func (m *mirror) retainStreams(s *snapshot) {
 	routes := map[partitionID][2]route{}
 	for _, t := range s.topics {
 		// A transient failure to describe a topic says nothing against its streams.
-		if t.status == statusMirrored || t.status == statusFailed && !permanent(t.err) && t.source != nil && t.target != nil {
+		if t.action == actionFollow || t.action == actionRefuse && !permanent(t.err) && t.source != nil && t.target != nil {
 			for i := range min(len(t.source.logs), len(t.target.logs)) {
 				routes[t.source.logs[i].partitionID] = [2]route{t.source.logs[i].route, t.target.logs[i].route}
 			}
@@ -141,9 +162,12 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 	var entries []entry
 	plans := map[string]settingsPlan{}
 	var keepsDefaults *bool // asked when it first matters
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		r := m.recordOf(t, s.sourceCluster)
-		if r.Diverged == "" && !m.failback {
+		if t.record == nil && r.Inherited {
+			r.Overrides = presumedOwned(t.source.settings, t.target.settings)
+		}
+		if r.Diverged == "" {
 			if t.source.settings == nil {
 				m.progress.noteTopic(t.name, "the source does not describe its settings; set them on the target, above all "+
 					"cleanup.policy and retention.ms")
@@ -156,7 +180,12 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 				p = p.asOverrides(t.target.settings)
 			}
 			r.Registry = t.name == schemasTopic && t.source.settings[registryManaged].value == "true"
+			planned := len(p.set)
 			maps.DeleteFunc(p.set, func(key, value string) bool { return m.refused[key+"="+value] })
+			if t.source.settings == nil || len(p.set) < planned || len(p.unsupported) > 0 {
+				m.differs(slices.DeleteFunc(compareSettings(t), func(c Check) bool { return p.changes(path.Base(c.Name)) })...)
+			}
+			m.differs(compareReplicas(t, s.targetBrokers, m.Replicas)...)
 			if len(p.set)+len(p.unset) > 0 {
 				plans[t.name] = p
 			}
@@ -166,12 +195,11 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 			}
 		}
 		if t.record == nil || !reflect.DeepEqual(*t.record, r) {
-			entries = append(entries, entry{topicKey(t.name, m.failback), r})
+			entries = append(entries, entry{topicKey(t.name), r})
 		}
-		if t.record = &r; r.Diverged != "" && m.failback {
-			t.classifyFailback(true)
-		} else if r.Diverged != "" {
-			t.classify(s.sourceCluster)
+		t.record = &r
+		if r.Diverged != "" {
+			t.decide(commandMirror)
 		}
 	}
 	m.retainStreams(s)
@@ -188,7 +216,7 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 		}
 	}
 	maps.Copy(failures, m.target.alterSettings(ctx, retries, false))
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		if err := failures[t.name]; err != nil {
 			t.fail(err)
 		} else {
@@ -200,12 +228,7 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 
 // recordOf returns what the state should say about a mirrored topic.
 func (m *mirror) recordOf(t *topic, sourceCluster string) topicRecord {
-	r := topicRecord{TargetID: t.target.id.String(), SourceCluster: sourceCluster}
-	if t.record != nil {
-		r = *t.record
-	} else if r.Inherited = !m.created[t.name]; r.Inherited && !m.failback {
-		r.Overrides = presumedOwned(t.source.settings, t.target.settings)
-	}
+	r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), SourceCluster: sourceCluster, Inherited: !m.created[t.name]})
 	if r.SourceID == "" {
 		r.SourceID = t.source.id.String()
 	}
@@ -251,7 +274,7 @@ func (m *mirror) noteSettings(t *topic, p settingsPlan) {
 
 // syncOffsetRanges raises the target's end offsets where no batch will do it, and its start offsets to the source's.
 func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
-	topics := s.with(statusMirrored)
+	topics := s.with(actionFollow)
 	var stalled []cursor
 	ends := map[partitionID]int64{}
 	for _, t := range topics {
@@ -270,6 +293,7 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 	}
 	m.ends = ends
 	remaining := m.source.firstBatches(ctx, stalled)
+	heads := m.readHeads(ctx, topics)
 
 	var placeholders []payload
 	for _, t := range topics {
@@ -292,7 +316,10 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 				target.end = source.end
 				m.streams.stop(source.partitionID)
 			} else {
-				m.report(p.err)
+				m.reportAbout("partition", source.String(), p.err)
+			}
+			if head, ok := heads[source.partitionID]; ok && head.err == nil {
+				m.differs(compareStarts(Check{Kind: "partition", Name: source.String()}, source, target, head))
 			}
 			if start := min(source.start, target.end); start > target.start {
 				starts = append(starts, cursor{target.route, start})
@@ -300,15 +327,14 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 		})
 	}
 	for _, err := range m.target.deleteRecords(ctx, starts) {
-		m.report(err)
+		m.report("partition", err)
 	}
 }
 
-// startStreams starts a stream for each partition that has none and whose logs are known to continue each other.
-func (m *mirror) startStreams(ctx context.Context, s *snapshot, tails map[partitionID]tail) {
+// newStreams returns a stream for each partition that has none and whose logs are known to continue each other.
+func (m *mirror) newStreams(s *snapshot, tails map[partitionID]tail) (streams []*stream) {
 	m.retainStreams(s)
-	var streams []*stream
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		t.pairs(func(source, target *partitionLog) {
 			switch err := tails[source.partitionID].err; {
 			case m.streams.state(source.partitionID).running || err == errNotCompared || m.streams.waiting(source.partitionID):
@@ -319,31 +345,22 @@ func (m *mirror) startStreams(ctx context.Context, s *snapshot, tails map[partit
 			}
 		})
 	}
-	if m.failback {
-		var err error
-		streams, err = m.failbackWriter.admit(ctx, streams)
-		m.report(err)
-	}
-	m.streams.start(ctx, streams)
+	return streams
 }
 
 // reportTopics reports the first error of each topic, and the topics that are left out.
 func (m *mirror) reportTopics(s *snapshot) {
 	for _, t := range s.topics {
-		switch t.status {
-		case statusSkipped:
+		switch t.action {
+		case actionSkip:
 			m.progress.note(t.err.Error())
-		case statusCutOver:
+		case actionNone:
 			m.progress.noteTopic(t.name, "cut over, and no longer mirrored")
 		default:
-			m.report(m.streams.errorOf(t))
+			m.reportAbout("topic", t.name, m.streams.errorOf(t))
 		}
 	}
 	for _, name := range s.unselected {
-		if name == schemasTopic && !m.failback {
-			m.progress.noteTopic(name, "not selected, because "+m.whyUnselected(name))
-		} else {
-			m.progress.noteTopic(name, "not mirrored, because the name begins with _; --topic '*' selects all topics")
-		}
+		m.progress.noteTopic(name, "not selected, because "+m.whyUnselected(name))
 	}
 }

@@ -22,7 +22,7 @@ func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
 	created, failures := m.target.createACLs(ctx, p.create)
 	deleted, moreFailures := m.target.deleteACLs(ctx, p.delete)
 	for _, err := range slices.Concat(failures, moreFailures) {
-		m.report(err)
+		m.report("acl", err)
 	}
 	m.noteACLs("created on the target", created)
 	m.noteACLs("deleted on the target, because they were revoked on the source", deleted)

@@ -55,7 +55,7 @@ type auditRun struct {
 // syncAudits starts the audits that are due, and applies the results of those that have ended. One is due when a stream
 // waits at a gap, and when a copy that is not proven is empty or has caught up.
 func (m *mirror) syncAudits(ctx context.Context, s *snapshot) error {
-	topics := s.with(statusMirrored)
+	topics := s.with(actionFollow)
 	runs := map[partitionID]*auditRun{} // forgets those of topics that are no longer mirrored
 	started := false
 	for _, t := range topics {
@@ -87,7 +87,7 @@ func (m *mirror) syncAudits(ctx context.Context, s *snapshot) error {
 			continue
 		}
 		if run.err != nil {
-			m.report(fmt.Errorf("compare the contents of %s: %w", id, run.err))
+			m.report("partition", fmt.Errorf("compare the contents of %s: %w", id, run.err))
 			continue
 		}
 		r := copyRecord{TargetID: run.targetID.String(), Stale: run.stale}
@@ -145,17 +145,17 @@ func (m *mirror) awaitAudits(ctx context.Context) {
 // markStale fails the partitions whose copies are on record as stale, and stops their streams.
 func (m *mirror) markStale(s *snapshot) {
 	for _, t := range s.topics {
-		if t.status != statusMirrored && t.status != statusCutOver {
+		if t.action != actionFollow && t.action != actionNone {
 			continue
 		}
 		for i := range t.target.logs {
 			l := &t.target.logs[i]
 			r, recorded := m.store.copyOf(t, l.index)
-			if recorded && !r.Proven && t.status == statusCutOver {
+			if recorded && !r.Proven && t.action == actionNone {
 				r.Stale = cmp.Or(r.Stale, unconfirmed)
 			}
 			if r.Stale != "" {
-				l.err = permanentError{staleError{l.partitionID, r.Stale, t.status == statusCutOver}}
+				l.err = permanentError{staleError{l.partitionID, r.Stale, t.action == actionNone}}
 				m.streams.stop(l.partitionID)
 			}
 		}
@@ -170,7 +170,7 @@ func (m *mirror) auditUnproven(ctx context.Context, s *snapshot) error {
 	}
 	m.markStale(s)
 	var proven []entry
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		t.pairs(func(source, target *partitionLog) {
 			if target.end != source.end || !m.store.unproven(t, source.index) {
 				return

@@ -22,20 +22,21 @@ type groupChange struct {
 }
 
 // syncGroups makes the committed offsets converge.
-func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error {
+func (m *mirror) syncGroups(ctx context.Context, s *snapshot, observe func(context.Context, *snapshot) ([]*group, error),
+	final bool) error {
 	if !m.seesAllGroups {
 		err := m.source.checkSeesAllGroups(ctx)
-		m.report(err)
-		m.seesAllGroups = err == nil || permanent(err) // saying it once is enough: Verify asks again
+		m.report("group", err)
+		m.seesAllGroups = err == nil
 	}
 	began, complete := time.Now(), true
-	groups, err := m.observeGroups(ctx, s)
+	groups, err := observe(ctx, s)
 	if err != nil {
 		return err
 	}
 	m.progress.publishGroups(groups)
 	targets := map[string]*side{}
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		targets[t.name] = t.target
 	}
 	var changes []groupChange
@@ -43,11 +44,17 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	var notes []string
 	for _, g := range groups {
 		if g.err != nil {
-			m.report(g.err)
+			m.reportAbout("group", g.name, g.err)
 			complete = false
 			continue
 		}
-		if g.hasMoved() && !g.moved {
+		frozen := compareFrozen(g)
+		waive(frozen, m.Waivers)
+		m.differs(frozen...)
+		complete = complete && verdict(frozen) == nil
+		if g.deleted {
+			entries = append(entries, entry{key: movedKey(s.sourceCluster, g.name)})
+		} else if g.hasMoved() && !g.moved {
 			entries = append(entries, entry{movedKey(s.sourceCluster, g.name), true})
 			evidence := "has committed offsets"
 			if g.targetMembers {
@@ -91,12 +98,13 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	wg.Wait()
 	entries = nil
 	for i, c := range changes {
-		if m.report(failures[i]); failures[i] == nil {
+		m.reportAbout("group", c.name, failures[i])
+		if failures[i] == nil {
 			entries = append(entries, c.after...)
 		}
 	}
 	if complete && errors.Join(failures...) == nil {
-		m.progress.update(func(s *Status) { s.OffsetsCaughtUp = began })
+		m.offsetsCaughtUp = began
 	}
 	return m.store.write(ctx, entries)
 }

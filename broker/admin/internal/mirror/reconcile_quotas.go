@@ -20,7 +20,7 @@ func (m *mirror) syncQuotas(ctx context.Context, s *snapshot) error {
 			m.progress.note(fmt.Sprintf("the target keeps its own quota %s", c.quota))
 		} else if c.applies() {
 			if err := m.target.alterQuota(ctx, c.quota, c.source); err != nil {
-				m.report(err)
+				m.report("quota", err)
 				continue
 			}
 		}

@@ -42,10 +42,14 @@ func (r *rebuildRun) blocked() bool {
 // while it is being set aside.
 func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 	runs := map[topicID]*rebuildRun{} // forgets those of topics that are gone or cut over
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		if !m.store.hasStaleCopy(t) {
 			for _, sibling := range m.store.siblingsOf(t.name) {
-				m.report(m.retire(ctx, t, sibling))
+				if err := m.retire(ctx, t, sibling); permanent(err) { // the topic itself is in order
+					m.progress.note(err.Error())
+				} else {
+					m.reportAbout("topic", t.name, err)
+				}
 			}
 			continue
 		}
@@ -53,7 +57,8 @@ func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 		if run != nil {
 			select {
 			case <-run.done:
-				if m.report(run.err); !permanent(run.err) || time.Since(run.ended) > rebuildPause {
+				m.reportAbout("topic", t.name, run.err)
+				if !permanent(run.err) || time.Since(run.ended) > rebuildPause {
 					run = nil
 				}
 			default:
@@ -63,7 +68,7 @@ func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 			run = m.startRebuild(ctx, t, s.sourceCluster)
 		}
 		if runs[t.target.id] = run; run.blocked() {
-			m.report(run.err)
+			m.reportAbout("topic", t.name, run.err)
 			continue
 		}
 		for i := range t.target.logs {
@@ -137,7 +142,7 @@ func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling 
 		return err // without an error, another process was faster
 	}
 	partitions := map[string]int{sibling: len(old.logs)}
-	err = c.createMirrorTopics(ctx, partitions, m.Replicas, siblingSettings)[sibling]
+	err = c.createMirrorTopics(ctx, partitions, old.replicas, siblingSettings)[sibling]
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		if err = c.growTopics(ctx, partitions)[sibling]; errors.Is(err, kerr.InvalidPartitions) {
 			err = nil

@@ -20,7 +20,8 @@ func (m *mirror) compareUsers(ctx context.Context) {
 		m.progress.update(func(s *Status) { s.MissingUsers = -1 })
 		return
 	}
-	if m.progress.update(func(s *Status) { s.MissingUsers = len(missing) }); len(missing) > 0 {
+	m.progress.update(func(s *Status) { s.MissingUsers = len(missing) })
+	if len(missing) > 0 {
 		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
 	}
 }

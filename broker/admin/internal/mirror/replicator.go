@@ -37,7 +37,7 @@ type replicator struct {
 	source  *Cluster
 	sink    sink
 	gapless bool          // the sink refuses gaps, so they need no lease
-	wake    chan struct{} // signaled when a stream stops with an error, or an audit ends
+	wake    chan struct{} // signaled when a stream stops with an error or first catches up, or an audit ends
 	wg      sync.WaitGroup
 
 	mu       sync.Mutex
@@ -169,7 +169,7 @@ func (r *replicator) written(id partitionID) int64 { return r.state(id).written 
 
 // errorOf returns why a topic or one of its partitions is not being replicated. It prefers a permanent error.
 func (r *replicator) errorOf(t *topic) (first error) {
-	if t.status != statusMirrored {
+	if t.action != actionFollow {
 		return t.err
 	}
 	for i, target := range t.target.logs {
@@ -284,6 +284,9 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 			delete(r.errs, id)
 			if d.chunk.next >= d.fetched.highWatermark {
 				r.leaseOf(d.source).renew(d.written, d.requested)
+				if r.caughtUp[id].IsZero() { // the state should say so soon
+					r.requestRound()
+				}
 				r.caughtUp[id] = d.requested
 			}
 		}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -20,45 +21,55 @@ type reversal struct {
 	Generation int    `json:"generation"`
 	SourceID   string `json:"source_id"`
 	Pending    string `json:"pending,omitempty"` // the ID of the target topic until it is compared; no mirror may continue it
+
+	// While it is pending, these keep what no mirror brings back if the topic is deleted.
+	Replicas int               `json:"replicas,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
 func reversalKey(cluster, topic string) stateKey {
 	return stateKey{Kind: kindReversal, Cluster: cluster, Name: topic}
 }
 
-// holdReversing fails a topic that Reverse has fenced and not yet compared.
-func (s *state) holdReversing(t *topic, sourceCluster string) {
-	if t.target != nil && t.target.settings.mirrored() && s.reversals[reversalKey(sourceCluster, t.name)].Pending == t.target.id.String() {
-		t.fail(permanentf("topic %s is being reversed; if `streambus mirror reverse` has stopped, run it again", t.name))
+// limitReversal narrows the actions of topics to what the operator can have meant. Reverse fences a topic without proof
+// that it was mirrored only if that is selected by name, or if the direction is certain and a mirror would have copied it:
+// the former primary may have topics of its own. mirrors are the selections on record. A topic that is skipped without an
+// error is not worth a note.
+func limitReversal(topics []*topic, selected selection, mirrors []selection) {
+	forwards, backwards := false, false
+	for _, t := range topics {
+		forwards = forwards || t.phase == phaseSuperseded || t.phase == phaseReplaced || t.phase == phaseReversing ||
+			(t.phase == phaseFollowing && t.reversal.Generation > t.theirReversal.Generation)
+		backwards = backwards || (t.phase == phaseCutOver && t.record != nil)
 	}
-}
-
-type reverseStep int
-
-const (
-	reverseSkip    reverseStep = iota // the source has not taken the topic over from the target
-	reverseDone                       // an earlier run has completed
-	reverseCompare                    // fence the topic and compare it
-	reverseFinish                     // the topic is gone, and only the state is left to reset
-)
-
-// planReverse decides about one topic. takeover is the source's record of it, or nil, and theirs the source's reversal.
-func planReverse(t *topic, takeover *topicRecord, targetCluster string, ours, theirs reversal) (reverseStep, error) {
-	current := ours.SourceID == t.source.id.String() && ours.Generation > theirs.Generation
-	switch {
-	case takeover == nil || takeover.SourceCluster != targetCluster || !t.source.settings.cutOver():
-		return reverseSkip, nil
-	case current && ours.Pending == "" && t.target != nil && t.target.settings.cutOver():
-		return reverseSkip, permanentf("topic %s was cut over to this cluster last: exchange --from and --bootstrap-server", t.name)
-	case current && ours.Pending == "":
-		return reverseDone, nil
-	case t.target == nil || current && ours.Pending != t.target.id.String():
-		return reverseFinish, nil
-	case takeover.SourceID != t.target.id.String():
-		return reverseSkip, permanentf("topic %s was deleted and re-created here after it was mirrored, so it cannot be "+
-			"compared; read what you need from it, and delete it", t.name)
+	for _, t := range topics {
+		named := slices.Contains(selected.literals(), t.name)
+		covered := slices.ContainsFunc(mirrors, func(s selection) bool { return s.includes(t.name) })
+		ours := covered || (len(mirrors) == 0 && selected.includes(t.name))
+		unproven := t.phase == phaseUnrelated || (t.phase == phaseCutOver && t.record == nil)
+		switch {
+		case t.action == actionFinish && t.reversalDue():
+		case t.phase == phaseFollowing:
+			t.action = actionNone
+		case t.action == actionFinish && named:
+			t.fail(fmt.Errorf("topic %s has not been cut over from this cluster to the source", t.name))
+		case t.action == actionFinish: // a mirror creates it
+			t.action = actionSkip
+		case t.phase == phaseStopped:
+			t.err = errors.New("left as it is, because it is a mirror topic that does not follow the source")
+		case named:
+			if unproven {
+				t.action = actionReplace
+			}
+		case (unproven || t.phase == phaseUnknown) && !ours && !t.describesSource() && !t.reversalDue():
+			t.action, t.err = actionSkip, errors.New("left as it is, because no mirror has selected it")
+		case unproven && covered && forwards && !backwards:
+			t.action = actionReplace
+		case unproven || (t.phase == phaseReplaced && backwards):
+			t.fail(fmt.Errorf("topic %[1]s still accepts producers, and the source may lack its records; if it is not this "+
+				"cluster's own, --topic %[1]s fences and saves it", t.name))
+		}
 	}
-	return reverseCompare, nil
 }
 
 // noCutover stands for the offset of a cutover that recorded none.

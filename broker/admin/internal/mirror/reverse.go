@@ -37,47 +37,42 @@ type reverser struct {
 	*mirror
 	save    string
 	dryRun  bool
-	theirs  *store // the source's state, which it only reads
 	primary string // the source's cluster ID
 	former  string // the target's
+	brokers int    // of the target
 }
 
-// reverseTopic is a topic that the source has taken over.
+// reverseTopic is a topic of the former primary that Reverse has to do with.
 type reverseTopic struct {
 	*topic
-	step     reverseStep
-	takeover topicRecord
-	reversal reversal
+	takeover topicRecord // the source's record, if that is about the target's topic
+	next     reversal    // pending
+	related  bool        // the source's logs began as copies of the target's
 	kept     bool
 }
 
-// Reverse makes a former primary a valid target for a mirror of the cluster that took over from it. It fences the topics
-// that were cut over, and keeps those that are a prefix of the source's. It replaces the others with empty mirror
-// topics, after it has saved every record that the source lacks. A topic that fails does not stop the others, and each step
-// can be repeated.
+// Reverse makes a former primary a valid target for a mirror of the cluster that took over from it. It fences the topics,
+// and keeps those that are a prefix of the source's. It replaces the others with empty mirror topics, or deletes them if
+// the source has none, after it has saved every record that the source lacks. A topic that fails does not stop the others,
+// and each step can be repeated.
 func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]Reversed, error) {
-	r := &reverser{mirror: newMirror(source, target, o.Options), save: o.Save, dryRun: o.DryRun,
-		theirs: &store{state: newState(), cluster: source}}
+	r := &reverser{mirror: newMirror(source, target, o.Options), save: o.Save, dryRun: o.DryRun}
 	defer r.showNotes()
 	topics, errs, err := r.plan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	pending := slices.DeleteFunc(slices.Clone(topics), func(t *reverseTopic) bool { return t.step == reverseDone })
+	pending := slices.DeleteFunc(slices.Clone(topics), func(t *reverseTopic) bool { return t.action == actionNone })
 	if len(pending) > 0 {
-		err = r.checkNoMembers(ctx, pending)
-	}
-	if err == nil && len(pending) > 0 && !r.dryRun {
-		err = r.fence(ctx, pending)
-	}
-	if err != nil {
-		return nil, err
+		if err := r.silence(ctx, pending); err != nil {
+			return nil, errors.Join(append(errs, err)...)
+		}
 	}
 
 	var rows []Reversed
 	var finished []*reverseTopic
 	for _, t := range topics {
-		if t.step == reverseDone {
+		if t.action == actionNone {
 			rows = append(rows, Reversed{Topic: t.name, Action: "already_reversed"})
 		} else if row, err := r.convert(ctx, t); err != nil {
 			errs = append(errs, err)
@@ -96,16 +91,17 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 // convert turns one fenced topic into a mirror topic. Its error says how far that got.
 func (r *reverser) convert(ctx context.Context, t *reverseTopic) (row Reversed, err error) {
 	row = Reversed{Topic: t.name, Action: "absent"}
-	if t.step == reverseCompare {
+	if t.action != actionFinish {
 		err = retry(ctx, r.target.Timeout, func() (err error) {
 			row, err = r.reverse(ctx, t)
 			return err
 		})
 	}
-	if r.showNotes(); err != nil {
+	r.showNotes()
+	if err != nil {
 		return row, fmt.Errorf("topic %s is kept, and is not ready to be mirrored: %w", t.name, err)
 	}
-	if r.dryRun {
+	if r.dryRun || t.source == nil {
 		return row, nil
 	}
 	if !t.kept {
@@ -119,11 +115,11 @@ func (r *reverser) convert(ctx context.Context, t *reverseTopic) (row Reversed, 
 	return row, nil
 }
 
-// describeSource returns the topic as the source has it now.
+// describeSource returns the topic as the source has it now, or nil if it still has none.
 func (r *reverser) describeSource(ctx context.Context, t *reverseTopic) (*side, error) {
-	now, err := r.source.describe(ctx, t.name)
-	if err != nil || now == nil || now.id != t.source.id {
-		return nil, cmp.Or(err, permanentf("it was deleted on the source"))
+	now, err := r.source.describe(ctx, t.name) // by name, so a topic that is hidden does not pass for a deleted one
+	if err != nil || cmp.Or(now, &side{}).id != cmp.Or(t.source, &side{}).id {
+		return nil, cmp.Or(err, permanentf("it was deleted or created on the source meanwhile; run the command again"))
 	}
 	return now, nil
 }
@@ -134,7 +130,7 @@ func (r *reverser) showNotes() {
 	}
 }
 
-// plan returns the selected topics that the source has taken over, and the failures of single topics.
+// plan returns the selected topics that need a reversal or have had one, and the failures of single topics.
 func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []error, err error) {
 	source, err := r.source.metadata(ctx)
 	if err != nil {
@@ -157,42 +153,55 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 	}
 	r.source.describeSettings(ctx, source.topics)
 	r.target.describeSettings(ctx, target.topics)
-	for _, name := range slices.Sorted(maps.Keys(source.topics)) {
-		t := &reverseTopic{topic: &topic{name: name, source: source.topics[name], target: target.topics[name]}}
-		var takeover *topicRecord
-		if t.takeover = r.theirs.topics[topicKey(name, false)]; t.takeover.TargetID == t.source.id.String() {
-			takeover = &t.takeover
-		}
-		theirs := r.theirs.reversals[reversalKey(r.former, name)]
-		t.reversal = reversal{Generation: theirs.Generation + 1, SourceID: t.source.id.String()}
-		err := cmp.Or(t.source.err, cmp.Or(t.target, &side{}).err)
-		if err == nil {
-			t.step, err = planReverse(t.topic, takeover, r.former, r.store.reversals[reversalKey(r.primary, name)], theirs)
-		}
-		if err != nil && takeover != nil {
-			errs = append(errs, err)
-		} else if t.step != reverseSkip {
-			topics = append(topics, t)
-		} else {
-			continue
-		}
-		delete(target.topics, name)
-	}
-	for _, name := range r.selection.literals() {
-		if target.topics[name] != nil || source.topics[name] == nil {
-			errs = append(errs, fmt.Errorf("topic %s has not been cut over from this cluster to the source", name))
+	r.brokers = len(target.brokers)
+	names := slices.AppendSeq(slices.AppendSeq(r.selection.literals(), maps.Keys(source.topics)), maps.Keys(target.topics))
+	for key, pending := range r.store.reversals {
+		if key.Cluster == r.primary && pending.Pending != "" && (len(r.selection) == 0 || r.selection.includes(key.Name)) {
+			names = append(names, key.Name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(target.topics)) {
-		if !target.topics[name].settings.mirrored() {
-			r.progress.noteTopic(name, "left as it is, because it has not been cut over from this cluster to the source")
+	slices.Sort(names)
+	var all []*topic
+	for _, name := range slices.Compact(names) {
+		t := &topic{name: name, source: source.topics[name], target: target.topics[name]}
+		t.record = r.store.recordOf(topicKey(name), t.target)
+		t.history = historyOf(name, r.primary, r.former, r.store.state, r.theirs.state)
+		t.decide(commandReverse)
+		all = append(all, t)
+	}
+	limitReversal(all, r.selection, r.theirs.selectionsOf(r.former))
+	for _, t := range all {
+		switch t.action {
+		case actionRefuse:
+			errs = append(errs, t.err)
+		case actionSkip:
+			if t.err != nil {
+				r.progress.noteTopic(t.name, t.err.Error())
+			}
+		default:
+			topics = append(topics, newReverseTopic(t))
 		}
 	}
 	if len(topics) == 0 {
-		return nil, nil, cmp.Or(errors.Join(errs...), errors.New("no topic has been cut over from this cluster to the source: "+
-			"--from names the new primary, and --bootstrap-server the former one"))
+		return nil, nil, errors.Join(append(errs, errors.New("no topic has been cut over from this cluster to the source: "+
+			"--from names the new primary, and --bootstrap-server the former one"))...)
 	}
 	return topics, errs, nil
+}
+
+func newReverseTopic(t *topic) *reverseTopic {
+	x := &reverseTopic{topic: t, takeover: topicRecord{CutoverEnds: []int64{}}} // nothing was mirrored
+	x.next = t.reversal
+	if t.target == nil || t.action == actionFinish {
+		x.takeover.Overrides = t.theirs.Overrides
+	} else {
+		x.next = reversal{Pending: t.target.id.String(), Replicas: t.target.replicas, Settings: t.target.settings.own()}
+		if t.takenOver() && t.theirs.SourceID == t.target.id.String() {
+			x.takeover, x.related = t.theirs, t.describesSource()
+		}
+	}
+	x.next.Generation, x.next.SourceID = t.theirReversal.Generation+1, t.theirs.TargetID
+	return x
 }
 
 // localGroups returns the target's groups and their offsets.
@@ -230,20 +239,33 @@ func (r *reverser) checkNoMembers(ctx context.Context, topics []*reverseTopic) e
 	})
 }
 
-// fence stops the topics' producers, and returns when their logs are final.
-func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) error {
+// silence stops the topics' producers, whatever else fails, and returns when their logs and offsets are final.
+func (r *reverser) silence(ctx context.Context, topics []*reverseTopic) error {
+	if r.dryRun {
+		return r.checkNoMembers(ctx, topics)
+	}
+	fenced, err := r.fence(ctx, topics)
+	if err != nil {
+		return err
+	}
+	if err := r.checkNoMembers(ctx, topics); err != nil {
+		return fmt.Errorf("the topics refuse producers now, but %w, and run the command again", err)
+	}
+	return r.awaitTransactions(ctx, fenced)
+}
+
+// fence returns the topics that it has made refuse producers.
+func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) ([]string, error) {
 	var entries []entry
 	plans := map[string]settingsPlan{}
 	for _, t := range topics {
-		if t.step == reverseCompare {
-			pending := t.reversal
-			pending.Pending = t.target.id.String()
-			entries = append(entries, entry{reversalKey(r.primary, t.name), pending})
+		if t.action != actionFinish {
+			entries = append(entries, entry{reversalKey(r.primary, t.name), t.next})
 			plans[t.name] = mirrorPlan(true)
 		}
 	}
 	if err := r.store.write(ctx, entries); err != nil { // first: no mirror may continue a log that is not compared
-		return err
+		return nil, err
 	}
 	names := slices.Sorted(maps.Keys(plans))
 	err := retry(ctx, r.target.Timeout, func() error {
@@ -252,7 +274,12 @@ func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) error {
 	if err == nil {
 		err = retry(ctx, r.target.Timeout, func() error { return r.target.checkFenced(ctx, names) })
 	}
-	for err == nil && len(names) > 0 { // a late marker would take an offset that belongs to the source
+	return names, err
+}
+
+// awaitTransactions waits until no transaction is open in the topics. A late marker would take an offset of the source.
+func (r *reverser) awaitTransactions(ctx context.Context, names []string) (err error) {
+	for err == nil && len(names) > 0 {
 		var open []string
 		err = retry(ctx, r.target.Timeout, func() (err error) {
 			open, err = r.target.openTransactions(ctx, names)
@@ -295,12 +322,15 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 			}
 		})
 		return Reversed{Topic: t.name, Action: "kept"}, nil
-	case t.compacted() && (t.takeover.CutoverEnds == nil || slices.Contains(t.takeover.CutoverEnds, noCutover)):
+	case t.related && t.compacted() && (t.takeover.CutoverEnds == nil || slices.Contains(t.takeover.CutoverEnds, noCutover)):
 		return row, permanentf("it is compacted, and its cutover recorded no offsets, so its unmirrored records cannot be " +
 			"told from overwritten ones; read what you need from it, and delete it")
 	case r.save == "" && !r.dryRun:
-		return row, permanentf("it has diverged from the source; --save DIR saves the records that the source lacks and " +
-			"deletes it, and --dry-run counts them")
+		why := "it has diverged from the source"
+		if t.source == nil {
+			why = "the source does not have it"
+		}
+		return row, permanentf("%s; --save DIR saves the records that the source lacks and deletes it, and --dry-run counts them", why)
 	}
 	if err := r.saveLacking(ctx, t, &row); err != nil {
 		return row, err
@@ -315,7 +345,15 @@ func (r *reverser) reverse(ctx context.Context, t *reverseTopic) (row Reversed, 
 // recreate puts an empty mirror topic in the place of a deleted one. Otherwise a stray producer could create the topic
 // before the mirror does, and a schema registry would assign its IDs again.
 func (r *reverser) recreate(ctx context.Context, t *reverseTopic) error {
-	err := r.target.createMirrorTopics(ctx, map[string]int{t.name: len(t.source.logs)}, r.Replicas, nil)[t.name]
+	replicas := cmp.Or(r.Replicas, t.next.Replicas, r.target.replicasFor(ctx, r.brokers, t.name)(t.source.replicas))
+	var own map[string]string
+	if t.name != schemasTopic { // the broker decides its settings
+		own = t.next.Settings
+	}
+	err := r.target.createMirrorTopics(ctx, map[string]int{t.name: len(t.source.logs)}, replicas, own)[t.name]
+	if errors.Is(err, kerr.InvalidConfig) {
+		return fmt.Errorf("%w; create it yourself with mirror.enable=true and what you can keep of its settings %v", err, own)
+	}
 	if !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
@@ -323,7 +361,7 @@ func (r *reverser) recreate(ctx context.Context, t *reverseTopic) error {
 	switch {
 	case err != nil:
 		return err
-	case now == nil || t.step == reverseCompare && now.id == t.target.id:
+	case now == nil || now.id.String() == t.next.Pending:
 		return errors.New("its deletion has not reached all brokers")
 	case !now.settings.mirrored():
 		return permanentf("a client has created it again; stop that client, read what you need from the topic, and delete it")
@@ -343,12 +381,13 @@ func (r *reverser) follow(ctx context.Context, t *reverseTopic) error {
 		return cmp.Or(err, errors.New("its creation has not reached all brokers"))
 	}
 	record := topicRecord{TargetID: target.id.String(), SourceCluster: r.primary, SourceID: source.id.String()}
+	record.Overrides = t.takeover.Overrides
 	if t.kept {
-		record.Overrides, record.Compared = t.takeover.Overrides, endsOf(t.target)
+		record.Compared = endsOf(t.target)
 	} else {
 		record.Emptied = endsOf(source)
 	}
-	*t.topic = topic{name: t.name, source: source, target: target, record: &record, status: statusMirrored}
+	*t.topic = topic{name: t.name, source: source, target: target, record: &record, action: actionFollow}
 	return cmp.Or(r.syncSettings(ctx, &snapshot{sourceCluster: r.primary, topics: []*topic{t.topic}}), t.err)
 }
 
@@ -365,7 +404,7 @@ func (t *reverseTopic) cutoverAt(index int) int64 {
 
 // isPrefix reports whether the source's logs continue the target's.
 func (r *reverser) isPrefix(ctx context.Context, t *reverseTopic) (bool, error) {
-	if len(t.target.logs) > len(t.source.logs) {
+	if !t.related || len(t.target.logs) > len(t.source.logs) {
 		return false, nil
 	}
 	errDiverged := errors.New("diverged")
@@ -420,7 +459,7 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 	}
 	for i, old := range t.target.logs {
 		var now partitionLog // empty for a partition that was never mirrored
-		if i < len(t.source.logs) {
+		if t.related && i < len(t.source.logs) {
 			now = t.source.logs[i]
 		}
 		divergence := t.cutoverAt(i)
@@ -484,14 +523,26 @@ func (r *reverser) resetState(ctx context.Context, topics []*reverseTopic) error
 			entries = append(entries, entry{key: key})
 		}
 	}
+	for key := range r.store.differences {
+		if key.Cluster == r.primary {
+			entries = append(entries, entry{key: key})
+		}
+	}
 	var releases []entry
 	for _, t := range topics {
-		releases = append(releases, entry{reversalKey(r.primary, t.name), t.reversal})
-		entries = append(entries, entry{topicKey(t.name, false), *t.record})
+		done := reversal{Generation: t.next.Generation, SourceID: t.next.SourceID}
+		releases = append(releases, entry{reversalKey(r.primary, t.name), done})
+		if t.source == nil {
+			continue
+		}
+		entries = append(entries, entry{topicKey(t.name), *t.record})
 		if !t.kept {
 			continue
 		}
 		id := t.target.id.String()
+		shared := r.theirs.currencyOf(&topic{name: t.name, target: t.source}) // both had the same records then
+		shared.TargetID = id
+		entries = append(entries, entry{currencyKey(t.name), shared})
 		for _, l := range t.target.logs {
 			entries = append(entries, entry{key: copyKey(l.partitionID)})
 		}

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,14 +46,13 @@ type mirror struct {
 	Options
 	selection      selection
 	source, target *Cluster
-	failback       bool
 	cutover        bool
 	writer         string // identifies this process in claims
 
-	store          *store
-	streams        *replicator
-	failbackWriter *failbackWriter
-	progress       progress
+	store    *store
+	streams  *replicator
+	theirs   *store // the source's state, which it only reads
+	progress progress
 
 	audits       map[partitionID]*auditRun // whose results are outstanding
 	auditSlots   chan struct{}
@@ -62,15 +60,18 @@ type mirror struct {
 	auditFetches atomic.Int64            // since the last round
 	rebuilds     map[topicID]*rebuildRun // of the target topics that have a stale copy
 
-	created       map[string]bool       // topics that this process found missing
-	diverged      map[string]string     // from checkTails to recordOf
-	refused       map[string]bool       // whether the target refuses a KEY=VALUE
-	ends          map[partitionID]int64 // the target's, in the previous round
-	transient     bool                  // the current round has met an error that may pass
-	seesAllGroups bool
-	usersCompared time.Time
+	created         map[string]bool       // topics that this process found missing
+	diverged        map[string]string     // from checkTails to recordOf
+	refused         map[string]bool       // whether the target refuses a KEY=VALUE
+	ends            map[partitionID]int64 // the target's, in the previous round
+	last            *snapshot             // of the last round that reached the records
+	found           findings
+	offsetsCaughtUp time.Time
+	seesAllGroups   bool
+	usersCompared   time.Time
 
-	registryDenied bool // the source does not let the principal mirror schemasTopic
+	alsoSelected  map[string]bool // topics that the default selection includes although their names begin with _
+	whyNoRegistry string          // why it leaves schemasTopic out
 }
 
 func newMirror(source, target *Cluster, o Options) *mirror {
@@ -80,46 +81,37 @@ func newMirror(source, target *Cluster, o Options) *mirror {
 		streams: newReplicator(source, mirrorSink(target)),
 		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
 		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys,
-		progress: progress{status: Status{MissingUsers: -1}},
+		progress:     progress{status: Status{MissingUsers: -1}},
+		theirs:       &store{state: newState(), cluster: source},
+		found:        findings{transient: map[string]error{}, since: map[string]time.Time{}},
+		alsoSelected: map[string]bool{schemasTopic: true},
 	}
 }
 
 // Run mirrors until ctx ends. With Once it returns when the target has caught up, and nil only if verification finds no
 // difference. It resumes where any earlier run has stopped, and waits out transient errors of either cluster.
 func Run(ctx context.Context, source, target *Cluster, o Options) error {
-	_, err := newMirror(source, target, o).run(ctx)
+	m := newMirror(source, target, o)
+	_, err := m.run(ctx, m)
 	return err
 }
 
-// Failback is Run in the other direction: it writes what producers have appended since the cutover to the original
-// cluster, at the same offsets, with the committed offsets. The state stays in the StreamBus cluster.
-func Failback(ctx context.Context, streambus, original *Cluster, o Options) error {
-	o.ACLs, o.Quotas = false, false
-	m := newMirror(streambus, original, o)
-	m.failback, m.store.cluster = true, streambus
-	m.failbackWriter = &failbackWriter{target: original, producers: map[partitionID]producer{}}
-	m.streams.sink, m.streams.gapless = m.failbackWriter.write, true
-	_, err := m.run(ctx)
-	return err
-}
-
-// report notes an error that concerns a part of a round.
-func (m *mirror) report(err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
-		m.transient = m.transient || !permanent(err)
-		m.progress.note(err.Error())
-	}
+// A job is what a mirror does in one direction.
+type job interface {
+	// reconcile is one round. final says that the source receives no more records.
+	reconcile(ctx context.Context, final bool) (*snapshot, error)
+	verify(ctx context.Context) (*verification, error)
 }
 
 // run runs rounds and shows their progress. With Once it returns the last verification, even beside ErrDifferent.
-func (m *mirror) run(parent context.Context) (v *verification, err error) {
+func (m *mirror) run(parent context.Context, j job) (v *verification, err error) {
 	ctx, cancel := context.WithCancel(parent)
 	defer m.streams.wg.Wait()
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		v, err = m.rounds(ctx)
+		v, err = m.rounds(ctx, j)
 	}()
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -134,7 +126,7 @@ func (m *mirror) run(parent context.Context) (v *verification, err error) {
 			m.Show(rows, m.progress.takeNotes())
 		}
 		if m.Observe != nil {
-			m.Observe(m.progress.update(func(s *Status) { s.Rows = rows }))
+			m.Observe(m.progress.statusWith(rows))
 		}
 	}
 	switch {
@@ -145,19 +137,20 @@ func (m *mirror) run(parent context.Context) (v *verification, err error) {
 	case err != nil:
 		return nil, err
 	}
-	if m.Report != nil {
+	if m.Report != nil && !(m.cutover && m.Force) { // a failover adds to the table
 		m.Report(v.checks)
 	}
 	return v, verdict(v.checks)
 }
 
-func (m *mirror) rounds(ctx context.Context) (*verification, error) {
+func (m *mirror) rounds(ctx context.Context, j job) (*verification, error) {
 	activity := activity{sourceChanged: time.Now(), progressed: time.Now()}
 	attempts := 0 // verifications that found a difference although the round had no transient error
 	for first := true; ; first = false {
 		began := time.Now()
-		m.transient = false
-		s, err := m.reconcile(ctx, m.Once && activity.quiet(began))
+		m.found.round = nil
+		clear(m.found.transient)
+		s, err := j.reconcile(ctx, m.Once && activity.quiet(began))
 		if first && err == nil {
 			err = nothingToMirror(s, m.Force || slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.kind == "topic" }))
 		}
@@ -168,7 +161,11 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		if ctx.Err() != nil || err != nil && (first || m.Once && (permanent(err) || stalled)) {
 			return nil, err
 		}
-		m.report(err)
+		m.report("topic", err)
+		if err == nil || permanent(err) { // otherwise the round has ended early, and the last differences stand
+			m.publishDifferences(time.Now())
+			m.progress.update(func(s *Status) { s.OffsetsCaughtUp = m.offsetsCaughtUp })
+		}
 		took := time.Since(began)
 
 		if m.Once && err == nil {
@@ -178,14 +175,14 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 			if settled := m.settled(s); settled && !first && activity.sourceChanged.After(began) {
 				m.progress.note("the source is still receiving records; waiting until its producers have stopped")
 			} else if settled && wasQuiet || stalled {
-				v, err := m.verify(ctx)
-				if !m.transient {
+				v, err := j.verify(ctx)
+				if len(m.found.transient) == 0 {
 					attempts++
 				}
 				if err == nil && (verdict(v.checks) == nil || attempts >= 2) || stalled || permanent(err) {
 					return v, err
 				}
-				m.report(err)
+				m.report("topic", err)
 			}
 		}
 
@@ -209,7 +206,7 @@ func nothingToMirror(s *snapshot, force bool) error {
 	var failures []string
 	for _, t := range s.topics {
 		switch {
-		case t.status == statusCutOver || t.status == statusSkipped:
+		case t.action == actionNone || t.action == actionSkip:
 		case !permanent(t.err) || force:
 			return nil
 		default:
@@ -219,8 +216,10 @@ func nothingToMirror(s *snapshot, force bool) error {
 	switch {
 	case len(failures) > 0:
 		return fmt.Errorf("no topic can be mirrored:\n  %s", abridge(failures, "\n  "))
-	case len(s.with(statusCutOver)) > 0:
+	case len(s.with(actionNone)) > 0:
 		return errAllCutOver
+	case slices.ContainsFunc(s.topics, func(t *topic) bool { return t.phase == phaseBackwards }):
+		return errBackwards
 	}
 	return errNoTopics
 }
@@ -229,8 +228,8 @@ func nothingToMirror(s *snapshot, force bool) error {
 func (m *mirror) settled(s *snapshot) bool {
 	for _, t := range s.topics {
 		switch {
-		case t.status == statusCutOver || t.status == statusSkipped || permanent(m.streams.errorOf(t)):
-		case t.status != statusMirrored || !t.caughtUp():
+		case t.action == actionNone || t.action == actionSkip || permanent(m.streams.errorOf(t)):
+		case t.action != actionFollow || !t.caughtUp():
 			return false
 		}
 	}
@@ -255,7 +254,7 @@ func (a *activity) quiet(now time.Time) bool {
 // update reports whether the target has changed since the last snapshot.
 func (a *activity) update(s *snapshot, now time.Time) (progressed bool) {
 	sourceEnds, targetEnds := map[partitionID]int64{}, map[partitionID]int64{}
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		t.pairs(func(source, target *partitionLog) {
 			sourceEnds[source.partitionID], targetEnds[target.partitionID] = source.end, target.end
 		})

@@ -131,6 +131,13 @@ func mirrorPlan(mirrored bool) settingsPlan {
 	return settingsPlan{}.withState(mirrorEnable, strconv.FormatBool(mirrored))
 }
 
+// changes reports whether the plan sets or removes a setting, or its topic default.
+func (p settingsPlan) changes(key string) bool {
+	_, sets := p.set[key]
+	_, setsDefault := p.set[defaultPrefix+key]
+	return sets || setsDefault || slices.Contains(p.unset, key)
+}
+
 func (p settingsPlan) setsDefaults() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(p.set)), func(key string) bool { return strings.HasPrefix(key, defaultPrefix) })
 }
@@ -194,6 +201,20 @@ func presumedOwned(source, target settings) (owned []string) {
 		}
 	}
 	return owned
+}
+
+// own returns the overrides and topic defaults that a topic gets back when it is created again. They exclude its state, and
+// throttles, which name replicas.
+func (s settings) own() map[string]string {
+	own := map[string]string{}
+	for key, v := range s {
+		name, isDefault := strings.CutPrefix(key, defaultPrefix)
+		state := slices.Contains([]string{mirrorEnable, mirrorCutovers, registryManaged, registryTakeovers}, name)
+		if (v.override || isDefault) && !state && !strings.HasSuffix(name, ".throttled.replicas") {
+			own[key] = v.value
+		}
+	}
+	return own
 }
 
 // weakens reports whether changing a setting from one value to another makes acknowledged records less durable.

@@ -28,8 +28,8 @@ func TestPlanSettingsKeepsInheritedValuesInDefaults(t *testing.T) {
 
 func TestCutoverOutlivesItsOverride(t *testing.T) {
 	live := &topic{source: &side{}, target: &side{settings: settings{mirrorEnable: {value: "false"}}}, record: &topicRecord{CutoverEnds: []int64{5}}}
-	if live.classify(""); live.status != statusCutOver {
-		t.Errorf("status %d: %v", live.status, live.err)
+	if got, err := phaseOf(live); got != phaseCutOver {
+		t.Errorf("phase %d: %v", got, err)
 	}
 }
 

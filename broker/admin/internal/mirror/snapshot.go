@@ -15,14 +15,19 @@ import (
 // snapshot is the selected topics of both clusters at about one time.
 type snapshot struct {
 	sourceCluster string
+	targetBrokers int
 	topics        []*topic // sorted by name
 	unselected    []string // topics that only the default selection leaves out
+
+	// The rest is set once groups and ACLs have been read.
+	groups  []*group
+	revoked []acl // dropped on the target on purpose
 }
 
-// with returns the topics that have a status.
-func (s *snapshot) with(status topicStatus) (topics []*topic) {
+// with returns the topics that have an action.
+func (s *snapshot) with(a action) (topics []*topic) {
 	for _, t := range s.topics {
-		if t.status == status {
+		if t.action == a {
 			topics = append(topics, t)
 		}
 	}
@@ -32,18 +37,77 @@ func (s *snapshot) with(status topicStatus) (topics []*topic) {
 // observe takes a snapshot. The order of its reads keeps another process from making a topic look diverged: the target's
 // offsets come before the source's, and before the setting that says whether producers may have raised them.
 func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
-	source, err := m.source.metadata(ctx)
-	if err != nil {
-		return nil, unreachableError{err}
-	}
-	target, err := m.target.metadata(ctx)
+	source, target, err := m.listTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
+	names := slices.Collect(maps.Keys(source.topics))
+	for name, side := range target.topics { // the source may have deleted them
+		if r := m.store.recordOf(topicKey(name), side); r != nil && r.SourceCluster == source.clusterID && m.includes(name) {
+			names = append(names, name)
+		}
+	}
+	s := m.pair(source, target, names, m.includes)
+	m.target.describeSettings(ctx, m.describeSides(ctx, s))
+	// Reverse records a topic as pending before it makes it a mirror topic, so the state must be newer than the settings.
 	if err := m.store.refresh(ctx); err != nil {
 		return nil, err
 	}
-	s := m.selectTopics(source, target)
+	if len(m.selection) == 0 {
+		m.selectRegistry(ctx, s)
+	}
+	// Only the source's state tells whether its mirror topics follow the target. An ordinary source need not reveal it.
+	theirs, theirsErr := newState(), error(nil)
+	if slices.ContainsFunc(s.topics, func(t *topic) bool { return t.source != nil && t.source.settings.mirrored() }) {
+		theirsErr = m.theirs.refresh(ctx)
+		theirs = m.theirs.state
+	}
+	for _, t := range s.topics {
+		t.record = m.store.recordOf(topicKey(t.name), t.target)
+		t.history = historyOf(t.name, source.clusterID, target.clusterID, m.store.state, theirs)
+		t.decide(commandMirror)
+		if t.action == actionCreate && t.source.settings.mirrored() && theirsErr != nil {
+			t.fail(fmt.Errorf("topic %s of the source may be a mirror of the target's: %w", t.name, theirsErr))
+		}
+	}
+	m.markStale(s)
+	return s, ctx.Err()
+}
+
+// listTopics reads the metadata of both clusters, and then the state.
+func (m *mirror) listTopics(ctx context.Context) (source, target metadata, err error) {
+	source, err = m.source.metadata(ctx)
+	if err != nil {
+		return source, target, unreachableError{err}
+	}
+	if m.last != nil && source.clusterID != m.last.sourceCluster {
+		return source, target, permanentf("%s: its cluster ID has changed from %s to %s, as after the loss of all disks",
+			m.source.Name, m.last.sourceCluster, source.clusterID)
+	}
+	target, err = m.target.metadata(ctx)
+	if err != nil {
+		return source, target, err
+	}
+	return source, target, m.store.refresh(ctx)
+}
+
+// pair makes a snapshot of the topics that are selected by name, and of the candidates that includes accepts.
+func (m *mirror) pair(source, target metadata, candidates []string, includes func(string) bool) *snapshot {
+	s := &snapshot{sourceCluster: source.clusterID, targetBrokers: len(target.brokers)}
+	names := append(m.selection.literals(), candidates...)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if includes(name) {
+			s.topics = append(s.topics, &topic{name: name, source: source.topics[name], target: target.topics[name]})
+		} else if len(m.selection) == 0 && !clusterOwn(name) {
+			s.unselected = append(s.unselected, name)
+		}
+	}
+	return s
+}
+
+// describeSides fills in the offsets of both sides, and the source's settings. It returns the target's sides.
+func (m *mirror) describeSides(ctx context.Context, s *snapshot) map[string]*side {
 	sources, targets := map[string]*side{}, map[string]*side{}
 	for _, t := range s.topics {
 		if t.source != nil && t.source.err == nil {
@@ -56,51 +120,20 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 	m.target.listOffsets(ctx, logsOf(targets))
 	m.source.listOffsets(ctx, logsOf(sources))
 	m.source.describeSettings(ctx, sources)
-	if !m.failback {
-		m.target.describeSettings(ctx, targets)
-		// Reverse records a topic as pending before it makes it a mirror topic, so the state must be newer than the settings.
-		if err := m.store.refresh(ctx); err != nil {
-			return nil, err
-		}
-		for _, t := range s.topics {
-			t.record = m.store.recordOf(t.name, t.target, false)
-		}
-	}
-	if len(m.selection) == 0 {
-		m.selectRegistry(ctx, s)
-	}
-	for _, t := range s.topics {
-		if m.failback {
-			t.classifyFailback(len(m.selection) > 0)
-		} else {
-			t.classify(s.sourceCluster)
-			m.store.holdReversing(t, s.sourceCluster)
-		}
-	}
-	if !m.failback {
-		m.markStale(s)
-	}
-	return s, ctx.Err()
+	return targets
 }
 
-// includes reports whether a topic is selected. By default a schema registry is mirrored, but not cut over with the
-// other topics: its clients keep using the old registry for a while, and the target needs the schemas that they add.
+// includes reports whether a topic is selected.
 func (m *mirror) includes(topic string) bool {
-	return m.selection.includes(topic) ||
-		len(m.selection) == 0 && topic == schemasTopic && !m.failback && !m.cutover && !m.registryDenied
+	return m.selection.includes(topic) || (len(m.selection) == 0 && m.alsoSelected[topic])
 }
 
 // whyUnselected explains why the default selection leaves a topic out.
 func (m *mirror) whyUnselected(topic string) string {
-	switch {
-	case topic != schemasTopic || m.failback:
-		return "its name begins with _"
-	case m.cutover:
-		return "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic
-	case m.registryDenied:
-		return "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
+	if topic == schemasTopic && m.whyNoRegistry != "" {
+		return m.whyNoRegistry
 	}
-	return "the target has a schema registry of its own (see `streambus schema import`)"
+	return "its name begins with _; --topic '*' selects all topics"
 }
 
 // selectRegistry removes the source's schema registry from the default selection if the target has one of its own, or if
@@ -111,15 +144,19 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 		return
 	}
 	t := s.topics[at]
-	if t.target == nil && t.source != nil {
-		if t.source.err == nil && len(t.source.logs) > 0 { // after any other error, a later round decides
-			t.source.err = m.source.probeRead(ctx, t.source.logs[0])
-		}
-		m.registryDenied = denied(t.source.err)
+	begins := t.target == nil && t.source != nil
+	if begins && t.source.err == nil && len(t.source.logs) > 0 { // after any other error, a later round decides
+		t.source.err = m.source.probeRead(ctx, t.source.logs[0])
 	}
-	if m.registryDenied || t.target != nil && t.target.err == nil && !t.target.settings.everMirrored() {
-		s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
+	switch {
+	case begins && denied(t.source.err):
+		m.whyNoRegistry = "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
+	case t.target != nil && t.target.err == nil && !t.target.settings.everMirrored():
+		m.whyNoRegistry = "the target has a schema registry of its own (see `streambus schema import`)"
+	default:
+		return
 	}
+	s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
 }
 
 // probeRead returns nil if the principal can fetch from a partition.
@@ -128,31 +165,6 @@ func (c *Cluster) probeRead(ctx context.Context, log partitionLog) error {
 		return log.err
 	}
 	return c.firstBatches(ctx, []cursor{{log.route, log.start}})[log.partitionID].err
-}
-
-// selectTopics pairs the selected topics of the source, and those that were mirrored from it earlier, with the target's.
-func (m *mirror) selectTopics(source, target metadata) *snapshot {
-	s := &snapshot{sourceCluster: source.clusterID}
-	record := func(name string) *topicRecord { return m.store.recordOf(name, target.topics[name], m.failback) }
-	names := m.selection.literals()
-	for name := range source.topics {
-		if m.includes(name) {
-			names = append(names, name)
-		} else if len(m.selection) == 0 && !clusterOwn(name) {
-			s.unselected = append(s.unselected, name)
-		}
-	}
-	for name := range target.topics {
-		if r := record(name); r != nil && r.SourceCluster == source.clusterID && m.includes(name) && !m.failback {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	slices.Sort(s.unselected)
-	for _, name := range slices.Compact(names) {
-		s.topics = append(s.topics, &topic{name: name, source: source.topics[name], target: target.topics[name], record: record(name)})
-	}
-	return s
 }
 
 func logsOf(topics map[string]*side) (logs []*partitionLog) {
@@ -194,9 +206,21 @@ func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(par
 	return tails
 }
 
-// observeGroups reads the groups that have offsets in mirrored topics, sorted by name. It reads the target, then the
-// state, then the source: a commit by another process is then already claimed, and never newer than the source's offset.
+// observeGroups is observeOffsets with the settings of share groups.
 func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, error) {
+	groups, err := m.observeOffsets(ctx, s)
+	for _, g := range groups {
+		if g.onSource && g.share && g.err == nil && !g.hasMoved() {
+			g.settings, g.err = m.observeShareSettings(ctx, g.name)
+		}
+	}
+	s.groups = groups
+	return groups, err
+}
+
+// observeOffsets reads the groups that have offsets in mirrored topics, sorted by name. It reads the target, then the
+// state, then the source: a commit by another process is then already claimed, and never newer than the source's offset.
+func (m *mirror) observeOffsets(ctx context.Context, s *snapshot) ([]*group, error) {
 	onSource, err := m.source.listGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -221,7 +245,7 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 	sources := m.source.fetchGroups(ctx, names, isShare)
 
 	mirrored := map[string]*topic{}
-	for _, t := range s.with(statusMirrored) {
+	for _, t := range s.with(actionFollow) {
 		mirrored[t.name] = t
 	}
 	var groups []*group
@@ -252,9 +276,9 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 				})
 			}
 		}
-		if _, exists := onSource[name]; exists && g.share && g.err == nil && len(g.positions) > 0 && !g.hasMoved() && !m.failback {
-			g.settings, g.err = m.observeShareSettings(ctx, name)
-		}
+		_, g.onSource = onSource[name]
+		_, listed := onTarget[name]
+		g.deleted = g.moved && !listed && len(target.offsets) == 0 && target.err == nil
 		if source.err != nil || len(g.positions) > 0 {
 			groups = append(groups, g)
 		}
@@ -286,7 +310,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	}
 	// After its cutover, a topic's own ACLs belong to the target: cleaning up the source must not lock its clients out.
 	cutOver := map[string]bool{}
-	for _, t := range s.with(statusCutOver) {
+	for _, t := range s.with(actionNone) {
 		cutOver[t.name] = true
 	}
 	p := planACLs(source, target, known, func(a acl) bool {
@@ -295,6 +319,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	})
 	switch n := len(source) - p.outOfScope; {
 	case targetErr == nil:
+		s.revoked = p.revoked
 		return p, nil
 	case !errors.Is(targetErr, kerr.SecurityDisabled):
 		return aclPlan{}, fmt.Errorf("%w; --acls=false leaves ACLs out", targetErr)

@@ -21,6 +21,7 @@ import (
 //	quota    cluster, name, quota       the value that was last mirrored; name is the entity
 //	reversal cluster, name              reversal
 //	acl      cluster, acl               aclStatus
+//	differs  cluster, name              []Check: the lasting differences; name is the mirror's selection
 //
 // cluster is the ID of the source, so that mirrors of several sources do not undo each other's work.
 const StateTopic = "__streambus_mirror_state"
@@ -35,6 +36,8 @@ const (
 	kindQuota    = "quota"
 	kindReversal = "reversal"
 	kindACL      = "acl"
+
+	kindDifferences = "differs"
 )
 
 type stateKey struct {
@@ -107,12 +110,16 @@ type state struct {
 	quotas     map[stateKey]float64
 	reversals  map[stateKey]reversal
 	currencies map[stateKey]currency
+
+	differences map[stateKey][]Check
+	sources     map[string]bool // the clusters that topics have been mirrored from
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
 		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{}, map[stateKey]currency{},
+		map[stateKey][]Check{}, map[string]bool{},
 	}
 }
 
@@ -124,7 +131,13 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	}
 	switch key.Kind {
 	case kindTopic:
-		return put(s.topics, key, value)
+		err := put(s.topics, key, value)
+		if r, ok := s.topics[key]; ok && !key.Failback {
+			s.sources[r.SourceCluster] = true
+		}
+		return err
+	case kindDifferences:
+		return put(s.differences, key, value)
 	case kindCopy:
 		return put(s.copies, key, value)
 	case kindOldCopy:
@@ -168,13 +181,11 @@ func put[V any](m map[stateKey]V, key stateKey, value []byte) error {
 	return nil
 }
 
-func topicKey(name string, failback bool) stateKey {
-	return stateKey{Kind: kindTopic, Name: name, Failback: failback}
-}
+func topicKey(name string) stateKey { return stateKey{Kind: kindTopic, Name: name} }
 
 // recordOf returns the record of a target topic's current incarnation, or nil.
-func (s *state) recordOf(name string, target *side, failback bool) *topicRecord {
-	r, ok := s.topics[topicKey(name, failback)]
+func (s *state) recordOf(key stateKey, target *side) *topicRecord {
+	r, ok := s.topics[key]
 	if !ok || target == nil || target.id.String() != r.TargetID {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,9 @@ var stateSettings = map[string]string{
 	"cleanup.policy": "compact", "min.compaction.lag.ms": "600000", "segment.bytes": "16777216", "flush.messages": "1",
 	"max.message.bytes": "8388608", "message.timestamp.type": "LogAppendTime", "unclean.leader.election.enable": "false",
 }
+
+// stateReplicas is the least replication factor of the state, if there are enough brokers. A failover depends on it.
+const stateReplicas = 3
 
 // stateBatchBytes is the size at which a write is split.
 const stateBatchBytes = 512 << 10
@@ -119,7 +123,12 @@ func (s *store) write(ctx context.Context, entries []entry) error {
 
 func (s *store) append(ctx context.Context, records batch.Batch) error {
 	if s.log == nil {
-		err := s.cluster.createTopics(ctx, map[string]int{StateTopic: 1}, s.replicas, stateSettings)[StateTopic]
+		m, err := s.cluster.metadata(ctx, StateTopic)
+		if err != nil {
+			return err
+		}
+		replicas := cmp.Or(s.replicas, s.cluster.replicasFor(ctx, len(m.brokers), StateTopic)(stateReplicas))
+		err = s.cluster.createTopics(ctx, map[string]int{StateTopic: 1}, replicas, stateSettings)[StateTopic]
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}

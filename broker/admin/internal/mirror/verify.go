@@ -1,9 +1,7 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -14,19 +12,7 @@ type verification struct {
 	checks []Check
 }
 
-// stale returns the errors of the copies that have failed an audit.
-func (v *verification) stale() (all []staleError) {
-	for _, t := range v.topics {
-		for _, l := range cmp.Or(t.target, &side{}).logs {
-			if e, ok := errors.AsType[staleError](l.err); ok {
-				all = append(all, e)
-			}
-		}
-	}
-	return all
-}
-
-// matches reports whether a topic of one partition was found to have the same log on both clusters.
+// matches reports whether the first partition of a topic was found to have the same log on both clusters.
 func (v *verification) matches(topic string) bool {
 	return slices.ContainsFunc(v.checks, func(c Check) bool {
 		return c.Kind == "partition" && c.Name == partitionID{topic, 0}.String() && c.Result == OK
@@ -48,40 +34,34 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(s.topics) == 0 {
-		return nil, errNoTopics
+	if len(s.topics) == len(s.with(actionSkip)) {
+		return nil, nothingToMirror(s, false)
 	}
-	if !m.failback {
-		if err := m.auditUnproven(ctx, s); err != nil {
-			return nil, err
-		}
+	if err := m.auditUnproven(ctx, s); err != nil {
+		return nil, err
 	}
 	v := &verification{snapshot: s}
 	e := m.gatherEvidence(ctx, s)
 	for _, t := range s.topics {
-		if err := m.streams.errorOf(t); t.status == statusMirrored && permanent(err) {
-			t.fail(err) // it says why the target is behind
-		}
-		v.checks = append(v.checks, compareTopic(t, e, m.failback)...)
-		if t.status == statusMirrored && !m.failback {
-			v.checks = append(v.checks, compareOverrides(t, m.cutoverOnly())...)
+		v.checks = append(v.checks, m.compareLogs(t, e)...)
+		if t.action == actionFollow {
+			v.checks = append(v.checks, slices.Concat(
+				compareSettings(t), compareReplicas(t, s.targetBrokers, m.Replicas), compareOverrides(t, m.cutoverOnly()))...)
 		}
 	}
 	v.checks = append(v.checks, m.checkSelection(ctx, s)...)
-	var groups []*group
-	if len(s.with(statusMirrored)) > 0 {
-		groups, err = m.observeGroups(ctx, s)
+	if len(s.with(actionFollow)) > 0 {
+		groups, err := m.observeGroups(ctx, s)
 		v.checks = append(v.checks, m.checkGroups(ctx, groups, err)...)
 	}
-	var acls aclPlan
-	if m.ACLs && len(s.with(statusCutOver)) < len(s.topics) {
-		acls, err = m.observeACLs(ctx, s)
-		v.checks = append(v.checks, compareACLs(acls, err)...)
+	if m.ACLs && len(s.with(actionNone)) < len(s.topics) {
+		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
 	}
-	if len(s.with(statusMirrored)) > 0 && !m.failback {
-		v.checks = append(v.checks, m.checkInstallation(ctx, s, groups, acls.revoked)...)
+	if len(s.with(actionFollow)) > 0 {
+		checks, _ := m.checkInstallation(ctx, s, m.cutoverOnly(), Note) // the error has its row
+		v.checks = append(v.checks, checks...)
 	}
-	if m.Quotas && len(s.with(statusCutOver)) < len(s.topics) {
+	if m.Quotas && len(s.with(actionNone)) < len(s.topics) {
 		v.checks = append(v.checks, compareQuotas(m.observeQuotas(ctx, s))...)
 	}
 	waive(v.checks, m.Waivers)
@@ -97,21 +77,34 @@ func (m *mirror) cutoverOnly() string {
 	return Note
 }
 
+// compareLogs is compareTopic, with the reason why a stream has stopped.
+func (m *mirror) compareLogs(t *topic, e evidence) []Check {
+	if err := m.streams.errorOf(t); t.action == actionFollow && permanent(err) {
+		t.fail(err)
+	}
+	return compareTopic(t, e)
+}
+
 func (m *mirror) gatherEvidence(ctx context.Context, s *snapshot) evidence {
-	mirrored := s.with(statusMirrored)
+	mirrored := s.with(actionFollow)
+	cutOver := slices.DeleteFunc(s.with(actionNone), func(t *topic) bool { return t.source == nil })
+	return evidence{
+		tails: m.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true }),
+		heads: m.readHeads(ctx, mirrored),
+	}
+}
+
+// readHeads reads the source's first batch of each partition whose log starts later on the target.
+func (m *mirror) readHeads(ctx context.Context, topics []*topic) map[partitionID]fetched {
 	var heads []cursor
-	for _, t := range mirrored {
+	for _, t := range topics {
 		t.pairs(func(source, target *partitionLog) {
-			if target.start > source.start && !m.failback {
+			if target.start > source.start {
 				heads = append(heads, cursor{source.route, source.start})
 			}
 		})
 	}
-	cutOver := slices.DeleteFunc(s.with(statusCutOver), func(t *topic) bool { return t.source == nil })
-	return evidence{
-		tails: m.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true }),
-		heads: m.source.firstBatches(ctx, heads),
-	}
+	return m.source.firstBatches(ctx, heads)
 }
 
 // checkSelection points out topics that the operator may believe to be mirrored.

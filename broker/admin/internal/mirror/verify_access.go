@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,59 +13,122 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// checkInstallation compares what the clients of the mirrored topics and of groups depend on besides their data: the
-// brokers' settings, and access. revoked are the ACLs that the target has dropped on purpose.
-func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, groups []*group, revoked []acl) []Check {
+// checkInstallation compares what the clients of a snapshot's topics and groups depend on besides their data: the brokers'
+// settings, and access. unread is the result of a check for which the principal lacks a permission on the target, and
+// running that of one which concerns only clients that keep running. It also returns the first transient error.
+func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, unread, running string) (checks []Check, transient error) {
+	failed := func(err error) bool {
+		if !permanent(err) {
+			transient = cmp.Or(transient, err)
+		}
+		return err != nil
+	}
 	source, err := m.source.brokerSettings(ctx)
+	failed(err)
 	target, targetErr := m.target.brokerSettings(ctx)
-	checks := compareBrokers(source, target, err)
-	if targetErr != nil {
-		checks = []Check{m.unreadable("broker", targetErr)}
+	if failed(targetErr) {
+		checks = []Check{unreadable("broker", targetErr, unread)}
+	} else {
+		checks = compareBrokers(source, target, err)
+	}
+	transactions := m.source.transactions(ctx)
+	if len(transactions) > 0 {
+		checks = append(checks, compareTransactions(transactions, m.target.transactions(ctx), running)...)
 	}
 
 	c := accessComparison{samePrincipals: m.ACLs}
-	if c.target, err = m.target.policy(ctx, target, nil); err != nil {
-		return append(checks, m.unreadable("access", err))
+	c.target, err = m.target.policy(ctx, target, nil)
+	if failed(err) {
+		return append(checks, unreadable("access", err, unread)), transient
 	}
 	if !c.target.enforced {
-		return append(checks, c.compare(nil)...)
+		return append(checks, c.compare(nil)...), transient
 	}
-	if c.source, err = m.source.policy(ctx, source, revoked); denied(err) {
+	c.source, err = m.source.policy(ctx, source, s.revoked)
+	if denied(err) {
 		c.source = newPolicy(nil, "")
-	} else if err != nil {
-		return append(checks, unknown("access", "*", err))
+	} else if failed(err) {
+		return append(checks, unknown("access", "*", err)), transient
 	}
 	if m.ACLs {
-		if c.missingUsers, err = m.missingUsers(ctx); permanent(err) { // a cluster need not list its users
+		c.missingUsers, err = m.missingUsers(ctx)
+		if permanent(err) { // a cluster need not list its users
 			checks = append(checks, Check{"access", "user/*", "?", "?", Note, "the SCRAM users are not compared: " + err.Error()})
-		} else if err != nil {
+		} else if failed(err) {
 			checks = append(checks, unknown("access", "user/*", err))
 		}
 	}
-	var resources []resource
-	for _, t := range s.with(statusMirrored) {
-		if t.name != schemasTopic { // the built-in registry needs no ACL for it
-			resources = append(resources, resource{kmsg.ACLResourceTypeTopic, t.name})
-		}
-	}
-	for _, g := range groups {
+	resources := topicResources(namesOf(s.with(actionFollow)))
+	for _, g := range s.groups {
 		resources = append(resources, resource{kmsg.ACLResourceTypeGroup, g.name})
 	}
 	if len(m.selection) == 0 { // nothing tells which topics a transactional ID writes to
-		for _, id := range m.source.transactionalIDs(ctx) {
+		for _, id := range transactions.TransactionalIDs() {
 			resources = append(resources, resource{kmsg.ACLResourceTypeTransactionalId, id})
 		}
 	}
-	return append(checks, c.compare(resources)...)
+	return append(checks, c.compare(resources)...), transient
 }
 
-// unreadable is the row of a part of the target's installation that could not be read. Mirroring needs no permission for that.
-func (m *mirror) unreadable(kind string, err error) Check {
+func topicResources(names []string) (resources []resource) {
+	for _, name := range names {
+		if name != schemasTopic { // the built-in registry needs no ACL for it
+			resources = append(resources, resource{kmsg.ACLResourceTypeTopic, name})
+		}
+	}
+	return resources
+}
+
+// unreadable is the row of a part of the target's installation that could not be read. Copying needs no permission for
+// that, so the caller chooses the result of a refusal.
+func unreadable(kind string, err error, refused string) Check {
 	row := unknown(kind, "*", err)
 	if denied(err) {
-		row.Result, row.Detail = m.cutoverOnly(), row.Detail+"; a cutover needs that permission, or --waive "+kind
+		row.Result, row.Detail = refused, row.Detail+"; a cutover needs that permission, or --waive "+kind
 	}
 	return row
+}
+
+// checkUsable returns a row for each topic that no application may use, without knowing whom the source allows.
+func (c *Cluster) checkUsable(ctx context.Context, topics []string) []Check {
+	broker, _ := c.brokerSettings(ctx) // without them, the ACLs decide
+	p, err := c.policy(ctx, broker, nil)
+	if err != nil {
+		return []Check{unreadable("access", err, Differs)}
+	}
+	return sortedDifferences(accessComparison{source: newPolicy(nil, ""), target: p}.compare(topicResources(topics)))
+}
+
+// topicOperations are those that a mirror needs on its topics sooner or later, and a cutover at the worst time.
+var topicOperations = []kmsg.ACLOperation{
+	kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter, kmsg.ACLOperationAlterConfigs,
+}
+
+// checkPermissions returns a row for each of topicOperations that the principal lacks on some of the topics.
+func (c *Cluster) checkPermissions(ctx context.Context, topics []string) (checks []Check, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations = true
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := send[*kmsg.MetadataResponse](ctx, c, c.Client, req)
+	if err != nil {
+		return nil, c.wrap(err, "list topics", "DESCRIBE on the topics")
+	}
+	for _, op := range topicOperations {
+		var lacking []string
+		for _, t := range resp.Topics {
+			if t.Topic != nil && t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<op) == 0 {
+				lacking = append(lacking, *t.Topic)
+			}
+		}
+		slices.Sort(lacking)
+		if len(lacking) > 0 {
+			checks = append(checks, Check{"access", "mirror/" + op.String(), "", "denied", Differs,
+				fmt.Sprintf("the mirror's principal needs %s on these topics of the %s: %s", op, c.Name, abridge(lacking, ", "))})
+		}
+	}
+	return checks, nil
 }
 
 // policy reads how a cluster with some broker settings authorizes clients, leaving some of its ACLs out.
@@ -74,6 +139,7 @@ func (c *Cluster) policy(ctx context.Context, broker settings, without []acl) (p
 	}
 	maps.DeleteFunc(acls, func(a acl, _ bool) bool { return slices.Contains(without, a) })
 	p := newPolicy(acls, strings.ToLower(broker[allowEveryone].value))
+	p.types = principalTypes(broker)
 	if c.User != "" {
 		p.mirrors["User:"+c.User] = true
 	}

@@ -9,7 +9,7 @@ import (
 
 // Mirror lists the metrics of `streambus mirror --http`. No broker serves them. Callers must not modify it.
 var Mirror = []*Def{
-	def("streambus_mirror_ready", Gauge, "1 when no topic fails, and all topics and the committed offsets have caught up within 2 minutes."),
+	def("streambus_mirror_ready", Gauge, "1 when no topic fails, nothing differs, and all topics and the committed offsets have caught up within 2 minutes."),
 	def("streambus_mirror_records_total", Counter, "Records copied.", "topic"),
 	def("streambus_mirror_lag_records", Gauge, "Offsets that the target lacks; at least 1 while that is unknown.", "topic"),
 	def("streambus_mirror_staleness_seconds", Gauge,
@@ -17,6 +17,8 @@ var Mirror = []*Def{
 	def("streambus_mirror_topic_failing", Gauge, "1 while the topic, or one of its partitions, is not being mirrored.", "topic"),
 	def("streambus_mirror_offsets_staleness_seconds", Gauge,
 		"Time since the committed offsets of all groups were last mirrored, or since the mirror started."),
+	def("streambus_mirror_differences", Gauge,
+		"Differences that lag does not explain, including missing permissions, by the kind of check. /readyz names them.", "kind"),
 	def("streambus_mirror_missing_users", Gauge, "SCRAM users of the source that the target lacks. Absent if a cluster does not list its users."),
 }
 
@@ -25,7 +27,8 @@ type MirrorState struct {
 	Ready        bool
 	Topics       []MirrorTopic
 	OffsetsAge   time.Duration
-	MissingUsers int // negative if unknown
+	MissingUsers int            // negative if unknown
+	Differences  map[string]int // by kind
 }
 
 // MirrorTopic is the state of one mirrored topic.
@@ -46,6 +49,9 @@ func OfMirror(state func() MirrorState) prometheus.Gatherer {
 			e.num("streambus_mirror_lag_records", float64(t.Lag), t.Name)
 			e.num("streambus_mirror_staleness_seconds", t.Age.Seconds(), t.Name)
 			e.flag("streambus_mirror_topic_failing", t.Failing, t.Name)
+		}
+		for _, kind := range []string{"topic", "partition", "setting", "broker", "group", "acl", "access", "quota"} {
+			e.num("streambus_mirror_differences", float64(s.Differences[kind]), kind)
 		}
 		if e.num("streambus_mirror_offsets_staleness_seconds", s.OffsetsAge.Seconds()); s.MissingUsers >= 0 {
 			e.num("streambus_mirror_missing_users", float64(s.MissingUsers))
