@@ -369,9 +369,9 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
-test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker; installs them
+test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, and two switches between clusters; installs them
 	sh broker/clients/install.sh
-	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^TestClients$$' ./broker/clients
+	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches)$$' ./broker/clients
 
 # Fuzz functions are discovered, so a new one needs no entry here.
 .PHONY: fuzz

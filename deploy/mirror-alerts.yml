@@ -30,8 +30,8 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "the mirror {{ $labels.instance }} has not caught up for at least 15 minutes"
-          do: "That is expected during the first copy. Otherwise /readyz names the topics that fail; check also whether the mirror restarts."
+          summary: "the mirror {{ $labels.instance }} has not been ready for at least 15 minutes"
+          do: "That is expected during the first copy. Otherwise /readyz names the topics that fail and what differs; check also whether the mirror restarts."
 
       - alert: StreamBusMirrorUsersMissing
         expr: streambus_mirror_missing_users > 0

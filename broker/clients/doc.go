@@ -27,6 +27,8 @@
 //	                       testdata/deviations.txt (make docs)
 //	edge_kafka_test.go      TestEdgeCasesOfKafka (build tag): Kafka's match edge_cases.txt; make test-clients RECORD=1 rewrites it
 //
+// TestSwitches moves running producers between two clusters that mirror each other.
+//
 // TestShareScenarios runs longer sequences for share groups, from testdata/shares.txt.
 //
 // # Invariants

@@ -69,6 +69,16 @@ func (p *proxy) serve(backend string) {
 	})
 }
 
+// redirect is serve for another backend. It closes the connections to the last one.
+func (p *proxy) redirect(backend string) {
+	p.serve(backend)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for conn := range p.conns {
+		conn.Close()
+	}
+}
+
 // pass forwards in both directions until both have ended.
 func (p *proxy) pass(client, server net.Conn) {
 	var mu sync.Mutex

@@ -84,8 +84,10 @@ from then on, and transactions that the source's producers have left open are ab
 
 The schema registry's topic _schemas is cut over only if --topic selects it. Do that last, once the old registry is read-only.
 
-If the source does not answer within --timeout, --force cuts over without it: the topics that were mirrored from it, with _schemas if
-its registry was the built-in one. The table then says what is uncertain. Keep clients away from the source if it returns.`,
+--force needs nothing from the source. It mirrors what the source still delivers within --timeout (a first copy goes on while it
+progresses), and opens the topics that were mirrored from it, with _schemas if its registry was the built-in one. The table says up to
+which time each is current. The exit code is 1, although topics are open, if one is missing, had stopped following or had never
+caught up, or if nothing can be verified and the mirror had found a lasting difference. Keep clients away from the source if it returns.`,
 		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'\n" +
 			"  streambus mirror cutover --from primary-1:9092 --force   # the source is lost",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
@@ -100,7 +102,7 @@ its registry was the built-in one. The table then says what is uncertain. Keep c
 			return printResult(c, &m.remote, done, err)
 		}),
 	}
-	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite all differences, or without a source that does not answer")
+	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite differences, however the source has failed")
 	return c
 }
 
@@ -135,7 +137,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.StringVar(&m.from.PasswordFile, "from-sasl-password-file", "", "--sasl-password-file `FILE` for the source")
 	f.StringVar(&m.from.TokenFile, "from-sasl-token-file", "", "--sasl-token-file `FILE` for the source")
 	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _, and for mirror and verify also _schemas")
-	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the target's)")
+	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the source's if there are enough brokers, and at least the target's default)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
 	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
 	f.StringArrayVar(&m.o.Waive, "waive", nil,

@@ -13,11 +13,13 @@ func (m *mirrorFlags) reverseCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reverse --from HOST:PORT", Short: "Prepare a former primary to mirror the cluster that took over", Args: cobra.NoArgs,
 		Long: `Run this against the former primary, with --from naming the StreamBus cluster that took over. Afterwards ` + "`streambus mirror`" + `
-replicates in that direction, and a cutover switches back. The command refuses while groups have members here.
+replicates in that direction, and a cutover switches back.
 
-The topics that were cut over refuse producers from then on, and their committed offsets follow the new primary's. The command
-waits for open transactions to end. It keeps a topic that the new primary's continues. It replaces any other with an empty
-mirror topic of --replication-factor, but first saves every record that the new primary lacks in DIR/TOPIC:
+First the topics refuse producers. The command then stops if groups have members here, and waits for open transactions to end.
+It keeps a topic that the new primary's continues. It replaces any other with an empty mirror topic of the same replication factor
+and settings, or deletes it if the new primary has none. That includes topics that were created or re-created too late to be
+mirrored. It leaves those that no mirror had selected, and exits with 1 if it cannot tell; --topic NAME includes one. Committed
+offsets follow the new primary's. Before it deletes a topic, it saves every record that the new primary lacks in DIR/TOPIC:
 
   unmirrored-ID.txt   committed here, and never seen by the new primary's consumers
   aborted-ID.txt      of aborted transactions

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -107,5 +108,42 @@ func TestWaivers(t *testing.T) {
 		if got := fmt.Sprint([]string{checks[0].Result, checks[1].Result, checks[2].Result, checks[3].Result}, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
+	}
+}
+
+// An ACL for a group or a role counts only where clients can have one.
+func TestCompareAccessOfGroups(t *testing.T) {
+	plain := settings{"commit.log.file.bytes": {}}
+	withGroups := settings{"commit.log.file.bytes": {}, "listener.name.x." + groupsClaim: {value: "groups"}}
+	for name, c := range map[string]struct {
+		principal      string
+		permission     kmsg.ACLPermissionType
+		source, target settings
+		differs        bool
+	}{
+		"both have groups":    {"Group:payments", kmsg.ACLPermissionTypeAllow, withGroups, withGroups, false},
+		"the target has none": {"Group:payments", kmsg.ACLPermissionTypeAllow, withGroups, plain, true},
+		"nor their denials":   {"Group:interns", kmsg.ACLPermissionTypeDeny, withGroups, plain, true},
+		"neither has groups":  {"Group:payments", kmsg.ACLPermissionTypeAllow, plain, plain, false},
+		"a role":              {"RedpandaRole:payments", kmsg.ACLPermissionTypeAllow, nil, withGroups, true},
+	} {
+		granted := readOrders
+		granted.Principal, granted.Permission = c.principal, c.permission
+		source := newPolicy(map[acl]bool{readOrders: true, granted: true}, "false")
+		target := source
+		source.types, target.types = principalTypes(c.source), principalTypes(c.target)
+		err := verdict(accessComparison{source, target, true, nil}.compare(topicResources([]string{"orders"})))
+		if (err != nil) != c.differs {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestCompareTransactions(t *testing.T) {
+	of := func(producer int64) kadm.ListedTransactions {
+		return kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}
+	}
+	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(firstUniqueID), Differs)) != 0 {
+		t.Error("only the same producer ID is a difference")
 	}
 }

@@ -36,10 +36,12 @@ func reversalKey(cluster, topic string) stateKey {
 // the former primary may have topics of its own. mirrors are the selections on record. A topic that is skipped without an
 // error is not worth a note.
 func limitReversal(topics []*topic, selected selection, mirrors []selection) {
+	reversed := func(t *topic) bool {
+		return t.phase == phaseFollowing && t.reversal.Generation > t.theirReversal.Generation
+	}
 	forwards, backwards := false, false
 	for _, t := range topics {
-		forwards = forwards || t.phase == phaseSuperseded || t.phase == phaseReplaced || t.phase == phaseReversing ||
-			(t.phase == phaseFollowing && t.reversal.Generation > t.theirReversal.Generation)
+		forwards = forwards || t.phase == phaseSuperseded || t.phase == phaseReplaced || t.phase == phaseReversing || reversed(t)
 		backwards = backwards || (t.phase == phaseCutOver && t.record != nil)
 	}
 	for _, t := range topics {
@@ -49,11 +51,11 @@ func limitReversal(topics []*topic, selected selection, mirrors []selection) {
 		unproven := t.phase == phaseUnrelated || (t.phase == phaseCutOver && t.record == nil)
 		switch {
 		case t.action == actionFinish && t.reversalDue():
-		case t.phase == phaseFollowing:
+		case reversed(t):
 			t.action = actionNone
 		case t.action == actionFinish && named:
 			t.fail(fmt.Errorf("topic %s has not been cut over from this cluster to the source", t.name))
-		case t.action == actionFinish: // a mirror creates it
+		case t.action == actionFinish: // it is a mirror's business
 			t.action = actionSkip
 		case t.phase == phaseStopped:
 			t.err = errors.New("left as it is, because it is a mirror topic that does not follow the source")
