@@ -18,6 +18,9 @@
 //	D1  A synced byte is durable, and a later write to another 4 KiB page does not affect it.
 //	D2  Any subset of unsynced 512-byte sectors may survive a power cut. Each is old or new, never mixed.
 //	D3  After a failed sync no later result can be trusted (fsync reports an error once), so the caller must stop.
+//	D4  After a failed write-back the page cache may hold bytes that the disk lacks, and may lose later writes to those
+//	    pages although their sync succeeds. The next process must Evict them first.
+//	D5  An asynchronous write may complete after its process has ended. FS.Lock waits for it (Fenced).
 package disk
 
 import (
@@ -56,7 +59,8 @@ type FS interface {
 	SyncDir(name string) error
 	// Free returns the available bytes on the file system that holds name.
 	Free(name string) (int64, error)
-	// Lock creates and locks the named file, until the result is closed or the process exits. Error: ErrLocked.
+	// Lock creates and locks the named file, until the result is closed, or the process has exited and its writes have
+	// completed. Errors: ErrLocked, which may be ErrWritesInFlight.
 	Lock(name string) (io.Closer, error)
 }
 

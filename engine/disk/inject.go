@@ -123,6 +123,13 @@ func (f injectedFile) Size() (n int64, err error) {
 	return n, err
 }
 
+// Evict implements Evicter if the wrapped file does.
+func (f injectedFile) Evict(from int64) {
+	if e, ok := f.File.(Evicter); ok {
+		e.Evict(from)
+	}
+}
+
 // Times implements Dated if the wrapped file does.
 func (f injectedFile) Times() (created, modified time.Time, err error) { return Times(f.File) }
 

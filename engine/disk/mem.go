@@ -33,7 +33,8 @@ type inode struct {
 	dir       bool
 	data      []byte // live
 	durable   []byte
-	writes    []write // since the last sync, in order
+	writes    []write        // since the last sync, in order
+	stale     map[int64]bool // the pages whose write-back has failed, by number (mem_stale.go)
 	allocated int64
 	mapped    int // open Mappings of it
 	created   time.Time
@@ -396,7 +397,7 @@ func (f *memFile) WriteVec(bufs [][]byte, off int64) error {
 		f.n.data = slices.Clone(f.n.data)
 	}
 	f.n.data = splice(f.n.data, off, all)
-	f.n.writes = append(f.n.writes, write{off: off, data: all})
+	f.n.record(write{off: off, data: all})
 	f.n.modified = time.Now()
 	return nil
 }
@@ -439,6 +440,7 @@ func (f *memFile) Truncate(size int64) error {
 	}
 	f.n.data = resize(f.n.data, size)
 	f.n.allocated = min(f.n.allocated, size)
+	maps.DeleteFunc(f.n.stale, func(page int64, _ bool) bool { return page*PageSize >= size })
 	f.n.writes = append(f.n.writes, write{off: size})
 	f.n.modified = time.Now()
 	return nil

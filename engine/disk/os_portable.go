@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"sync"
@@ -39,6 +40,14 @@ func StartWriteBack(File, int64, int64) {}
 
 // ReadUncached is ReadFull.
 func ReadUncached(f File, p []byte, off int64) error { return ReadFull(f, p, off) }
+
+// takeFence takes none: without io_uring, no write outlives its process.
+func takeFence(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func releaseFence(d *os.File) error { return d.Close() }
+
+// evictPages does nothing.
+func evictPages(FS, string, int, int64, int64) (lost bool, err error) { return false, nil }
 
 func adviseHugePages([]byte) {}
 

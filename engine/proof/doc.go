@@ -7,6 +7,7 @@
 //	flush_test.go       the real I/O paths on drives that drop unflushed writes (drive_test.go), with each sync strategy
 //	group_test.go       a power cut that keeps any subset of one group's writes; power_test.go repeats it on ext4 and XFS
 //	fault_test.go       every disk operation fails with every errno, once or permanently
+//	leftover_test.go    a restart without a remount after a real write error; a log in a lower layer of overlayfs
 //	full_test.go        a real 64 MiB file system is filled repeatedly
 //	flip_test.go        every file is bit-flipped, truncated, zeroed, swapped and deleted
 //	planted_test.go     planted disk and buffer-reuse bugs, which the ledger must catch

@@ -104,6 +104,9 @@ func (f *faulty) inject(c *victim.Call, do func() error) error {
 	if f.err == errShort {
 		f.transferHalf(c)
 	}
+	if c.Op == "sync" {
+		disk.FailWriteBack(c.File)
+	}
 	// wrapped as the OS would
 	return fmt.Errorf("%w: %w", errInjected, &fs.PathError{Op: string(c.Op), Path: c.Name, Err: f.err})
 }
@@ -329,7 +332,8 @@ func (f *faulty) verify(p *player) error {
 	return nil
 }
 
-// checkRestarts checks the ledger after two different power cuts and after a plain restart.
+// checkRestarts checks the ledger after two different power cuts, after a plain restart, and after a remount that
+// follows it.
 func checkRestarts(l *ledger, mem *disk.Mem, seed uint64) error {
 	for i, keep := range []float64{0, 0.6} {
 		copied := l.clone()
@@ -339,6 +343,9 @@ func checkRestarts(l *ledger, mem *disk.Mem, seed uint64) error {
 	}
 	if err := l.check(mem, "/d"); err != nil {
 		return fmt.Errorf("after a restart: %w", err)
+	}
+	if err := l.check(mem.Crash(newRand(seed, 2), 1), "/d"); err != nil {
+		return fmt.Errorf("after a restart and a remount: %w", err)
 	}
 	return nil
 }

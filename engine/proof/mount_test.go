@@ -49,6 +49,12 @@ func runTool(name string, args ...string) (string, error) {
 // newVolume creates and mounts a volume, or skips the test with the reason. Test cleanup unmounts and detaches it.
 func newVolume(t *testing.T, kind string, size int64) *volume {
 	t.Helper()
+	return newVolumeIn(t, t.TempDir(), kind, size)
+}
+
+// newVolumeIn is newVolume with the image in the given directory, and with options for mkfs.
+func newVolumeIn(t *testing.T, images, kind string, size int64, options ...string) *volume {
+	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("mounting needs root")
 	}
@@ -57,12 +63,11 @@ func newVolume(t *testing.T, kind string, size int64) *volume {
 			t.Skipf("%v: install it to run this test (Debian: e2fsprogs, xfsprogs, mount)", err)
 		}
 	}
-	v := &volume{kind: kind, image: filepath.Join(t.TempDir(), kind+".img"), dir: filepath.Join(t.TempDir(), "mnt")}
+	v := &volume{kind: kind, image: filepath.Join(images, kind+".img"), dir: filepath.Join(t.TempDir(), "mnt")}
 	if err := errors.Join(os.WriteFile(v.image, nil, 0o600), os.Truncate(v.image, size), os.Mkdir(v.dir, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	quiet := "-q"
-	if _, err := runTool("mkfs."+kind, quiet, v.image); err != nil {
+	if _, err := runTool("mkfs."+kind, append(options, "-q", v.image)...); err != nil {
 		t.Fatal(err)
 	}
 	loop, err := runTool("losetup", "-f", "--show", v.image)

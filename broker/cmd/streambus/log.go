@@ -89,7 +89,7 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 		Example: "  streambus log verify /var/lib/streambus\n  streambus log verify /var/lib/kafka/orders-0",
 		RunE: func(c *cobra.Command, args []string) error {
 			o.Verify, o.Plan, o.Online = true, !online, online
-			unlock, err := lockAll(args, online)
+			unlock, err := lockAll(c, args, online)
 			if err != nil {
 				return failure{err}
 			}
@@ -273,7 +273,7 @@ func failOnCorruption(corrupt int, err error, advice string) error {
 
 // lockAll locks the data directories among paths, so that no broker starts while they are read. It skips a lock that
 // fails for any reason other than a running broker, as on a read-only backup.
-func lockAll(paths []string, online bool) (unlock func(), err error) {
+func lockAll(c *cobra.Command, paths []string, online bool) (unlock func(), err error) {
 	var held []io.Closer
 	unlock = func() {
 		for _, h := range held {
@@ -285,14 +285,17 @@ func lockAll(paths []string, online bool) (unlock func(), err error) {
 	}
 	for _, p := range paths {
 		for _, dir := range []string{p, filepath.Dir(filepath.Clean(p))} { // p may be a partition directory
-			name := filepath.Join(dir, ".lock")
-			if _, err := os.Stat(name); err != nil {
+			if !exists(dir, ".lock") {
 				continue
 			}
-			h, err := disk.OS{}.Lock(name)
+			h, err := lockDataDir(c, dir)
 			if errors.Is(err, disk.ErrLocked) {
 				unlock()
 				return nil, fmt.Errorf("%w: %w; stop that broker, or pass --online", engine.ErrLocked, err)
+			}
+			if errors.Is(err, context.Canceled) {
+				unlock()
+				return nil, err
 			}
 			if err == nil {
 				held = append(held, h)
@@ -312,18 +315,18 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	if _, err := os.Stat(filepath.Join(dir, "commit")); err != nil && !exists(dir, "checkpoint") && !exists(dir, "__cluster_metadata-0") {
 		return fmt.Errorf("%s is not a data directory: it has no commit log (%w); pass the directory that log.dirs names", dir, err)
 	}
-	given, err := rebuildCheckpoint(dir, dry)
+	given, err := rebuildCheckpoint(c, dir, dry)
 	if err != nil {
 		return err
 	}
-	more, err := repairLogs(c.Context(), dir, dry, giveUp)
+	more, err := repairLogs(c, dir, dry, giveUp)
 	if given = append(given, more...); err != nil {
 		if len(given) > 0 {
 			err = errors.Join(printRows(c, f, given), err)
 		}
 		return err
 	}
-	lock, err := lockForRepair(dir)
+	lock, err := lockForRepair(c, dir)
 	if err != nil {
 		return err
 	}
@@ -347,8 +350,15 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	return errors.Join(printRows(c, f, append(given, taken...)), err, unrepairedError(left, found.More))
 }
 
-func lockForRepair(dir string) (io.Closer, error) {
-	lock, err := disk.OS{}.Lock(filepath.Join(dir, ".lock"))
+// lockDataDir locks a data directory, once the writes of a killed broker have completed.
+func lockDataDir(c *cobra.Command, dir string) (io.Closer, error) {
+	return disk.AwaitLock(c.Context(), disk.OS{}, filepath.Join(dir, ".lock"), func(why error) {
+		c.PrintErrf("Waiting: %v. If this lasts, check the disk.\n", why)
+	})
+}
+
+func lockForRepair(c *cobra.Command, dir string) (io.Closer, error) {
+	lock, err := lockDataDir(c, dir)
 	if errors.Is(err, disk.ErrLocked) {
 		return nil, fmt.Errorf("%w: %w; stop that broker first", engine.ErrLocked, err)
 	}
@@ -356,8 +366,8 @@ func lockForRepair(dir string) (io.Closer, error) {
 }
 
 // repairLogs restores the identity of directories, and then salvages what is still offline.
-func repairLogs(ctx context.Context, dir string, dry bool, giveUp []string) (steps []repair.Step, err error) {
-	lock, err := lockForRepair(dir)
+func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps []repair.Step, err error) {
+	lock, err := lockForRepair(c, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -367,7 +377,7 @@ func repairLogs(ctx context.Context, dir string, dry bool, giveUp []string) (ste
 	}
 	var s *salvage
 	if err == nil {
-		s, err = planSalvage(ctx, dir, giveUp)
+		s, err = planSalvage(c.Context(), dir, giveUp)
 	}
 	if err = errors.Join(explainFile(err), lock.Close()); err != nil {
 		return steps, err
@@ -375,12 +385,12 @@ func repairLogs(ctx context.Context, dir string, dry bool, giveUp []string) (ste
 	if dry {
 		return slices.Concat(s.plain, steps, s.steps), nil
 	}
-	more, err := s.run(ctx)
+	more, err := s.run(c.Context())
 	return append(steps, more...), err
 }
 
 // rebuildCheckpoint rebuilds the checkpoint if it is missing or corrupt.
-func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
+func rebuildCheckpoint(c *cobra.Command, dir string, dry bool) ([]repair.Step, error) {
 	name := filepath.Join(dir, "checkpoint")
 	whole, why := engine.CheckpointIntact(disk.OS{}, dir)
 	if whole {
@@ -389,7 +399,7 @@ func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
 	if dry {
 		return nil, fmt.Errorf("%s would be rebuilt from the logs (%w); the remaining steps depend on the result", name, why)
 	}
-	lock, err := lockForRepair(dir)
+	lock, err := lockForRepair(c, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -155,6 +155,16 @@ type listing struct {
 	highest int      // highest spare number
 }
 
+// Files returns the paths of the commit log's files and spares. Errors: ErrCorrupt for an invalid name, I/O errors.
+func Files(fs disk.FS, dir string) ([]string, error) {
+	l, err := list(fs, dir)
+	names := l.spares
+	for _, seq := range l.files {
+		names = append(names, fileName(dir, seq))
+	}
+	return names, err
+}
+
 func list(fs disk.FS, dir string) (l listing, err error) {
 	entries, err := fs.ReadDir(dir)
 	if err != nil {

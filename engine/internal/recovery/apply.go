@@ -279,8 +279,9 @@ func (a *applier) discard(l *LogPlan, r Range) error {
 	return truncate(dir, r.Segment, r.Lo)
 }
 
-// truncate durably sets the size of a segment. Even at the current size, that waits for direct writes of a killed
-// process, and syncs the removal of padding. The file keeps its modification time, which retention may use.
+// truncate durably sets the size of a segment. Even at the current size, that syncs the removal of padding, and waits for
+// the direct writes of a killed process that held no fence (disk.Fenced). The file keeps its modification time, which
+// retention may use.
 func truncate(dir logdir.Dir, base batch.Offset, size int64) error {
 	return withFile(dir, base, func(f disk.File) error {
 		_, modified, undated := disk.Times(f)
@@ -294,8 +295,8 @@ func truncate(dir logdir.Dir, base batch.Offset, size int64) error {
 	})
 }
 
-// rewrite writes ranges of segments again, and syncs them. A killed process may have left them in the page cache or the
-// disk's cache, and a failed sync in clean pages, which a sync alone would skip (disk.D3).
+// rewrite writes ranges of segments again, and syncs them. A killed process may have left them in the disk's cache. After
+// a failed sync, a sync alone may skip them there, or in a page cache that cannot be evicted (disk.D3).
 func rewrite(dir logdir.Dir, ranges []Range) error {
 	for i, r := range ranges {
 		err := withFile(dir, r.Segment, func(f disk.File) error {

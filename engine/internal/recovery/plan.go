@@ -49,6 +49,7 @@ type LogPlan struct {
 	from         commit.LogState // in the checkpoint
 	listed       bool            // the checkpoint has the log
 	defect       error           // describes Facts.Defect
+	notEvicted   error           // why the page cache of its segments cannot be trusted
 	unidentified bool            // only its name links Dir to the log
 	replayTo     batch.Offset    // the frames' batches below it go to the segments
 	unplayed     bool            // the frames have batches above replayTo, which are set aside

@@ -19,6 +19,9 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 	if intact, _ := CheckpointIntact(fsys, dir); intact {
 		return fmt.Errorf("%s is intact; refusing to rebuild it", name)
 	}
+	if err := (evicter{fsys, dir}).commitLog(); err != nil {
+		return err
+	}
 	c, err := commit.RebuildCheckpoint(fsys, path.Join(dir, logdir.CommitDir))
 	if errors.Is(err, fs.ErrNotExist) { // the commit log is lost too
 		c, err = &commit.Checkpoint{}, nil
@@ -78,6 +81,9 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		}
 	}
 	s = commit.LogState{Name: name, Compacted: true, Start: bases[0], End: bases[first], Segment: bases[first]}
+	if err := (evicter{fsys, dir}).log(name, s); err != nil {
+		return s, err
+	}
 	for _, base := range bases[first:] {
 		file := f.File(base)
 		size, err := f.Size(base)

@@ -33,6 +33,9 @@ func (s *survey) run(ctx context.Context) error {
 	if s.assign(found); s.defect != NoDefect || s.checkpoint == nil {
 		return nil
 	}
+	if err := s.evict(); err != nil {
+		return err
+	}
 	if err := s.readFrames(ctx); err != nil || s.defect != NoDefect {
 		return err
 	}

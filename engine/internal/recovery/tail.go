@@ -36,10 +36,16 @@ func (t *tail) lastName() string { return segment.Name(t.last) }
 // readEnd compares a log's files with the end that the checkpoint and the frames give it. Files that cannot be read
 // concern only this log.
 func (s *survey) readEnd(l *LogPlan) error {
+	if l.notEvicted != nil && len(l.written) > 0 && l.Facts.Defect != Dropped { // replay could lose those batches
+		return l.notEvicted
+	}
 	if d := l.Facts.Defect; d != NoDefect && d < Unknown {
 		return nil
 	}
-	err := s.readFiles(l)
+	err := l.notEvicted
+	if err == nil {
+		err = s.readFiles(l)
+	}
 	if errors.Is(err, fault.ErrCorrupt) || errors.Is(err, fs.ErrPermission) || disk.IsUnreadable(err) {
 		l.has(MissingBytes, "%w", err)
 		return nil

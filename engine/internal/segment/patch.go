@@ -79,6 +79,7 @@ func (p *Patch) Apply(batches []byte, size, allocated int64) error {
 	}
 	err := disk.WriteVecUncached(s.file, [][]byte{batches[p.Lo-p.from : p.Hi-p.from]}, p.Lo)
 	if err = errors.Join(err, s.Sync()); err != nil {
+		_, _ = disk.Evict(s.fs, s.Path, p.Lo) // or the cached repair would hide the corruption from the next process
 		return fmt.Errorf("repair %s: %w", s.Path, err)
 	}
 	if undated == nil {

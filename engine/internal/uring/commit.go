@@ -20,22 +20,40 @@ const commitWorkers = 32
 // maxVec is the kernel's limit of buffers in one write (IOV_MAX).
 const maxVec = 1024
 
-// NewQueue implements disk.Queuer with a dedicated ring. If the kernel refuses another ring, it calls the OnFailure
-// callback and falls back to system calls.
+// NewQueue implements disk.Queuer with a dedicated ring. If the kernel refuses another ring or the fence (U9), it
+// calls the OnFailure callback and falls back to system calls.
 func (s *FS) NewQueue() disk.Queue {
 	s.mu.Lock()
-	onFailure := s.onFailure
+	onFailure, fence := s.onFailure, s.fence
 	s.mu.Unlock()
 	if onFailure == nil {
 		onFailure = func(error) {}
 	}
-	q, err := openQueue(commitEntries)
+	q, err := openFenced(fence)
 	if err != nil {
 		onFailure(err)
 		return disk.NewQueue(s.FS)
 	}
 	q.allowWorkers(commitWorkers)
 	return &commitQueue{q: q, onFailure: onFailure}
+}
+
+// openFenced opens a ring that holds the fence, unless that is nil.
+func openFenced(fence disk.Fenced) (queue, error) {
+	q, err := openQueue(commitEntries)
+	if err != nil || fence == nil {
+		return q, err
+	}
+	fd, err := fence.Fence()
+	if err == nil {
+		err = q.hold(fd)
+	}
+	if err != nil {
+		q.stop()
+		q.exit()
+		return nil, fmt.Errorf("its writes could outlive the data directory's lock: %w", err)
+	}
+	return q, nil
 }
 
 // commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another

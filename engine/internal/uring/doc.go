@@ -44,6 +44,8 @@
 //	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, and all others use File.ReadAt. If
 //	    they never complete, the process exits, because the kernel could later write into reused memory.
 //	U8  A descriptor is used only while its file is held; Close of the file waits for that.
+//	U9  A ring that writes holds the fence of the directory's lock, so that the next process waits for the writes that a
+//	    killed one has left in flight (disk.D5).
 //
 // Lock order: FS.mu, then file.mu. No lock is held across I/O, except FS.mu across the non-blocking submission.
 package uring

@@ -3,6 +3,7 @@ package uring
 import (
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"sync"
 	"syscall"
@@ -56,6 +57,8 @@ type queue interface {
 	waitFor(n int) error
 	// allowWorkers raises the kernel's limit of workers for each submitting thread to n, since Linux 5.15.
 	allowWorkers(n int)
+	// hold makes the kernel keep a descriptor's file open until the ring is closed and all its requests have completed.
+	hold(fd int) error
 	// reap takes completions. Only the reaper calls it.
 	reap(c []completion) int
 	// deadline sets a deadline for wait. Any goroutine may call it.
@@ -80,6 +83,7 @@ type FS struct {
 	err       error    // why the ring failed
 	lone      bool     // a caller is in readAlone
 	onFailure func(error)
+	fence     disk.Fenced    // the latest lock; may be nil
 	reaper    sync.WaitGroup // also counts calls of onFailure
 	timeout   time.Duration
 }
@@ -119,6 +123,19 @@ func newFS(inner disk.FS, q queue, entries int) *FS {
 	s.slotFree.L = &s.mu
 	s.reaper.Go(s.reap)
 	return s
+}
+
+// Lock implements disk.FS. The queues that NewQueue returns from then on hold the lock's fence, so the lock must be open
+// at that time.
+func (s *FS) Lock(name string) (io.Closer, error) {
+	l, err := s.FS.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fence, _ = l.(disk.Fenced)
+	return l, nil
 }
 
 // PageCacheID asks the wrapped FS.

@@ -104,6 +104,8 @@ func (q *memQueue) waitFor(int) error { return q.wait() }
 
 func (q *memQueue) allowWorkers(int) {}
 
+func (q *memQueue) hold(int) error { return nil }
+
 func (q *memQueue) reap(c []completion) (n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -63,6 +63,18 @@ func (r *ring) allowWorkers(n int) {
 	_, _ = r.g.Register(r.g.RingFd(), giouring.RegisterIOWQMaxWorkers, unsafe.Pointer(&limits), uint32(len(limits)))
 }
 
+// hold registers the file. The kernel releases registered files only when it frees the ring, after its last request.
+func (r *ring) hold(fd int) error {
+	const sysRegister = 427 // io_uring_register(2) on every architecture; giouring's wrapper passes 8-byte descriptors
+	files := [1]int32{int32(fd)}
+	_, _, errno := syscall.Syscall6(sysRegister, uintptr(r.g.RingFd()), uintptr(giouring.RegisterFiles),
+		uintptr(unsafe.Pointer(&files)), uintptr(len(files)), 0, 0)
+	if errno != 0 {
+		return os.NewSyscallError("io_uring_register", errno)
+	}
+	return nil
+}
+
 func (r *ring) openPoll() error {
 	fd, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(r.g.RingFd()), syscall.F_DUPFD_CLOEXEC, 0)
 	if errno != 0 {

@@ -152,6 +152,13 @@ func (f *aroundFile) Reserve(size int64) (reserved bool, err error) {
 	return reserved, err
 }
 
+// Evict implements disk.Evicter if the wrapped file does. The hook does not see it.
+func (f *aroundFile) Evict(from int64) {
+	if e, ok := f.File.(disk.Evicter); ok {
+		e.Evict(from)
+	}
+}
+
 func (f *aroundFile) Truncate(size int64) error {
 	return f.call(&Call{Op: "truncate", Off: size}, func() error { return f.File.Truncate(size) })
 }
