@@ -21,6 +21,7 @@ const logSuffix = ".log"
 type extent struct {
 	durable int64        // the bytes below this must be intact batches; math.MaxInt64 for the whole file
 	next    batch.Offset // the offset after them; NoOffset: unknown
+	final   int64        // the size at which the commit log shows it to have rolled; 0 if unknown
 	above   string       // why later bytes may be invalid; "" if there must be none
 	limit   batch.Offset // exclusive upper bound of the offsets; NoOffset if unknown
 	gap     bool         // offsets below next may be missing, because a compacted log may have been truncated in a gap
@@ -294,6 +295,10 @@ func (s *segmentReader) rest(bad string) error {
 
 // finish checks the end of the segment.
 func (s *segmentReader) finish() error {
+	if s.ext.final > 0 && s.size > s.ext.final { // recovery truncates only a log's last segment
+		return s.corrupt(at(s.name, s.ext.final, s.size),
+			"the commit log says that the segment ends at byte %d, but the file has %d; restore it from a backup", s.ext.final, s.size)
+	}
 	if s.ext.durable != math.MaxInt64 {
 		switch {
 		case s.size < s.ext.durable:

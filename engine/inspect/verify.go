@@ -277,6 +277,9 @@ func (l *logVerifier) segments() error {
 				return err
 			}
 		}
+		if l.plan != nil && !l.o.Online { // a running engine may have compacted it since
+			ext.final, _ = l.plan.RolledAt(base)
+		}
 		end, err := l.checkSegment(name, base, ext)
 		if isMissing(err) {
 			continue // deleted meanwhile

@@ -13,7 +13,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -69,10 +72,45 @@ func flipLogOptions(w engine.Observer) engine.LogOptions {
 }
 
 // buildImages writes about 1 MiB to three logs. It takes one image while the engine runs, as a crash would leave it,
-// and one after Close.
-func buildImages(t *testing.T, seed uint64) []*image {
-	mem, rng := disk.NewMem(), newRand(seed, 3)
-	e, err := engine.Open(context.Background(), flipOptions(mem))
+// and one after Close. The seed alone decides how far the background work has come in the first: the engine runs on a
+// fake clock, and is idle before each append.
+func buildImages(t *testing.T, seed uint64) (images []*image) {
+	synctest.Test(t, func(t *testing.T) { images = writeImages(t, newRand(seed, 3)) })
+	return images
+}
+
+// background holds an engine's background work back, by a shortage of file descriptors.
+type background struct {
+	holdSeals      atomic.Bool
+	holdCheckpoint atomic.Bool // the next one fails
+}
+
+func (b *background) rule(op disk.Op, name string) error {
+	switch {
+	case op != "create":
+		return nil
+	case path.Base(name) == "checkpoint.tmp" && b.holdCheckpoint.Swap(false):
+		return syscall.EMFILE
+	case strings.Contains(name, ".seal") && b.holdSeals.Load():
+		return syscall.EMFILE
+	}
+	return nil
+}
+
+// settle waits until the engine is idle. A checkpoint races with the append that triggers it, so only its retry succeeds.
+func (b *background) settle() {
+	synctest.Wait()
+	if !b.holdCheckpoint.Load() {
+		time.Sleep(1500 * time.Millisecond)
+		synctest.Wait()
+	}
+	b.holdCheckpoint.Store(true)
+}
+
+func writeImages(t *testing.T, rng *rand.Rand) []*image {
+	var bg background
+	mem, sealedBelow := disk.NewMem(), 1<<20-rng.IntN(200_000)
+	e, err := engine.Open(context.Background(), flipOptions(disk.Inject(mem, bg.rule)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,6 +126,8 @@ func buildImages(t *testing.T, seed uint64) []*image {
 				t.Fatal(err)
 			}
 		}
+		bg.settle()
+		bg.holdSeals.Store(size >= sealedBelow)
 		b := victim.Make(victim.ID{Log: name, Life: 1, Seq: seq}, 12_000)
 		at, err := logs[name].Append(b, victim.Epoch, nil)
 		if err == nil {
@@ -103,7 +143,13 @@ func buildImages(t *testing.T, seed uint64) []*image {
 		}
 		size += len(b)
 	}
+	if rng.IntN(2) == 0 {
+		time.Sleep(500 * time.Millisecond) // for the mark and the write-behind
+	}
 	crashed.files = mustCopy(t, mem)
+	bg.settle()
+	bg.holdSeals.Store(false)
+	bg.holdCheckpoint.Store(false)
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -112,9 +158,10 @@ func buildImages(t *testing.T, seed uint64) []*image {
 	return []*image{&clean, crashed}
 }
 
-// mustCopy takes a point-in-time copy of a disk that the engine may be writing.
+// mustCopy copies a disk once the engine is idle.
 func mustCopy(t *testing.T, mem *disk.Mem) map[string][]byte {
 	t.Helper()
+	synctest.Wait()
 	files, err := copyDisk(mem.Crash(newRand(1, 1), 1), "/d")
 	if err != nil {
 		t.Fatal(err)
@@ -345,6 +392,47 @@ func TestCorruption(t *testing.T) {
 		if im.name == "clean" {
 			im.flipRunning(t, max(flips, testenv.Size(600, 5000)), rng, found)
 		}
+	}
+	found.report(t, repeat(seed, ""))
+}
+
+// TestSeedDeterminesImages checks that the seed that TestCorruption prints reproduces its run.
+func TestSeedDeterminesImages(t *testing.T) {
+	seed, repeat := seeded(t)
+	for n := range testenv.Size[uint64](3, 50) {
+		seed := seed + n
+		again := buildImages(t, seed)
+		for i, im := range buildImages(t, seed) {
+			if differ := append(differing(im.files, again[i].files), differing(im.old, again[i].old)...); len(differ) > 0 {
+				t.Errorf("two %s images differ in %v%s", im.name, differ, repeat(seed, ""))
+			}
+		}
+	}
+}
+
+// differing lists the files in which two copies of a disk differ, apart from the commit log's random generations.
+func differing(a, b map[string][]byte) (names []string) {
+	all := maps.Clone(a)
+	maps.Copy(all, b)
+	for name := range all {
+		random := path.Dir(name) == "/d/commit"
+		if (a[name] == nil) != (b[name] == nil) || len(a[name]) != len(b[name]) || (!random && !bytes.Equal(a[name], b[name])) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// TestVerifyFindsBytesAfterAnySegment lengthens every segment. Above the checkpoint, only the frames tell where a rolled
+// segment without a seal ends.
+func TestVerifyFindsBytesAfterAnySegment(t *testing.T) {
+	seed, repeat := seeded(t)
+	found := newFindings()
+	for n := range testenv.Size[uint64](4, 50) {
+		im := buildImages(t, seed+n)[1]
+		im.tryAll(slices.DeleteFunc(im.corruptions(0, newRand(seed, 4)), func(c corruption) bool {
+			return c.what != "longer" || kind(c.file) != "*.log"
+		}), found)
 	}
 	found.report(t, repeat(seed, ""))
 }

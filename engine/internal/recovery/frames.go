@@ -116,6 +116,9 @@ func (s *survey) batch(l *LogPlan, at commit.LSN, e commit.Entry) error {
 			return err
 		}
 		if fits {
+			if e.Segment != x.Segment && x.Position > 0 {
+				l.rolled = append(l.rolled, Range{Segment: x.Segment, Hi: x.Position})
+			}
 			advance(x, e.Segment, e.Position+e.Size(), e.Batch)
 			l.replayTo = x.End
 			return nil

@@ -57,6 +57,7 @@ type LogPlan struct {
 	tail         tail
 	sizes        map[batch.Offset]int64 // of the segments as replay leaves them; only those that the survey has needed
 	written      []batch.Offset         // the segments that replay writes to
+	rolled       []Range                // the batches of each segment that the frames leave for the next one
 	unsynced     []Range                // bytes that the log keeps, but that may be only in the page cache
 }
 
@@ -81,6 +82,15 @@ func (l *LogPlan) Overwrites(base batch.Offset) (from int64, ok bool) {
 		from = l.from.Position
 	}
 	return from, slices.Contains(l.written, base)
+}
+
+// RolledAt returns the final size of a segment that the frames show to have rolled.
+func (l *LogPlan) RolledAt(base batch.Offset) (size int64, ok bool) {
+	i := slices.IndexFunc(l.rolled, func(r Range) bool { return r.Segment == base })
+	if i < 0 {
+		return 0, false
+	}
+	return l.rolled[i].Hi, true
 }
 
 // Doubt describes what the log's files hold beyond the commit log, if a crash and a loss of acknowledged records can
