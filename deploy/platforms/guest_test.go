@@ -36,6 +36,8 @@ func TestPackage(t *testing.T) {
 		switch name {
 		case "checkout":
 			shell(t, dir, `mkdir bin && cp "$1/streambus" bin && cp -r "$2/deploy" .`, testenv.Bin(t), testenv.Root())
+		case "write-error":
+			shell(t, dir, `CGO_ENABLED=0 go test -C "$1" -c -tags iouring,e2e -ldflags=-checklinkname=0 -o "$PWD/proof.test" ./engine/proof`, testenv.Root())
 		case "upgrade":
 			shell(t, dir, `cp "$1"/*.deb "$2"/*.deb .`, dist, previousRelease(t, "1.2.3"))
 		default:
