@@ -41,7 +41,7 @@ func (s standalone) commitPointers(ctx context.Context, all rpc.PointerCommits) 
 }
 
 func (o *membership) users() users                { return o.cluster.Peers }
-func (o *membership) overflowOf(broker int32) int { return o.cluster.Controller.Overflow(broker) }
+func (o *membership) overflowOf(broker int32) int { return o.cluster.Controller.Reported().Overflow(broker) }
 
 func (o *membership) registryCluster() registry.Cluster {
 	return registryPeers{o.cluster.Peers, o.cluster.Detector}

@@ -90,8 +90,7 @@ func (o *membership) authorizer(store *meta.Store) *api.Authorizer {
 func (o *membership) member() topics.Cluster {
 	return topics.Cluster{
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
-		ProposeISR: o.cluster.Lifecycle.ProposeISR, Exhausted: o.cluster.Controller.Exhausted,
-		NearlyFull: o.cluster.Controller.NearlyFull, Overflow: o.cluster.Controller.Overflow,
+		ProposeISR: o.cluster.Lifecycle.ProposeISR, Reported: o.cluster.Controller.Reported,
 		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
 			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},

@@ -19,20 +19,6 @@ type autopilot struct {
 	mu        sync.Mutex
 	status    decisions.Status // the zero value on a broker that is not the controller
 	cancelled time.Time
-	disks     map[int32]decisions.Disk // the last reports; empty on a broker that is not the controller
-}
-
-// NearlyFull is decisions.Policy.NearlyFull.
-func (c *Controller) NearlyFull(broker int32) bool {
-	c.autopilot.mu.Lock()
-	defer c.autopilot.mu.Unlock()
-	return c.autopilot.disks[broker].NearlyFull()
-}
-
-func (a *autopilot) setDisks(disks map[int32]decisions.Disk) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.disks = disks
 }
 
 // Autopilot returns what the autopilot is doing. The State is empty unless this broker is the controller.
@@ -65,7 +51,6 @@ func (c *Controller) runAutopilot(ctx context.Context) {
 	for peers.Sleep(ctx, interval) {
 		if state := c.peers.Quorum().State(); state.Leads {
 			c.runAutopilotTerm(ctx, state.Term, interval)
-			c.autopilot.setDisks(nil)
 			c.setAutopilotStatus(decisions.Status{})
 		}
 	}
@@ -85,16 +70,16 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 		if pause = interval; time.Since(asked) >= min(c.o.Policy.Autopilot().Delay/100, 10*time.Second) {
 			disks, asked = c.askDisks(ctx, rpc.DiskQuery{}), time.Now()
 		}
-		if core.Observe(c.o.Policy, observe()) {
+		if core.Observe(c.policy(), observe()) {
 			disks, asked = c.askDisks(ctx, rpc.DiskQuery{Sizes: true}), time.Now()
 			o := observe()
-			plan := core.Plan(c.o.Policy, o)
+			plan := core.Plan(c.policy(), o)
 			pause = max(pause, 3*time.Since(o.Now)) // planning takes at most a quarter of one core
 			if !plan.Empty() {
 				c.commitPlan(ctx, plan, o.Cancelled)
 			}
 		}
-		c.autopilot.setDisks(disks)
+		c.reports.with(func(r *decisions.Reports, _ time.Time) { r.SetDisks(disks) })
 		c.setAutopilotStatus(core.Status())
 	}
 }

@@ -8,12 +8,9 @@
 //	elections.go   surveying the replicas' logs for elections without a live ISR
 //	requests.go    calls of other brokers
 //	links.go       routing around a cut link between two brokers
-//	exhaustion.go  brokers that are out of disk space or file descriptors
 //	demotion.go    demoting a broker with a slow disk
 //	flapping.go    brokers that keep losing their leadership
-//	reports.go     brokers' reports of corrupt replicas and of descriptors in use
-//	conflicts.go   the replicas that conflict with their leaders
-//	verified.go    leaders' reports that the replicas of a reassignment are verified
+//	reports.go     the brokers' reports, as decisions see them
 //	admin.go       reassignments, elections and unregistering
 //	autopilot.go   running decisions.Autopilot
 //	voters.go      the quorum's voters
@@ -68,12 +65,7 @@ type Controller struct {
 	wake        chan struct{}
 	sessions    sessions
 	links       cutLinks
-	exhaustion  exhaustion
-	outliers    outliers
-	flapping    flapping
 	reports     reports
-	conflicts   conflicts
-	verified    verifications
 	autopilot   autopilot
 	events      *statelog.Logger
 	propagation propagation
@@ -85,15 +77,11 @@ type Controller struct {
 
 // New returns a Controller, which is idle until Run.
 func New(o Options) *Controller {
-	c := &Controller{
+	return &Controller{
 		o: o, peers: o.Peers, events: statelog.New(o.Logger), wake: make(chan struct{}, 1),
 		sessions: sessions{core: decisions.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
-		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
+		reports:  reports{core: decisions.NewReports(o.Session, time.Now())},
 	}
-	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
-	c.o.Policy.Verified, c.o.Policy.Stalled, c.o.Policy.Conflicts = c.verified.has, c.reports.stalled, c.conflicts.has
-	c.outliers.core.Session, c.flapping.core.Session, c.o.Policy.Flapping = o.Session, o.Session, c.flapping.has
-	return c
 }
 
 // Wake makes the loop run now.
@@ -127,7 +115,6 @@ func (c *Controller) Run(ctx context.Context) {
 		if !state.Leads {
 			schedule.Standby(time.Now())
 			c.reports.standBy()
-			c.outliers.standBy()
 			continue
 		}
 		if c.fenceOutage(ctx) != nil {
@@ -136,14 +123,14 @@ func (c *Controller) Run(ctx context.Context) {
 		c.ExpireSessions(ctx, state.Term)
 		c.updateDemotions(ctx)
 		c.updateVoters(ctx)
-		tasks, changed := schedule.Scan(c.o.Policy, c.o.Store.Image())
+		tasks, changed := schedule.Scan(c.policy(), c.o.Store.Image())
 		for _, task := range tasks {
 			c.maintain(ctx, task.Reason, task.Decide)
 		}
 		if !changed || c.transferring.Load() {
 			continue
 		}
-		due, reason := schedule.Transfers(c.o.Policy, c.o.Store.Image(), c.links.any(time.Now()), time.Now())
+		due, reason := schedule.Transfers(c.policy(), c.o.Store.Image(), c.links.any(time.Now()), time.Now())
 		if len(due) > 0 {
 			c.transferring.Store(true)
 			transfers.Go(func() {
@@ -162,7 +149,7 @@ func (c *Controller) decide(ctx context.Context, reason string,
 	policy := c.o.Policy
 	policy.Trace = func(t decisions.Transition) { transitions = append(transitions, t) }
 	err = c.o.Store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
-		transitions = transitions[:0]
+		transitions, policy.Reported = transitions[:0], c.reports.at(i)
 		changes, err := f(policy, i)
 		changed = len(changes) > 0
 		return changes, err

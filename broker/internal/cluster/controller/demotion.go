@@ -3,51 +3,26 @@ package controller
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
-// outliers adds a lock and a clock to decisions.Outliers. The demotion itself is in the metadata, so a new controller loses
-// only the evidence.
-type outliers struct {
-	mu      sync.Mutex
-	core    decisions.Outliers
-	verdict decisions.Verdict // the last one
-}
-
-func (o *outliers) observe(i *meta.Image, s rpc.BrokerState) {
-	if s.Flushes == nil {
-		return
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.core.Observe(i, s.Node, decisions.Flushes(*s.Flushes), time.Now())
-}
-
-// decide returns the current verdict and the previous one.
-func (o *outliers) decide(r decisions.Policy, i *meta.Image) (now, before decisions.Verdict) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	before, o.verdict = o.verdict, o.core.Decide(r, i, time.Now())
-	return o.verdict, before
-}
-
-// standBy drops the evidence, because this broker is not the controller and misses reports.
-func (o *outliers) standBy() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.core, o.verdict = decisions.Outliers{Session: o.core.Session}, decisions.Verdict{}
+// decideDemotions returns the current verdict and the previous one.
+func (c *Controller) decideDemotions(i *meta.Image) (v, before decisions.Verdict) {
+	c.reports.with(func(r *decisions.Reports, now time.Time) {
+		v, before = r.Demotions(c.o.Policy, i, now), c.reports.verdict
+		c.reports.verdict = v
+	})
+	return v, before
 }
 
 // SlowBroker returns the broker that this controller finds slow but may not demote, and why; or nil.
 func (c *Controller) SlowBroker() (slow *decisions.Finding, obstacle string) {
-	c.outliers.mu.Lock()
-	defer c.outliers.mu.Unlock()
-	if v := c.outliers.verdict; !v.Demotes() {
+	c.reports.mu.Lock()
+	defer c.reports.mu.Unlock()
+	if v := c.reports.verdict; !v.Demotes() {
 		return v.Slow, v.Obstacle
 	}
 	return nil, ""
@@ -55,7 +30,7 @@ func (c *Controller) SlowBroker() (slow *decisions.Finding, obstacle string) {
 
 // updateDemotions demotes a slow broker, and promotes one that has recovered.
 func (c *Controller) updateDemotions(ctx context.Context) {
-	v, before := c.outliers.decide(c.o.Policy, c.o.Store.Image())
+	v, before := c.decideDemotions(c.o.Store.Image())
 	if v.Slow != nil && !v.Demotes() && (before.Slow == nil || before.Slow.Broker != v.Slow.Broker) {
 		c.o.Logger.Warn("broker has a slow disk, but is not demoted", append(findingArgs(v.Slow), "reason", v.Obstacle)...)
 	}
@@ -65,7 +40,7 @@ func (c *Controller) updateDemotions(ctx context.Context) {
 	timeout, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
 	err := c.o.Store.Decide(timeout, func(i *meta.Image) ([]meta.Change, error) {
-		v, _ = c.outliers.decide(c.o.Policy, i)
+		v, _ = c.decideDemotions(i)
 		return v.Changes(i), nil
 	})
 	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil {

@@ -134,6 +134,6 @@ func (c *Controller) depose(ctx context.Context, request rpc.Objections) (rpc.Me
 			changes, conflicts, err = r.Depose(i, request.Node, request.Epoch, all)
 			return changes, err
 		})
-	c.conflicts.add(request.Node, conflicts)
+	c.reports.with(func(r *decisions.Reports, now time.Time) { r.AddConflicts(request.Node, conflicts, now) })
 	return rpc.Conflicts(rpc.FromObjections(conflicts)), err
 }

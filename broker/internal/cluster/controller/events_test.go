@@ -48,13 +48,13 @@ func TestLinkReportsExpire(t *testing.T) {
 	var l cutLinks
 	now := time.Now()
 	l.update(1, []int32{2}, now)
-	if got := l.update(2, []int32{1}, now.Add(reportLifetime)); len(got) != 2 {
+	if got := l.update(2, []int32{1}, now.Add(decisions.ReportLifetime)); len(got) != 2 {
 		t.Errorf("links %v, want both directions", got)
 	}
-	if got := l.update(3, nil, now.Add(reportLifetime+1)); !slices.Equal(got, []decisions.Link{{From: 2, To: 1}}) {
+	if got := l.update(3, nil, now.Add(decisions.ReportLifetime+1)); !slices.Equal(got, []decisions.Link{{From: 2, To: 1}}) {
 		t.Errorf("links %v, want the newer report only", got)
 	}
-	if l.update(2, nil, now.Add(reportLifetime+1)); l.any(now.Add(reportLifetime + 1)) {
+	if l.update(2, nil, now.Add(decisions.ReportLifetime+1)); l.any(now.Add(decisions.ReportLifetime + 1)) {
 		t.Error("an empty report does not clear the link")
 	}
 }

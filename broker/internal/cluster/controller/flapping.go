@@ -3,39 +3,20 @@ package controller
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// flapping adds a lock and a clock to decisions.LeaderDamper.
-type flapping struct {
-	mu   sync.Mutex
-	core decisions.LeaderDamper
-}
-
-// has is decisions.Policy.Flapping.
-func (f *flapping) has(b *meta.Broker) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.core.Holds(b, time.Now())
-}
-
-func (f *flapping) lost(b *meta.Broker) (hold time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.core.Lost(b, time.Now())
-}
-
 // FlappingLeaders returns the live brokers that the automatic rebalance skips, sorted; none unless this is the controller.
 func (c *Controller) FlappingLeaders() (ids []int32) {
 	if q := c.peers.Quorum(); q == nil || !q.State().Leads {
 		return nil
 	}
-	for id, b := range c.o.Store.Image().Registered {
-		if !b.Fenced && c.flapping.has(b) {
+	i := c.o.Store.Image()
+	for id, b := range c.reports.at(i).Brokers {
+		if b.Flapping && !i.Registered[id].Fenced {
 			ids = append(ids, id)
 		}
 	}
@@ -62,7 +43,9 @@ func (c *Controller) failOver(ctx context.Context, reason string, f func(decisio
 		if b == nil || t == nil || int(change.Partition) >= len(t.Replicas) || t.Replicas[change.Partition].Leader == id {
 			continue // the decision was not committed
 		}
-		if hold := c.flapping.lost(b); hold > 0 {
+		var hold time.Duration
+		c.reports.with(func(r *decisions.Reports, now time.Time) { hold = r.LostLeadership(b, now) })
+		if hold > 0 {
 			c.o.Logger.Warn("broker keeps losing its leadership, so the automatic rebalance skips it; check whether its "+
 				"network can carry a leader's traffic. `streambus cluster elect` overrides this", "broker", id, "hold", hold)
 		}

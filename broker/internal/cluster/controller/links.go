@@ -11,9 +11,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// reportLifetime is how long a broker's report of unreachable peers or exhaustion counts. It outlasts a few lost ones.
-const reportLifetime = 5 * time.Second
-
 // cutLinks holds each broker's latest report of the peers that it cannot reach.
 type cutLinks struct {
 	mu      sync.Mutex
@@ -34,7 +31,7 @@ func (l *cutLinks) update(from int32, unreachable []int32, now time.Time) (links
 	}
 	l.reports[from] = linkReport{unreachable, now}
 	for id, r := range l.reports {
-		if len(r.unreachable) == 0 || now.Sub(r.at) > reportLifetime {
+		if len(r.unreachable) == 0 || now.Sub(r.at) > decisions.ReportLifetime {
 			delete(l.reports, id)
 			continue
 		}

@@ -5,79 +5,66 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
-// reports holds each broker's latest word on its disk, its corrupt replicas and its descriptors. Like exhaustion it is in
-// memory only, and a broker repeats it for as long as there is anything to report.
+// reports adds a lock and a clock to decisions.Reports.
 type reports struct {
-	now func() time.Time
-
 	mu      sync.Mutex
-	latest  map[int32]report
-	standby time.Time // when this broker last was not the controller
+	core    *decisions.Reports
+	verdict decisions.Verdict // the last one about demotions
 }
 
-type report struct {
-	at       time.Time
-	stalled  bool
-	overflow int
-	corrupt  map[decisions.Partition]bool
+// with calls f under the lock.
+func (r *reports) with(f func(core *decisions.Reports, now time.Time)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f(r.core, time.Now())
 }
 
-// Overflow is meta.Overflow, by the reports to this controller.
-func (c *Controller) Overflow(broker int32) int { return c.reports.overflow(broker) }
+func (r *reports) at(i *meta.Image) (c decisions.Conditions) {
+	r.with(func(core *decisions.Reports, now time.Time) { c = core.At(i, now) })
+	return c
+}
 
-// standBy records that this broker is not the controller, and so misses reports.
+// standBy records that this broker is not the controller.
 func (r *reports) standBy() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.standby = r.now()
+	r.with(func(core *decisions.Reports, now time.Time) {
+		core.Standby(now)
+		r.verdict = decisions.Verdict{}
+	})
 }
 
-// add replaces a broker's report, and returns whether corrupt replicas are news.
-func (r *reports) add(s rpc.BrokerState) (newlyCorrupt bool) {
-	corrupt := map[decisions.Partition]bool{}
-	for _, p := range s.Corrupt {
-		corrupt[decisions.Partition(p)] = true
+// Reported returns what the brokers have reported to this controller.
+func (c *Controller) Reported() decisions.Conditions { return c.reports.at(c.o.Store.Image()) }
+
+// policy returns the Policy with the current reports.
+func (c *Controller) policy() decisions.Policy {
+	p := c.o.Policy
+	p.Reported = c.Reported()
+	return p
+}
+
+// addReport records a broker's report, and logs what is new in it.
+func (c *Controller) addReport(s rpc.BrokerState) {
+	var exhausted, corrupt bool
+	c.reports.with(func(r *decisions.Reports, now time.Time) {
+		exhausted, corrupt = r.Add(c.o.Store.Image(), s.Node, s.Report(), now)
+	})
+	if exhausted {
+		c.o.Logger.Warn("broker is out of disk space or file descriptors; moving its leadership to healthy replicas", "broker", s.Node)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	newlyCorrupt = len(corrupt) > 0 && len(r.current(s.Node).corrupt) == 0
-	r.latest[s.Node] = report{r.now(), !s.Ready && !s.Leave, s.Overflow, corrupt}
-	return newlyCorrupt
-}
-
-// current returns a broker's report, or the zero value if it has none or that has expired. The caller holds mu.
-func (r *reports) current(broker int32) report {
-	if latest := r.latest[broker]; r.now().Sub(latest.at) < reportLifetime {
-		return latest
+	if corrupt {
+		c.o.Logger.Warn("broker has corrupt replicas; a reassignment keeps its old replicas until a new one is intact",
+			"broker", s.Node, "partitions", len(s.Corrupt))
 	}
-	return report{}
 }
 
-func (r *reports) overflow(broker int32) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.current(broker).overflow
-}
-
-// stalled is decisions.Policy.Stalled.
-func (r *reports) stalled(broker int32) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.current(broker).stalled
-}
-
-// integrity is decisions.Policy.Integrity.
-func (r *reports) integrity(broker int32, p decisions.Partition) decisions.Integrity {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch current := r.current(broker); {
-	case current.corrupt[p], len(current.corrupt) >= rpc.MaxCorrupt:
-		return decisions.Corrupt
-	case current.at.Before(r.standby) && r.now().Sub(r.standby) < reportLifetime:
-		return decisions.Unreported
-	}
-	return decisions.Intact
+func (c *Controller) addVerifications(all rpc.Verifications) {
+	c.reports.with(func(r *decisions.Reports, now time.Time) {
+		for _, v := range all {
+			r.AddVerified(v.Leadership(), v.Brokers, now)
+		}
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -42,7 +41,7 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		})
 	case rpc.CallVerified:
 		return Decoded(body, func(all rpc.Verifications) (rpc.Message, error) {
-			c.verified.add(all, time.Now())
+			c.addVerifications(all)
 			return rpc.Empty{}, nil
 		})
 	case rpc.CallObject:
@@ -174,14 +173,7 @@ func (c *Controller) predatesRestore(ctx context.Context, b meta.Broker) bool {
 // updateState fences or unfences a broker at its own request. One that does not answer heartbeats, or is flapping, stays
 // fenced and asks again.
 func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.BrokerStatus, error) {
-	c.outliers.observe(c.o.Store.Image(), s)
-	if s.Exhausted && c.exhaustion.report(s.Node) {
-		c.o.Logger.Warn("broker is out of disk space or file descriptors; moving its leadership to healthy replicas", "broker", s.Node)
-	}
-	if c.reports.add(s) {
-		c.o.Logger.Warn("broker has corrupt replicas; a reassignment keeps its old replicas until a new one is intact",
-			"broker", s.Node, "partitions", len(s.Corrupt))
-	}
+	c.addReport(s)
 	event, reason := "unfenced broker", "broker %d was unfenced"
 	switch {
 	case s.Leave:

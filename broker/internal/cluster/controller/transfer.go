@@ -74,7 +74,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 			}
 			term := leadershipOf(t, chunk[n].Partition)
 			if leader := t.Replicas[term.Index].Leader; !unclean && leader != meta.NoBroker && !drained[term] {
-				if _, err := c.o.Policy.Elect(i, t, term.Index, false); err != nil {
+				if _, err := c.policy().Elect(i, t, term.Index, false); err != nil {
 					return nil, err
 				}
 				return nil, fmt.Errorf("%w: broker %d cannot transfer %s-%d now, because its replicas lag or have just changed",
@@ -102,7 +102,7 @@ func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []decisions
 		if err != nil || t.Replicas[e.Partition].Leader == meta.NoBroker {
 			continue
 		}
-		if changes, err := c.o.Policy.Elect(i, t, e.Partition, false); err == nil && len(changes) > 0 {
+		if changes, err := c.policy().Elect(i, t, e.Partition, false); err == nil && len(changes) > 0 {
 			terms = append(terms, leadershipOf(t, e.Partition))
 		}
 	}

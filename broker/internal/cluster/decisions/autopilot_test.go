@@ -260,7 +260,7 @@ func TestAutopilot(t *testing.T) {
 		},
 		"a reassignment that does not advance is reported": func(t *testing.T) {
 			c := newPiloted(t, "aaaa").topic("t", 1, 1, 2, 3)
-			c.policy.Integrity = func(int32, Partition) Integrity { return Corrupt }
+			c.report(corrupt, 1, 2, 3, 4)
 			c.mode, c.copying = AutopilotHeal, true
 			c.fence(3)
 			c.run(testDelay + past)

@@ -116,7 +116,7 @@ func (r Policy) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, erro
 	}
 	alive, successors := r.on(i).alive, 0
 	for _, other := range i.Registered {
-		if other.ID != id && other.Fenced && r.Stalled != nil && r.Stalled(other.ID) {
+		if other.ID != id && other.Fenced && r.Reported.Brokers[other.ID].Stalled {
 			return nil, nil
 		}
 		if other.ID != id && alive(other.ID) {

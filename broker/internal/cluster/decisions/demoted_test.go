@@ -38,7 +38,7 @@ func TestDemotedLeader(t *testing.T) {
 	want("its successor fails", 3)
 	c.demote(3)
 	want("all are demoted", 3)
-	c.policy.Exhausted = func(id int32) bool { return id == 3 }
+	c.report(exhausted, 3)
 	want("the leader's disk is full", 1)
 }
 
@@ -70,7 +70,10 @@ func TestDemotedBrokerPlacement(t *testing.T) {
 func TestLeaderDamper(t *testing.T) {
 	c := newCluster(t, 3)
 	d, now, b := LeaderDamper{Session: time.Second}, time.Unix(1e9, 0), c.image.Registered[1]
-	c.policy.Flapping = func(b *meta.Broker) bool { return d.Holds(b, now) }
+	transfers := func() int32 {
+		c.report(Condition{Flapping: d.Holds(b, now)}, 1)
+		return c.transfers()
+	}
 	for _, hold := range []time.Duration{0, 100, 200, 400, 800, 1600, 1600} {
 		c.fence(1)
 		if got, again := d.Lost(b, now), d.Lost(b, now.Add(time.Second)); got != hold*time.Second || again != 0 {
@@ -80,10 +83,10 @@ func TestLeaderDamper(t *testing.T) {
 		if err := c.propose(1, 2, 3); err != nil {
 			t.Fatal(err)
 		}
-		if now = now.Add(hold*time.Second - 1); hold > 0 && c.transfers() == 1 {
+		if now = now.Add(hold*time.Second - 1); hold > 0 && transfers() == 1 {
 			t.Fatalf("the broker leads again within its hold of %d s", hold)
 		}
-		if now = now.Add(10 * time.Second); c.transfers() != 1 {
+		if now = now.Add(10 * time.Second); transfers() != 1 {
 			t.Fatalf("the broker does not lead again after its hold of %d s", hold)
 		}
 	}
@@ -108,7 +111,8 @@ func TestPlacementAvoids(t *testing.T) {
 			if x.dead > 0 {
 				c.fence(x.dead)
 			}
-			if c.policy.NearlyFull = func(id int32) bool { return id == 4 && !demoted }; demoted {
+			c.report(Condition{NearlyFull: !demoted}, 4)
+			if demoted {
 				c.demote(4)
 			}
 			if n := c.topic("t", 12).image.ReplicasOn(4); x.used && n != 12 || !x.used && n != 0 {

@@ -12,6 +12,7 @@
 //	alter.go       ISR proposals of leaders
 //	reassign.go    reassignments and preferred or unclean elections
 //	replicas.go    corrupt and offline replicas
+//	reports.go     Reports: what the brokers tell the controller, and how long it counts
 //	exhausted.go   brokers that are out of disk space or file descriptors
 //	demoted.go     what a demoted broker may still lead and receive
 //	outliers.go    Outliers: which broker to demote for a slow disk, and when to promote it

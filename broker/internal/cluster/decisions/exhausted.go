@@ -9,9 +9,7 @@ import (
 // A broker that is out of disk space or file descriptors refuses writes, and a demoted one delays them. Leadership moves
 // from such a broker to a fitter one.
 
-func (c *change) exhausted(broker int32) bool {
-	return c.policy.Exhausted != nil && c.policy.Exhausted(broker)
-}
+func (c *change) exhausted(broker int32) bool { return c.policy.Reported.Brokers[broker].Exhausted }
 
 // replacement is the fitter in-sync replica that should take over from the leader; meta.NoBroker: there is none.
 func (c *change) replacement(at meta.Replicas) int32 {

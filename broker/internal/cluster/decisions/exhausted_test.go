@@ -9,11 +9,9 @@ import (
 // TestExhaustedBrokers has a partition on brokers 1, 2 and 3, led by 1, and lets the controller act until nothing is due.
 func TestExhaustedBrokers(t *testing.T) {
 	c := newCluster(t, 4)
-	var full []int32
-	c.policy.Exhausted = func(id int32) bool { return slices.Contains(full, id) }
-	step := func(what string, leader int32, exhausted ...int32) {
+	step := func(what string, leader int32, full ...int32) {
 		t.Helper()
-		full = exhausted
+		c.report(exhausted, full...)
 		due := func() bool {
 			return len(slices.Concat(c.policy.AwaitingTransfer(c.image, 1), c.policy.Unwritable(c.image, 1),
 				c.policy.Imbalanced(c.image, 1))) > 0
@@ -34,7 +32,7 @@ func TestExhaustedBrokers(t *testing.T) {
 	step("all are full again", 3, 1, 2, 3)
 	step("the preferred leader has space", 1)
 
-	full = []int32{2}
+	c.report(exhausted, 2)
 	c.fence(1)
 	step("failover avoids a full broker", 3, 2)
 	c.fence(3)

@@ -14,32 +14,8 @@ type Policy struct {
 	// Autopilot returns the autopilot.* settings. nil: the autopilot is off.
 	Autopilot func() AutopilotSettings
 
-	// Exhausted says that a broker is out of disk space or file descriptors. It then leads only what no healthy in-sync
-	// replica can. nil: no broker is.
-	Exhausted func(broker int32) bool
-
-	// NearlyFull says that a broker's disk is above the limit of the placement rules. nil: none is.
-	NearlyFull func(broker int32) bool
-
-	// Flapping says that a broker keeps losing its leadership (LeaderDamper). nil: none does.
-	Flapping func(*meta.Broker) bool
-
-	// Stalled says that a broker keeps reporting a stalled disk. nil: none does.
-	Stalled func(broker int32) bool
-
-	// Conflicts says that a broker's replica stays out of the ISR, because its leader has committed other records (C8).
-	// nil: none does.
-	Conflicts func(broker int32, p Partition) bool
-
-	// Overflow lowers the number of replicas that a broker can hold. It may be nil.
-	Overflow meta.Overflow
-
-	// Integrity is what a broker has reported about one of its replicas. nil: none is corrupt.
-	Integrity func(broker int32, p Partition) Integrity
-
-	// Verified reports whether the leader of an epoch has verified the replicas that a reassignment keeps. nil: none needs
-	// that.
-	Verified func(p Leadership, brokers []int32) bool
+	// Reported is what the brokers have told the controller.
+	Reported Conditions
 
 	// Survey has the logs of the partitions without a live ISR. One that it lacks stays without a leader.
 	Survey Survey

@@ -51,9 +51,10 @@ func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
 		return [2]int{min(live, factor), min(len(racks), factor)}
 	}
 	best, usable := reach(), len(Usable(i))
-	for _, avoid := range []func(int32) bool{i.Demoted, r.NearlyFull} {
+	nearlyFull := func(id int32) bool { return r.Reported.Brokers[id].NearlyFull }
+	for _, avoid := range []func(int32) bool{i.Demoted, nearlyFull} {
 		for n, b := range all {
-			if avoid == nil || !avoid(b.ID) || b.Cordoned || usable <= factor {
+			if !avoid(b.ID) || b.Cordoned || usable <= factor {
 				continue
 			}
 			if all[n].Cordoned = true; reach() == best {
@@ -69,10 +70,10 @@ func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
 // Brokers describes the registered brokers for package placement, in no order, and without their disks.
 func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 	for id, b := range i.Registered {
-		most, _ := b.Capacity().Replicas(r.Overflow.Of(id))
+		most, _ := b.Capacity().Replicas(r.Reported.Overflow(id))
 		all = append(all, placement.Broker{
 			ID: id, Rack: b.Rack, Down: b.Fenced || b.ShuttingDown, Cordoned: i.Cordoned(id),
-			Exhausted: r.Exhausted != nil && r.Exhausted(id), MaxReplicas: most,
+			Exhausted: r.Reported.Brokers[id].Exhausted, MaxReplicas: most,
 		})
 	}
 	return all

@@ -49,7 +49,7 @@ func TestCordon(t *testing.T) {
 
 func TestPlaceAvoidsAFullDisk(t *testing.T) {
 	c := newCluster(t, 4)
-	c.policy.Exhausted = func(id int32) bool { return id == 4 }
+	c.report(exhausted, 4)
 	for factor := 3; factor <= 4; factor++ {
 		placed, err := c.policy.Place(c.image, &meta.Topic{}, 8, factor, 7)
 		if err != nil {

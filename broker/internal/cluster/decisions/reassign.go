@@ -93,7 +93,7 @@ func (a *MoveAdmission) Admit(r Policy, i *meta.Image, from, to []int32) error {
 	for _, id := range minus(to, from) {
 		with[id] = a.added[id] + 1
 	}
-	if err := i.CheckReplicas(with, r.Overflow); err != nil {
+	if err := i.CheckReplicas(with, r.Reported.Overflow); err != nil {
 		return err
 	}
 	maps.Copy(a.added, with)
@@ -167,8 +167,8 @@ func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean boo
 func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	behind := map[int32]bool{}
-	for id, b := range i.Registered {
-		behind[id] = i.Demoted(id) || r.Flapping != nil && r.Flapping(b)
+	for id := range i.Registered {
+		behind[id] = i.Demoted(id) || r.Reported.Brokers[id].Flapping
 	}
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
@@ -176,7 +176,7 @@ func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 				continue
 			}
 			for _, b := range minus(minus(at.Brokers, at.Adding), at.ISR) {
-				behind[b] = behind[b] || r.Conflicts == nil || !r.Conflicts(b, Partition{t.ID, int32(p)})
+				behind[b] = behind[b] || !r.Reported.Conflicts[Replica{Partition{t.ID, int32(p)}, b}]
 			}
 		}
 	}

@@ -60,16 +60,6 @@ func (r Policy) ReportOffline(i *meta.Image, id int32, epoch int64, all []Leader
 	return c.changes(), nil
 }
 
-// Integrity is what the controller knows about the records of a replica. A corrupt one can be in the ISR.
-type Integrity int
-
-// The kinds of Integrity.
-const (
-	Intact     Integrity = iota // its broker knows of no corruption
-	Corrupt                     // it has corrupt records, or its log does not open
-	Unreported                  // this controller is new, and has yet to hear from the broker
-)
-
 // keepsRemoved reports whether a reassignment must not complete yet, because a replica that it removes may have the only
 // intact copy of a record (C9). One that was in sync before this decision may be waiting for that reason since an earlier
 // controller, so it also waits for the brokers' reports.
@@ -78,15 +68,17 @@ func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) 
 		return false
 	}
 	old, staying := t.Replicas[partition], minus(at.Brokers, at.Removing)
-	verifies := c.policy.Verified != nil && c.image.Registered[at.Leader].Has(meta.ReplicaVerification)
-	return verifies && !c.policy.Verified(Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}, staying) ||
-		c.noneIntact(t, partition, staying, targetInSync(old))
+	term := Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}
+	if c.image.Registered[at.Leader].Has(meta.ReplicaVerification) && !c.policy.Reported.verified(term, staying) {
+		return true
+	}
+	return c.noneIntact(t, partition, staying, targetInSync(old))
 }
 
 // noneIntact reports whether all these replicas are corrupt. With doubt, an unreported one counts as corrupt.
 func (c *change) noneIntact(t *meta.Topic, partition int32, brokers []int32, doubt bool) bool {
-	return c.policy.Integrity != nil && !slices.ContainsFunc(brokers, func(b int32) bool {
-		is := c.policy.Integrity(b, Partition{t.ID, partition})
-		return is == Intact || is == Unreported && !doubt
+	return !slices.ContainsFunc(brokers, func(id int32) bool {
+		b := c.policy.Reported.Brokers[id]
+		return !b.Corrupt[Partition{t.ID, partition}] && !b.MoreCorrupt && !(doubt && b.Unreported)
 	})
 }

@@ -5,14 +5,8 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine/batch"
 )
-
-// withIntegrity returns a cluster of four brokers, and their reports about the partition.
-func withIntegrity(t *testing.T) (*cluster, map[int32]Integrity) {
-	c, reports := newCluster(t, 4), map[int32]Integrity{}
-	c.policy.Integrity = func(broker int32, _ Partition) Integrity { return reports[broker] }
-	return c, reports
-}
 
 func (c *cluster) reassign(to ...int32) {
 	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, to))
@@ -33,13 +27,13 @@ func (c *cluster) wantReplicas(t *testing.T, when string, want ...int32) {
 func TestReassignmentKeepsTheLastIntactReplica(t *testing.T) {
 	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
-			c, reports := withIntegrity(t)
-			reports[target[0]], reports[target[1]] = Corrupt, Corrupt
+			c := newCluster(t, 4)
+			c.report(corrupt, target...)
 			c.reassign(target...)
 			c.wantReplicas(t, "all that would remain are corrupt", 1, 2, 3)
-			reports[target[0]], reports[target[1]] = Unreported, Unreported
+			c.report(Condition{Unreported: true}, target...)
 			c.wantReplicas(t, "under a new controller", 1, 2, 3)
-			reports[target[0]], reports[target[1]] = Corrupt, Intact
+			c.report(corrupt, target[0])
 			c.wantReplicas(t, "one is repaired", target...)
 		})
 	}
@@ -49,9 +43,8 @@ func TestReassignmentWaitsForItsVerification(t *testing.T) {
 	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 4)
-			var verified []int32
-			c.policy.Verified = func(p Leadership, brokers []int32) bool {
-				return p.Epoch == c.at().Epoch && slices.Equal(brokers, verified)
+			verify := func(epoch batch.Epoch, brokers []int32) {
+				c.policy.Reported.Verified = map[Leadership][]int32{{Partition: Partition{Topic: meta.UUID{1}}, Epoch: epoch}: brokers}
 			}
 			older := c.image
 			c.reassign(target...)
@@ -62,18 +55,20 @@ func TestReassignmentWaitsForItsVerification(t *testing.T) {
 			}
 			c.reassign(target...)
 			c.wantReplicas(t, "unverified", 1, 2, 3)
-			verified = target[:1]
+			verify(c.at().Epoch, target[:1])
 			c.wantReplicas(t, "other replicas are verified", 1, 2, 3)
-			verified = target
+			verify(c.at().Epoch-1, target)
+			c.wantReplicas(t, "verified in another epoch", 1, 2, 3)
+			verify(c.at().Epoch, target)
 			c.wantReplicas(t, "verified", target...)
 		})
 	}
 }
 
 func TestReassignmentNoticesCorruptionMeanwhile(t *testing.T) {
-	c, reports := withIntegrity(t)
+	c := newCluster(t, 4)
 	c.reassign(1, 4)
-	reports[1], reports[4] = Corrupt, Corrupt
+	c.report(corrupt, 1, 4)
 	if err := c.propose(1, 2, 3, 4); err != nil {
 		t.Fatal(err)
 	}
@@ -83,22 +78,22 @@ func TestReassignmentNoticesCorruptionMeanwhile(t *testing.T) {
 }
 
 func TestCancellationKeepsTheLastIntactReplica(t *testing.T) {
-	c, reports := withIntegrity(t)
+	c := newCluster(t, 4)
 	c.reassign(1)
 	c.reassign(3, 4)
 	if err := c.propose(1, 4); err != nil {
 		t.Fatal(err)
 	}
-	reports[1] = Corrupt
+	c.report(corrupt, 1)
 	c.reassign()
 	c.wantReplicas(t, "cancelled", 1, 4)
-	reports[1] = Intact
+	c.report(corrupt)
 	c.wantReplicas(t, "repaired", 1)
 }
 
 func TestNewControllerCompletesANewReassignment(t *testing.T) {
-	c, reports := withIntegrity(t)
-	reports[1] = Unreported
+	c := newCluster(t, 4)
+	c.report(Condition{Unreported: true}, 1)
 	if c.reassign(1); len(c.at().Brokers) != 1 {
 		t.Errorf("%+v", c.at())
 	}

@@ -1,9 +1,6 @@
 package decisions
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 func TestStall(t *testing.T) {
 	for _, x := range []struct {
@@ -21,7 +18,7 @@ func TestStall(t *testing.T) {
 	} {
 		c := newCluster(t, 4)
 		c.fence(x.fenced...)
-		c.policy.Stalled = func(id int32) bool { return id == 1 || slices.Contains(x.stalled, id) }
+		c.report(Condition{Report: Report{Stalled: true}}, append(x.stalled, 1)...)
 		c.do(c.policy.Stall(c.image, 1, c.image.Registered[1].Epoch))
 		if fenced := c.image.Registered[1].Fenced; fenced != x.want || (c.at().Leader != 1) != x.want {
 			t.Errorf("%s: fenced %t, %s", x.name, fenced, c.describe())

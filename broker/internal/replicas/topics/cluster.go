@@ -21,9 +21,7 @@ type Cluster struct {
 	ProposeISR    func(p decisions.Proposal, failed func())        // sends an ISR proposal to the controller
 	StartFetching func(p *partition.Partition, target FetchTarget) // starts replicating a partition, or switches its leader
 	Create        func(ctx context.Context, s Spec) error          // forwards a topic creation to the controller
-	Exhausted     func(broker int32) bool                          // optional; as in decisions.Policy, while this broker is the controller
-	NearlyFull    func(broker int32) bool                          // likewise
-	Overflow      meta.Overflow                                    // likewise
+	Reported      func() decisions.Conditions                      // optional; the brokers' reports, while this broker is the controller
 	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
 	// while the log is still being truncated, and calls free when that is done.
 	StopFetching func(p *partition.Partition, free func()) (left bool)
@@ -48,8 +46,7 @@ type FetchTarget struct {
 func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Cluster) (*Manager, error) {
 	c := newCatalog(true)
 	k := newManager(c, s, live, log)
-	k.backend = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices,
-		exhausted: m.Exhausted, nearlyFull: m.NearlyFull, overflow: m.Overflow}
+	k.backend = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices, reported: m.Reported}
 	k.forward = m.Create
 	k.Configs.askOffsets = m.AskOffsets
 	k.reconciler = &reconciler{

@@ -18,9 +18,7 @@ type clusterBackend struct {
 	live    *config.Live
 	notices *notices
 
-	exhausted  func(broker int32) bool // as in decisions.Policy
-	nearlyFull func(broker int32) bool // likewise
-	overflow   meta.Overflow           // likewise
+	reported func() decisions.Conditions // may be nil
 }
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
@@ -46,8 +44,10 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
-	policy := decisions.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
-		Exhausted: b.exhausted, NearlyFull: b.nearlyFull, Overflow: b.overflow}
+	policy := decisions.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) }}
+	if b.reported != nil {
+		policy.Reported = b.reported()
+	}
 	return policy.Place(i, of, partitions, factor, rand.Uint64())
 }
 

@@ -85,3 +85,18 @@ func mapValues[A, B any](in map[string]A, f func(A) B) map[string]B {
 	}
 	return out
 }
+
+// Report converts the part of the state that the controller remembers.
+func (s BrokerState) Report() decisions.Report {
+	r := decisions.Report{Stalled: !s.Ready && !s.Leave, Exhausted: s.Exhausted, Overflow: s.Overflow,
+		Flushes: (*decisions.Flushes)(s.Flushes), Corrupt: map[decisions.Partition]bool{}, MoreCorrupt: len(s.Corrupt) >= MaxCorrupt}
+	for _, p := range s.Corrupt {
+		r.Corrupt[decisions.Partition(p)] = true
+	}
+	return r
+}
+
+// Leadership returns the partition and the leader epoch in which it was verified.
+func (v Verification) Leadership() decisions.Leadership {
+	return decisions.Leadership{Partition: decisions.Partition{Topic: v.Topic, Index: v.Index}, Epoch: v.Epoch}
+}
