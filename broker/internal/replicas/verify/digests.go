@@ -49,7 +49,7 @@ func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition) Bounds {
 }
 
 // ask sends a request to all its replicas at once, so that they look at their logs at nearly the same moment.
-func (v *Verifier) ask(ctx context.Context, term decisions.Leadership, r *run, request Request) map[int32]Answer {
+func (v *Verifier) ask(ctx context.Context, r *Run, request Request) map[int32]Answer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -59,7 +59,7 @@ func (v *Verifier) ask(ctx context.Context, term decisions.Leadership, r *run, r
 		case <-ctx.Done():
 		}
 	}()
-	message := rpc.DigestRequest{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch, From: request.From, To: request.To,
+	message := rpc.DigestRequest{Topic: r.Term.Topic, Index: r.Term.Index, Epoch: r.Term.Epoch, From: request.From, To: request.To,
 		Compacted: request.Compacted, Salt: request.Salt, High: request.High, Awaited: r.awaited, Unstable: request.Unstable}
 	answers := map[int32]Answer{}
 	var mu sync.Mutex
@@ -109,7 +109,8 @@ func (v *Verifier) Handle(ctx context.Context, call int8, body []byte) ([]byte, 
 		if err := rpc.Decode(body, &d); err != nil {
 			return nil, err
 		}
-		v.learn(d)
+		v.with(func(c *Core, _ time.Time) { c.Learn(d) })
+		v.remedyWake.send()
 		return rpc.Encode(rpc.Empty{}), nil
 	case rpc.CallConfirmReplacement:
 		var r rpc.Replacement

@@ -13,10 +13,12 @@
 //
 //	comparison.go    Comparison: the requests of one comparison, and what their answers prove; no I/O, no clock
 //	result.go        Result: which replicas agree, and what follows from that
-//	task.go          when a partition is compared; no I/O, no clock
-//	verifier.go      Verifier: follows the metadata, and runs the comparisons
+//	core.go          Core: follows the metadata, and decides what a result means; no I/O, no clock. It includes
+//	  task.go          when a partition is compared
+//	  remedy.go        what a replica does about a difference
+//	verifier.go      Verifier: the shell, which runs the comparisons
 //	digests.go       asking replicas for digests, and computing the local ones
-//	remedy.go        what a replica does about a difference
+//	outvoted.go      carrying out the remedies
 //	replacements.go  when the stale copy of a replica that has started over is deleted
 //	report.go        results for the admin client, the controller and the metrics
 //

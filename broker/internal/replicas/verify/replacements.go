@@ -89,8 +89,8 @@ func (v *Verifier) confirm(r rpc.Replacement) (c rpc.Confirmation) {
 	defer v.mu.Unlock()
 	now := time.Now()
 	var since time.Time
-	c.Ticket, since = v.redeem(r.Ticket, now)
-	switch t := v.tasks.get(decisions.Partition{Topic: r.Topic, Index: r.Index}); {
+	c.Ticket, since = v.core.redeem(r.Ticket, now)
+	switch t := v.core.tasks.get(decisions.Partition{Topic: r.Topic, Index: r.Index}); {
 	case t == nil || t.at.Epoch != r.Epoch:
 	case !t.answers(since):
 		t.request(now, since)

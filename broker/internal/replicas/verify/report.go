@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
@@ -18,7 +17,7 @@ func (v *Verifier) Verify(ticket string, topics []string) (next string, all []st
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	now := time.Now()
-	next, since := v.redeem(ticket, now)
+	next, since := v.core.redeem(ticket, now)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
 		topic := v.o.Topics.Store().Image().Topics.Get(name)
 		for n := 0; topic != nil && n < topic.Partitions; n++ {
@@ -31,21 +30,11 @@ func (v *Verifier) Verify(ticket string, topics []string) (next string, all []st
 	return next, all
 }
 
-// redeem returns when a ticket was issued. It replaces one that is empty or from before a restart. Tickets count from
-// the wall clock at the start, but by the monotonic clock.
-func (v *Verifier) redeem(ticket string, now time.Time) (next string, since time.Time) {
-	n, err := strconv.ParseInt(ticket, 10, 64)
-	if age := time.Duration(n - v.began.UnixNano()); err == nil && age >= 0 && age <= now.Sub(v.began) {
-		return ticket, v.began.Add(age)
-	}
-	return strconv.FormatInt(v.began.UnixNano()+int64(now.Sub(v.began)), 10), now
-}
-
 // report describes a partition, if this broker leads it or has found a difference for the ticket. The caller holds mu.
 func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s status.Partition, ok bool) {
 	at := decisions.Partition{Topic: topic.ID, Index: n}
 	s = status.Partition{Topic: topic.Name, Partition: n, Result: status.Pending}
-	t, f := v.tasks.get(at), v.findings.get(at)
+	t, f := v.core.tasks.get(at), v.core.findings.get(at)
 	_, p := v.local(at)
 	switch {
 	case f != nil && f.outcome != nil && !f.outcome.began.Before(since):
@@ -70,13 +59,7 @@ func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s s
 func (v *Verifier) runVouching(ctx context.Context) {
 	for v.vouchWake.wait(ctx, tickInterval) {
 		var all rpc.Verifications
-		v.mu.Lock()
-		for p, t := range v.tasks.all {
-			if t.vouches() {
-				all = append(all, rpc.Verification{Topic: p.Topic, Index: p.Index, Epoch: t.at.Epoch, Brokers: without(t.at.Brokers, t.at.Removing)})
-			}
-		}
-		v.mu.Unlock()
+		v.with(func(c *Core, _ time.Time) { all = c.Vouched() })
 		for some := range slices.Chunk(all, rpc.MaxVerifications) {
 			ctx, cancel := context.WithTimeout(ctx, callTimeout)
 			_ = v.o.Peers.CallController(ctx, rpc.CallVerified, some, new(rpc.Empty))
@@ -99,12 +82,12 @@ func (v *Verifier) Stats() (s Stats) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for p := range v.findings.all {
-		if t := v.tasks.get(p); t != nil && t.differs {
-			s.Divergent = append(s.Divergent, nameOf(v.image.ByID.Get(p.Topic), p.Index))
+	for p := range v.core.findings.all {
+		if t := v.core.tasks.get(p); t != nil && t.differs {
+			s.Divergent = append(s.Divergent, nameOf(v.core.image.ByID.Get(p.Topic), p.Index))
 		}
 	}
 	slices.Sort(s.Divergent)
-	s.Results, s.ReadBytes = maps.Clone(v.results), v.readBytes.Load()
+	s.Results, s.ReadBytes = maps.Clone(v.core.results), v.readBytes.Load()
 	return s
 }

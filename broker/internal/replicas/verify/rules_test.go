@@ -3,7 +3,6 @@ package verify
 import (
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -72,16 +71,16 @@ func TestRemedy(t *testing.T) {
 		node   int32
 		change func(d *rpc.Difference, at *meta.Replicas)
 		minISR int
-		want   remedy
+		want   Remedy
 	}{
-		"an outvoted follower":     {3, func(*rpc.Difference, *meta.Replicas) {}, 2, replace},
+		"an outvoted follower":     {3, func(*rpc.Difference, *meta.Replicas) {}, 2, Replace},
 		"the majority":             {2, func(*rpc.Difference, *meta.Replicas) {}, 2, keep},
 		"no majority":              {3, func(d *rpc.Difference, _ *meta.Replicas) { d.Majority = nil }, 1, keep},
-		"at min ISR":               {3, func(*rpc.Difference, *meta.Replicas) {}, 3, hold},
+		"at min ISR":               {3, func(*rpc.Difference, *meta.Replicas) {}, 3, Hold},
 		"the majority has shrunk":  {3, func(_ *rpc.Difference, at *meta.Replicas) { at.ISR = ids(1, 3) }, 1, keep},
 		"it was replaced already":  {3, func(_ *rpc.Difference, at *meta.Replicas) { at.Epoch++ }, 2, keep},
-		"an outvoted leader":       {3, func(d *rpc.Difference, at *meta.Replicas) { d.Leader, at.Leader = 3, 3 }, 3, transfer},
-		"it has handed over":       {3, func(d *rpc.Difference, at *meta.Replicas) { d.Leader, at.Epoch = 3, 5 }, 2, replace},
+		"an outvoted leader":       {3, func(d *rpc.Difference, at *meta.Replicas) { d.Leader, at.Leader = 3, 3 }, 3, Transfer},
+		"it has handed over":       {3, func(d *rpc.Difference, at *meta.Replicas) { d.Leader, at.Epoch = 3, 5 }, 2, Replace},
 		"and was replaced already": {3, func(d *rpc.Difference, at *meta.Replicas) { d.Leader, at.Epoch = 3, 6 }, 2, keep},
 		"another outvoted one leads": {3, func(d *rpc.Difference, at *meta.Replicas) {
 			*at, d.Leader, d.Majority = inSync(4, 1, 2, 3, 5), 4, ids(1, 2, 5)
@@ -99,26 +98,6 @@ var (
 	start  = time.Unix(1_900_000_000, 0)
 	agreed = Result{Groups: [][]int32{{1, 2, 3}}, End: 100}
 )
-
-// V6
-func TestObstacle(t *testing.T) {
-	for want, x := range map[string]struct {
-		replaced   time.Time
-		size, room int64
-	}{
-		"no room":          {time.Time{}, 11, 10},
-		"already replaced": {start.Add(-replacementInterval + time.Second), 1, 10},
-	} {
-		if got := obstacle(start, x.replaced, x.size, x.room); !strings.Contains(got, want) {
-			t.Errorf("the obstacle is %q, want %q", got, want)
-		}
-	}
-	for _, replaced := range []time.Time{{}, start.Add(-replacementInterval)} {
-		if got := obstacle(start, replaced, 10, 10); got != "" {
-			t.Errorf("last replaced at %v: %s", replaced, got)
-		}
-	}
-}
 
 func TestBackgroundSchedule(t *testing.T) {
 	x := &task{interval: 24 * time.Hour}

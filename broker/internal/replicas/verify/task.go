@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -45,11 +46,12 @@ func (m members) ids() []int32 { return slices.Sorted(maps.Keys(m)) }
 
 // task schedules the comparisons of a partition that this broker leads, and that has other replicas.
 type task struct {
-	interval time.Duration // between comparisons in the background; 0: none
+	partition decisions.Partition
+	interval  time.Duration // between comparisons in the background; 0: none
 
 	at       meta.Replicas
 	members  members
-	run      *run     // in progress, or nil
+	run      *Run     // in progress, or nil
 	last     *outcome // of the last awaited comparison of these members, or nil
 	differs  bool     // the last comparison that could tell found a difference
 	majority []int32  // of that difference, or nil
@@ -63,9 +65,11 @@ type task struct {
 	reassigning       time.Time // since when a reassignment waits only for a comparison; zero: none does
 }
 
-// run is a Comparison in progress. Only the goroutine of its kind, awaited or not, uses the Comparison.
-type run struct {
+// Run is a Comparison in progress. Only the goroutine of its kind, awaited or not, uses the Comparison.
+type Run struct {
 	*Comparison
+	Term decisions.Leadership
+
 	awaited   bool
 	began     time.Time
 	notBefore time.Time     // of its next step
@@ -125,7 +129,7 @@ func (t *task) vouches() bool {
 }
 
 // claim returns the run whose next step is due, if it is of the given kind. It starts and abandons runs as needed.
-func (t *task) claim(now time.Time, awaited bool) *run {
+func (t *task) claim(now time.Time, awaited bool) *Run {
 	requested := now.Sub(t.polled) < requestLifetime && !t.answers(t.requested)
 	if awaited != (requested || !t.reassigning.IsZero() && !t.vouches()) {
 		return nil
@@ -147,7 +151,8 @@ func (t *task) claim(now time.Time, awaited bool) *run {
 }
 
 func (t *task) start(now time.Time, awaited bool, from batch.Offset) {
-	t.run = &run{Comparison: NewComparison(t.members.ids(), from), awaited: awaited, began: now, abandoned: make(chan struct{})}
+	t.run = &Run{Comparison: NewComparison(t.members.ids(), from), Term: decisions.Leadership{Partition: t.partition, Epoch: t.at.Epoch},
+		awaited: awaited, began: now, abandoned: make(chan struct{})}
 }
 
 // finish ends the run with its result. compact is the topic's policy. It reports whether a difference is news.
