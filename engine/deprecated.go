@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -128,3 +129,49 @@ func (r Replica) Numbered(id batch.ProducerID) bool { return r.HasSequence(id) }
 //
 // Deprecated: use ForEpoch.
 func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
+
+// SetAside is RemoveLog with a Removal that it infers. Only an operator deletes the files, unless the log is open and stale
+// (Replica.MarkStale). They then stay until Replica.ConfirmVerified or Drop. If the next log becomes stale before it has caught
+// up, it is deleted, and the first copy stays.
+//
+// Deprecated: use RemoveLog.
+func (e *Engine) SetAside(name string) (kept string, err error) {
+	l, _, _ := e.catalog.named(name)
+	if l == nil {
+		return e.RemoveLog(name, Removal{Copy: KeptCopy})
+	}
+	record, _ := ReplicaOf(l).Erased()
+	if diverged := ReplicaOf(l).Diverged(); diverged || !record.Stale {
+		return e.RemoveLog(name, Removal{Copy: KeptCopy, Replaced: diverged})
+	}
+	if older := e.copies.pending(name); len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
+		_, err := e.RemoveLog(name, Removal{Replaced: true})
+		return older[len(older)-1].Dir, err
+	}
+	return e.RemoveLog(name, Removal{Copy: PendingCopy, Replaced: true})
+}
+
+// StaleCopies names the logs that have a PendingCopy, in any order.
+//
+// Deprecated: use Copies.
+func (e *Engine) StaleCopies() (names []string) {
+	for _, c := range e.Copies() {
+		if c.State == PendingCopy && !slices.Contains(names, c.Log) {
+			names = append(names, c.Log)
+		}
+	}
+	return names
+}
+
+// ConfirmVerified deletes the log's pending copies, or keeps those that require a longer log.
+//
+// Deprecated: use Engine.SettleCopy.
+func (r Replica) ConfirmVerified() {
+	for _, c := range r.l.e.copies.pending(r.l.name) {
+		to := NoCopy
+		if r.l.EndOffset() < c.required {
+			to = KeptCopy
+		}
+		r.l.e.SettleCopy(c.Dir, to)
+	}
+}

@@ -5,13 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"math"
 	"path"
-	"slices"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
@@ -36,83 +32,14 @@ type drop struct {
 	segments []*segment.Segment // that the log had, if it was open; released
 }
 
-// Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
-// reported to the Observer. A stale copy that SetAside has kept is deleted too. Errors: those of OpenLog, ErrNoLog.
+// Drop durably deletes a log and its data, and each PendingCopy of it. Existing Spans stay readable until released, and queued
+// batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
-	e.staleCopies.release(name, true)
+	for _, c := range e.copies.pending(name) {
+		e.SettleCopy(c.Dir, NoCopy)
+	}
+	e.room.release(name)
 	return e.drop(name, "")
-}
-
-// SetAside is Drop, but moves the log's files to a directory that the engine ignores, and returns its path. After a
-// crash the files are either there or still the log's.
-//
-// Only an operator deletes them, unless the log is open and stale (Replica.MarkStale). They then stay until the next log of
-// that name is verified (Replica.ConfirmVerified) or dropped. If that one becomes stale before it has caught up, it is
-// dropped, and the first copy stays. No end offset is enough for the replacement of an open log that is Replica.Diverged,
-// which is therefore Erased.Short until Replica.ConfirmComplete, and leaves the old copy to the operator.
-//
-// Errors: those of Drop, and ErrNoRoomForCopy for a stale or diverged log.
-func (e *Engine) SetAside(name string) (kept string, err error) {
-	e.catalog.mu.Lock()
-	_, exists := e.catalog.find(name)
-	l := e.catalog.logs[name]
-	e.catalog.mu.Unlock()
-	if !exists {
-		return "", fmt.Errorf("set %s aside: %w", name, ErrNoLog)
-	}
-	defer e.housekeeper.recountCorruption()
-	if l == nil {
-		return e.moveAside(name, nil)
-	}
-	r := ReplicaOf(l)
-	if r.Diverged() {
-		if err := r.MarkStale(math.MaxInt64); err != nil {
-			return "", err
-		}
-	}
-	record, _ := r.Erased()
-	if !record.Stale {
-		return e.moveAside(name, l)
-	}
-	if older := e.staleCopies.find(name, false); !r.Diverged() && len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
-		return older[len(older)-1].dir.Path, e.drop(name, "")
-	}
-	c := staleCopy{required: record.Required, bytes: l.SizeBytes()}
-	release, err := e.staleCopies.claim(c.bytes)
-	if err != nil {
-		return "", err
-	}
-	defer release()
-	c.held = l.segments.all()
-	if kept, err = e.moveAside(name, l); err == nil {
-		c.dir, c.held = logdir.Dir{FS: e.o.FS, Path: kept}, slices.DeleteFunc(c.held, (*segment.Segment).Released)
-		e.staleCopies.add(name, c)
-	}
-	return kept, err
-}
-
-// moveAside drops a log, and moves its directory to logdir.SetAsideDir. l is nil if the log is not open.
-func (e *Engine) moveAside(name string, l *Log) (kept string, err error) {
-	if l != nil { // its newest batches may be only in the commit log
-		if err := e.checkpoints.await(); err != nil {
-			return "", err
-		}
-	}
-	dir := path.Join(e.o.Dir, logdir.SetAsideDir)
-	if err := e.o.FS.MkdirAll(dir); err != nil {
-		return "", e.vol.Classify(err)
-	}
-	if disk.IsMountPoint(e.o.FS, dir) {
-		return "", fmt.Errorf("cannot move log %s to %s, which is on another file system: remove that link or mount", name, dir)
-	}
-	if err := logdir.In(e.o.FS, e.o.Dir, name).Keep(); err != nil {
-		return "", e.vol.Classify(err)
-	}
-	if err := e.syncDataDir(); err != nil { // or a crash could keep the rename and lose its destination
-		return "", e.vol.Classify(err)
-	}
-	kept = path.Join(dir, logdir.SetAsideName(name, time.Now()))
-	return kept, e.drop(name, kept)
 }
 
 // all returns the segments, without acquiring them.

@@ -42,29 +42,31 @@ func (r Replica) Inherit(o ErasedOffsets, from ErasedSource) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
 }
 
-// MarkStale durably records that the log must be replaced by a copy that reaches the offset required. Engine.SetAside
-// then keeps its files only until that copy is verified. Errors: those of Inherit.
+// MarkStale durably records that the log must be replaced by a copy that reaches the offset required (Engine.RemoveLog).
+// Errors: those of Inherit.
 func (r Replica) MarkStale(required batch.Offset) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
 }
 
-// ConfirmComplete records that the log has all committed records, as a member of the ISR does. If it is Erased.Short, the
-// stale copy that it replaces becomes the operator's; otherwise that waits for ConfirmVerified. It does I/O only in the
-// first call after a replacement, Engine.MarkDiverged or an unclean election.
+// ConfirmComplete records that the log has all committed records, as a member of the ISR does. It is then no longer suspect,
+// diverged, in its initial sync or Erased.Short. If it was short, each PendingCopy that it replaces becomes a KeptCopy. It does
+// I/O only in the first call after a replacement, Engine.MarkDiverged or an unclean election.
 func (r Replica) ConfirmComplete() {
 	l := r.l
+	r.ClearSuspect()
+	r.CompleteInitialSync()
 	l.clearDiverged()
+	l.e.room.filled(l.name)
 	was, ok := r.Erased()
-	if !ok {
-		return
-	}
 	end := l.EndOffset()
-	if was.Complete(end) == was {
+	if !ok || was.Complete(end) == was {
 		return
 	}
-	if was.Short(end) {
-		l.e.staleCopies.release(l.name, false)
+	if was.Short(end) && len(l.e.copies.pending(l.name)) > 0 {
+		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
+			"log", l.name, "dir", l.e.copies.parent())
 	}
+	l.e.copies.replaced(l.name, was.Short(end))
 	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }
 
@@ -111,8 +113,9 @@ func (l *Log) loadErased(exists bool) error {
 			return err
 		}
 	}
-	if required, ok := l.e.staleCopies.required(l.name); ok {
-		l.assumeErased(func(was Erased) Erased { was.Required = max(was.Required, required); return was })
+	for _, c := range l.e.copies.find(func(c *oldCopy) bool { return c.Log == l.name && c.required > 0 }) {
+		l.assumeErased(func(was Erased) Erased { was.Required = max(was.Required, c.required); return was })
+		l.e.room.expect(l.name, segmentBytes(l.e.copies.dir(&c)))
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 
 // A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
 // and transaction markers that the replica still needs (Replica.SetFullISR). Other replicas may have removed them
-// before the new replica existed, so under another leader it could miss them permanently. Checkpoints therefore record
-// the leader epoch in which the initial sync began.
+// before the new replica existed. A leader tells that by its Erased record, but one of a release before format 5 has none.
+// Checkpoints therefore record the leader epoch in which the initial sync began.
 
 // NeedsInitialSync reports whether BeginInitialSync must be called before the log receives anything from the leader of
 // an epoch. Only an empty compacted log needs that.

@@ -86,6 +86,9 @@ type Stats struct {
 
 	ClockJump time.Duration // how far the wall clock is ahead of the time that retention has accepted; negative if behind
 
+	SetAsideBytes int64 // in all Copies
+	LastCopies    int   // of them
+
 	Checkpoints    int64
 	LastCheckpoint time.Time // zero if none since Open
 
@@ -135,6 +138,12 @@ func (e *Engine) Stats() Stats {
 		},
 	}
 	_, s.ClockJump = e.vol.Clock()
+	for _, c := range e.Copies() {
+		s.SetAsideBytes += c.Bytes
+		if c.State == LastCopy {
+			s.LastCopies++
+		}
+	}
 	for t, x := range e.pacer.Totals() {
 		s.Background[t] = Background{pace.Task(t).String(), x.Bytes, x.Urgent, x.Delayed}
 	}

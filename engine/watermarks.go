@@ -79,6 +79,7 @@ func (w *watermarks) run() {
 			return
 		case <-tick.C:
 			_ = w.write() // the volume reports the error, and the next tick retries
+			w.e.copies.forgetDeleted()
 		}
 	}
 }

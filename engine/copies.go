@@ -1,0 +1,239 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/erased"
+	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// CopyState says what becomes of the files of a removed log. The values are stored.
+type CopyState uint8
+
+// The states.
+const (
+	NoCopy      CopyState = iota // they are deleted
+	PendingCopy                  // they are set aside until their records are known to exist elsewhere, or the log is dropped
+	KeptCopy                     // they are set aside until an operator deletes them
+	LastCopy                     // likewise, and they have committed records that the other replicas lack
+)
+
+// Copy is a directory in set-aside/.
+type Copy struct {
+	Log       string // empty if it is unknown, as for the bytes that recovery has set aside
+	Dir       string
+	State     CopyState
+	Committed Prefix // see Engine.KnownCommitted
+	Bytes     int64
+}
+
+// Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
+// Options.WatermarkInterval that an operator has deleted one.
+func (e *Engine) Copies() (all []Copy) {
+	for _, c := range e.copies.find(func(*oldCopy) bool { return true }) {
+		all = append(all, c.Copy)
+	}
+	return all
+}
+
+// SettleCopy changes the state of a PendingCopy, and does nothing to any other. NoCopy deletes it, in the background and under
+// the pacer. If the change cannot be stored, as on a full disk, the copy is pending again after a restart.
+func (e *Engine) SettleCopy(dir string, to CopyState) {
+	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State == PendingCopy }, func(c *oldCopy) { c.State = to })
+}
+
+// copies tracks set-aside/. Each directory's logdir.KeepFile is all that stores its state. NoCopy marks one that is being
+// deleted.
+type copies struct {
+	e       *Engine
+	updates *coalescer // serializes the changes of the files
+	mu      lock.Mutex
+	all     []oldCopy
+}
+
+type oldCopy struct {
+	Copy
+	required batch.Offset       // see Erased.Required
+	held     []*segment.Segment // that still had readers when the log was set aside
+}
+
+func (c *oldCopy) record() logdir.Keep {
+	return logdir.Keep{Log: c.Log, State: uint8(c.State), Committed: c.Committed.End, Epoch: c.Committed.Epoch, Required: c.required}
+}
+
+func (x *copies) parent() string            { return path.Join(x.e.o.Dir, logdir.SetAsideDir) }
+func (x *copies) dir(c *oldCopy) logdir.Dir { return logdir.Dir{FS: x.e.o.FS, Path: c.Dir} }
+
+// load finds the copies at the start, and resumes interrupted deletions. Errors: I/O errors.
+func (x *copies) load() error {
+	entries, err := x.e.o.FS.ReadDir(x.parent())
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	slices.SortFunc(entries, func(a, b disk.Entry) int { return cmp.Compare(a.Name, b.Name) }) // the names end in the time
+	for _, entry := range entries {
+		if !entry.Dir {
+			continue
+		}
+		c, err := readCopy(logdir.In(x.e.o.FS, x.parent(), entry.Name))
+		if err != nil {
+			return err
+		}
+		if c.State == NoCopy {
+			x.sweep(c)
+		} else {
+			x.add(c)
+		}
+	}
+	return err
+}
+
+// readCopy describes a directory. In doubt it is the operator's. Errors: I/O errors.
+func readCopy(dir logdir.Dir) (oldCopy, error) {
+	c := oldCopy{Copy: Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir)}}
+	k, ok, err := dir.ReadKeep()
+	if !ok && err == nil {
+		k, ok, err = readStaleCopy(dir)
+	}
+	if ok && CopyState(k.State) <= LastCopy {
+		c.Log, c.State, c.Committed, c.required = k.Log, CopyState(k.State), Prefix{k.Committed, k.Epoch}, k.Required
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrCorrupt) || errors.Is(err, erased.ErrCorrupt) {
+		err = nil
+	}
+	return c, err
+}
+
+// readStaleCopy reads the state of a copy of format 5, in which only a stale log is pending, and loses its name when its
+// deletion begins.
+func readStaleCopy(dir logdir.Dir) (k logdir.Keep, ok bool, err error) {
+	file, err := dir.ReadErased()
+	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(PendingCopy)}
+	if file.Name == "" {
+		k.State = uint8(NoCopy)
+	}
+	return k, file.Stale, err
+}
+
+// directorySize returns the bytes of a directory's files, as far as they can be read.
+func directorySize(dir logdir.Dir) (sum int64) {
+	entries, _ := dir.FS.ReadDir(dir.Path)
+	for _, e := range entries {
+		if e.Dir {
+			continue
+		}
+		if file, err := dir.FS.Open(path.Join(dir.Path, e.Name)); err == nil {
+			size, _ := file.Size()
+			sum += size
+			_ = file.Close() // it was only read
+		}
+	}
+	return sum
+}
+
+// forgetDeleted forgets the copies that an operator has deleted.
+func (x *copies) forgetDeleted() {
+	known := x.find(func(*oldCopy) bool { return true })
+	if len(known) == 0 {
+		return
+	}
+	entries, err := x.e.o.FS.ReadDir(x.parent())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	gone := map[string]bool{}
+	for _, c := range known {
+		gone[c.Dir] = true
+	}
+	for _, e := range entries {
+		delete(gone, path.Join(x.parent(), e.Name))
+	}
+	for _, d := range x.e.catalog.idleDrops() { // its directory has yet to arrive
+		delete(gone, d.keep)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.all = slices.DeleteFunc(x.all, func(c oldCopy) bool { return gone[c.Dir] })
+}
+
+func (x *copies) add(c oldCopy) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.all = append(x.all, c)
+}
+
+func (x *copies) find(match func(*oldCopy) bool) (some []oldCopy) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i := range x.all {
+		if match(&x.all[i]) {
+			some = append(some, x.all[i])
+		}
+	}
+	return some
+}
+
+// pending returns the pending copies of a log.
+func (x *copies) pending(name string) []oldCopy {
+	return x.find(func(c *oldCopy) bool { return c.Log == name && c.State == PendingCopy })
+}
+
+// update changes the copies that match, stores that, and deletes those that it has made NoCopy.
+func (x *copies) update(match func(*oldCopy) bool, change func(*oldCopy)) {
+	if len(x.find(match)) == 0 {
+		return
+	}
+	_ = x.updates.exclusive(func() error {
+		var changed []oldCopy
+		x.mu.Lock()
+		for i := range x.all {
+			if c := &x.all[i]; match(c) {
+				change(c)
+				changed = append(changed, *c)
+			}
+		}
+		x.all = slices.DeleteFunc(x.all, func(c oldCopy) bool { return c.State == NoCopy })
+		x.mu.Unlock()
+		for _, c := range changed {
+			_ = x.e.vol.Classify(x.dir(&c).Keep(c.record())) // the volume reports a failed disk
+			if c.State == NoCopy {
+				x.e.o.Logger.Info("deleting the old copy of a log, which is no longer needed", "log", c.Log, "dir", c.Dir)
+				x.sweep(c)
+			}
+		}
+		return nil
+	})
+}
+
+// replaced records that the replacement of a log's copies is complete. If it is short, an unclean election has declared that.
+// A pending copy then becomes the operator's: even if it ends below that log, it has values that compaction had removed in favor
+// of the lost records.
+func (x *copies) replaced(name string, short bool) {
+	x.update(func(c *oldCopy) bool { return c.Log == name && (c.required > 0 || (short && c.State == PendingCopy)) }, func(c *oldCopy) {
+		c.required = 0
+		if short && c.State == PendingCopy {
+			c.State = KeptCopy
+		}
+	})
+}
+
+// sweep is drops.sweep for a copy, whose segments may not have been open since the start.
+func (x *copies) sweep(c oldCopy) {
+	e, dir := x.e, x.dir(&c)
+	bases, _ := dir.Segments()
+	for _, base := range bases {
+		if !slices.ContainsFunc(c.held, func(seg *segment.Segment) bool { return seg.Base == base }) {
+			size, _ := dir.Size(base)
+			e.deleteLater(size, func() { e.drops.shrink(dir, base) })
+		}
+	}
+	e.drops.sweep(dir, c.held)
+}

@@ -1,0 +1,138 @@
+package engine
+
+import (
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/watermark"
+)
+
+// Prefix identifies the records of a log below End. Two logs that have a record of the same leader epoch at the same offset
+// are equal up to there.
+type Prefix struct {
+	End   batch.Offset
+	Epoch batch.Epoch // of the record before End
+}
+
+// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
+// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with
+// the mark of MarkDiverged identify nothing, so no other log has its Prefix.
+func (e *Engine) KnownCommitted(name string) Prefix {
+	l, id, exists := e.catalog.named(name)
+	if !exists {
+		return Prefix{}
+	}
+	entry, diverged := e.watermarks.loaded[id], false
+	if l == nil {
+		marked, err := logdir.In(e.o.FS, e.o.Dir, name).Marked(logdir.DivergedFile)
+		diverged = marked || err != nil
+	} else {
+		record, _ := ReplicaOf(l).Erased()
+		l.mu.Lock()
+		entry, _ = watermark.Of(id, max(l.replica.ceiling(&l.core), min(record.Compacted, l.core.Flushed)), &l.state.Epochs)
+		l.mu.Unlock()
+		diverged = ReplicaOf(l).Diverged()
+	}
+	if diverged {
+		return Prefix{math.MaxInt64, math.MaxInt32}
+	}
+	return Prefix{entry.High, entry.Epoch}
+}
+
+// named finds a log. l is nil unless it is open.
+func (c *catalog) named(name string) (l *Log, id uint64, exists bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id, exists = c.ids[name]
+	return c.logs[name], id, exists
+}
+
+// Removal says how RemoveLog removes a log.
+type Removal struct {
+	Copy CopyState
+	// Replaced means that a new log of that name is to receive the records again. If the old one is kept, the disk must have
+	// room for both. The new one is Erased.Short until it has reached what Replica.MarkStale required, or after
+	// Engine.MarkDiverged until Replica.ConfirmComplete.
+	Replaced bool
+}
+
+// RemoveLog is Drop, but leaves the log's earlier copies alone. Unless the Removal says NoCopy, it moves the files to
+// set-aside/, and returns their directory. After a crash they are either there or still the log's. Errors: those of Drop,
+// ErrNoRoomForCopy.
+func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
+	l, _, exists := e.catalog.named(name)
+	if !exists {
+		return "", fmt.Errorf("remove %s: %w", name, ErrNoLog)
+	}
+	if e.CorruptRanges() > 0 {
+		defer e.housekeeper.recountCorruption()
+	}
+	if !how.Replaced {
+		e.room.release(name)
+	}
+	if how.Copy == NoCopy {
+		return "", e.drop(name, "")
+	}
+	c := oldCopy{Copy: Copy{Log: name, State: how.Copy, Committed: e.KnownCommitted(name)}}
+	size := e.logSize(name)
+	if how.Replaced {
+		if err := e.room.reserve(name); err != nil {
+			return "", err
+		}
+		c.required = requiredOfReplacement(l)
+	}
+	if l != nil {
+		c.held = l.segments.all()
+		if err := e.checkpoints.await(); err != nil { // its newest batches may be only in the commit log
+			return "", err
+		}
+	}
+	if c.Dir, err = e.moveAside(c.record()); err != nil {
+		return "", err
+	}
+	c.held = slices.DeleteFunc(c.held, (*segment.Segment).Released)
+	c.Bytes = max(directorySize(e.copies.dir(&c)), size) // after a shortage, the directory has yet to arrive
+	e.copies.add(c)
+	if how.Replaced {
+		e.room.expect(name, size)
+	}
+	return c.Dir, nil
+}
+
+// requiredOfReplacement returns Erased.Required for the replacement of a log. l is nil if the log is not open.
+func requiredOfReplacement(l *Log) batch.Offset {
+	switch {
+	case l == nil:
+		return 0
+	case ReplicaOf(l).Diverged(): // no end offset is enough
+		return math.MaxInt64
+	}
+	record, _ := ReplicaOf(l).Erased()
+	return record.Required
+}
+
+// moveAside drops a log, and moves its directory to logdir.SetAsideDir.
+func (e *Engine) moveAside(k logdir.Keep) (kept string, err error) {
+	dir := e.copies.parent()
+	if err := e.o.FS.MkdirAll(dir); err != nil {
+		return "", e.vol.Classify(err)
+	}
+	if disk.IsMountPoint(e.o.FS, dir) {
+		return "", fmt.Errorf("cannot move log %s to %s, which is on another file system: remove that link or mount", k.Log, dir)
+	}
+	if err := logdir.In(e.o.FS, e.o.Dir, k.Log).Keep(k); err != nil {
+		return "", e.vol.Classify(err)
+	}
+	if err := e.syncDataDir(); err != nil { // or a crash could keep the rename and lose its destination
+		return "", e.vol.Classify(err)
+	}
+	kept = path.Join(dir, logdir.SetAsideName(k.Log, time.Now()))
+	return kept, e.drop(k.Log, kept)
+}

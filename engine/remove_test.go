@@ -1,0 +1,118 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/erased"
+	"github.com/streambus/streambus/engine/internal/logdir"
+)
+
+// halfCommitted opens a replicated log with two records, of which the first is committed.
+func halfCommitted(t *testing.T, e *Engine, name string, bytes int) {
+	w := newWatcher()
+	l := mustLog(t, e, name, LogOptions{Observer: w, Replicated: true})
+	appendAll(t, l, w, keyed("a", strings.Repeat("x", bytes), 1), keyed("b", "1", 1))
+	ReplicaOf(l).SetHighWatermark(1)
+}
+
+func TestCopyKnowsItsCommittedRecords(t *testing.T) {
+	for name, x := range map[string]struct {
+		prepare func(*Engine) *Engine
+		want    Prefix
+	}{
+		"open":     {func(e *Engine) *Engine { return e }, Prefix{End: 1}},
+		"not open": {func(e *Engine) *Engine { must(t, e.Close()); return mustOpen(t, crashOptions(e.o.FS)) }, Prefix{End: 1}},
+		"diverged": {func(e *Engine) *Engine {
+			must(t, e.Close())
+			e = mustOpen(t, crashOptions(e.o.FS))
+			must(t, e.MarkDiverged("t-0"))
+			return e
+		}, Prefix{math.MaxInt64, math.MaxInt32}},
+	} {
+		mem := disk.NewMem()
+		e := mustOpen(t, crashOptions(mem))
+		halfCommitted(t, e, "t-0", 1000)
+		e = x.prepare(e)
+		dir, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy})
+		must(t, err)
+		for _, state := range []CopyState{PendingCopy, LastCopy} {
+			e.SettleCopy(dir, state)
+			after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)))
+			all := after.Copies()
+			if len(all) != 1 || all[0].Log != "t-0" || all[0].State != state || all[0].Committed.End != x.want.End || after.Stats().SetAsideBytes < 1000 {
+				t.Errorf("%s, after a power cut: %+v, want state %d and %+v", name, all, state, x.want)
+			}
+			e, mem = after, after.o.FS.(*disk.Mem)
+		}
+		e.SettleCopy(dir, NoCopy)
+		if err := e.Drop("t-0"); !errors.Is(err, ErrNoLog) || e.Stats().LastCopies != 1 {
+			t.Errorf("%s: the last copy is deleted: %v", name, err)
+		}
+		must(t, logdir.Dir{FS: mem, Path: dir}.Delete())
+		if e.copies.forgetDeleted(); len(e.Copies()) > 0 {
+			t.Errorf("%s: after the operator has deleted it: %+v", name, e.Copies())
+		}
+	}
+}
+
+// A copy whose record is corrupt is the operator's, and one of format 5 is pending if it is stale.
+func TestCopiesWithoutARecord(t *testing.T) {
+	for name, x := range map[string]struct {
+		keep  string
+		stale bool
+		want  CopyState
+	}{"format 5, stale": {"", true, PendingCopy}, "format 5": {"", false, KeptCopy}, "corrupt": {"SBKEEP01 and nonsense", true, KeptCopy}} {
+		mem := disk.NewMem()
+		e := mustOpen(t, crashOptions(mem))
+		halfCommitted(t, e, "t-0", 1)
+		dir, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy})
+		must(t, errors.Join(err, e.Close()))
+		must(t, disk.ReplaceFile(mem, path.Join(dir, logdir.KeepFile), []byte(x.keep)))
+		must(t, logdir.Dir{FS: mem, Path: dir}.WriteErased(erased.File{Record: Erased{Stale: x.stale}, Name: "t-0"}))
+		if all := mustOpen(t, crashOptions(mem)).Copies(); len(all) != 1 || all[0].State != x.want {
+			t.Errorf("%s: %+v", name, all)
+		}
+	}
+}
+
+// Reservations and replacements of every kind share the room.
+func TestReplacementsShareTheRoom(t *testing.T) {
+	const size = 10_000
+	for _, state := range []CopyState{PendingCopy, KeptCopy} {
+		d := &limitedDisk{FS: disk.NewMem()}
+		d.free.Store(1 << 40)
+		e := mustOpen(t, crashOptions(d))
+		for n := range 4 {
+			halfCommitted(t, e, fmt.Sprint("t-", n), size)
+		}
+		want := func(what string, wantErr, got error) {
+			t.Helper()
+			if !errors.Is(got, wantErr) {
+				t.Errorf("state %d, %s: %v", state, what, got)
+			}
+		}
+		remove := func(name string, replaced bool) error {
+			_, err := e.RemoveLog(name, Removal{Copy: state, Replaced: replaced})
+			return err
+		}
+		d.free.Store(e.o.ReserveBytes + 5*size/2)
+		want("the first reservation", nil, e.ReserveCopy("t-0"))
+		want("its repetition", nil, e.ReserveCopy("t-0"))
+		want("the second copy", nil, remove("t-1", true))
+		want("a third reservation", ErrNoRoomForCopy, e.ReserveCopy("t-2"))
+		want("a third copy", ErrNoRoomForCopy, remove("t-2", true))
+		want("the reserved copy", nil, remove("t-0", true))
+		want("a log that is not replaced", nil, remove("t-3", false))
+		d.free.Store(1 << 40)
+		ReplicaOf(mustLog(t, e, "t-1", LogOptions{})).ConfirmComplete()
+		d.free.Store(e.o.ReserveBytes + 5*size/2)
+		want("after a replacement is complete", nil, remove("t-2", true))
+	}
+}
