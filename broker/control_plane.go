@@ -40,8 +40,10 @@ func (s standalone) commitPointers(ctx context.Context, all rpc.PointerCommits) 
 	return controller.CommitPointers(ctx, s.store, all)
 }
 
-func (o *membership) users() users                { return o.cluster.Peers }
-func (o *membership) overflowOf(broker int32) int { return o.cluster.Controller.Reported().Overflow(broker) }
+func (o *membership) users() users { return o.cluster.Peers }
+func (o *membership) overflowOf(broker int32) int {
+	return o.cluster.Controller.Reported().Overflow(broker)
+}
 
 func (o *membership) registryCluster() registry.Cluster {
 	return registryPeers{o.cluster.Peers, o.cluster.Detector}

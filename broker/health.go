@@ -148,6 +148,7 @@ func (h *health) problems() (all []problem.Problem) {
 	}
 	all = append(all, divergence(h.verifier.Load())...)
 	all = append(all, replicaProblems(h.replicas.Load())...)
+	all = append(all, setAsideProblems(h.engine.Load())...)
 	all = append(all, h.demotionProblems()...)
 	return append(all, h.backups.Load().problems()...)
 }

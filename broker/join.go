@@ -55,7 +55,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	membership.OnConflict = func(conflict decisions.Objection) {
 		if m := b.health.replicas.Load(); m != nil { // else the follower objects again
-			m.ResolveConflict(conflict, b.diskRoom())
+			m.ResolveConflict(conflict)
 		}
 	}
 	membership.Expiry, membership.Rejoin = b.engine, len(rejoin) > 0

@@ -92,7 +92,7 @@ func (o *membership) member() topics.Cluster {
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
 		ProposeISR: o.cluster.Lifecycle.ProposeISR, Reported: o.cluster.Controller.Reported,
 		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
-			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
+			o.followers.Start(p, of.Partition, of.Leader)
 		},
 		StopFetching: o.followers.Stop,
 		AskOffsets:   o.askOffsets,

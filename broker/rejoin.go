@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -150,7 +151,7 @@ func (b *Broker) markDiverged() error {
 }
 
 // setAsideUnassigned keeps the logs that the quorum's metadata does not assign to this broker. The reconciler would delete
-// them, but the quorum may have lost their topic or assignment instead of removing it.
+// those of a missing topic, but the quorum may have lost their topic or assignment instead of removing it.
 func (b *Broker) setAsideUnassigned(ctx context.Context, store *meta.Store) error {
 	hosted, err := store.Member().Hosted(ctx)
 	if err != nil {
@@ -170,12 +171,8 @@ func (b *Broker) setAsideUnassigned(ctx context.Context, store *meta.Store) erro
 }
 
 func (b *Broker) setAside(logs []string, why string) error {
-	for _, name := range logs {
-		kept, err := b.engine.SetAside(name)
-		if err != nil {
-			return fmt.Errorf("replace the damaged metadata log: %w", err)
-		}
-		b.o.Logger.Warn("set a log aside, "+why+"; delete its files when you no longer need them", "log", name, "dir", kept)
+	if err := topics.SetAsideUnknown(b.engine, logs, b.o.Logger, why); err != nil {
+		return fmt.Errorf("replace the damaged metadata log: %w", err)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func TestElectionFacts(t *testing.T) {
 			}
 			harness.FlipBit(c.T, harness.DiskOf(c.Dirs[0]), segment, len(content)/2)
 		}, func(l *decisions.Log) { l.Partial = true }},
-		"in its initial sync": {beginInitialSync, func(l *decisions.Log) { l.Partial = true }},
+		"in its initial sync": {beginInitialSync, func(*decisions.Log) {}},
 		"missing": {func(c *harness.OrdersCluster) { harness.RemoveLog(c.T, c.Dirs[0], "orders-0") },
 			func(l *decisions.Log) { *l = decisions.Log{Offline: true} }},
 		"rolled back": {func(c *harness.OrdersCluster) {

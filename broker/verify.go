@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
@@ -27,18 +26,10 @@ func (b *Broker) startVerifier() {
 		interval = config.Millis(ms)
 	}
 	v := verify.New(verify.Options{Node: m.node(), Topics: b.topics, Cluster: m.cluster.Lifecycle, Peers: m.cluster.Peers,
-		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Room: b.diskRoom, Logger: b.o.Logger})
+		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Logger: b.o.Logger})
 	m.verifier.Store(v)
 	b.health.verifier.Store(v)
 	b.tasks.run(v.Run)
-}
-
-// diskRoom returns the free space beyond the reserve. An unknown one counts as unlimited.
-func (b *Broker) diskRoom() int64 {
-	if s := b.engine.Stats(); s.FreeBytes >= 0 {
-		return s.FreeBytes - s.ReserveBytes
-	}
-	return math.MaxInt64
 }
 
 // serveVerify handles a call of another broker's verifier.

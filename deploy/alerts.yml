@@ -111,6 +111,13 @@ groups:
           summary: "In-sync replicas of partitions that {{ $labels.instance }} leads have different contents"
           do: "No replica is replaced without a majority, or below min ISR. streambus cluster verify shows which differ; see docs/operations/backup-and-recovery.md."
 
+      - alert: StreamBusLastCopySetAside
+        expr: streambus_set_aside_last_copies > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has set aside the last copy of committed records, which the replicas lack"
+          do: "Its /readyz names the directory. Print the records with streambus log dump, produce them again if they are needed, and then delete it; see docs/operations/backup-and-recovery.md."
+
       - alert: StreamBusReplicasDiffered
         expr: increase(streambus_replica_verifications_total{result="differ"}[1h]) > 0
         labels: {severity: ticket}

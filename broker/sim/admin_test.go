@@ -18,7 +18,7 @@ func (w *world) adminOperation() {
 func (w *world) deleteRecords() {
 	at := decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)
-	if p == nil || p.replicas[at] == nil || !p.replicas[at].role.Leads() || p.replicas[at].core.HighWatermark() <= p.replicas[at].log.start {
+	if w.workloadOf(at) != plainRecords || p == nil || p.replicas[at] == nil || !p.replicas[at].role.Leads() || p.replicas[at].core.HighWatermark() <= p.replicas[at].log.start {
 		return
 	}
 	r := p.replicas[at]
@@ -46,7 +46,7 @@ func (w *world) deleteRecords() {
 // recreateTopic deletes the topic. A topic of the same name is created in the same decision, or later by ensureTopic.
 func (w *world) recreateTopic() {
 	p := w.controller()
-	if p == nil {
+	if p == nil || w.txns != nil { // the clients' transactions are compared with the topic at the end
 		return
 	}
 	gap := w.chance(2)

@@ -12,7 +12,7 @@ import (
 )
 
 // TestAutopilot runs decisions.Autopilot while brokers are lost for long times and partitions grow, besides the common faults.
-func TestAutopilot(t *testing.T) { seeds(t, autopilot) }
+func TestAutopilot(t *testing.T) { seeds(t, 25, &autopilot) }
 
 const (
 	autopilotDelay = 6 * time.Second
@@ -38,7 +38,7 @@ func newFleet(w *world) *fleet {
 	for range w.nodes {
 		f.disks = append(f.disks, gib*int64(10+w.rng.IntN(25)))
 	}
-	for range w.limits.partitions {
+	for range max(w.limits.partitions, 2) { // the topic of the transactions has two
 		f.sizes = append(f.sizes, gib*int64(1+w.rng.IntN(4)))
 	}
 	return f
@@ -79,10 +79,11 @@ func (p *process) runAutopilot() {
 		p.pilot, p.pilotTerm = decisions.Autopilot{}, state.Term
 	}
 	o := decisions.Observation{Image: p.store.Image(), Now: p.monotonic(), Disks: w.disks(p)}
-	if !p.pilot.Observe(w.policy(), o) {
+	p.reports.SetDisks(o.Disks)
+	if !p.pilot.Observe(p.policy(), o) {
 		return
 	}
-	plan := p.pilot.Plan(w.policy(), o)
+	plan := p.pilot.Plan(p.policy(), o)
 	if plan.Empty() {
 		return
 	}
@@ -197,8 +198,10 @@ func (w *world) lose(n *node, d time.Duration) {
 	n.keepDown = true
 	w.kill(n, 0)
 	w.after(d, nil, func() {
-		n.keepDown = false
-		w.restartAfter(n, 0)
+		if !w.faultsOff && !w.forcing {
+			n.keepDown = false
+			w.restartAfter(n, 0)
+		}
 	})
 }
 
@@ -206,12 +209,6 @@ func (w *world) lose(n *node, d time.Duration) {
 func (w *world) finishAutopilot() {
 	w.fleet.mode = decisions.AutopilotAll
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
-	w.expect(5*autopilotDelay, "the timer of lose expires", func() string {
-		if n.keepDown {
-			return "it has not"
-		}
-		return ""
-	})
 	n.keepDown = true
 	n.p.stop("lost")
 	w.sleep(autopilotDelay + 2*w.limits.session)
@@ -231,8 +228,12 @@ func (w *world) finishAutopilot() {
 		return
 	}
 
+	replicas := 0
+	for _, n := range w.nodes {
+		replicas += w.newest.ReplicasOn(n.id)
+	}
 	short := func(n *node) bool {
-		return 3*w.newest.ReplicasOn(n.id)*len(w.nodes) < 2*w.limits.partitions*w.limits.replicas
+		return 3*w.newest.ReplicasOn(n.id)*len(w.nodes) < 2*replicas
 	}
 	if slices.ContainsFunc(w.nodes, short) { // a restart would start its episode of filling again
 		return

@@ -10,7 +10,14 @@ import (
 
 // TestBursts simulates a healthy cluster whose partitions are idle for longer than the lag limit between bursts of
 // writes.
-func TestBursts(t *testing.T) { seeds(t, bursts) }
+func TestBursts(t *testing.T) { seeds(t, 20, &bursts) }
+
+// idleAndBurst checks V37 in a healthy cluster.
+func (w *world) idleAndBurst() {
+	for range 3 {
+		w.burst()
+	}
+}
 
 // burst lets the cluster idle, and then writes to one partition. The leader's lag check runs while the writes are in
 // flight.

@@ -2,10 +2,14 @@ package sim
 
 import (
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 )
+
+// TestWrongClocks simulates brokers that start with a wrong clock.
+func TestWrongClocks(t *testing.T) { seeds(t, 8, &wrongClocks) }
 
 // skewClock restarts a broker with a wrong clock, or with a corrected one. At most one clock is ahead.
 func (w *world) skewClock() {

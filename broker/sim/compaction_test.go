@@ -15,7 +15,7 @@ import (
 )
 
 // TestCompaction simulates a compacted topic through long absences, moves and rolled-back disks.
-func TestCompaction(t *testing.T) { seeds(t, compaction) }
+func TestCompaction(t *testing.T) { seeds(t, 4, &compaction) }
 
 // The workload has few keys and producers, and everything expires within a fault.
 const (
@@ -138,7 +138,7 @@ func (w *world) batches(l *log) []batch.Batch {
 // compact runs the cleaner on some of a broker's replicas.
 func (p *process) compact() {
 	for _, at := range p.partitions() {
-		if r := p.replicas[at]; !r.failed && p.w.chance(3) {
+		if r := p.replicas[at]; r.compacted() && !r.failed && p.w.chance(3) {
 			r.compact()
 		}
 	}
@@ -148,7 +148,7 @@ func (p *process) compact() {
 func (r *replica) compact() {
 	w, l := r.p.w, r.log
 	active := l.find(l.flushed) - 1 - w.rng.IntN(3)
-	if active <= 0 {
+	if l.scrub(); active <= 0 || l.corrupt() { // the cleaner verifies what it reads
 		return
 	}
 	clients := w.clientsOf(l)
@@ -182,6 +182,7 @@ func (r *replica) checkRetention(before []entry) {
 		if n := l.find(e.base); e.emptied() || n < len(l.entries) && l.entries[n].base == e.base && !l.entries[n].emptied() {
 			continue
 		}
+		w.obsolete[e.value] = true
 		x := w.payloads[e.value].(change)
 		own := deletion{id: e.value}
 		switch last := latest[x.key]; {
@@ -239,9 +240,15 @@ func (w *world) tableOf(entries []entry) (t table) {
 
 // hasCompacted is has for a compacted log. If the log claims all committed records, it checks V48.
 func (t *oracle) hasCompacted(n *node, l *log) bool {
+	if t.lost {
+		return true
+	}
 	entries := l.read(0, t.high, 1<<30)
 	if l.flushed < t.high || slices.ContainsFunc(entries, func(e entry) bool { return !t.committed(e) }) {
 		return false
+	}
+	if l.erased.Compacted > t.high && t.voidHigh > t.high { // it has compacted records of the old quorum's history
+		return true
 	}
 	if t.tableAt != t.high {
 		t.table, t.tableAt = t.w.tableOf(t.seen), t.high
@@ -258,7 +265,7 @@ func (t *oracle) hasCompacted(n *node, l *log) bool {
 func (w *world) absence() {
 	at := decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)
-	if p == nil || w.noKills {
+	if p == nil || w.noKills || p.n.keepDown {
 		return
 	}
 	n := p.n
@@ -274,6 +281,9 @@ func (w *world) absence() {
 	if c := w.controller(); c != nil && w.chance(2) {
 		c.command(func(i *meta.Image) ([]meta.Change, error) {
 			t := i.ByID.Get(at.Topic)
+			if t == nil {
+				return nil, nil
+			}
 			was := t.Replicas[at.Index]
 			spare := slices.IndexFunc(w.nodes, func(o *node) bool { return !slices.Contains(was.Brokers, o.id) })
 			if spare < 0 || was.Leader == meta.NoBroker || was.Leader == n.id {

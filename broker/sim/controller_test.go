@@ -18,6 +18,7 @@ import (
 type controllerShell struct {
 	pilotShell
 	sessions *decisions.Sessions
+	reports  *decisions.Reports
 	schedule decisions.Schedule
 	exited   map[int32]int64 // the broker epochs of processes that it has seen exit
 
@@ -32,8 +33,9 @@ type controllerShell struct {
 
 func newControllerShell(w *world, self int32) controllerShell {
 	c := controllerShell{sessions: decisions.NewSessions(self, w.limits.session), exited: map[int32]int64{},
+		reports:  decisions.NewReports(w.limits.session, w.time()),
 		schedule: decisions.Schedule{Rebalance: 5 * time.Second, Factor: func(*meta.Topic) int { return 0 }}}
-	if w.mode == adminOperations {
+	if w.limits.has(&adminOperations) {
 		c.schedule.Factor = replicationFactor
 	}
 	if w.limits.eagerVoters {
@@ -46,6 +48,7 @@ func newControllerShell(w *world, self int32) controllerShell {
 func (p *process) runController() {
 	if p.schedule.Tick(); !p.core.State().Leads {
 		p.schedule.Standby(p.monotonic())
+		p.reports.Standby(p.monotonic())
 		return
 	}
 	if p.commands > 0 {
@@ -57,12 +60,16 @@ func (p *process) runController() {
 			return
 		}
 		p.expireSessions()
+		if p.w.limits.has(&demotions) {
+			p.updateDemotions()
+		}
 		p.updateVoters()
-		tasks, _ := p.schedule.Scan(p.w.policy(), p.store.Image())
+		policy := p.policy()
+		tasks, _ := p.schedule.Scan(policy, p.store.Image())
 		for _, task := range tasks {
 			p.command(func(i *meta.Image) ([]meta.Change, error) { return task.Decide(p.w.policy(), i), nil })
 		}
-		p.startTransfers()
+		p.startTransfers(policy)
 	})
 }
 
@@ -73,9 +80,18 @@ func (p *process) expireSessions() {
 		silence := p.sessions.Silence(id, p.monotonic())
 		p.w.tracef("controller %d fences broker %d", p.n.id, id)
 		p.commands++
-		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return p.w.policy().Fence(i, id), nil }, func(err error) {
-			if p.commands--; err == nil {
-				p.sessions.Fenced(i.Registered[id], silence, p.monotonic())
+		led := false
+		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
+			r := p.w.policy()
+			r.Trace = func(t decisions.Transition) { led = led || t.Old.Leader == id }
+			return r.Fence(i, id), nil
+		}, func(err error) {
+			if p.commands--; err != nil {
+				return
+			}
+			p.sessions.Fenced(i.Registered[id], silence, p.monotonic())
+			if led {
+				p.w.cover(leaderDamped, p.reports.LostLeadership(i.Registered[id], p.monotonic()) > 0)
 			}
 		}})
 	}
@@ -90,12 +106,12 @@ func (p *process) updateVoters() {
 	}
 }
 
-func (p *process) startTransfers() {
+func (p *process) startTransfers(policy decisions.Policy) {
 	if p.transferring {
 		return
 	}
 	i := p.store.Image()
-	if due, _ := p.schedule.Transfers(p.w.policy(), i, false, p.monotonic()); len(due) > 0 {
+	if due, _ := p.schedule.Transfers(policy, i, false, p.monotonic()); len(due) > 0 {
 		p.transferring = true
 		p.w.after(500*time.Millisecond, p, func() { p.transferring = false })
 		p.electPreferred(i, due)
@@ -152,8 +168,9 @@ func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 	if b := i.Registered[id]; b != nil && b.Fenced {
 		leaderless = p.w.policy().Leaderless(i, id)
 	}
-	p.survey(i, leaderless, func(r decisions.Policy) {
+	p.survey(i, leaderless, func(s decisions.Survey) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
+			r := p.w.surveyed(s)
 			if p.sessions.Holds(r, i, id, epoch, p.monotonic()) {
 				return nil, nil
 			}
@@ -165,9 +182,10 @@ func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 // handleObjections handles a follower's refusals to truncate committed records.
 func (p *process) handleObjections(id int32, epoch int64, all []decisions.Objection, respond func(error)) {
 	i := p.store.Image()
-	p.survey(i, decisions.Disputed(i, all), func(r decisions.Policy) {
+	p.survey(i, decisions.Disputed(i, all), func(s decisions.Survey) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
-			changes, _, err := r.Depose(i, id, epoch, all)
+			changes, conflicts, err := p.w.surveyed(s).Depose(i, id, epoch, all)
+			p.reports.AddConflicts(id, conflicts, p.monotonic())
 			p.w.cover(deposed, len(changes) > 0)
 			return changes, err
 		}, respond})
@@ -187,24 +205,35 @@ func (p *process) runElections() {
 		return
 	}
 	p.electing = true
-	p.survey(i, leaderless, func(r decisions.Policy) {
-		if len(r.Survey.Awaited) > 0 {
+	p.survey(i, leaderless, func(s decisions.Survey) {
+		if len(s.Awaited) > 0 {
 			p.retryAt = w.now
 		}
-		r.Blocked = func(_ string, partition int32, obstacle string) {
+		blocked := func(_ string, partition int32, obstacle string) {
 			w.tracef("partition %d stays offline: %s", partition, obstacle)
 			w.cover(electionWaits, true)
 		}
-		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return r.Reconcile(i), nil }, func(error) { p.electing = false }})
+		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
+			r := w.surveyed(s)
+			r.Blocked = blocked
+			return r.Reconcile(i), nil
+		}, func(error) { p.electing = false }})
 	})
 }
 
-// survey asks the running brokers about their replicas, and calls done with rules that have the answers.
-func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leadership, done func(decisions.Policy)) {
-	w, policy, open := p.w, p.w.policy(), 1
+// surveyed is policy with the answers to a survey.
+func (w *world) surveyed(s decisions.Survey) decisions.Policy {
+	r := w.policy()
+	r.Survey = s
+	return r
+}
+
+// survey asks the running brokers about their replicas, and calls done with the answers.
+func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leadership, done func(decisions.Survey)) {
+	w, answers, open := p.w, decisions.Survey{}, 1
 	finish := func() {
 		if open--; open == 0 {
-			done(policy)
+			done(answers)
 		}
 	}
 	asked := slices.DeleteFunc(slices.Sorted(maps.Keys(partitions)), func(id int32) bool { return !p.sessions.Asks(i, id, p.monotonic()) })
@@ -216,7 +245,7 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leaders
 		}, func(result any) {
 			logs, _ := result.(map[decisions.Leadership]decisions.Log)
 			w.tracef("controller %d surveys broker %d: %s", p.n.id, id, formatLogs(w, logs))
-			p.sessions.Answered(&policy.Survey, i.Registered[id], partitions[id], logs, p.monotonic())
+			p.sessions.Answered(&answers, i.Registered[id], partitions[id], logs, p.monotonic())
 			finish()
 		})
 	}
@@ -233,9 +262,7 @@ func (p *process) describeLogs(index uint64, all []decisions.Leadership, deadlin
 	for _, at := range all {
 		switch r := p.replicas[at.Partition]; {
 		case r != nil && r.role.Epoch == at.Epoch:
-			l := reconcile.Describe(&r.role, r.log, r.HighWatermark(), r.log.erased)
-			l.Suspect, l.Partial = r.log.suspect || l.Short, r.log.corrupt() || r.log.syncing || l.Short
-			logs[at] = l
+			logs[at] = reconcile.Describe(&r.role, r.log, r.HighWatermark(), r.logState())
 		case errors.Is(p.offline[at.Partition], engine.ErrCorrupt):
 			logs[at] = decisions.Log{Offline: true}
 		}

@@ -13,9 +13,10 @@ import (
 type damage struct {
 	latent      []entry // no read has found them yet
 	quarantined []entry
-	unpatchable bool   // no other replica's batches fit, as after compaction
-	offline     bool   // the log cannot be opened
-	vouchesFor  []*log // it has verified itself so that these may be emptied
+	unpatchable bool          // no other replica's batches fit, as after compaction
+	offline     bool          // the log cannot be opened
+	forged      []entry       // they have valid checksums, but other contents than the leader appended
+	cleanAt     time.Duration // when another broker last had it verified, and it was intact
 }
 
 // corrupt reports whether the broker knows of damage.
@@ -50,18 +51,20 @@ func (l *log) holds(e entry) bool { return slices.Contains(l.read(e.base, l.flus
 func (l *log) dropDamage() {
 	gone := func(e entry) bool { return !l.holds(e) }
 	l.latent, l.quarantined = slices.DeleteFunc(l.latent, gone), slices.DeleteFunc(l.quarantined, gone)
+	l.forged = slices.DeleteFunc(l.forged, gone)
 }
 
-// corrupt damages one partition on one or more brokers. It spares the last intact copy of a record, and a log on whose
-// word another is about to be emptied.
+// corrupt damages one partition on one or more brokers. It spares the last intact copy of a record.
 func (w *world) corrupt() {
 	t := w.oracles[decisions.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}]
+	if w.newest.ByID.Get(w.topic) == nil {
+		return
+	}
 	for _, n := range w.nodes {
 		l := t.log(n.id)
-		if l == nil || len(l.entries) == 0 || w.noKills || w.chance(3) || slices.ContainsFunc(l.vouchesFor, t.awaitsReplacement) {
+		if l == nil || len(l.entries) == 0 || w.noKills || w.chance(3) || l.topic != t.at.Topic {
 			continue
 		}
-		l.vouchesFor = nil
 		if w.chance(6) {
 			w.tracef("broker %d cannot open partition %d after its next start", n.id, t.at.Index)
 			l.offline = true
@@ -70,9 +73,9 @@ func (w *world) corrupt() {
 		}
 		e := l.entries[w.rng.IntN(len(l.entries))]
 		if w.chance(3) {
-			e = l.entries[l.find(min(t.high, l.end)-1)]
+			e = l.entries[min(l.find(min(t.high, l.end)-1), len(l.entries)-1)]
 		}
-		if !t.committed(e) || !l.holds(e) || l.bad(e) || !t.hasIntact(e, l) {
+		if !t.committed(e) || !l.holds(e) || l.bad(e) || len(l.forged) > 0 || !t.hasIntact(e, l) {
 			continue
 		}
 		l.latent, l.unpatchable = append(l.latent, e), w.chance(3)
@@ -81,14 +84,6 @@ func (w *world) corrupt() {
 			l.verify(e)
 		}
 	}
-}
-
-// awaitsReplacement reports whether a log is still on its disk, and damaged or about to be emptied.
-func (t *oracle) awaitsReplacement(l *log) bool {
-	return slices.ContainsFunc(t.w.nodes, func(n *node) bool {
-		rebuilding := n.p != nil && n.p.replicas[t.at] != nil && n.p.replicas[t.at].rebuilding
-		return l != nil && t.log(n.id) == l && (l.damaged() || rebuilding)
-	})
 }
 
 // scrub occasionally verifies a broker's logs, and always once the faults have ended.
@@ -100,56 +95,39 @@ func (p *process) scrub() {
 	}
 }
 
+// intact reports whether the log has flushed a batch with the contents that its leader appended, or what compaction has
+// left of them.
+func (l *log) intact(e entry) bool {
+	own := l.read(e.base, l.flushed, 1)
+	return len(own) == 1 && own[0].original() == e.original() && !l.bad(own[0]) && !slices.Contains(l.forged, own[0])
+}
+
 // hasIntact reports whether an assigned replica other than except has an intact copy of a batch.
 func (t *oracle) hasIntact(e entry, except *log) bool {
 	return slices.ContainsFunc(t.w.newest.ByID.Get(t.at.Topic).Replicas[t.at.Index].Brokers, func(b int32) bool {
 		l := t.log(b)
-		return l != nil && l != except && l.holds(e) && !l.bad(e)
+		return l != nil && l != except && l.intact(e)
 	})
 }
 
-// lastCopy returns a committed batch, not yet deleted, of which only this log has an intact copy. A log that does not
-// open counts, because an operator can still salvage it.
-func (t *oracle) lastCopy(l *log) (entry, bool) {
-	if t.w.mode == corruption && t.w.newest.ByID.Get(t.at.Topic) != nil {
-		for _, e := range l.read(t.start, l.flushed, 1<<30) {
-			if !l.bad(e) && t.committed(e) && !t.hasIntact(e, l) {
-				return e, true
-			}
-		}
-	}
-	return entry{}, false
-}
-
-// checkEmptied checks V43 for a log that is about to be emptied.
-func (t *oracle) checkEmptied(n *node, l *log) {
-	if e, last := t.lastCopy(l); last {
-		t.w.failf("V43: broker %d empties partition %d, and has the last intact copy of %+v", n.id, t.at.Index, e)
-	}
-}
-
-// checkReassigned ends the seed if a reassignment removes the last intact copy of a record. The new replicas received it
-// intact, so all of them were damaged during the reassignment.
-func (t *oracle) checkReassigned(was, at meta.Replicas) {
-	for _, b := range was.Brokers {
-		if l := t.log(b); l != nil && !slices.Contains(at.Brokers, b) {
-			if _, last := t.lastCopy(l); last {
-				panic(beyondTolerance{})
-			}
-		}
-	}
-}
-
 // manualRepair models an operator who restores from a backup what the cluster cannot repair: a log that does not open or
-// cannot be patched, while no intact leader can replace it.
-func (w *world) manualRepair() {
-	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
+// cannot be patched, while no intact leader can replace it. With forgeries it also decides between replicas that differ.
+func (w *world) manualRepair(forgeries bool) {
+	topic := w.newest.ByID.Get(w.topic)
+	if topic == nil {
+		return
+	}
+	for index, at := range topic.Replicas {
 		t := w.oracles[decisions.Partition{Topic: w.topic, Index: int32(index)}]
 		intact := slices.ContainsFunc(at.ISR, func(b int32) bool { return t.log(b) != nil && !t.log(b).damaged() })
 		for _, b := range at.Brokers {
 			n, l := w.nodes[b-1], t.log(b)
+			if n.p == nil || l == nil {
+				continue
+			}
 			spare := w.policy().CanLeaveISR(w.newest, b, decisions.Leadership{Partition: t.at, Epoch: at.Epoch})
-			if n.p == nil || l == nil || !l.offline && !(l.corrupt() && l.unpatchable) || intact && (spare || b == at.Leader) {
+			stuck := (l.offline || (l.corrupt() && !t.patchable(l, at))) && !(intact && (spare || b == at.Leader))
+			if !stuck && !(forgeries && len(l.forged) > 0) {
 				continue
 			}
 			w.cover(operatorRepairs, true)
@@ -158,7 +136,16 @@ func (w *world) manualRepair() {
 			n.start()
 		}
 	}
-	w.after(10*time.Second, nil, w.manualRepair)
+}
+
+// patchable reports whether the replicas have the very batches that a log has quarantined.
+func (t *oracle) patchable(l *log, at meta.Replicas) bool {
+	return !l.unpatchable && !slices.ContainsFunc(l.quarantined, func(e entry) bool {
+		return !slices.ContainsFunc(at.Brokers, func(b int32) bool {
+			o := t.log(b)
+			return o != nil && !o.offline && o.holds(e) && o.intact(e)
+		})
+	})
 }
 
 // reopenDamaged restarts the brokers that still have a log open that will not open again.

@@ -12,11 +12,11 @@ import (
 )
 
 // TestDemotions adds brokers with slow disks that are demoted and promoted at any moment, several at once too.
-func TestDemotions(t *testing.T) { seeds(t, demotions) }
+func TestDemotions(t *testing.T) { seeds(t, 6, &demotions) }
 
 // setDemotions tells a replica of the demotions in an image, as the reconciler's tick does.
 func (r *replica) setDemotions(i *meta.Image) {
-	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.mode == demotions {
+	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {
 		demoted := i.DemotedBrokers()
 		r.step(partition.Demotions{Brokers: demoted, Awaited: decisions.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
 	}
@@ -37,6 +37,9 @@ func (w *world) changeDemotion() {
 	case w.newest.Demoted(n.id):
 		n.slow = 0
 		w.setDemotion(n, meta.NotDemoted)
+	case w.fleet != nil && w.chance(3): // the controller demotes it
+		n.slow = 300 * time.Millisecond
+		w.sleep(6 * w.limits.session)
 	case len(w.newest.DemotedBrokers()) == 0 || w.chance(4):
 		n.slow = w.between(0, 800*time.Millisecond)
 		w.run(w.between(0, time.Second), nil)
@@ -44,22 +47,15 @@ func (w *world) changeDemotion() {
 	}
 }
 
-// endDemotions promotes all brokers until the returned function is called. A demotion that was requested earlier may
-// still be committed long after the faults have ended.
-func (w *world) endDemotions() (stop func()) {
-	stopped := false
-	var round func()
-	round = func() {
-		if stopped {
-			return
+// restoreBrokers ends all demotions and cordons. One that was requested earlier may be committed long after the faults have
+// ended.
+func (w *world) restoreBrokers() {
+	for _, n := range w.nodes {
+		w.setDemotion(n, meta.NotDemoted)
+		if w.newest.HasCordon(n.id) {
+			w.setCordon(n, false)
 		}
-		for _, n := range w.nodes {
-			w.setDemotion(n, meta.NotDemoted)
-		}
-		w.after(time.Second, nil, round)
 	}
-	round()
-	return func() { stopped = true }
 }
 
 // checkDemotionFloor checks V58 for an ISR proposal.

@@ -5,12 +5,15 @@
 // The simulator replaces the shells, which own the goroutines, locks, clocks and I/O, so it cannot find their bugs:
 //
 //	node_test.go             a machine and its process, around quorum.Core and meta.Store
-//	controller_test.go       the controller, around decisions.Sessions, Schedule and Policy
+//	controller_test.go       the controller, around decisions.Sessions, Schedule, Reports and Policy
+//	health_test.go           the brokers' reports, and the demotions that decisions.Outliers derives from them
 //	reconciler_test.go       following the metadata, around package reconcile
 //	replica_test.go          a replica, around partition.Core
 //	fetcher_test.go          a follower's connection, around replication.Core and partition.Receive
 //	session_test.go          the leader's end of it, around replication.Session
 //	repair_test.go           the repair of damaged replicas, around repair.Core
+//	verifier_test.go         comparing replicas, around verify.Core
+//	copies_test.go           the logs that the gate of package reconcile has set aside, and the evidence that settles them
 //	clocks_test.go           wrong clocks, and the time of expiry, around decisions.Clock
 //	compaction_test.go       the cleaner and the producer state of a compacted topic, around package memlog
 //	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
@@ -25,18 +28,22 @@
 //	node_test.go             when a broker registers, and asks to be fenced or unfenced
 //	transfer_test.go         the order of the steps of a leadership transfer
 //
-// Faults and workloads:
+// Each seed has the common faults, and switches the other faults and workloads on independently. TestSeeds combines them
+// freely, and each other test always has its own. Every seed ends with a phase without faults, in which the cluster must
+// converge.
 //
-//	sim_test.go              the driver
-//	faults_test.go           crashes, pauses, network partitions and disk faults: TestSeeds
+//	sim_test.go              the driver, and the operator of the last phase
+//	features_test.go         the table of what a seed can have
+//	faults_test.go           the common faults: crashes, pauses, network partitions, disk faults and reassignments
 //	txn_clients_test.go      transactional producers: TestTransactions
 //	corruption_test.go       batches are damaged, and logs do not open: TestCorruption
+//	verifier_test.go         batches have valid checksums and wrong contents: TestForgery
 //	rollback_test.go         disks come back shortened, rolled back or without metadata: TestLostTails
 //	layout_test.go           brokers in racks are cordoned, drained and replaced, by package placement: TestLayoutChanges
 //	autopilot_test.go        decisions.Autopilot heals and balances, while brokers are lost and partitions grow: TestAutopilot
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
-//	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
+//	pipelining_test.go       leaders fail while followers are ahead of their flush: TestPipelining, TestOldReleases
 //	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
 //	demotion_test.go         brokers with slow disks are demoted and promoted: TestDemotions
 //	full_test.go             disks stay full: TestFullDisks
@@ -86,7 +93,8 @@
 //	     down if recovery has made it suspect. So a lost tail violates none of the above; rollback_test.go has the limit.
 //	V41  Even beyond that limit, no replica truncates a committed record below its high watermark.
 //	V42  A flapping broker stays fenced for a while.
-//	V43  No broker empties a log that has the last intact copy of a committed record.
+//	V43  No broker deletes a log, or an old copy of one, that has the last intact copy of a committed record. Beyond the
+//	     limit of V40 that holds for the records that the log knows to be committed.
 //	V44  A leader that has met a peer expires nothing by a clock that is ahead of the majority's.
 //	V45  No plan or reassignment lowers the replication factor, and only a drain may use fewer racks.
 //	V46  A cordoned broker gets no new replica.
@@ -96,6 +104,9 @@
 //	V51  to V55 are the autopilot's A1 to A5, checked at the commit of each plan. It moves nothing while it is off, and no
 //	     replica of a broker that has been down for less than the delay.
 //	V58  A demotion leaves an ISR its min ISR, and at least two members.
+//	V60  A reassignment completes only after its leader has had the replicas that stay verified.
+//	V61  A comparison finds no difference unless a batch was forged.
+//	V62  Within the limit of V40, no broker reports that the replicas lack the records of an old copy.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
@@ -116,6 +127,7 @@
 //	V57  It replaces a dead broker's replicas or says why it cannot, and a rolling restart moves none.
 //	V59  Under load, a demoted broker leads nothing and is in no ISR that can spare it, but completes a reassignment, and
 //	     rejoins the ISR when another replica fails.
+//	V63  Every pending copy is settled, unless its broker has the only replica.
 //
 // # Final comparison of the logs with the clients' responses
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// faults are the failures and admin operations of every mode. Each seed weights them differently, and omits some.
+// faults are the failures and admin operations of every seed. Each seed weights them differently, and omits some.
 var faults = []func(w *world, n, o *node){
 	func(w *world, n, _ *node) { w.kill(n, w.between(0, 8*time.Second)) },
 	func(w *world, n, _ *node) { w.kill(n, 0) }, // restarts within its session
@@ -111,21 +111,19 @@ func (w *world) pause(n, _ *node) {
 func (w *world) fillDisk() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	w.tracef("the disk of broker %d is full", n.id)
-	n.setFull(true)
-	w.after(w.between(0, 20*time.Second), nil, func() { n.setFull(false) })
+	n.full = true
+	w.after(w.between(0, 20*time.Second), nil, func() { n.full = n.full && w.faultsOff })
 }
 
-// trim applies retention on random leaders.
+// trim applies retention on random leaders. It spares the other workloads, whose producer state the model derives from
+// the records.
 func (w *world) trim() {
-	if w.txns != nil || w.mode == compaction {
-		return // the model derives producer state from the records
-	}
 	for _, n := range w.nodes {
 		if n.p == nil {
 			continue
 		}
 		for _, at := range n.p.partitions() {
-			if r := n.p.replicas[at]; r.role.Leads() && w.chance(2) {
+			if r := n.p.replicas[at]; r.role.Leads() && w.workloadOf(at) == plainRecords && w.chance(2) {
 				to := r.log.start + batch.Offset(w.rng.Int64N(int64(r.core.HighWatermark()-min(r.log.start, r.core.HighWatermark())+1)))
 				w.tracef("broker %d trims partition %d below offset %d", n.id, at.Index, to)
 				r.trim(to)
@@ -163,7 +161,7 @@ func (w *world) restartAfter(n *node, later time.Duration) {
 
 // replaceDisk gives a broker an empty disk.
 func (n *node) replaceDisk() {
-	n.journal, n.logs, n.disk = &journal{}, map[string]*log{}, meta.UUID{}
+	n.journal, n.logs, n.copies, n.disk = &journal{}, map[string]*log{}, nil, meta.UUID{}
 }
 
 // wipe replaces a broker's disk, unless that alone would lose data.
@@ -207,7 +205,7 @@ func (w *world) healthy() bool {
 	}
 	for _, n := range w.nodes {
 		for _, l := range n.logs {
-			if l.damaged() || l.short { // it may be about to lose records
+			if l.damaged() || l.short || len(l.forged) > 0 { // it may be about to lose records
 				return false
 			}
 		}
@@ -358,6 +356,9 @@ func (w *world) unsettled() string {
 	if x := w.unfenced(w.newest); x != "" {
 		return x
 	}
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return w.newest.Cordoned(n.id) }) && w.operating {
+		return "a broker is cordoned or demoted"
+	}
 	topics := []meta.UUID{w.topic}
 	if w.txns != nil {
 		topics = append(topics, w.txns.topic)
@@ -387,7 +388,7 @@ func (w *world) unsettled() string {
 // divergence describes a replica of a topic that has not caught up, or returns "".
 func (w *world) divergence(t *meta.Topic) string {
 	for index, at := range t.Replicas {
-		if at.Leader == meta.NoBroker || len(at.ISR) < len(at.Brokers) || len(at.Eligible) > 0 {
+		if at.Leader == meta.NoBroker || len(at.ISR) < len(at.Brokers) || len(at.Eligible)+len(at.Adding)+len(at.Removing) > 0 {
 			return fmt.Sprintf("partition %d: %+v", index, at)
 		}
 		key := decisions.Partition{Topic: t.ID, Index: int32(index)}
@@ -397,8 +398,8 @@ func (w *world) divergence(t *meta.Topic) string {
 			if lead == nil || r == nil || r.role.PartitionEpoch != at.PartitionEpoch {
 				return fmt.Sprintf("broker %d has not applied its role in partition %d", b, index)
 			}
-			if r.log.damaged() {
-				return fmt.Sprintf("broker %d has corrupt records in partition %d", b, index)
+			if r.log.damaged() || !slices.Equal(r.log.forgedFrom(lead.log.start), lead.log.forgedFrom(r.log.start)) {
+				return fmt.Sprintf("broker %d has corrupt or other records in partition %d", b, index)
 			}
 			if r.log.flushed != lead.log.end || r.core.HighWatermark() != lead.log.end {
 				return fmt.Sprintf("broker %d, partition %d: flushed %d, log end %d, high watermark %d; the leader's log end is %d",
@@ -406,7 +407,7 @@ func (w *world) divergence(t *meta.Topic) string {
 			}
 			from := max(r.log.start, lead.log.start)
 			same := slices.Equal(r.log.read(from, lead.log.end, 1<<30), lead.log.read(from, lead.log.end, 1<<30))
-			if !same && (w.mode != compaction || !w.oracles[key].hasCompacted(r.p.n, r.log)) {
+			if !same && (!r.compacted() || !w.oracles[key].hasCompacted(r.p.n, r.log)) {
 				return fmt.Sprintf("brokers %d and %d have different records in partition %d", b, at.Leader, index)
 			}
 		}

@@ -97,11 +97,11 @@ func (r *replica) changeLane() {
 	r.p.w.after(100*time.Millisecond, r.p, r.changeLane)
 }
 
-// follow starts replicating from a leader. If rebuild is set, it empties the replica first.
-func (p *process) follow(r *replica, leader int32, rebuild bool) {
+// follow starts replicating from a leader.
+func (p *process) follow(r *replica, leader int32) {
 	s := p.fetcherFor(r, leader)
-	r.fetcher, r.rebuilding, s.following[r] = s, rebuild, true
-	s.core.Add(r, r.at, rebuild)
+	r.fetcher, s.following[r] = s, true
+	s.core.Add(r, r.at)
 	s.changed()
 }
 
@@ -115,7 +115,7 @@ func (r *replica) unfollow(free func()) (stopped bool) {
 	r.cancelAwait(&s.reader)
 	s.wake()
 	if stopped = s.core.Remove(r, free); stopped {
-		r.fetcher, r.rebuilding = nil, false
+		r.fetcher = nil
 	}
 	return stopped
 }
@@ -228,7 +228,7 @@ func (r *replica) Name() string { return r.name }
 
 func (r *replica) Blank() bool {
 	l := r.log
-	return r.p.w.mode == compaction && !slices.Contains(r.role.ISR, r.role.Self) && l.start == l.end &&
+	return r.compacted() && !slices.Contains(r.role.ISR, r.role.Self) && l.start == l.end &&
 		!(l.syncing && l.syncEpoch == r.role.Epoch)
 }
 
@@ -271,6 +271,7 @@ func (r *replica) AppendVerified(b batch.Batch, _ partition.Buffer) error {
 		return err
 	}
 	r.p.w.oracles[r.at].received(r, e)
+	r.inheritForgery(e)
 	r.core.Step(partition.Appended{End: e.next})
 	return nil
 }
@@ -300,13 +301,7 @@ func (r *replica) Restart(_ batch.Epoch, at batch.Offset, _ []byte) error {
 		return err
 	}
 	t := r.p.w.oracles[r.at]
-	if r.rebuilding {
-		r.p.w.cover(rebuilt, true)
-		t.checkEmptied(r.p.n, r.log)
-	} else {
-		t.checkTruncation(r, at)
-	}
-	r.rebuilding = false
+	t.checkTruncation(r, at)
 	r.log.restart(at)
 	r.exposed = min(r.exposed, at)
 	r.step(partition.Restarted{At: at})

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // loseQuorum stops all brokers and forces a new quorum on the one that stopped last. The others rejoin, one possibly
@@ -19,12 +20,12 @@ func (w *world) loseQuorum() {
 		return p != nil && p.paused <= w.now && p.opened && !n.diskFailed && n.journal.fail == 0 &&
 			p.store.Image() == w.newest && p.registered(w.newest) != nil && !p.registered(w.newest).Fenced
 	})
-	if at < 0 || w.noKills {
+	if at < 0 || w.noKills || w.anyLog(func(l *log) bool { return l.short }) { // the operator answers for the survivor's disk
 		return
 	}
 	clear(w.cut)
-	w.noKills = true // suppress all other crashes and restarts
-	defer func() { w.noKills = false }()
+	w.noKills, w.forcing = true, true // suppress all other crashes and restarts
+	defer func() { w.noKills, w.forcing = false, false }()
 	last := w.nodes[at]
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == last })
 	stop := func(all ...*node) {
@@ -35,14 +36,15 @@ func (w *world) loseQuorum() {
 		}
 	}
 	start := func(n *node) {
-		n.keepDown = false
-		n.start()
+		if n.keepDown = false; n.p == nil {
+			n.start()
+		}
 	}
 	stop(others...)
 	w.run(w.between(0, 2*time.Second), nil)
 	stop(last)
 	knows := last.forceQuorum()
-	if back := w.fork(); w.chance(3) {
+	if back := w.fork(); w.chance(3) && w.mayFork() {
 		for _, n := range others {
 			start(n)
 		}
@@ -65,8 +67,10 @@ func (w *world) loseQuorum() {
 		w.after(w.between(0, 5*time.Second), nil, func() { start(n) })
 		if w.chance(2) { // restart it a second time
 			w.after(w.between(5*time.Second, 10*time.Second), nil, func() {
-				stop(n)
-				start(n)
+				if !w.faultsOff {
+					stop(n)
+					start(n)
+				}
 			})
 		}
 	}
@@ -100,6 +104,14 @@ func (n *node) forceQuorum() *meta.Image {
 	return i
 }
 
+// mayFork reports whether the operator can void what the old quorum does from now on. Clients would remember their
+// transactions, and no operator can undo the removal of a replica.
+func (w *world) mayFork() bool {
+	t := w.newest.ByID.Get(w.topic)
+	return w.txns == nil && w.fleet == nil && !w.limits.has(&layoutChanges) && !w.limits.has(&adminOperations) &&
+		!slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return len(at.Removing) > 0 })
+}
+
 // fork returns a function that rolls the oracle back to its current state. The values by epoch and offset are kept,
 // because no other record may ever reuse a position.
 func (w *world) fork() (back func()) {
@@ -112,8 +124,9 @@ func (w *world) fork() (back func()) {
 		w.newest = newest
 		for at, t := range w.oracles {
 			old := was[at]
-			t.voidHigh = max(t.voidHigh, t.high)
+			t.voidHigh, t.voided = max(t.voidHigh, t.high), slices.Concat(t.seen[len(old.seen):], t.voided)
 			t.seen, t.seenIn, t.high = slices.Clip(old.seen), slices.Clip(old.seenIn), old.high
+			t.tableAt = batch.NoOffset
 			t.ackedLocally, t.leaderChanges = slices.Clip(old.ackedLocally), slices.Clip(old.leaderChanges)
 		}
 	}

@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// TestFullDisks simulates a cluster under load whose only fault is that disks are full for a long time.
-func TestFullDisks(t *testing.T) { seeds(t, fullDisks) }
+// TestFullDisks simulates disks that fill up, and at the end stay full for a long time.
+func TestFullDisks(t *testing.T) { seeds(t, 12, &fullDisks) }
 
-// setFull fills or frees a disk. The controller learns of it a little later.
-func (n *node) setFull(full bool) {
-	n.full = full
-	n.w.after(n.w.between(0, time.Second), nil, func() { n.reportedFull = n.full })
+// keepDisksFull checks V39 in a healthy cluster.
+func (w *world) keepDisksFull() {
+	for range 2 {
+		w.fillSome()
+	}
+	w.heal()
 }
 
 // fillSome fills the disks of some brokers, or of all, and frees the others.
 func (w *world) fillSome() {
 	all := w.chance(4)
 	for _, n := range w.nodes {
-		n.setFull(all || w.chance(3))
+		n.full = all || w.chance(3)
 	}
 	idle := w.rng.IntN(w.limits.partitions + 1) // a full replica stays in the ISR only of an idle partition
 	for range 80 {

@@ -13,7 +13,7 @@ import (
 
 // TestLayoutChanges simulates an operator who cordons, drains and replaces brokers in racks, and rebalances, while the
 // common faults continue.
-func TestLayoutChanges(t *testing.T) { seeds(t, layoutChanges) }
+func TestLayoutChanges(t *testing.T) { seeds(t, 8, &layoutChanges) }
 
 // changeLayout starts a random operation. Only one broker at a time is cordoned.
 func (w *world) changeLayout() {
@@ -49,19 +49,18 @@ func (w *world) setCordon(n *node, on bool) {
 
 // hosts reports whether a broker has a replica.
 func (w *world) hosts(n *node) bool {
-	t := w.newest.ByID.Get(w.topic)
-	return t != nil && slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return slices.Contains(at.Brokers, n.id) })
+	return w.newest.ReplicasOn(n.id) > 0
 }
 
 // drain moves the replicas off a broker, if that is cordoned.
 func (w *world) drain(n *node) {
-	if !w.newest.Cordoned(n.id) {
+	if !w.newest.HasCordon(n.id) {
 		return
 	}
 	w.plan(func(p *placement.Planner, parts []placement.Partition) {
 		for k := range parts {
 			if slices.Contains(parts[k].Replicas, n.id) {
-				_ = p.Resize(&parts[k], w.limits.replicas, n.id) // too many brokers are down; the operator tries again
+				_ = p.Resize(&parts[k], len(parts[k].Replicas), n.id) // too many brokers are down; the operator tries again
 			}
 		}
 	})
@@ -94,13 +93,14 @@ func (w *world) replace(n *node) {
 
 func (w *world) drawRack() string { return fmt.Sprint("rack", w.rng.IntN(w.limits.racks)) }
 
-// plan lets the planner change the topic's partitions, and submits the reassignments a little later, as the commands do.
+// plan lets the planner change each topic's partitions, and submits the reassignments a little later, as the commands do.
 func (w *world) plan(change func(*placement.Planner, []placement.Partition)) {
-	i := w.newest
-	t := i.ByID.Get(w.topic)
-	if t == nil {
-		return
+	for _, name := range slices.Sorted(w.newest.Topics.Keys()) {
+		w.planTopic(w.newest, w.newest.Topics.Get(name), change)
 	}
+}
+
+func (w *world) planTopic(i *meta.Image, t *meta.Topic, change func(*placement.Planner, []placement.Partition)) {
 	brokers := w.policy().Brokers(i)
 	planner, racks := placement.New(brokers, placement.Options{}), placement.RacksOf(brokers)
 	var parts []placement.Partition
@@ -139,11 +139,11 @@ func target(at meta.Replicas) []int32 {
 
 // checkAssignment checks V45 and V46 for a partition's new state. before is the previous image.
 func (w *world) checkAssignment(before *meta.Image, was, at meta.Replicas) {
-	if len(target(at)) < w.limits.replicas {
+	if len(target(at)) < w.limits.replicas && !w.limits.has(&adminOperations) { // unregistering lowers it
 		w.failf("V45: %+v follows %+v", at, was)
 	}
 	for _, b := range at.Brokers {
-		if before.Cordoned(b) && w.newest.Cordoned(b) && !slices.Contains(was.Brokers, b) {
+		if before.HasCordon(b) && w.newest.HasCordon(b) && !slices.Contains(was.Brokers, b) {
 			w.failf("V46: broker %d is cordoned, but %+v follows %+v", b, at, was)
 		}
 	}
@@ -166,13 +166,17 @@ func (w *world) finishLayout() {
 		w.expect(40*time.Second, "V47: "+what, func() string { return cmp.Or(w.unsettled(), missing()) })
 	}
 	settle("the broker is cordoned", func() string { return "" })
-	w.drain(n)
+	for range 3 { // the plan is lost if the controller resigns meanwhile
+		w.drain(n)
+		w.sleep(2 * time.Second)
+	}
 	settle("the broker is drained", func() string {
 		if p := w.controller(); w.hosts(n) || p == nil || slices.Contains(p.core.State().Voters, n.p.self) {
 			return fmt.Sprintf("broker %d has a replica or a vote", n.id)
 		}
 		return ""
 	})
+	w.sleep(2 * time.Second)
 	w.plan(func(p *placement.Planner, parts []placement.Partition) { p.Balance(parts) })
 	settle("the partitions are balanced", func() string {
 		racks := placement.RacksOf(w.policy().Brokers(w.newest))

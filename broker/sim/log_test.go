@@ -135,7 +135,7 @@ func (l *log) find(at batch.Offset) int {
 // restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
 	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic,
-		short: l.short, suspect: l.suspect, damage: damage{vouchesFor: l.vouchesFor},
+		short: l.short, suspect: l.suspect,
 		cleaning: cleaning{erased: l.erased, cleaned: min(l.cleaned, at), syncing: l.syncing, syncEpoch: l.syncEpoch}}
 }
 

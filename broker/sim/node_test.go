@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -23,19 +24,19 @@ import (
 type node struct {
 	legacy bool // it runs a release that has neither pipelining nor surveys
 
-	w            *world
-	id           int32
-	rack         string
-	skew         time.Duration // by how much its wall clock is ahead
-	journal      *journal
-	logs         map[string]*log
-	disk         meta.UUID     // the data directory's ID; zero if the disk is empty
-	p            *process      // nil if the broker is down
-	slow         time.Duration // maximum flush latency
-	diskFailed   bool          // every flush fails
-	full         bool          // the disk is full
-	reportedFull bool          // the controller's view of full
-	keepDown     bool          // the broker must not start now
+	w          *world
+	id         int32
+	rack       string
+	skew       time.Duration // by how much its wall clock is ahead
+	journal    *journal
+	logs       map[string]*log
+	disk       meta.UUID     // the data directory's ID; zero if the disk is empty
+	p          *process      // nil if the broker is down
+	slow       time.Duration // maximum flush latency
+	diskFailed bool          // every flush fails
+	full       bool          // the disk is full
+	copies     []*oldCopy    // the logs that it has set aside
+	keepDown   bool          // the broker must not start now
 }
 
 // diskRegistered reports whether the broker has the disk that it registered. With another disk, it loses its ISR and
@@ -112,6 +113,9 @@ type process struct {
 
 	controllerShell
 	reconciler
+	healthShell
+	verifier         *verify.Core         // nil in an old release
+	stepping         map[*verify.Run]bool // the runs that await digests
 	repair           *repair.Core
 	fetching         *replication.Shared
 	replicas         map[decisions.Partition]*replica
@@ -131,7 +135,7 @@ type decision struct {
 const tick = 100 * time.Millisecond
 
 func (n *node) start() {
-	n.legacy = n.w.mode == pipelining && n.w.chance(5)
+	n.legacy = n.w.limits.has(&oldReleases) && !n.w.faultsOff && n.w.chance(5)
 	w := n.w
 	p := &process{
 		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
@@ -140,7 +144,7 @@ func (n *node) start() {
 		controllerShell: newControllerShell(w, n.id),
 	}
 	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[decisions.Partition]error{}, p.fetchSettings()
-	p.approvals, p.repair, p.expirySkew = map[decisions.Partition]reconcile.Approval{}, repair.NewCore(n.id, false), n.skew
+	p.verdicts, p.repair, p.expirySkew = reconcile.Verdicts{}, repair.NewCore(n.id, false), n.skew
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
@@ -170,15 +174,22 @@ func (n *node) start() {
 	if w.txns != nil {
 		p.every(10*time.Millisecond, p.runCoordinators)
 	}
-	if w.mode == corruption {
+	p.every(500*time.Millisecond, p.reportHealth)
+	if !n.legacy {
+		p.startVerifier()
+	}
+	if w.limits.has(&corruption) {
 		p.every(200*time.Millisecond, p.runRepair)
 		p.every(time.Second, p.scrub)
 	}
-	if w.mode == compaction {
+	if w.limits.has(&compaction) {
 		p.every(150*time.Millisecond, p.compact)
 	}
-	if w.mode == lostTails {
+	if w.limits.has(&wrongClocks) {
 		p.every(time.Second, p.compareClocks)
+	}
+	if w.limits.has(&demotions) {
+		p.every(w.limits.session/3, p.reportFlushes)
 	}
 	p.register()
 }
@@ -309,7 +320,11 @@ func (p *process) Propose(_ context.Context, term uint64, data []byte) (uint64, 
 func (p *process) decide(more ...decision) {
 	p.decisions = append(p.decisions, more...)
 	for p.deciding == nil && len(p.decisions) > 0 {
-		err := p.store.Decide(context.Background(), p.decisions[0].f)
+		err := p.store.Decide(context.Background(), func(i *meta.Image) ([]meta.Change, error) {
+			p.w.reported = p.reports.At(i, p.monotonic())
+			defer func() { p.w.reported = decisions.Conditions{} }()
+			return p.decisions[0].f(i)
+		})
 		if p.deciding != nil {
 			p.work()
 			return
@@ -438,7 +453,7 @@ func (p *process) registration() meta.Broker {
 		Features:  map[string]meta.Range{},
 	}
 	if !p.n.legacy {
-		b.Features[meta.LogElections] = meta.Range{Max: 1}
+		b.Features[meta.LogElections], b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}, meta.Range{Max: 1}
 	}
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
@@ -541,13 +556,17 @@ func (p *process) stall(limit time.Duration) {
 	})
 }
 
+// policy returns the settings. Within a decision it also has the reports of the controller that makes it.
 func (w *world) policy() decisions.Policy {
-	return decisions.Policy{
-		Autopilot: w.fleet.settings,
-		MinISR:    func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
-		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },
-		Stalled:   func(id int32) bool { p := w.nodes[id-1].p; return p != nil && p.stalled },
-	}
+	return decisions.Policy{Autopilot: w.fleet.settings, Reported: w.reported,
+		MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return w.unclean }}
+}
+
+// policy returns the settings, and what has been reported to this process.
+func (p *process) policy() decisions.Policy {
+	r := p.w.policy()
+	r.Reported = p.reports.At(p.store.Image(), p.monotonic())
+	return r
 }
 
 // checksum hashes a process's metadata image.

@@ -18,6 +18,7 @@ type oracle struct {
 	seenIn        []batch.Epoch // the epoch in which each of them was committed
 	high          batch.Offset
 	voidHigh      batch.Offset // the highest in the discarded history of an old quorum
+	voided        []entry      // the committed batches of that history
 	start         batch.Offset // the highest log start offset of any leader
 	deleted       batch.Offset // the highest acknowledged DeleteRecords offset
 	values        map[logPosition]uint64
@@ -32,6 +33,9 @@ type oracle struct {
 	undrained   []batch.Epoch // in which a corrupt leader gave up without waiting for its followers
 	unwitnessed []int32       // partition epochs in which a survey could ask no intact electable replica
 	excused     bool          // a short replica was elected in one of them
+	lost        bool          // that has cost a committed record, so seen no longer describes the partition
+
+	verified map[batch.Epoch][]int32 // the replicas that have read all their records for the leader of an epoch
 }
 
 // leaderChange is a leader's last epoch, and whether it ended in a planned transfer.
@@ -74,14 +78,22 @@ func (t *oracle) find(at batch.Offset) int {
 
 // expose records and checks that consumers of a replica can now read [from, high).
 func (t *oracle) expose(r *replica, from, high batch.Offset) {
+	if t.lost {
+		return
+	}
 	if t.high < t.voidHigh { // a replica may have checkpointed that high watermark, which counts only once it leads
 		if from = min(from, t.high); r.role.Leader != r.p.n.id {
 			high = min(high, t.high)
 		}
+		for _, e := range t.voided { // this leader continues that history, of which it has compacted some
+			if e.base == t.high && e.next <= min(high, r.log.erased.Compacted) {
+				t.seen, t.seenIn, t.high = append(t.seen, e), append(t.seenIn, r.role.Epoch), e.next
+			}
+		}
 	}
 	grown, next := false, max(from, r.log.start)
 	for _, e := range r.log.read(from, high, 1<<30) {
-		if e = e.original(); e.base > next && (t.w.mode != compaction || e.base > t.high) {
+		if e = e.original(); e.base > next && (!r.compacted() || e.base > t.high) {
 			break
 		}
 		next = e.next
@@ -93,10 +105,11 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 			t.high, grown = e.next, true
 		} else if n := t.find(e.base); t.seen[n] != e {
 			t.failf("V6: a consumer of partition %d reads %+v on broker %d, but read %+v before", t.at.Index, e, r.p.n.id, t.seen[n])
+			return
 		}
 	}
 	// next may be inside a batch, as a log start offset can be
-	if rest := r.log.read(next, r.log.end, 1); next < high && (t.w.mode != compaction || high > t.high) &&
+	if rest := r.log.read(next, r.log.end, 1); next < high && (!r.compacted() || high > t.high) &&
 		(len(rest) == 0 || rest[0].base > next) {
 		t.w.failf("V4: broker %d, partition %d: the high watermark is %d, but offset %d is missing", r.p.n.id, t.at.Index, high, next)
 	}
@@ -108,7 +121,7 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 
 // checkLogStart checks V36: the current leader has no deleted records.
 func (t *oracle) checkLogStart(r *replica) {
-	if r.log.start >= t.deleted {
+	if r.log.start >= t.deleted || t.excused || t.lost {
 		return
 	}
 	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil && topic.Replicas[t.at.Index].Epoch == r.role.Epoch {
@@ -174,7 +187,7 @@ func (t *oracle) mayLead(n *node) bool {
 // an offset on (V3).
 func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 	topic := i.ByID.Get(t.at.Topic)
-	if topic == nil {
+	if topic == nil || t.lost {
 		return
 	}
 	at, kept := topic.Replicas[t.at.Index], t.high == 0
@@ -205,7 +218,7 @@ func (t *oracle) has(n *node, topic string, from batch.Offset) bool {
 	if l == nil || l.topic != t.at.Topic { // the log belongs to a deleted topic of the same name
 		return t.high == 0
 	}
-	if t.w.mode == compaction {
+	if t.w.workloadOf(t.at) == keyedRecords {
 		return t.hasCompacted(n, l)
 	}
 	want := t.seen[t.find(max(from, l.start)):]
@@ -247,7 +260,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 			}
 			if at.PartitionEpoch != was.PartitionEpoch || was.Brokers == nil {
 				w.checkPartitionChange(i, t, int32(n), was, at)
-				if w.mode == layoutChanges {
+				if w.limits.has(&layoutChanges) {
 					w.checkAssignment(old, was, at)
 				}
 			}
@@ -275,7 +288,8 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	}
 	key := decisions.Partition{Topic: t.ID, Index: n}
 	if w.oracles[key] == nil {
-		w.oracles[key] = &oracle{w: w, at: key, name: logName(t.Name, n), values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{}}
+		w.oracles[key] = &oracle{w: w, at: key, name: logName(t.Name, n), values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{},
+			verified: map[batch.Epoch][]int32{}}
 	}
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
@@ -285,8 +299,8 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 		w.oracles[key].checkElection(t.Name, was, at)
 	}
 	w.oracles[key].checkDurable(i, 0)
-	w.oracles[key].checkReassigned(was, at)
-	if w.mode == lostTails || w.mode == compaction {
+	w.oracles[key].checkVerified(i, was, at)
+	if w.limits.has(&lostTails) {
 		w.oracles[key].checkWhole(i, t.Name, at)
 	}
 }

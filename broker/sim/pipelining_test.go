@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// schedule is an order of events that the seeds of a mode must reach.
+// schedule is an order of events that the seeds of a feature must reach.
 type schedule string
 
 const (
@@ -31,15 +31,24 @@ const (
 	patched         schedule = "a damaged batch is patched from another replica"
 	corruptLeader   schedule = "a corrupt leader transfers its leadership"
 	leaderUnfit     schedule = "a leader finds damage when a follower asks it to verify its log"
-	rebuilt         schedule = "a log that cannot be patched is emptied and replicated again"
-	discarded       schedule = "a log that does not open is deleted and replicated again"
+	rebuilt         schedule = "a corrupt log that cannot be patched is removed and replicated again"
+	discarded       schedule = "a log that does not open is removed and replicated again"
 	operatorRepairs schedule = "only an operator can repair a log"
 	brokerReplaced  schedule = "a drained broker is unregistered, and returns with a new disk"
-	intolerable     schedule = "the faults exceed what the product tolerates, which ends the seed"
+	intolerable     schedule = "a disk has lost committed records while no other had them or could tell"
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
 
+	movedAway    schedule = "a reassignment removes a replica"
+	voided       schedule = "a replica whose compacted records an unclean election may have voided starts over"
+	copyDeleted  schedule = "the other replicas confirm an old copy, which is deleted"
+	lastCopyKept schedule = "an old copy is kept, because the replicas lack its committed records"
+	lateDamage   schedule = "the other copies of a record are damaged between their verification and the deletion of an old copy"
+	outvoted     schedule = "a replica that differs from the majority is replaced"
+	leaderDamped schedule = "a broker that keeps losing its leadership does not get it back"
+
+	outlierDemoted   schedule = "the controller demotes a broker with a slow disk"
 	demotedLeaves    schedule = "a demoted follower leaves the ISR"
 	demotedRejoins   schedule = "a demoted follower rejoins an ISR that needs it"
 	appendsAbandoned schedule = "a demoted leader transfers its leadership with appends in progress"
@@ -50,22 +59,11 @@ const (
 	eligibleStartedOver schedule = "an eligible leader replica starts over"
 )
 
-// schedules lists the required coverage of each mode. Without it, a change of the model could silently stop testing
-// them.
-var schedules = map[mode][]schedule{
-	pipelining:    {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower, laneBusy},
-	lostTails:     {electionWaits, shortLoses, deposed, wrongClockLeads, rejoined},
-	corruption:    {patched, corruptLeader, leaderUnfit, rebuilt, discarded, operatorRepairs},
-	autopilot:     {brokerHealed, moveRedirected, rebalanced, rollingQuiet},
-	layoutChanges: {brokerReplaced},
-	transactions:  {loadBelowMinISR},
-	demotions:     {demotedLeaves, demotedRejoins, appendsAbandoned},
-	fullDisks:     {allFull, fullPreferred},
-	compaction:    {deletesRemoved, producerForgotten, startedOver},
-}
-
 // TestPipelining simulates leaders that fail while followers are ahead of their flush.
-func TestPipelining(t *testing.T) { seeds(t, pipelining) }
+func TestPipelining(t *testing.T) { seeds(t, 3, &pipelining) }
+
+// TestOldReleases simulates brokers without pipelining, surveys and verification.
+func TestOldReleases(t *testing.T) { seeds(t, 10, &oldReleases) }
 
 // cover counts a schedule if it happens now.
 func (w *world) cover(s schedule, happens bool) {
@@ -111,7 +109,7 @@ func (w *world) overtake() {
 		slow.slow = 0
 		for range 40 {
 			w.after(w.between(0, 20*time.Millisecond), nil, func() { w.produce(index, true, func(bool) {}) })
-			w.after(w.between(0, 20*time.Millisecond), nil, func() { other.full = w.chance(2) })
+			w.after(w.between(0, 20*time.Millisecond), nil, func() { other.full = w.chance(2) && !w.faultsOff })
 		}
 		w.after(21*time.Millisecond, nil, func() { other.full = false })
 	}

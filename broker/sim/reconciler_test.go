@@ -25,7 +25,7 @@ type reconciler struct {
 	minISR      int                           // the setting in effect
 	topics      map[meta.UUID]*meta.Topic     // the versions that are fully in effect
 	offline     map[decisions.Partition]error // see reconcile.Result
-	approvals   map[decisions.Partition]reconcile.Approval
+	verdicts    reconcile.Verdicts
 }
 
 // reconcile applies the metadata to the replicas after a random delay, and ticks the leaders.
@@ -45,6 +45,7 @@ func (p *process) reconcile() {
 			return // the power has failed
 		}
 		p.opened = true
+		p.followImage()
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
 			r.setDemotions(i)
@@ -70,7 +71,12 @@ func (p *process) applyImage(i *meta.Image) error {
 		if err != nil {
 			return err
 		}
-		_ = p.DropLogs(func(topic string, n int) bool { return reconcile.Reassigned(i, hosted, p.n.id, topic, n) })
+		for _, name := range slices.Sorted(maps.Keys(p.n.logs)) {
+			if topic, n := parseLogName(name); reconcile.WasReassigned(i, hosted, p.n.id, topic, n) {
+				at := decisions.Partition{Topic: p.n.logs[name].topic, Index: int32(n)}
+				p.removeLog(at, name, reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal(reconcile.NoEvidence)})
+			}
+		}
 	}
 	if p.minISR != p.w.limits.minISR {
 		p.minISR, before = p.w.limits.minISR, nil
@@ -117,21 +123,30 @@ func (p *process) CloseDeleted(_ context.Context, _, i *meta.Image) error {
 }
 
 func (p *process) DropTopics(all []*meta.Topic) error {
-	for _, t := range all {
-		for n := range int32(t.Partitions) {
-			delete(p.n.logs, logName(t.Name, n))
-		}
-	}
-	return nil
+	return p.DropLogs(func(topic string, _ int) bool {
+		return slices.ContainsFunc(all, func(t *meta.Topic) bool { return t.Name == topic })
+	})
 }
 
 func (p *process) DropLogs(match func(topic string, partition int) bool) error {
-	maps.DeleteFunc(p.n.logs, func(name string, _ *log) bool {
-		topic, index, _ := strings.Cut(name, "-")
-		n, _ := strconv.Atoi(index)
-		return match(topic, n)
-	})
+	drop := func(name string, l *log) bool {
+		if !match(parseLogName(name)) {
+			return false
+		}
+		if p.w.newest.ByID.Get(l.topic) != nil {
+			p.w.failf("V43: broker %d deletes its log %s, whose topic exists", p.n.id, name)
+		}
+		return true
+	}
+	maps.DeleteFunc(p.n.logs, drop)
+	p.n.copies = slices.DeleteFunc(p.n.copies, func(c *oldCopy) bool { return c.State == engine.PendingCopy && drop(c.Log, c.log) })
 	return nil
+}
+
+func parseLogName(name string) (topic string, partition int) {
+	topic, index, _ := strings.Cut(name, "-")
+	partition, _ = strconv.Atoi(index)
+	return topic, partition
 }
 
 func logName(topic string, index int32) string { return topic + "-" + strconv.Itoa(int(index)) }
@@ -168,44 +183,43 @@ func (x localReplica) Open(role partition.Role) error {
 	r := &replica{p: p, at: x.at, name: x.name, log: l, core: partition.Core{Lag: p.w.limits.lag}}
 	p.replicas[x.at] = r
 	if !electable(x.to, p.n.id) { // it serves no consumer before it has truncated to the leader's log and joined the ISR
-		r.exposed = l.high
+		r.exposed = max(l.high, l.start, min(l.cleaned, l.flushed))
 	}
 	r.setRole(role)
 	return nil
 }
 
-func (x localReplica) TakeApproval() (reconcile.Approval, bool) {
-	a, ok := x.p.approvals[x.at]
-	delete(x.p.approvals, x.at)
-	return a, ok
-}
-
-func (x localReplica) Discard(partition.Role, error) error {
-	x.p.w.cover(discarded, true)
-	x.p.w.oracles[x.at].checkEmptied(x.p.n, x.p.n.logs[x.name])
-	delete(x.p.n.logs, x.name)
-	return nil
-}
+func (x localReplica) Verdict() reconcile.Verdict { return x.p.verdicts.InForce(x.at, x.to) }
 
 func (x localReplica) Log() reconcile.LogState {
 	r := x.replica()
-	l := r.log
-	return reconcile.LogState{Corrupt: l.corrupt(), Compact: x.p.w.mode == compaction, Start: l.start,
-		Syncing: l.syncing, SameLeader: l.syncing && l.syncEpoch == r.role.Epoch, Erased: l.erased, End: l.end}
+	s := r.logState()
+	s.Compact, s.Syncing, s.SameLeader = r.compacted(), r.log.syncing, r.log.syncing && r.log.syncEpoch == r.role.Epoch
+	return s
 }
 
-// SetAside leaves the empty log that Open would create. The model does not keep the old copy.
-func (x localReplica) SetAside(reconcile.Cause) error {
-	r := x.replica()
-	w, l := x.p.w, r.log
-	w.tracef("broker %d sets partition %d aside: %+v", x.p.n.id, x.at.Index, l.erased)
-	w.cover(startedOver, true)
-	w.cover(eligibleStartedOver, electable(x.to, x.p.n.id))
-	if t := w.oracles[x.at]; !l.short && t.mayLead(x.p.n) {
-		t.failf("V14: broker %d sets partition %d aside, but is electable and has lost nothing", x.p.n.id, x.at.Index)
+func (r *replica) logState() reconcile.LogState {
+	l := r.log
+	return reconcile.LogState{Open: true, Corrupt: l.corrupt(), Start: l.start, End: l.end, Suspect: l.suspect, Erased: l.erased}
+}
+
+func (x localReplica) Remove(how reconcile.Removal) error {
+	p, l := x.p, x.p.n.logs[x.name]
+	if how.Replaced && how.Copy != engine.NoCopy && p.n.full {
+		return engine.ErrNoRoomForCopy
 	}
-	r.close()
-	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
+	p.w.cover(eligibleStartedOver, electable(x.to, p.n.id))
+	if t := p.w.oracles[x.at]; how.Replaced && !l.short && !t.excused && !t.voids(l) && t.mayLead(p.n) && x.to.Epoch == t.epoch() {
+		t.failf("V14: broker %d removes partition %d, but is electable and has lost nothing", p.n.id, x.at.Index)
+	}
+	if r := x.replica(); r != nil {
+		l.high = r.HighWatermark()
+		r.close()
+	}
+	p.verdicts.Removed(x.at, x.to)
+	if l != nil {
+		p.removeLog(x.at, x.name, how)
+	}
 	return nil
 }
 
@@ -213,15 +227,7 @@ func (x localReplica) PrepareToLead() error        { return nil }
 func (x localReplica) SetRole(role partition.Role) { x.replica().setRole(role) }
 func (x localReplica) StopFetching() bool          { return x.replica().unfollow(x.p.reconcile) }
 
-func (x localReplica) StartFetching(leader int32, rebuild bool) {
-	x.p.follow(x.replica(), leader, rebuild)
-}
-
-func (x localReplica) Delete() error {
-	x.replica().close()
-	delete(x.p.n.logs, x.name)
-	return nil
-}
+func (x localReplica) StartFetching(leader int32) { x.p.follow(x.replica(), leader) }
 
 // partitions returns the open partitions, sorted.
 func (p *process) partitions() []decisions.Partition { return sortedKeys(p.replicas) }

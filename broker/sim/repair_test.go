@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
-	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -25,6 +25,7 @@ func (p *process) runRepair() {
 		} else if !d.Offline {
 			continue
 		}
+		d.Committed = p.knownCommitted(d.Partition, logName(t.Name, d.Index))
 		d.CanLeaveISR = p.w.policy().CanLeaveISR(p.store.Image(), p.n.id, decisions.Leadership{Partition: d.Partition, Epoch: d.At.Epoch})
 		damaged = append(damaged, d)
 	}
@@ -38,43 +39,52 @@ var actionNames = map[repair.Kind]string{repair.Patch: "patch", repair.Inspect: 
 	repair.ReportOffline: "report offline", repair.LeaveISR: "leave the ISR", repair.Replace: "replace"}
 
 func (p *process) carryOut(a repair.Action, at meta.Replicas) {
-	w := p.w
-	ask := func(rule func(decisions.Policy, *meta.Image, int32, int64, []decisions.Leadership) ([]meta.Change, error)) {
-		if b := p.registered(p.store.Image()); b != nil && !w.noKills { // noKills: a disk was just lost
-			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return rule(w.policy(), i, p.n.id, b.Epoch, []decisions.Leadership{a.Leadership})
-			}, func(error) {})
-		}
-	}
 	switch a.Kind {
 	case repair.Patch:
 		p.patch(a.Partition, at.Brokers)
 	case repair.Inspect:
 		p.inspect(a)
 	case repair.ReportOffline:
-		ask(decisions.Policy.ReportOffline)
+		p.ask(a.Leadership, decisions.Policy.ReportOffline)
 	case repair.Replace:
-		p.approvals[a.Partition] = reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch}
+		p.verdicts.Add(a.Partition, a.Verdict())
 		fallthrough
 	case repair.LeaveISR:
-		ask(decisions.Policy.LeaveISR)
+		p.ask(a.Leadership, decisions.Policy.LeaveISR)
 	case repair.Transfer:
-		transfer := func(err error) {
-			if err == nil {
-				ask(func(r decisions.Policy, i *meta.Image, id int32, epoch int64, all []decisions.Leadership) ([]meta.Change, error) {
-					changes, err := r.ResignTo(i, id, epoch, all, a.Broker)
-					w.cover(corruptLeader, len(changes) > 0)
-					return changes, err
-				})
-			}
-		}
-		if a.Drain {
-			p.prepareTransfer(a.Leadership, transfer)
-			return
-		}
-		w.oracles[a.Partition].undrained = append(w.oracles[a.Partition].undrained, a.Epoch)
-		transfer(nil)
+		p.w.cover(corruptLeader, true)
+		p.transferTo(a.Leadership, a.Broker, a.Drain)
 	}
+}
+
+// rule is one of the ways in which a broker gives up partitions.
+type rule func(decisions.Policy, *meta.Image, int32, int64, []decisions.Leadership) ([]meta.Change, error)
+
+// ask has the controller apply a rule to one of this broker's replicas.
+func (p *process) ask(term decisions.Leadership, apply rule) {
+	if b := p.registered(p.store.Image()); b != nil && !p.w.noKills { // noKills: a disk was just lost
+		p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
+			return apply(p.w.policy(), i, p.n.id, b.Epoch, []decisions.Leadership{term})
+		}, func(error) {})
+	}
+}
+
+// transferTo models lifecycle.Lifecycle.TransferTo.
+func (p *process) transferTo(term decisions.Leadership, broker int32, drain bool) {
+	transfer := func(err error) {
+		if err == nil {
+			p.ask(term, func(r decisions.Policy, i *meta.Image, id int32, epoch int64, all []decisions.Leadership) ([]meta.Change, error) {
+				return r.ResignTo(i, id, epoch, all, broker)
+			})
+		}
+	}
+	if drain {
+		p.prepareTransfer(term, transfer)
+		return
+	}
+	t := p.w.oracles[term.Partition]
+	t.undrained = append(t.undrained, term.Epoch)
+	transfer(nil)
 }
 
 // callBroker calls another broker, unless the metadata has fenced it. done receives an error if that fails.
@@ -100,7 +110,7 @@ func (p *process) patch(at decisions.Partition, sources []int32) {
 		wanted := slices.Clone(r.log.quarantined)
 		p.callBroker(sources[0], func(to *process) any {
 			if source := to.replicas[at]; source != nil {
-				return slices.DeleteFunc(wanted, func(e entry) bool { return !source.log.holds(e) || !source.log.verify(e) })
+				return slices.DeleteFunc(wanted, func(e entry) bool { return !source.log.holds(e) || !source.log.verify(e) || !source.log.intact(e) })
 			}
 			return nil
 		}, func(result any) {
@@ -115,7 +125,6 @@ func (p *process) patch(at decisions.Partition, sources []int32) {
 
 // inspect asks another broker about its replica, as repair.Server answers.
 func (p *process) inspect(a repair.Action) {
-	own := p.w.oracles[a.Partition].log(p.n.id)
 	p.callBroker(a.Broker, func(to *process) any {
 		r := to.replicas[a.Partition]
 		if r == nil || r.log.corrupt() {
@@ -124,10 +133,11 @@ func (p *process) inspect(a repair.Action) {
 		if a.Verify {
 			p.w.cover(leaderUnfit, len(r.log.latent) > 0)
 			if r.log.scrub(); !r.log.corrupt() {
-				r.log.vouchesFor = append(r.log.vouchesFor, own)
+				r.log.cleanAt = p.w.now
 			}
 		}
-		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed}
+		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed,
+			Holds: partition.Holds(r.log, a.Committed, decisions.LastUnclean(r.role.Epoch))}
 	}, func(result any) {
 		report, _ := result.(repair.Report)
 		p.repair.Inspected(p.monotonic(), a, report)

@@ -23,7 +23,6 @@ type replica struct {
 	removed bool
 
 	fetcher        *fetcher // nil unless it is fetched
-	rebuilding     bool     // its fetcher is about to empty it
 	readers        []awaited
 	announcedStart batch.Offset // the log start offset last announced to followers
 	reportedStart  batch.Offset // the log start offset last reported to the leader
@@ -94,6 +93,8 @@ func (r *replica) announceLogStart() {
 	}
 }
 
+func (r *replica) compacted() bool { return r.p.w.workloadOf(r.at) == keyedRecords }
+
 // The following methods implement replication.Source.
 
 func (r *replica) Role() *partition.Role                { return &r.role }
@@ -101,7 +102,7 @@ func (r *replica) History() partition.History           { return r.log }
 func (r *replica) HighWatermark() batch.Offset          { return r.core.HighWatermark() }
 func (r *replica) ProducerSnapshot(batch.Offset) []byte { return nil }
 
-func (r *replica) Erased() (engine.Erased, bool) { return r.log.erased, r.p.w.mode == compaction }
+func (r *replica) Erased() (engine.Erased, bool) { return r.log.erased, r.compacted() }
 
 func (r *replica) Err() error {
 	switch {
@@ -126,7 +127,7 @@ func (r *replica) setRole(role partition.Role) {
 	r.log.fence = max(r.log.fence, role.Epoch)
 	if slices.Contains(role.ISR, role.Self) {
 		r.log.erased = r.log.erased.Complete(r.log.end)
-		if r.p.w.mode == compaction && !slices.Contains(r.role.ISR, role.Self) {
+		if r.compacted() && !slices.Contains(r.role.ISR, role.Self) {
 			r.checkSequences()
 		}
 	}
@@ -225,7 +226,7 @@ func insertWaiter(all []waiter, w waiter) []waiter {
 // produce models Partition.Append if all is set, and AppendLocal otherwise. The appending goroutine may be delayed
 // between its steps. done receives the appended entry, which is zero if the append was rejected.
 func (r *replica) produce(records int, all bool, done func(e entry, ok bool)) {
-	if r.p.w.mode == compaction {
+	if r.compacted() {
 		r.write(1, all, r.nextChange, done)
 		return
 	}

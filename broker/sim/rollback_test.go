@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -13,9 +14,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestLostTails simulates machines that come back without records that they had flushed, without their metadata, or with
-// a wrong clock.
-func TestLostTails(t *testing.T) { seeds(t, lostTails) }
+// TestLostTails simulates machines that come back without records that they had flushed, or without their metadata.
+func TestLostTails(t *testing.T) { seeds(t, 2, &lostTails) }
 
 // diskLosses are bugs in which one disk costs the records of all.
 var diskLosses = []loss{
@@ -55,7 +55,7 @@ var diskLosses = []loss{
 		s.write(1)
 	}},
 	{"an eligible replica of a compacted topic starts over, and its leader fails", 2, 0, func(s *scenario) {
-		s.mode = compaction
+		s.limits.workloads[0] = keyedRecords
 		s.a.p.every(150*time.Millisecond, s.a.p.compact)
 		s.write(5)
 		old, end := s.b.snapshot(), s.replica(s.b).log.end
@@ -76,6 +76,64 @@ var diskLosses = []loss{
 			s.failf("V40: a replica that is starting over is elected: %+v", s.at())
 		}
 	}},
+	{"a reassignment removes a stopped replica that has the records which the rolled-back leader lacks", 2, 0, func(s *scenario) {
+		s.write(2)
+		old := s.a.snapshot()
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		s.write(5)
+		s.wait(3 * time.Second) // for the checkpoints of the high watermark
+		s.stop(s.a, s.b)
+		s.a.rollBack(old)
+		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.start(s.a, s.c)
+		s.awaitISR(s.a, s.c)
+		s.reassign(s.a, s.c, s.d)
+		s.until("the reassignment completes", func() bool { return !slices.Contains(s.at().Brokers, s.b.id) })
+		s.start(s.b)
+		s.until("its records are kept", func() bool { return s.covered[lastCopyKept] > 0 })
+	}},
+	{"a leader returns from a snapshot with an uncommitted tail that is longer than what was committed instead", 1, 0, func(s *scenario) {
+		s.write(2)
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		s.disconnect(s.a, s.b)
+		for range 9 {
+			s.writeLocal(s.a)
+		}
+		old := s.a.snapshot()
+		s.stop(s.a)
+		s.reconnect()
+		s.awaitLeader(s.b)
+		s.write(3)
+		s.start(s.a)
+		s.awaitISR(s.a, s.b)
+		s.wait(3 * time.Second) // for the checkpoints of the high watermark
+		s.limits.minISR = 2
+		s.stop(s.a, s.b)
+		s.a.rollBack(old)
+		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.start(s.a)
+		s.awaitLeader(s.a)
+		s.start(s.b, s.c)
+		s.until("the committed records are kept", func() bool { return s.covered[lastCopyKept] > 0 })
+	}},
+	{"a demoted broker has never been in the ISR of a compacted topic, and the next leader is corrupt", 1, 0, func(s *scenario) {
+		s.limits.workloads[0] = keyedRecords
+		s.limits.features = []*feature{&demotions}
+		s.setDemotion(s.c, meta.ManualDemotion)
+		s.awaitISR(s.a, s.b)
+		s.write(5)
+		s.wait(time.Second)
+		l := s.replica(s.b).log
+		l.latent = append(l.latent, l.entries[0])
+		s.stop(s.a)
+		s.awaitLeader(s.b)
+		if s.wait(5 * time.Second); !s.replica(s.c).log.intact(l.entries[0]) {
+			s.failf("V43: the demoted broker has given up its copy")
+		}
+		l.latent, l.quarantined = nil, nil
+	}},
 	{"the only eligible replica loses its metadata log", 1, 0, func(s *scenario) {
 		s.write(2)
 		s.stop(s.b, s.c)
@@ -87,6 +145,16 @@ var diskLosses = []loss{
 		s.reconnect()
 		s.awaitLeader(s.a)
 	}},
+}
+
+// damageDisk makes a disk lose records or its metadata log.
+func (w *world) damageDisk() {
+	if w.chance(2) {
+		w.loseTail()
+	}
+	if n := w.nodes[w.rng.IntN(len(w.nodes))]; w.chance(4) && !w.noKills && len(w.cut) == 0 && w.healthy() {
+		w.loseMetadata(n)
+	}
 }
 
 // loseTail stops some brokers or all, and one of them loses flushed records. Only one disk at a time does.
@@ -103,6 +171,8 @@ func (w *world) loseTail() {
 		case o == n:
 			w.kill(o, w.between(0, 3*time.Second))
 		case !all && w.chance(2):
+		case slow && w.fleet != nil && w.chance(3): // the autopilot replaces its replicas
+			w.lose(o, 3*autopilotDelay)
 		case slow && o.logs[logName("t", 0)] != nil:
 			w.kill(o, 2*time.Second+w.between(0, 10*time.Second))
 		default:
@@ -125,6 +195,7 @@ func (n *node) snapshot() map[*log]log {
 	all := map[*log]log{}
 	for _, l := range n.logs {
 		c := *l
+		c.latent, c.quarantined, c.forged = slices.Clone(l.latent), slices.Clone(l.quarantined), slices.Clone(l.forged)
 		c.crash(0)
 		all[l] = c
 	}
@@ -176,18 +247,43 @@ func (w *world) loseMetadata(n *node) {
 
 // A lost tail is survived if another electable replica is running when the partition needs a leader. If none is, the
 // controller waits for one only if recovery has made the short replica suspect. Otherwise that replica leads, and all that
-// holds is V41. The simulator continues, and ends the seed without a failure at the first record that this costs.
+// holds is V41 and V43: no broker destroys a record that it knows to be committed. Nothing but this injected fault puts a
+// seed beyond the fault tolerance. The seed continues, and in the end an operator accepts the loss.
 
 // beyondTolerance is the panic value that ends a seed without a failure.
 type beyondTolerance struct{}
 
-// failf reports a lost or changed record.
+// failf reports a lost or changed record. It returns if an injected fault explains that.
 func (t *oracle) failf(format string, args ...any) {
-	if t.excused {
-		t.w.tracef("beyond the fault tolerance: "+format, args...)
+	if !t.excused && !t.lost {
+		t.w.failf(format, args...)
+	}
+	t.giveUp(fmt.Sprintf(format, args...))
+}
+
+// giveUp stops comparing the partition with its committed history.
+func (t *oracle) giveUp(why string) {
+	if t.lost {
+		return
+	}
+	t.w.tracef("beyond the fault tolerance: %s", why)
+	t.w.cover(intolerable, true)
+	t.lost = true
+	if t.w.txns != nil { // their clients and coordinators have no model of a loss
 		panic(beyondTolerance{})
 	}
-	t.w.failf(format, args...)
+}
+
+// acceptLosses models an operator who enables unclean elections for a topic that has lost records.
+func (w *world) acceptLosses() {
+	if w.unclean || w.covered[intolerable] == 0 {
+		return
+	}
+	w.tracef("admin enables unclean elections")
+	w.unclean = true
+	for _, t := range w.oracles {
+		t.lost = true
+	}
 }
 
 // noteSurvey records the elections for which no intact electable replica could be asked.
@@ -196,10 +292,9 @@ func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leade
 		for _, term := range terms {
 			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]
 			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.log(at.Eligible[0]).erased.Short(t.log(at.Eligible[0]).end) {
-				w.tracef("beyond the fault tolerance: the only electable replica of partition %d knows that it is short", term.Index)
-				panic(beyondTolerance{}) // the partition rightly waits for an unclean election
+				t.giveUp("the only electable replica knows that it is short") // the partition rightly waits for an unclean election
 			}
-			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && !t.short(b) }) {
+			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && t.canWitness(b) }) {
 				t.unwitnessed = append(t.unwitnessed, at.PartitionEpoch)
 			}
 		}
@@ -211,6 +306,12 @@ func (t *oracle) log(broker int32) *log { return t.w.nodes[broker-1].logs[t.name
 
 func (t *oracle) short(broker int32) bool { l := t.log(broker); return l != nil && l.short }
 
+// canWitness reports whether a broker's log has lost nothing, and opens.
+func (t *oracle) canWitness(broker int32) bool {
+	l := t.log(broker)
+	return l == nil || (!l.short && !l.offline)
+}
+
 // checkElection checks V40 for a partition's new state.
 func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
 	w, n := t.w, slices.IndexFunc(was.Eligible, t.short)
@@ -218,7 +319,7 @@ func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
 		return
 	}
 	short := was.Eligible[n]
-	mustWait := t.log(short).suspect && len(was.Eligible) > 1
+	mustWait := t.log(short).suspect && slices.ContainsFunc(was.Eligible, t.canWitness)
 	switch {
 	// an ineligible replica leads if it extends the short log, and may still be short itself
 	case slices.Contains(t.unwitnessed, was.PartitionEpoch) && !mustWait && (at.Leader == short || !electable(was, at.Leader)):
@@ -233,7 +334,7 @@ func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
 
 // checkWhole ends a lost tail's exemptions when the partition has recovered from it.
 func (t *oracle) checkWhole(i *meta.Image, topic string, at meta.Replicas) {
-	if len(at.ISR) < len(at.Brokers) || slices.ContainsFunc(at.ISR, func(b int32) bool {
+	if t.lost || len(at.ISR) < len(at.Brokers) || slices.ContainsFunc(at.ISR, func(b int32) bool {
 		n := t.w.nodes[b-1]
 		return n.p == nil || n.p.registered(i) == nil || !t.has(n, topic, 0)
 	}) {
@@ -249,7 +350,7 @@ func (t *oracle) checkWhole(i *meta.Image, topic string, at meta.Replicas) {
 
 // checkKeeps checks V41 for a truncation.
 func (t *oracle) checkKeeps(r *replica, to batch.Offset) {
-	if lost := r.log.read(to, r.HighWatermark(), 1); t.excused && len(lost) > 0 && t.committed(lost[0]) {
+	if lost := r.log.read(to, r.HighWatermark(), 1); t.excused && !t.voids(r.log) && !t.w.unclean && len(lost) > 0 && t.committed(lost[0]) {
 		t.w.failf("V41: broker %d truncates %+v of partition %d, below its high watermark %d", r.p.n.id, lost[0], t.at.Index, r.HighWatermark())
 	}
 }

@@ -34,6 +34,7 @@ func newScenario(t *testing.T, x loss) *scenario {
 	cryptotest.SetGlobalRandom(t, 1)
 	w := newWorld(rand.New(rand.NewPCG(1, 1)), limits{
 		brokers: 5, partitions: max(x.partitions, 1), minISR: x.minISR, lag: time.Second, session: time.Second, stallOneIn: 1 << 40,
+		workloads: make([]workload, max(x.partitions, 1)),
 	})
 	w.tracing, w.noKills = true, true
 	s := &scenario{world: w, t: t}

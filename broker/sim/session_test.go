@@ -132,7 +132,7 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 	}
 	w.cover(severalFetches, from > f.acked[r])
 	w.cover(oldFollower, f.to.p.n.legacy && next > r.log.flushed)
-	if w.mode == corruption && !w.faultsOff && w.chance(200) { // a bit flips after the verification, in memory or on the wire
+	if w.limits.has(&corruption) && !w.faultsOff && w.chance(200) { // a bit flips after the verification, in memory or on the wire
 		out[valueByte] ^= 1
 	}
 	f.records = append(f.records, out)
@@ -213,7 +213,7 @@ func (w *world) encode(e entry) batch.Batch {
 // decode reverses encode.
 func (w *world) decode(b batch.Batch) entry {
 	e := entry{base: b.BaseOffset(), next: b.NextOffset(), epoch: b.LeaderEpoch(), value: uint64(b.MaxTimestamp())}
-	if w.mode == compaction && !bytes.Equal(b, w.encode(e)) {
+	if _, keyed := w.payloads[e.value].(change); keyed && !bytes.Equal(b, w.encode(e)) {
 		e.rewritten = string(b)
 	}
 	return e

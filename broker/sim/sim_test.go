@@ -1,18 +1,22 @@
 package sim
 
 import (
+	"cmp"
 	_ "embed"
 	"flag"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/cryptotest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -20,100 +24,59 @@ var (
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed only, and print its trace")
 	seedsFlag = flag.Int("sim.seeds", 0, "number of new seeds to run")
 	forFlag   = flag.Duration("sim.for", 0, "run new seeds for this long")
-)
 
-// mode selects the workload and the additional faults of a simulation.
-type mode string
-
-const (
-	plain           mode = ""
-	transactions    mode = "transactions" // transactional producers and offset commits
-	corruption      mode = "corruption"   // corrupt replicas and full disks
-	adminOperations mode = "admin"        // record deletion, topic re-creation and unregistration
-	forcedQuorum    mode = "force-quorum" // one broker forces a new quorum, and the others rejoin
-	pipelining      mode = "pipelining"   // leaders fail while followers are ahead of their flush
-	bursts          mode = "bursts"       // no faults; partitions idle between bursts of writes
-	lostTails       mode = "lost-tails"   // disks come back shortened, rolled back or without metadata, and clocks wrong
-	layoutChanges   mode = "layout"       // racks; brokers are cordoned, drained and replaced
-	fullDisks       mode = "full"         // disks are full for a long time; no other faults
-	compaction      mode = "compaction"   // a compacted topic; long absences, moves and rolled-back disks
-	autopilot       mode = "autopilot"    // the controller heals and balances; long absences and growing partitions
-	demotions       mode = "demotions"    // brokers with slow disks are demoted and promoted
+	continueFlag = flag.Bool("sim.continue", false, "report all seeds that fail, not only the first")
 )
 
 // simulate runs one seed, and returns the invariant violation or "".
-func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failure string) {
+func simulate(t *testing.T, seed uint64, tracing bool, focus ...*feature) (w *world, failure string) {
 	cryptotest.SetGlobalRandom(t, seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	l := limits{
-		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2),
-		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second,
-		faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)), eagerVoters: rng.IntN(4) > 0,
-	}
-	for range faults {
-		l.weights = append(l.weights, max(0, rng.IntN(14)-3))
-	}
-	l.weights[rng.IntN(len(faults))] += 10
-	if m == transactions {
-		l.stallOneIn *= 16 // a transaction has many steps, and would otherwise never finish
-	}
-	l.replicas = 3
-	switch m {
-	case adminOperations:
-		l.brokers++
-	case layoutChanges:
-		l.brokers, l.partitions, l.racks = l.brokers+2, l.partitions+2, 2+rng.IntN(3)
-	case autopilot:
-		l.brokers, l.partitions, l.racks, l.faults = l.brokers+2, l.partitions+3, 1+rng.IntN(4), 5+l.faults/2
-	case compaction:
-		l.brokers, l.partitions, l.faults = 4, 1+rng.IntN(2), 3+l.faults/3
-	case lostTails:
-		l.brokers += rng.IntN(2)
-	case corruption:
-		l.replicas -= rng.IntN(3) / 2
-	}
-	w = newWorld(rng, l)
-	w.mode = m
+	w = newWorld(rng, drawLimits(rng, focus...))
 	w.tracing = tracing
-	w.tracef("%+v", w.limits)
+	w.tracef("%+v with %v", w.limits, w.limits.features)
 	defer func() {
 		for _, n := range w.nodes {
 			if n.p != nil {
 				n.p.close()
 			}
 		}
-		x := recover()
-		if x == (beyondTolerance{}) {
-			w.cover(intolerable, true)
-		} else if failure = string(asViolation(x)); failure != "" {
+		if x := recover(); x != (beyondTolerance{}) {
+			failure = string(asViolation(x))
 			w.tracef("%s", failure)
 		}
 	}()
-	if m == transactions {
+	w.begin()
+	for range w.limits.faults {
+		w.run(w.between(10*time.Millisecond, 3*time.Second), nil)
+		w.injectFault()
+		for _, f := range w.limits.features {
+			if f.inject != nil {
+				f.inject(w)
+			}
+		}
+	}
+	w.heal()
+	if w.txns != nil {
+		w.expect(40*time.Second, "V32, V34", w.unfinishedTxns)
+		w.checkTxns()
+	}
+	w.finish(focus)
+	return w, ""
+}
+
+// begin creates the cluster, and starts its clients.
+func (w *world) begin() {
+	if w.limits.has(&transactions) {
 		w.txns = newTxnWorkload(w)
 	}
-	w.faultsOff = m == bursts || m == fullDisks
 	w.bootstrap()
-	if m == autopilot {
+	if w.limits.has(&autopilot) {
 		w.fleet = newFleet(w)
 		w.watchBrokers(w.newest)
 	}
-	if m == bursts {
-		for range 5 {
-			w.burst()
-		}
-		return w, ""
-	}
-	if m == fullDisks {
-		for range 3 {
-			w.fillSome()
-		}
-		w.heal()
-		return w, ""
-	}
-	if m != transactions {
-		w.clients()
-	} else {
+	w.clients()
+	if w.txns != nil {
 		for _, c := range w.txns.clients {
 			c.work()
 		}
@@ -121,102 +84,43 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 			(&committer{w: w, group: fmt.Sprint("group ", n)}).work()
 		}
 	}
-	if m == adminOperations || m == layoutChanges {
+	if w.limits.has(&adminOperations) || w.limits.has(&layoutChanges) {
 		w.ensureTopic()
 	}
-	for range w.limits.faults {
-		w.run(w.between(10*time.Millisecond, 3*time.Second), nil)
-		w.injectFault()
-		if m == corruption && w.chance(2) {
-			w.corrupt()
-		}
-		if m == corruption && w.chance(3) {
-			w.fillDisk()
-		}
-		if (m == lostTails || m == compaction) && w.chance(2) {
-			w.loseTail()
-		}
-		if m == compaction && w.chance(3) {
-			w.absence()
-		}
-		if m == lostTails && w.chance(6) {
-			w.skewClock()
-		}
-		if n := w.nodes[w.rng.IntN(len(w.nodes))]; m == lostTails && w.chance(4) && !w.noKills && len(w.cut) == 0 && w.healthy() {
-			w.loseMetadata(n)
-		}
-		if m == layoutChanges {
-			w.changeLayout()
-		}
-		if m == autopilot {
-			w.stressAutopilot()
-		}
-		if m == demotions {
-			w.changeDemotion()
-		}
-		if m == pipelining {
-			w.overtake()
-		}
-		if m == adminOperations {
-			w.adminOperation()
-		}
-		if m == forcedQuorum && w.chance(8) {
-			w.loseQuorum()
-		}
-	}
-	if m == demotions {
-		stop := w.endDemotions()
-		w.heal()
-		w.sleep(2 * time.Second) // for a broker that is still demoted, but that the ISRs need
-		stop()
-		w.demoteUnderLoad()
-	} else {
-		w.heal()
-	}
-	if m == layoutChanges {
-		w.finishLayout()
-	}
-	if m == autopilot {
-		w.finishAutopilot()
-	}
-	if m == transactions {
-		w.expect(40*time.Second, "V32, V34", w.unfinishedTxns)
-		w.checkTxns()
-	}
-	return w, ""
 }
 
 // clients produces continuously until the cluster heals.
 func (w *world) clients() {
-	if !w.faultsOff {
-		w.produce(int32(w.rng.IntN(w.limits.partitions)), !w.chance(5), func(bool) {})
+	if some := w.limits.partitionsWith(plainRecords, keyedRecords); !w.faultsOff && len(some) > 0 {
+		w.produce(some[w.rng.IntN(len(some))], !w.chance(5), func(bool) {})
 		w.after(w.between(time.Millisecond, 150*time.Millisecond), nil, w.clients)
 	}
 }
 
-// heal ends all faults, and checks that the cluster recovers.
+// heal ends all faults, and checks that the cluster converges.
 func (w *world) heal() {
 	w.tracef("all faults end")
 	w.faultsOff = true
 	clear(w.cut)
 	w.reopenDamaged()
 	for _, n := range w.nodes {
-		n.slow, n.journal.fail, n.full, n.reportedFull = 0, 0, false, false
-		if n.p != nil && (n.p.shuttingDown || n.diskFailed) {
-			n.p.stop("shutdown or disk failure in progress")
+		n.slow, n.journal.fail, n.full, n.keepDown = 0, 0, false, false
+		if n.p != nil && (n.p.shuttingDown || n.diskFailed || n.legacy) {
+			n.p.stop("shutdown, disk failure or upgrade in progress")
 		}
 		if n.p == nil {
 			n.start()
 		}
 	}
-	if w.mode == corruption {
-		w.after(20*time.Second, nil, w.manualRepair)
+	if w.fleet != nil {
+		w.fleet.mode = decisions.AutopilotOff // its moves continue
 	}
-	w.expect(3*time.Minute, "V30, V31, V34", w.unsettled) // a flapping broker is held, and repairs back off
+	defer w.operate()()
+	w.expect(4*time.Minute, "V30, V31, V34", w.unsettled) // a flapping broker is held, and repairs back off
 	for index := range int32(w.limits.partitions) {
 		var asked *process
 		acked := false
-		w.expect(10*time.Second, "V33: a new record is acknowledged", func() string {
+		w.expect(20*time.Second, "V33: a new record is acknowledged", func() string {
 			if acked {
 				return ""
 			}
@@ -226,55 +130,101 @@ func (w *world) heal() {
 			return fmt.Sprintf("partition %d", index)
 		})
 	}
-	w.expect(10*time.Second, "V31, V34", w.unsettled)
+	w.expect(5*time.Minute, "V31, V34, V63", func() string { return cmp.Or(w.unsettled(), w.pendingCopies()) })
 }
 
-// defaultSeeds is the number of seeds unless a flag asks for new ones. They are fixed, except in a nightly run, so that
-// a change does not fail on an unrelated bug.
-var defaultSeeds = testenv.Size(120, 7000)
+// operate models an operator, until the returned function is called. The operator ends demotions and cordons at once, and
+// later does what the cluster may not do by itself.
+func (w *world) operate() (stop func()) {
+	stopped, began := false, w.now
+	w.operating = true
+	var round func()
+	round = func() {
+		if stopped {
+			return
+		}
+		w.restoreBrokers()
+		if age := (w.now - began) / time.Second; age >= 20 && age%10 == 0 {
+			w.manualRepair(age >= 100)
+			w.acceptLosses()
+		}
+		w.after(time.Second, nil, round)
+	}
+	round()
+	return func() { stopped, w.operating = true, false }
+}
 
-// seedDivisors reduce the number of seeds for modes that are slower or have less to find.
-var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 1, layoutChanges: 6, compaction: 4, autopilot: 30, demotions: 6}
+// finish runs the last check of one feature.
+func (w *world) finish(focus []*feature) {
+	some := slices.DeleteFunc(slices.Clone(focus), func(f *feature) bool { return f.finish == nil })
+	if len(some) == 0 || len(focus) > 1 {
+		some = slices.DeleteFunc(slices.Clone(w.limits.features), func(f *feature) bool { return f.finish == nil || !w.chance(f.rarely) })
+	}
+	if len(some) > 0 && w.covered[intolerable] == 0 {
+		w.sleep(8 * time.Second) // for the operator's requests that are still on their way
+		w.heal()
+		some[w.rng.IntN(len(some))].finish(w)
+	}
+}
 
-// TestSeeds simulates producers under the common faults.
-func TestSeeds(t *testing.T) { seeds(t, plain) }
+// defaultSeeds is the number of seeds of TestSeeds unless a flag asks for new ones. They are fixed, except in a nightly run,
+// so that a change does not fail on an unrelated bug.
+var defaultSeeds = testenv.Size(80, 20_000)
 
-// TestTransactions adds transactional producers and offset commits.
-func TestTransactions(t *testing.T) { seeds(t, transactions) }
+// TestSeeds combines all features. The other tests concentrate on some, and so reach their rare schedules sooner.
+func TestSeeds(t *testing.T) { seeds(t, 1) }
 
-// TestCorruption adds corrupt replicas and full disks.
-func TestCorruption(t *testing.T) { seeds(t, corruption) }
+// TestTransactions has transactional producers and offset commits.
+func TestTransactions(t *testing.T) { seeds(t, 6, &transactions) }
 
-// TestAdminOperations adds record deletion, topic re-creation and unregistration.
-func TestAdminOperations(t *testing.T) { seeds(t, adminOperations) }
+// TestCorruption has corrupt replicas.
+func TestCorruption(t *testing.T) { seeds(t, 3, &corruption) }
 
-// TestForceQuorum adds forced quorums.
-func TestForceQuorum(t *testing.T) { seeds(t, forcedQuorum) }
+// TestHealing has the autopilot, which must not delete what a rolled-back disk has lost.
+func TestHealing(t *testing.T) { seeds(t, 10, &lostTails, &autopilot) }
 
-func seeds(t *testing.T, m mode) {
+// TestAdminOperations has record deletion, topic re-creation and unregistration.
+func TestAdminOperations(t *testing.T) { seeds(t, 4, &adminOperations) }
+
+// TestForceQuorum has forced quorums.
+func TestForceQuorum(t *testing.T) { seeds(t, 8, &forcedQuorum) }
+
+// maxSeedsForCoverage is how many seeds a feature's test may run to reach its schedules.
+const maxSeedsForCoverage = 1000
+
+// seeds runs a fraction of the seeds.
+func seeds(t *testing.T, divisor int, focus ...*feature) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the live heap is small, and nearly all allocations are short-lived
 	first, count := uint64(time.Now().UnixNano()), *seedsFlag
 	if count == 0 && *forFlag == 0 {
 		first, count = testenv.Seed(0), defaultSeeds
 	}
-	count = (count + seedDivisors[m] - 1) / seedDivisors[m]
+	count = (count + divisor - 1) / divisor
 	if *seedFlag != 0 {
-		w, failure := simulate(t, *seedFlag, m, true)
+		w, failure := simulate(t, *seedFlag, true, focus...)
 		t.Logf("%s", strings.Join(w.trace, "\n"))
 		if failure != "" {
 			t.Error(failure)
 		}
 		return
 	}
-	began, n, steps, acked, ended, commits := time.Now(), 0, 0, 0, 0, 0
+	began, n, steps, acked, ended, commits, lossy := time.Now(), 0, 0, 0, 0, 0, 0
 	covered := map[schedule]int{}
-	for ; n < count || count == 0 && time.Since(began) < *forFlag; n++ {
+	unreached := func() []schedule {
+		if len(focus) != 1 {
+			return nil
+		}
+		return slices.DeleteFunc(slices.Clone(focus[0].schedules), func(s schedule) bool { return covered[s] > 0 })
+	}
+	for ; n < count || time.Since(began) < *forFlag || (n < maxSeedsForCoverage && len(unreached()) > 0); n++ {
 		seed := first + uint64(n)
-		w, failure := simulate(t, seed, m, false)
+		w, failure := simulate(t, seed, false, focus...)
 		if steps += w.steps; failure != "" {
-			t.Fatalf("%s, after %d seeds that passed\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d",
-				failure, n, t.Name(), seed)
+			t.Errorf("%s, with %v, after %d seeds\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d",
+				failure, w.limits.features, n, t.Name(), seed)
+			if !*continueFlag {
+				return
+			}
 		}
 		for _, x := range w.oracles {
 			acked += x.acked
@@ -282,38 +232,38 @@ func seeds(t *testing.T, m mode) {
 		for s, times := range w.covered {
 			covered[s] += times
 		}
+		lossy += min(w.covered[intolerable], 1)
 		if w.txns != nil {
 			ended, commits = ended+len(w.txns.outcomes), commits+w.txns.commits
 		}
 	}
-	for _, s := range schedules[m] {
-		if t.Logf("%d times: %s", covered[s], s); covered[s] == 0 {
-			t.Errorf("no seed reached this schedule: %s", s)
-		}
+	for _, s := range slices.Sorted(maps.Keys(covered)) {
+		t.Logf("%d times: %s", covered[s], s)
 	}
-	if t.Logf("%d times: %s", covered[intolerable], intolerable); covered[intolerable] > 2+n/5 {
-		t.Errorf("too many of %d seeds end early to prove much", n)
+	for _, s := range unreached() {
+		t.Errorf("no seed reached this schedule: %s", s)
 	}
-	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d offset commits, %v", n, first,
-		steps, acked, ended, commits, time.Since(began))
+	if lossy > 2+n/5 {
+		t.Errorf("too many of %d seeds are beyond the fault tolerance to prove much", n)
+	}
+	t.Logf("%d seeds from %d on, %d of them beyond the fault tolerance; %d steps, %d acknowledged batches, %d transactions, "+
+		"%d offset commits, %v", n, first, lossy, steps, acked, ended, commits, time.Since(began))
 }
 
 //go:embed testdata/seeds.txt
 var regressionSeeds string
 
-// TestRegressionSeeds runs the seeds that once found a bug.
+// TestRegressionSeeds runs the seeds that once found a bug. A line begins with the features in focus, joined by "+".
 func TestRegressionSeeds(t *testing.T) {
 	for line := range strings.Lines(regressionSeeds) {
 		number, what, _ := strings.Cut(strings.TrimSpace(line), " ")
-		m, seedText, ok := strings.Cut(number, ":")
-		if !ok {
-			m, seedText = "", number
-		}
+		names, seedText, _ := strings.Cut(number, ":")
+		focus := slices.DeleteFunc(slices.Clone(features), func(f *feature) bool { return !slices.Contains(strings.Split(names, "+"), f.name) })
 		seed, err := strconv.ParseUint(seedText, 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, failure := simulate(t, seed, mode(m), false); failure != "" {
+		if _, failure := simulate(t, seed, false, focus...); failure != "" {
 			t.Errorf("seed %d (%s): %s", seed, what, failure)
 		}
 	}
@@ -321,18 +271,15 @@ func TestRegressionSeeds(t *testing.T) {
 
 // TestDeterminism checks that a seed produces the same trace on each run.
 func TestDeterminism(t *testing.T) {
-	sum := func(seed uint64, m mode) uint64 {
-		w, failure := simulate(t, seed, m, true)
+	sum := func(seed uint64, f *feature) uint64 {
+		w, failure := simulate(t, seed, true, f)
 		h := fnv.New64a()
 		fmt.Fprint(h, w.trace, failure, w.steps)
 		return h.Sum64()
 	}
-	for seed := range uint64(3) {
-		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks,
-			lostTails, layoutChanges, compaction, autopilot, demotions} {
-			if a, b := sum(seed, m), sum(seed, m); a != b {
-				t.Errorf("two runs of seed %d differ (%s)", seed, m)
-			}
+	for seed, f := range features {
+		if a, b := sum(uint64(seed), f), sum(uint64(seed), f); a != b {
+			t.Errorf("two runs of seed %d with %s differ", seed, f)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (p *process) prepareTransfer(term decisions.Leadership, respond func(error)
 		}
 	})
 	respond = once(respond)
-	if p.w.mode == demotions {
+	if p.w.limits.has(&demotions) {
 		p.w.after(p.w.between(0, 200*time.Millisecond), p, func() { // the drain times out
 			if !r.removed && r.role.Epoch == term.Epoch && r.core.CanAbandonAppends() {
 				p.w.cover(appendsAbandoned, r.HighWatermark() < r.log.end)

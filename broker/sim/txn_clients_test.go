@@ -107,7 +107,7 @@ func (c *txnClient) begin() {
 	txnNum := c.w.txns.count
 	c.w.txns.count++
 	var parts []int32
-	for n := range int32(c.w.limits.partitions) {
+	for _, n := range c.w.limits.partitionsWith(transacted) {
 		if len(parts) == 0 || c.w.chance(2) {
 			parts = append(parts, n)
 		}
@@ -252,7 +252,7 @@ func (w *world) unfinishedTxns() string {
 		return "no group coordinator"
 	}
 	all := []decisions.Partition{{Topic: w.txns.topic, Index: 1}}
-	for n := range int32(w.limits.partitions) {
+	for _, n := range w.limits.partitionsWith(transacted) {
 		all = append(all, decisions.Partition{Topic: w.topic, Index: n})
 	}
 	for _, at := range all {
@@ -272,7 +272,7 @@ func (w *world) unfinishedTxns() string {
 // checkTxns compares the logs with the responses that clients received (V26 to V29).
 func (w *world) checkTxns() {
 	outcome := map[int]bool{}
-	for n := range int32(w.limits.partitions) {
+	for _, n := range w.limits.partitionsWith(transacted) {
 		log := w.leader(w.newest, w.topic, n).replicas[decisions.Partition{Topic: w.topic, Index: n}].log
 		open, by, last := map[batch.ProducerID][]txnData{}, map[batch.ProducerID]batch.Epoch{}, map[txn.Producer]int{}
 		there := map[int]map[uint64]bool{}

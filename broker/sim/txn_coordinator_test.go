@@ -80,7 +80,7 @@ func (p *process) loadCoordinator(r *replica) *txnCoordinator {
 	for id, durable := range w.txns.durable {
 		// a broker that learns late of its leadership may be deposed already
 		if e, ok := last[id]; durable.epoch < o.epoch && (!ok || e.base < durable.base) {
-			w.failf("V24: broker %d loads %q as of %+v, but %+v was durable", p.n.id, id, e, durable)
+			w.oracles[decisions.Partition{Topic: w.txns.topic}].failf("V24: broker %d loads %q as of %+v, but %+v was durable", p.n.id, id, e, durable)
 		}
 	}
 	w.tracef("broker %d becomes transaction coordinator in epoch %d", p.n.id, o.epoch)

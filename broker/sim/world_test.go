@@ -21,6 +21,7 @@ type world struct {
 	nodes     []*node
 	cut       map[[2]int32]bool // directed links that deliver nothing
 	faultsOff bool              // no more faults are injected
+	forcing   bool              // the operator is forcing a new quorum, and decides which brokers run
 	noKills   bool              // no process may be killed now
 
 	limits   limits
@@ -34,14 +35,18 @@ type world struct {
 	values   uint64         // batches produced; numbers their values
 	payloads map[uint64]any // the content of transactional and coordinator batches, by value
 
-	encoded map[entry]batch.Batch
-	covered map[schedule]int
-	lostBy  map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
+	encoded  map[entry]batch.Batch
+	covered  map[schedule]int
+	obsolete map[uint64]bool  // the values of the batches that a compaction has removed or emptied somewhere
+	lostBy   map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
 
-	mode    mode
+	reported  decisions.Conditions // of the controller that is making a decision now
+	operating bool                 // the operator is at work
+	unclean   bool                 // unclean.leader.election.enable
+
 	leaving *node        // the broker that the operator has cordoned, or nil
-	fleet   *fleet       // nil in modes without the autopilot
-	txns    *txnWorkload // nil in modes without transactions
+	fleet   *fleet       // nil without the autopilot
+	txns    *txnWorkload // nil without transactions
 
 	trace   []string // the trace, if tracing is set
 	tracing bool
@@ -49,6 +54,9 @@ type world struct {
 
 // limits are the parameters drawn for each seed.
 type limits struct {
+	features  []*feature
+	workloads []workload // by partition
+
 	brokers, partitions, minISR int
 	lag, session                time.Duration
 	faults                      int
@@ -64,6 +72,7 @@ func newWorld(rng *rand.Rand, l limits) *world {
 		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{},
 		members: map[quorum.Member]*journal{}, encoded: map[entry]batch.Batch{},
 		oracles: map[decisions.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
+		obsolete: map[uint64]bool{},
 	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})
@@ -72,6 +81,14 @@ func newWorld(rng *rand.Rand, l limits) *world {
 		}
 	}
 	return w
+}
+
+// workloadOf returns what the clients write to a partition.
+func (w *world) workloadOf(at decisions.Partition) workload {
+	if w.txns != nil && at.Topic == w.txns.topic {
+		return transacted
+	}
+	return w.limits.workloads[at.Index]
 }
 
 // startTime is the wall clock at the start of a simulation.

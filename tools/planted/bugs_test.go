@@ -20,6 +20,7 @@ var tables = []struct {
 	{"deletions", slices.Concat(retention, compaction, recovery, tiers, topics, coordinators)},
 	{"drills", drills},
 	{"flushes", flushes},
+	{"gate", gate},
 	{"simulations", simulations},
 }
 

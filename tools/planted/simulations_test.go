@@ -21,6 +21,8 @@ const (
 	responses        = "broker/internal/replicas/replication/response.go"
 	sessionCore      = "broker/internal/replicas/replication/session.go"
 	reconcileImage   = "broker/internal/replicas/topics/reconcile/image.go"
+	reconcileState   = "broker/internal/replicas/topics/reconcile/state.go"
+	reconcileGate    = "broker/internal/replicas/topics/reconcile/gate.go"
 	reconcileReplica = "broker/internal/replicas/topics/reconcile/replica.go"
 )
 
@@ -66,7 +68,7 @@ var plantedGeneral = []bug{
 	{"responses of an older epoch are accepted (KAFKA-13266)",
 		[]edit{{responses, " || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {", " {"}}},
 	{"a follower does not stop fetching when its leader changes",
-		[]edit{{reconcileReplica, "now.Changed && !r.StopFetching() {", "false {"}}},
+		[]edit{{reconcileReplica, "if !r.StopFetching() { // no response", "if false { // no response"}}},
 	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
 	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
 		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
@@ -79,7 +81,7 @@ var plantedGeneral = []bug{
 	{"two disks share a Raft member ID",
 		[]edit{{"broker/internal/cluster/transport/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
-	{"a replica that is starting over is elected", []edit{{reconcileReplica, " Short: erased.Short(at.End),", ""}}},
+	{"a replica that is starting over is elected", []edit{{reconcileState, "Short:     short, ", ""}}},
 	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",
 		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
@@ -125,8 +127,8 @@ var plantedCorruption = []bug{
 	{"a corrupt replica is emptied before the leader has verified its log", []edit{{repairCore,
 		"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"},
 		{repairCore, "s.lastChance && !s.patch.running:", "!s.patch.running:"}}},
-	{"a log that does not open is deleted without an approval",
-		[]edit{{reconcileReplica, "ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch {", "ok || a.Epoch == 0 {"}}},
+	{"a log that does not open is deleted without a verdict", []edit{{reconcileGate, "f.verdict.Cause == Corrupt && f.Corrupt", "!f.Open"},
+		{reconcileGate, "evidence := NoEvidence", "evidence := Elsewhere"}}},
 	{"a corrupt leader keeps its leadership", []edit{{repairCore, "if s.failures == 0 && now.Sub(s.found) < patchGrace {", "if true {"}}},
 	{"a corrupt range is never patched", []edit{{repairCore, "if !d.Offline && s.patch.start(now) {", "if false {"}}},
 	{"a follower appends batches without verifying them", []edit{{receive, "err = b.Check()", "_ = b.Check()"}}},
@@ -134,7 +136,7 @@ var plantedCorruption = []bug{
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"an offline replica is never rebuilt", []edit{{reconcileReplica, "a != nil && !a.Outvoted {", "a != nil && false {"}}},
+	{"an offline replica is never rebuilt", []edit{{reconcileGate, "Corrupt && f.Corrupt", "Corrupt && f.Corrupt && f.Open"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/cluster/decisions/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
@@ -144,7 +146,7 @@ var plantedLostTails = []bug{
 		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
 	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
-	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
+	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.Protects == nil ||", "if true ||"}}},
 	{"a broker expires data by the latest clock",
 		[]edit{{"broker/internal/cluster/decisions/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
 	{"a leader that lacks committed records is not deposed",
@@ -366,7 +368,7 @@ var simulations = []plan{
 	{simulation("broker/sim", "TestPipelining"), plantedPipelining},
 	{simulation("broker/sim", "TestBursts"), plantedBursts},
 	{simulation("broker/sim", "TestFullDisks"), plantedFull},
-	{simulation("broker/sim", "TestLostTails"), plantedLostTails},
+	{simulation("broker/sim", "TestLostTails|TestWrongClocks"), plantedLostTails},
 	{simulation("broker/sim", "TestDamageModel"), plantedReads},
 	{simulation("broker/sim", "TestLayoutChanges"), plantedLayout},
 	{simulation("broker/sim", "TestDemotions"), plantedDemotion},

@@ -72,5 +72,6 @@ func TestAutopilotReplacesDeadBroker(t *testing.T) {
 	}
 
 	c.Start(0)
-	c.Brokers[0].WantLog("deleting", "the partition was reassigned")
+	c.Brokers[0].WantLog("set replica aside", "the partition was reassigned")
+	c.Brokers[0].WantLog("deleting the old copy of a log")
 }

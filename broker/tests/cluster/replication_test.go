@@ -70,6 +70,7 @@ func TestRestartBelowMinISR(t *testing.T) {
 // TestNewReplicaKnowsTheProducers moves a partition after a producer's batch was deleted, and retries that batch.
 func TestNewReplicaKnowsTheProducers(t *testing.T) {
 	t.Parallel()
+	const producer = 1 << 50 // as this release assigns them: the retry of a meta.Ambiguous one needs the stored batch
 	for name, start := range map[string]int64{"the log starts at a batch": 1, "the log starts inside a batch": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -80,8 +81,8 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 				t.Fatal(err)
 			}
 			harness.Reassign(t, adm, "orders", 1)
-			produceTo(t, c.Brokers[0], "orders", harness.Batch(7, 0, 0, "a"))
-			produceTo(t, c.Brokers[0], "orders", harness.Batch(8, 0, 0, "b", "c"))
+			produceTo(t, c.Brokers[0], "orders", harness.Batch(producer, 0, 0, "a"))
+			produceTo(t, c.Brokers[0], "orders", harness.Batch(producer+1, 0, 0, "b", "c"))
 			var below kadm.Offsets
 			below.AddOffset("orders", 0, start, -1)
 			if deleted, err := adm.DeleteRecords(harness.Context(t), below); err != nil || deleted.Error() != nil {
@@ -89,7 +90,7 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 			}
 			for _, to := range []int32{2, 3} { // the second replica gets the state from the first
 				harness.Reassign(t, adm, "orders", to)
-				if offset := produceTo(t, c.Brokers[to-1], "orders", harness.Batch(7, 0, 0, "a")); offset != 0 {
+				if offset := produceTo(t, c.Brokers[to-1], "orders", harness.Batch(producer, 0, 0, "a")); offset != 0 {
 					t.Errorf("broker %d stored the retry again, at offset %d", to, offset)
 				}
 			}

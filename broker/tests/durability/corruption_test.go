@@ -81,7 +81,7 @@ func (o *segmentedTopic) logged(broker int, text string) bool {
 
 const (
 	patchedLine  = "repaired corrupt records"
-	replacedLine = "replica is corrupt; re-replicating"
+	replacedLine = "it is corrupt; it is replicated again"
 )
 
 // A corrupt range is patched, and only a log that does not open is replaced. Consumers notice neither.

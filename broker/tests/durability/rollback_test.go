@@ -201,3 +201,42 @@ func TestConflictDoesNotCostTheBroker(t *testing.T) {
 		})
 	}
 }
+
+// A reassignment removes a stopped replica, while the leader runs on an old snapshot. When that broker returns, it deletes its
+// log only if the leader has the records.
+func TestRemovedReplicaKeepsTheLastCopy(t *testing.T) {
+	t.Parallel()
+	for _, rolledBack := range []bool{false, true} {
+		t.Run(fmt.Sprint("rolled back=", rolledBack), func(t *testing.T) {
+			t.Parallel()
+			c := harness.StartOrders(t, []int32{1, 2}, "min.insync.replicas=1",
+				"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+			c.Write()
+			old := c.Snapshot(0)
+			c.Write()
+			testenv.Eventually(t, "both replicas know the high watermark", func() bool { return highWatermarkOn(c.Cluster, 1) == 6 })
+			if !rolledBack {
+				old = nil
+			}
+			c.ReplaceDisks(old, nil, nil)
+			c.StartSome(0, 2)
+			c.AwaitISR(1)
+			harness.Reassign(t, c.Brokers[0].Admin(), "orders", 1, 3)
+			c.Start(1)
+			if !rolledBack {
+				c.Brokers[1].WantLog("deleting the old copy of a log", "log=orders-0")
+				c.Verify()
+				return
+			}
+			c.Brokers[1].WantLog("the other replicas lack committed records", "partition=orders-0", "high_watermark=6")
+			aside, _ := harness.DiskOf(c.Dirs[1]).ReadDir(path.Join(c.Dirs[1], "set-aside"))
+			if len(aside) != 1 {
+				t.Fatalf("set-aside/ has %v", aside)
+			}
+			segment := path.Join(c.Dirs[1], "set-aside", aside[0].Name, "00000000000000000000.log")
+			if content, err := disk.ReadFile(harness.DiskOf(c.Dirs[1]), segment, 1<<30); !bytes.Contains(content, []byte(c.Acked[5])) {
+				t.Errorf("the copy lacks the last acknowledged record: %v", err)
+			}
+		})
+	}
+}

@@ -5,6 +5,7 @@ package memlog
 import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/compact"
+	"github.com/streambus/streambus/engine/internal/digest"
 	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/txn"
@@ -66,6 +67,26 @@ func Check(log []batch.Batch, gone erased.Offsets, next batch.Batch) (duplicate 
 	state, _ := replay(log)
 	_, duplicate, err = state.Check(next, gone.Producers)
 	return duplicate, err
+}
+
+// Stable returns the last stable offset of a log with a high watermark.
+func Stable(log []batch.Batch, high batch.Offset) batch.Offset {
+	state, _ := replay(log)
+	return state.Txns.Stable(high)
+}
+
+// Digest returns the digest of a stable range of a log that is compacted up to an offset. Errors: batch.ErrCorrupt.
+func Digest(log []batch.Batch, r digest.Range, compacted batch.Offset) (digest.Digest, error) {
+	_, aborted := replay(log)
+	scan := func(f func(batch.Batch) error) error {
+		for _, b := range log {
+			if err := f(b); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return digest.Compute(digest.Log{Scan: scan, Aborted: txn.Lookup(aborted), Open: batch.NoOffset, Compacted: compacted}, r, 1<<10)
 }
 
 func replay(log []batch.Batch) (state *logstate.State, aborted []txn.Aborted) {

@@ -20,7 +20,7 @@ type Log struct {
 	Start, End batch.Offset
 	Committed  batch.Offset // its high watermark, or 0 if an unclean election has voided that
 	Suspect    bool         // it may have lost its tail since it was last in the ISR
-	Partial    bool         // it is corrupt or in its initial sync, so it may lack records below End
+	Partial    bool         // it is corrupt or Short, so it may lack records below End
 	Short      bool         // it is known to lack committed records, as while it starts over
 }
 

@@ -19,8 +19,18 @@ func Committed(log History, high batch.Offset, erased engine.Erased, unclean bat
 }
 
 // Loses reports whether a follower would lose committed records, those below committed, by following a leader whose log
-// diverges at d and starts at start. It goes by the leader's offset: if compaction has removed a whole epoch there, the
-// follower truncates further back, and only fetches again what is left of those records.
+// diverges at d and starts at start. It goes by the leader's offset, so it is certain. The follower may have to
+// truncate further back, which proves nothing: an older release's compaction may have removed a whole epoch.
 func (d Diverged) Loses(log History, committed, start batch.Offset) bool {
 	return committed > max(d.End, start, log.StartOffset())
+}
+
+// Holds reports whether a leader's log has the records that another log knows to be committed, or has rightly given them up:
+// to retention, or in the last unclean election, in epoch unclean.
+func Holds(log History, committed engine.Prefix, unclean batch.Epoch) bool {
+	if committed.End <= log.StartOffset() || committed.Epoch < unclean {
+		return true
+	}
+	epoch, end, ok := log.EpochEnd(committed.Epoch)
+	return ok && epoch == committed.Epoch && end >= committed.End
 }

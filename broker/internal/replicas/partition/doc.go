@@ -9,7 +9,7 @@
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
 //	position.go      divergence checks between a follower's log and the leader's
 //	receive.go       which of a leader's batches a follower appends; pure
-//	committed.go     which committed records a follower must not truncate; pure
+//	committed.go     which committed records a follower must not truncate, and whether a leader has them; pure
 //	partition.go     Partition: the shell, which owns the log, calls Step under its lock and notifies waiters
 //	waiters.go       appends that wait for acknowledgement
 //	reader.go        fetches that wait for records

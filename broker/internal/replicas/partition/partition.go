@@ -99,10 +99,6 @@ func (p *Partition) SetRole(r Role) {
 	now := p.Role()
 	engine.ReplicaOf(p.log).SetLeader(now.Leads())
 	engine.ReplicaOf(p.log).SetFullISR(now.fullISR())
-	if now.inSync(now.Self) {
-		engine.ReplicaOf(p.log).CompleteInitialSync()
-		engine.ReplicaOf(p.log).ClearSuspect()
-	}
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -17,6 +18,8 @@ type Damaged struct {
 	At          meta.Replicas // the zero value on a standalone broker
 	CanLeaveISR bool          // decisions.Policy.CanLeaveISR
 	Offline     bool          // the log is not open
+
+	Committed engine.Prefix // see engine.Engine.KnownCommitted
 
 	// Only for an open log.
 	HighWatermark batch.Offset
@@ -28,6 +31,7 @@ type Report struct {
 	Intact   bool // its log is open, and has no known corruption
 	Verified bool // it has just read every byte
 	End      batch.Offset
+	Holds    bool // it has Action.Committed (partition.Holds)
 }
 
 // Kind is a kind of Action.
@@ -41,7 +45,7 @@ const (
 	Transfer                      // move the leadership to Broker, after the ISR has caught up if Drain is set
 	ReportOffline                 // decisions.Policy.ReportOffline
 	LeaveISR                      // decisions.Policy.LeaveISR
-	Replace                       // approve emptying the log under the leader Broker (reconcile.Approval), then LeaveISR
+	Replace                       // record the Verdict, then LeaveISR
 )
 
 // Action is something for the shell to do about one replica.
@@ -50,6 +54,13 @@ type Action struct {
 	decisions.Leadership
 	Broker        int32
 	Verify, Drain bool
+	Committed     engine.Prefix      // of an Inspect
+	Evidence      reconcile.Evidence // of a Replace
+}
+
+// Verdict returns that of a Replace, under the leader Broker.
+func (a Action) Verdict() reconcile.Verdict {
+	return reconcile.Verdict{Cause: reconcile.Corrupt, Leader: a.Broker, Epoch: a.Epoch + 1, Evidence: a.Evidence}
 }
 
 const (
@@ -177,7 +188,11 @@ func (c *Core) asFollower(now time.Time, d Damaged, s *state) []Action {
 	case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:
 		return s.inspect(now, d, []int32{d.At.Leader}, true)
 	case d.Offline || s.lastChance && !s.patch.running:
-		return s.ask(now, Action{Kind: Replace, Leadership: d.leadership(), Broker: d.At.Leader})
+		a := Action{Kind: Replace, Leadership: d.leadership(), Broker: d.At.Leader}
+		if leader.Holds {
+			a.Evidence = reconcile.Elsewhere
+		}
+		return s.ask(now, a)
 	}
 	return nil
 }
@@ -198,7 +213,7 @@ func (s *state) inspect(now time.Time, d Damaged, brokers []int32, verify bool) 
 	}
 	s.awaited, s.reports, s.lastChance = len(brokers), nil, false
 	for _, b := range brokers {
-		actions = append(actions, Action{Kind: Inspect, Leadership: d.leadership(), Broker: b, Verify: verify})
+		actions = append(actions, Action{Kind: Inspect, Leadership: d.leadership(), Broker: b, Verify: verify, Committed: d.Committed})
 	}
 	return actions
 }

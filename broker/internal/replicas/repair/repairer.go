@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
-	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 )
@@ -112,7 +112,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 				continue
 			}
 			if r.o.Cluster != nil {
-				d.At = t.Replicas[n]
+				d.At, d.Committed = t.Replicas[n], r.o.Engine.KnownCommitted(fmt.Sprintf("%s-%d", t.Name, n))
 				d.CanLeaveISR = r.o.Cluster.CanLeaveISR(d.leadership())
 			}
 			all = append(all, d)
@@ -131,7 +131,10 @@ func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
 		case Inspect:
 			r.spawn(ctx, r.inspects, func() func() { return r.inspect(ctx, a) })
 		case Replace:
-			r.o.Topics.ApproveReplacement(a.Partition, reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch})
+			if err := r.o.Topics.Condemn(a.Partition, a.Verdict()); err != nil {
+				r.o.Logger.Debug("cannot replace a corrupt replica yet", "topic_id", a.Topic, "partition", a.Index, "err", err)
+				continue
+			}
 			requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], leadership)
 		default:
 			a.Leadership = decisions.Leadership{}
@@ -210,11 +213,12 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		defer cancel()
 	}
 	var got rpc.ReplicaReport
-	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica, rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify})
+	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica,
+		rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify, Committed: rpc.Prefix(a.Committed)})
 	if err == nil {
 		err = rpc.Decode(body, &got)
 	}
-	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
+	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End, Holds: got.Holds}
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused { // its release cannot tell
 		report = Report{Intact: true}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 )
@@ -36,7 +37,13 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 	if err := rpc.Decode(body, &r); err != nil {
 		return nil, err
 	}
-	return rpc.Encode(s.inspect(ctx, decisions.Partition{Topic: r.Topic, Index: r.Index}, r.Verify)), nil
+	at := decisions.Partition{Topic: r.Topic, Index: r.Index}
+	report := s.inspect(ctx, at, r.Verify)
+	if report.Verified {
+		_, p := local(s.topics, at)
+		report.Holds = p != nil && partition.Holds(p.History(), engine.Prefix(r.Committed), decisions.LastUnclean(p.Epoch()))
+	}
+	return rpc.Encode(report), nil
 }
 
 // log returns the log of an open replica, or nil.

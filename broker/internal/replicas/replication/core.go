@@ -113,9 +113,7 @@ type replica struct {
 	start           batch.Offset // the log start offset last reported to the leader
 	realign         func() error // a pending realignment, which suspends its fetches, or nil
 	scheduled       bool         // realign is queued or running
-	// retry realign until it succeeds: no fetch response would reveal that the log must be discarded
-	rebuild bool
-	free    func() // if not nil, called when the realignment of a removed replica ends
+	free            func()       // if not nil, called when the realignment of a removed replica ends
 
 	firstFetch int          // the number of the first fetch that named it since it was last realigned or refused, or 0
 	leaderHigh batch.Offset // the highest high watermark in a response
@@ -147,17 +145,10 @@ func (c *Core) Behind() (n int) {
 	return n
 }
 
-// Add starts fetching a partition. With rebuild it discards the local log first.
-func (c *Core) Add(p Replica, at decisions.Partition, rebuild bool) {
-	r := &replica{Replica: p, log: p.History(), id: at, rebuild: rebuild, rate: -1}
+// Add starts fetching a partition.
+func (c *Core) Add(p Replica, at decisions.Partition) {
+	r := &replica{Replica: p, log: p.History(), id: at, rate: -1}
 	c.replicas[at], c.ids[p] = r, at
-	if rebuild {
-		epoch := p.Role().Epoch
-		c.scheduleRealignment(r, func() error {
-			return c.reset(r, epoch, 0, nil, "the replica is corrupt or its initial sync was interrupted")
-		})
-		return
-	}
 	c.pending = append(c.pending, r)
 }
 

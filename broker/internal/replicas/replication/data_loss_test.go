@@ -45,7 +45,7 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 		}
 		f.partitions[n] = p
 		f.manager.byPartition[p] = &assignment{at: decisions.Partition{Topic: topic, Index: int32(n)}, fetcher: f.fetcher}
-		f.fetcher.add(p, decisions.Partition{Topic: topic, Index: int32(n)}, false)
+		f.fetcher.add(p, decisions.Partition{Topic: topic, Index: int32(n)})
 	}
 	return f
 }
@@ -190,10 +190,15 @@ func TestLosses(t *testing.T) {
 					f.t.Fatalf("it is compacted up to %d", engine.ReplicaOf(log).Cleaned())
 				}
 			}
+			f.role.PartitionEpoch, f.role.ISR = f.role.PartitionEpoch+1, []int32{2}
+			f.partitions[0].SetRole(f.role)
 			diverged := response(0, 5, 3)
 			diverged.Tags.DivergingEpoch = &wire.EpochEndOffset{Epoch: 3, EndOffset: 3}
 			f.apply(diverged)
-			f.wantOffsets(0, 0, 0) // compaction removed the key's record at 2 in favor of the one at 3
+			f.wantOffsets(0, 6, 6)
+			if erased, _ := f.partitions[0].Erased(); !erased.Stale { // compaction removed the key's record at 2 in favor of the one at 3
+				f.t.Error("the replica does not start over")
+			}
 		}},
 	} {
 		t.Run(x.name, func(t *testing.T) { x.events(newFollower(t, disk.NewMem())) })

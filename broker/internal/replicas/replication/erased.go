@@ -8,8 +8,12 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// errStale makes a replica back off until it has been replaced.
-var errStale = errors.New("the leader has removed tombstones or transaction markers that this replica has not received")
+// These errors make a replica back off until it has been replaced.
+var (
+	errStale         = errors.New("the leader has removed tombstones or transaction markers that this replica has not received")
+	errUnknownEpoch  = errors.New("the leader has no record of the leader epoch in which this replica's last committed records were written")
+	errCompactedAway = errors.New("the log diverged from the leader's in a range that it has compacted")
+)
 
 // resumption returns what a replica must do before it appends the records of a response (F7), or nil.
 func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
@@ -32,16 +36,24 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 		return func() error { return r.Inherit(leader, from) }
 	case !own.Stale && compactedUpTo(in.Records, end) == 0: // the leader's record may overstate, as after an upgrade
 		return nil
-	case own.Stale || c.inSync(r): // a member of the ISR gives up no record; the leader removes it when it lags
-		return func() error { return errStale }
 	}
+	return c.condemn(r, epoch, leader.Deletes, errStale)
+}
+
+// condemn returns the operation that has package reconcile replace a replica, by one that reaches an offset.
+func (c *Core) condemn(r *replica, epoch batch.Epoch, required batch.Offset, why error) func() error {
+	own, _ := r.Erased()
+	if own.Stale || c.inSync(r) { // a member of the ISR gives up no record; the leader removes it when it lags
+		return func() error { return why }
+	}
+	end := r.log.EndOffset()
 	return func() error {
-		if err := r.MarkStale(leader.Deletes); err != nil {
+		if err := r.MarkStale(required); err != nil {
 			return err
 		}
-		c.LogChange("replica is stale and starts over", r.Name(), errStale.Error(), "epoch", epoch, "leader", c.leader,
-			"end_offset", end, "removed_below", leader.Deletes)
-		return errStale
+		c.LogChange("replica is stale and starts over", r.Name(), why.Error(), "epoch", epoch, "leader", c.leader,
+			"end_offset", end, "removed_below", required)
+		return why
 	}
 }
 

@@ -53,10 +53,10 @@ func (f *fetcher) wake() {
 	}
 }
 
-func (f *fetcher) add(p *partition.Partition, at decisions.Partition, rebuild bool) {
+func (f *fetcher) add(p *partition.Partition, at decisions.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.core.Add(followed{partition.Follower{Partition: p}, f.reader}, at, rebuild)
+	f.core.Add(followed{partition.Follower{Partition: p}, f.reader}, at)
 	f.startRealignments()
 	f.wake()
 }

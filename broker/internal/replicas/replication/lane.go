@@ -53,7 +53,7 @@ func (c *Core) Admits(at decisions.Partition) bool {
 
 // Adopt starts fetching a replica that the other lane has released.
 func (c *Core) Adopt(p Replica, h Handover) {
-	c.Add(p, h.id, false)
+	c.Add(p, h.id)
 	r := c.replicas[h.id]
 	r.full, r.lastErr = h.full, h.lastErr
 }

@@ -94,14 +94,14 @@ func (m *Manager) assignmentOf(p *partition.Partition) *assignment {
 	return m.byPartition[p]
 }
 
-// Start replicates a partition from a leader. With rebuild it discards the local log first. The caller must not change
+// Start replicates a partition from a leader. The caller must not change
 // the partition's role, or call Stop for it, concurrently.
-func (m *Manager) Start(p *partition.Partition, at decisions.Partition, leader int32, rebuild bool) {
+func (m *Manager) Start(p *partition.Partition, at decisions.Partition, leader int32) {
 	f := m.fetcherFor(p, leader)
 	if f == nil {
 		return
 	}
-	f.add(p, at, rebuild)
+	f.add(p, at)
 	m.mu.Lock()
 	m.byPartition[p] = &assignment{at: at, fetcher: f}
 	m.mu.Unlock()

@@ -16,7 +16,7 @@ func BenchmarkLeave(b *testing.B) {
 	for i := range all {
 		all[i] = new(partition.Partition)
 		f.byPartition[all[i]] = &assignment{fetcher: fetcher}
-		fetcher.add(all[i], decisions.Partition{Topic: topic, Index: int32(i)}, false)
+		fetcher.add(all[i], decisions.Partition{Topic: topic, Index: int32(i)})
 	}
 	b.ResetTimer()
 	for _, p := range all {

@@ -33,11 +33,17 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 	switch {
 	case in.Tags.DivergingEpoch != nil:
 		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
-		if c.refuses(r, epoch, d, start) {
-			return func() error { return errCommitted }
-		}
-		if erased, _ := r.Erased(); d.CanTruncate(r.log, start, erased.Compacted) {
+		committed, to := c.protected(r, epoch), d.TruncationOffset(r.log)
+		erased, _ := r.Erased()
+		switch {
+		case d.Loses(r.log, committed, start):
+			return c.refuse(r, epoch, d, committed)
+		case committed > max(to, start): // either the leader lacks an epoch's committed records, or it has compacted them all
+			return c.condemn(r, epoch, committed, errUnknownEpoch)
+		case d.CanTruncate(r.log, start, erased.Compacted):
 			return func() error { return c.truncate(r, epoch, d) }
+		case d.End > max(start, r.log.StartOffset()): // a reset would delete the records that the logs have in common
+			return c.condemn(r, epoch, to, errCompactedAway)
 		}
 		reason = "the log diverged from the leader's in a range that was deleted or compacted"
 	case in.ErrorCode == wire.CodeNone && len(in.Records) > 0 && r.Blank():
@@ -64,19 +70,23 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 // errCommitted makes a replica that refuses to truncate back off.
 var errCommitted = errors.New("the leader lacks committed records")
 
-// refuses reports whether a replica must keep its log although it diverges from the leader's, and if so objects.
-func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, start batch.Offset) bool {
-	erased, _ := r.Erased()
-	committed := partition.Committed(r.log, r.HighWatermark(), erased, decisions.LastUnclean(epoch))
-	if !d.Loses(r.log, committed, start) || c.Protects == nil || !c.Protects(r.id) {
-		return false
+// protected returns the offset below which a replica must not truncate.
+func (c *Core) protected(r *replica, epoch batch.Epoch) batch.Offset {
+	if c.Protects == nil || !c.Protects(r.id) {
+		return 0
 	}
+	erased, _ := r.Erased()
+	return partition.Committed(r.log, r.HighWatermark(), erased, decisions.LastUnclean(epoch))
+}
+
+// refuse objects to a leader that lacks committed records, and returns the operation that keeps the log.
+func (c *Core) refuse(r *replica, epoch batch.Epoch, d partition.Diverged, committed batch.Offset) func() error {
 	if r.lastErr != errCommitted {
 		c.Logger.Warn("refusing to truncate committed records that the leader lacks; asking the controller for another leader",
 			"partition", r.Name(), "epoch", epoch, "leader", c.leader, "high_watermark", committed, "diverging_offset", d.End)
 	}
 	c.Object(decisions.Objection{Leadership: decisions.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
-	return true
+	return func() error { return errCommitted }
 }
 
 // truncate removes the records that the leader does not have, and logs that.
@@ -136,9 +146,7 @@ func (c *Core) Realigned(now time.Time, x Realignment, err error) {
 	r := x.r
 	r.scheduled = false
 	delete(c.realigning.running, r.Replica)
-	if r.rebuild = r.rebuild && err != nil; !r.rebuild {
-		r.realign = nil
-	}
+	r.realign = nil
 	switch {
 	case r.removed:
 		if r.free != nil {

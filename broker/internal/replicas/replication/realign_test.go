@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/statelog"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -59,48 +58,6 @@ func TestTruncationDoesNotBlockOthers(t *testing.T) {
 		f.wantOffsets(0, 1, 1)
 		if r := f.fetcher.request(); len(r.Topics) > 0 || len(f.manager.byPartition) > 0 {
 			t.Errorf("stopped partitions are still fetched: %+v, %v", r.Topics, f.manager.byPartition)
-		}
-	})
-}
-
-// TestRebuildIsRetried checks that a replica that must be rebuilt does not fetch while its reset fails for lack of file
-// descriptors. Its old log may be corrupt or lack tombstones.
-func TestRebuildIsRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var exhausted atomic.Bool
-		f := newFollower(t, disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
-			if exhausted.Load() && op == "open" {
-				return syscall.EMFILE
-			}
-			return nil
-		}))
-		f.apply(response(0, 5, 2, batchAt(0, 4), batchAt(1, 4)))
-		f.manager.Stop(f.partitions[0], nil)
-		fetched := func() (offsets []int64) {
-			f.releaseDelayed()
-			f.fetcher.disconnect() // as on a new connection
-			f.manager.wg.Wait()
-			for _, topic := range f.fetcher.request().Topics {
-				for _, p := range topic.Partitions {
-					if p.PartitionIndex == 0 {
-						offsets = append(offsets, p.FetchOffset)
-					}
-				}
-			}
-			return offsets
-		}
-		exhausted.Store(true)
-		f.fetcher.add(f.partitions[0], decisions.Partition{Topic: topic}, true)
-		for range 3 {
-			if got := fetched(); len(got) > 0 {
-				t.Fatalf("fetched from %v before the reset", got)
-			}
-			time.Sleep(2 * time.Hour) // the backoff is one hour
-		}
-		exhausted.Store(false)
-		fetched()
-		if got := fetched(); len(got) != 1 || got[0] != 0 {
-			t.Errorf("fetched from %v, want 0 after the reset", got)
 		}
 	})
 }

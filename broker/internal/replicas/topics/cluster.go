@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -37,8 +38,7 @@ type AskOffsets func(ctx context.Context, broker int32, topic meta.UUID, n int32
 // FetchTarget identifies a partition to replicate, and its leader.
 type FetchTarget struct {
 	decisions.Partition
-	Leader  int32
-	Rebuild bool // discard the local log first
+	Leader int32
 }
 
 // OpenClustered is Open for a broker in a cluster. It opens the replicas that the metadata assigns to this broker, and
@@ -51,7 +51,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	k.Configs.askOffsets = m.AskOffsets
 	k.reconciler = &reconciler{
 		catalog: c, configs: k.Configs, replicas: &replicaManager{Cluster: m, catalog: c, engine: e, live: live,
-			store: s, log: log, states: statelog.New(log)},
+			store: s, log: log, states: statelog.New(log), verdicts: reconcile.Verdicts{}},
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 	k.reconciler.replicas.free = k.reconciler.trigger
@@ -60,7 +60,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	if err != nil {
 		return nil, err
 	}
-	if err := k.reconciler.replicas.dropReassigned(s.Image(), hosted); err != nil {
+	if err := k.reconciler.replicas.removeReassigned(s.Image(), hosted); err != nil {
 		return nil, err
 	}
 	if err := k.reconciler.apply(ctx, s.Image()); err != nil {

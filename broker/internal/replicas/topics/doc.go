@@ -16,8 +16,8 @@
 // # Invariants
 //
 //	T1  A topic or partition is visible only when its metadata record is durable and its logs exist.
-//	T2  A log is deleted only when a durable record says that its topic was deleted or its partition reassigned, or
-//	    to roll back a failed creation. An orphan log, which no record mentions, is kept and reported: losing
+//	T2  A log is deleted only when a durable record says that its topic was deleted, to roll back a failed creation, or
+//	    as the gate of package reconcile allows. An orphan log, which no record mentions, is kept and reported: losing
 //	    metadata must not lose the data too.
 //	T3  A new topic or partition never starts with the data of an old one.
 //	T4  A corrupt partition goes offline; the broker and the other partitions keep running.
@@ -30,7 +30,7 @@
 //	standaloneBackend  on a single broker, records a change and applies it immediately
 //	clusterBackend     in a cluster, writes a change to the metadata log and waits for the reconciler
 //	reconciler         applies each new metadata image to this broker's topics, as package reconcile decides
-//	replicaManager     opens and deletes this broker's replicas, and sets their roles
+//	replicaManager     opens and removes this broker's replicas, and sets their roles
 //	Configs            describes, validates and applies dynamic settings
 //	Catalog            the visible topics, for lookups and watchers
 //	Feed              the changes of all topics, for a reader that polls

@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -48,21 +47,10 @@ func checkLogsFree(e *engine.Engine, topic string, lo, hi int) error {
 	return nil
 }
 
-// dropLogs deletes those logs of the partitions [lo, hi) that exist.
-func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
-	return forEach(hi-lo, maxParallel, func(i int) error {
-		if err := e.Drop(logName(topic, lo+i)); !errors.Is(err, engine.ErrNoLog) {
-			return err
-		}
-		return nil
-	})
-}
-
-// dropMatching deletes the logs for which f returns true.
-func dropMatching(e *engine.Engine, f func(topic string, partition int) bool) error {
-	logs := slices.DeleteFunc(e.Names(), func(name string) bool {
+// matching reduces names to the logs of the partitions for which match returns true.
+func matching(names []string, match func(topic string, partition int) bool) []string {
+	return slices.DeleteFunc(names, func(name string) bool {
 		topic, n, ok := parseLogName(name)
-		return !ok || !f(topic, n)
+		return !ok || !match(topic, n)
 	})
-	return forEach(len(logs), maxParallel, func(i int) error { return e.Drop(logs[i]) })
 }

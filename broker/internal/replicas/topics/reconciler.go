@@ -130,7 +130,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	if err := r.applySettings(ctx); err != nil {
 		return err
 	}
-	if r.replicas.foundStale.Swap(false) || r.staleRoles {
+	if r.replicas.condemned.Swap(false) || r.staleRoles {
 		before = nil
 	}
 	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)
@@ -167,7 +167,7 @@ func (r *reconciler) applySettings(ctx context.Context) error {
 // Applied implements reconcile.Broker.
 func (r *reconciler) Applied(t *meta.Topic) bool {
 	old := r.catalog.ByID(t.ID)
-	return old != nil && old.Topic == t && !old.needsRetry() && !old.hasStaleReplica() && !r.replicas.conflicts.anyAbandoned(t) &&
+	return old != nil && old.Topic == t && !old.needsRetry() && !old.hasStaleReplica() && !r.replicas.anyAbandoned(t) &&
 		!(r.staleRoles && old.staleMinISR(r.live.View()))
 }
 

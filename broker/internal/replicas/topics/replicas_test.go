@@ -2,6 +2,8 @@ package topics
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -28,9 +30,8 @@ func TestReassignedWhileDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	first.close()
-	rebuild := make(chan FetchTarget, 10)
 	r := startClustered(t, fs, Cluster{
-		StartFetching: func(_ *partition.Partition, target FetchTarget) { rebuild <- target },
+		StartFetching: func(*partition.Partition, FetchTarget) {},
 		StopFetching:  func(*partition.Partition, func()) bool { return true },
 	}, func(i *meta.Image) (all []meta.Change) {
 		for name, at := range map[string]meta.Replicas{
@@ -43,12 +44,27 @@ func TestReassignedWhileDown(t *testing.T) {
 		return all
 	})
 	r.wantLogs("back-0", "stays-0")
-	for range 2 {
-		target := <-rebuild
-		if name := r.ByID(target.Topic).Name; target.Rebuild != (name == "back") {
-			t.Errorf("%s: rebuild is %t", name, target.Rebuild)
-		}
+	if got := r.pending(); !slices.Equal(got, []string{"back-0", "gone-0"}) {
+		t.Errorf("the pending copies are %v", got)
 	}
+	err := r.Store().Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
+		return []meta.Change{meta.RemoveTopic(i.Topics.Get("gone").ID)}, nil
+	})
+	if err := errors.Join(err, r.Await(t.Context(), r.Store().Image().Index())); err != nil {
+		t.Fatal(err)
+	}
+	if all := r.reconciler.engine.Copies(); len(all) != 1 || all[0].Log != "back-0" {
+		t.Errorf("after the deletion of a topic, the copies are %+v", all)
+	}
+}
+
+// pending returns the logs of the pending copies, sorted.
+func (f *fixture) pending() (logs []string) {
+	for _, c := range f.PendingCopies() {
+		logs = append(logs, c.Log)
+	}
+	slices.Sort(logs)
+	return logs
 }
 
 // TestDeletedWhileDown checks T3 for a broker that misses the deletion of a topic, and the creation of another with the
@@ -101,8 +117,8 @@ func keyed() batch.Batch {
 	return b.Batch()
 }
 
-// TestInitialSyncEndsWithItsLeader checks that a compacted replica continues under another leader only if it has been
-// in the ISR. The next leader may have removed tombstones that the previous one had yet to send.
+// TestInitialSyncEndsWithItsLeader checks that a compacted replica continues under another leader of an older release only if
+// it has been in the ISR. That leader may have removed tombstones that the previous one had yet to send.
 func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 	follows := make(chan FetchTarget, 10)
 	r := startClustered(t, disk.NewMem(), Cluster{
@@ -111,7 +127,7 @@ func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 	}, func(*meta.Image) []meta.Change { return nil })
 	both, other := []int32{2, 1}, []int32{2}
 	at := meta.Replicas{Brokers: both, ISR: other, Leader: 2}
-	id := meta.NewUUID()
+	id, copies := meta.NewUUID(), 0
 	next := func(when string, wantRebuild bool, change ...meta.Change) *partition.Partition {
 		t.Helper()
 		if change == nil {
@@ -126,9 +142,11 @@ func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 		if err := r.Await(ctx, r.Store().Image().Index()); err != nil {
 			t.Fatal(err)
 		}
-		if target := <-follows; target.Rebuild != wantRebuild {
-			t.Errorf("%s: rebuild is %t", when, target.Rebuild)
+		<-follows
+		if got := len(r.pending()) > copies; got != wantRebuild {
+			t.Errorf("%s: it starts over: %t", when, got)
 		}
+		copies = len(r.pending())
 		p, err := r.ByID(id).Partition(0)
 		if err != nil {
 			t.Fatal(err)
@@ -139,7 +157,10 @@ func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 	if err := (partition.Follower{Partition: p}).Receive(0, keyed(), nil); err != nil {
 		t.Fatal(err)
 	}
-	next("new leader during the initial sync", true) // the test does not rebuild it
+	p = next("new leader during the initial sync", true)
+	if err := (partition.Follower{Partition: p}).Receive(at.Epoch, keyed(), nil); err != nil {
+		t.Fatal(err)
+	}
 	at.ISR = both
 	next("in the ISR", false)
 	at.ISR = other
@@ -202,15 +223,16 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			first.close()
-			startClustered(t, fs, m, func(*meta.Image) []meta.Change {
+			second := startClustered(t, fs, m, func(*meta.Image) []meta.Change {
 				if !x.leaderChanged {
 					return nil
 				}
 				at.Epoch, at.PartitionEpoch = at.Epoch+1, at.PartitionEpoch+1
 				return meta.Place(id, meta.Placement{Replicas: at})
 			})
-			if target := <-follows; target.Rebuild != x.rebuild {
-				t.Errorf("rebuild is %t", target.Rebuild)
+			<-follows
+			if got := len(second.pending()) > 0; got != x.rebuild {
+				t.Errorf("it starts over: %t", got)
 			}
 		})
 	}

@@ -21,7 +21,7 @@ func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Rol
 			message = "partition has no leader"
 		}
 		r.states.Change(message, name, "", "epoch", now.Epoch, "old_epoch", was.Epoch, "leader", now.Leader, "old_leader", was.Leader,
-			"isr", now.ISR, "high_watermark", p.HighWatermark(), "end_offset", p.Log().EndOffset())
+			"isr", now.ISR, "high_watermark", p.HighWatermark(), "end_offset", p.Log().EndOffset(), "state", logState(p).State())
 	}
 	if !now.Leads() || was.Epoch < 0 {
 		return

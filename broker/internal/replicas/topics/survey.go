@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
@@ -16,20 +15,10 @@ func (c *Catalog) Logs(all []decisions.Leadership) map[decisions.Leadership]deci
 	for _, at := range all {
 		switch t, p := c.find(at.Partition); {
 		case p != nil && p.Epoch() == at.Epoch:
-			logs[at] = describeLog(p)
+			logs[at] = reconcile.Describe(p.Role(), p.Log(), p.HighWatermark(), logState(p))
 		case t != nil && at.Index >= 0 && int(at.Index) < len(t.slots) && errors.Is(t.slots[at.Index].err, engine.ErrCorrupt):
 			logs[at] = decisions.Log{Offline: true}
 		}
 	}
 	return logs
-}
-
-func describeLog(p *partition.Partition) decisions.Log {
-	replica := engine.ReplicaOf(p.Log())
-	syncing, _ := replica.InitialSync(p.Epoch())
-	erased, _ := replica.Erased()
-	l := reconcile.Describe(p.Role(), p.Log(), p.HighWatermark(), erased)
-	// A controller of an older release does not know Short.
-	l.Suspect, l.Partial = replica.Suspect() || l.Short, syncing || hasCorruptRecords(p) || l.Short
-	return l
 }

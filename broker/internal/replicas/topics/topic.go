@@ -107,6 +107,11 @@ func (t *Topic) needsRetry() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool { return s.err != nil && !errors.Is(s.err, engine.ErrCorrupt) })
 }
 
+// Corrupt reports whether the local replica of partition i is offline because its log is corrupt.
+func (t *Topic) Corrupt(i int) bool {
+	return i < len(t.slots) && t.slots[i].p == nil && errors.Is(t.slots[i].err, engine.ErrCorrupt)
+}
+
 // hasStaleReplica reports whether an open partition must be replaced.
 func (t *Topic) hasStaleReplica() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool {

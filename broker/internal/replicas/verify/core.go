@@ -21,11 +21,12 @@ type Core struct {
 	interval time.Duration
 	began    time.Time
 
-	image    *meta.Image // that the tasks reflect
-	tasks    byPartition[*task]
-	findings byPartition[*finding]
-	replaced map[decisions.Partition]time.Time // when local replicas were outvoted and left the ISR
-	results  map[string]int64                  // counts by the results of package status
+	image     *meta.Image // that the tasks reflect
+	tasks     byPartition[*task]
+	findings  byPartition[*finding]
+	inquiries map[string]*inquiry               // by the directories of the local pending copies
+	replaced  map[decisions.Partition]time.Time // when local replicas were outvoted and left the ISR
+	results   map[string]int64                  // counts by the results of package status
 }
 
 // NewCore returns the Core of a broker. interval is the time between a partition's comparisons in the background; 0: none.
@@ -88,7 +89,7 @@ func (c *Core) followTopic(now time.Time, id meta.UUID) (awaited bool) {
 			delete(c.findings[id], p.Index)
 		}
 		t := c.tasks.get(p)
-		if at.Leader != c.node || len(at.Brokers) < 2 {
+		if at.Leader != c.node || (t == nil && len(at.Brokers) < 2) { // Confirm adds the task of a single replica
 			if t != nil {
 				t.abandon()
 				delete(c.tasks[id], p.Index)
@@ -152,6 +153,9 @@ func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
 	differed := t.differs
 	o, news := t.finish(now, r.Result(), compact)
 	f = Finished{News: news, Resolved: differed && !t.differs, Reassigning: !t.reassigning.IsZero(), Vouches: t.vouches()}
+	if f.Vouches {
+		t.proof, t.proved = o, now
+	}
 	f.Result, f.Detail = o.Describe(o.at)
 	c.results[f.Result]++
 	if old := c.findings.get(t.partition); o.Differs() {

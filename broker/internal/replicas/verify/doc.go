@@ -16,10 +16,11 @@
 //	core.go          Core: follows the metadata, and decides what a result means; no I/O, no clock. It includes
 //	  task.go          when a partition is compared
 //	  remedy.go        what a replica does about a difference
+//	  evidence.go      whether the records of an old copy exist elsewhere
 //	verifier.go      Verifier: the shell, which runs the comparisons
 //	digests.go       asking replicas for digests, and computing the local ones
 //	outvoted.go      carrying out the remedies
-//	replacements.go  when the stale copy of a replica that has started over is deleted
+//	inquiries.go     asking the leaders about the old copies
 //	report.go        results for the admin client, the controller and the metrics
 //
 // # Invariants
@@ -32,7 +33,9 @@
 //	V4  It is replaced only while that majority leads and is in sync, and the ISR stays at min ISR without it.
 //	V5  A reassignment deletes a replica only after those that stay have read all their records and agree, with each other
 //	    and with the rest or its majority.
-//	V6  A replica is replaced only if the disk has room for both copies, and at most once a day while its broker runs.
-//	V7  A stale copy is deleted only after its replacement agrees with more than half of the other replicas, and no
-//	    replica differs. With two replicas that is the leader alone, which has then read and checked all its records.
+//	V6  A replica leaves the ISR only once the disk has room for both copies, and at most once a day while its broker runs.
+//	V7  An old copy is deleted only after more than half of the other replicas have read their records and agree, none
+//	    differs, and the leader has what the copy knows to be committed. If the broker is still a replica, its new log must
+//	    agree too. With two replicas the witness is the leader alone. For a replica that a reassignment has just removed,
+//	    V5's comparison counts.
 package verify

@@ -8,7 +8,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
-	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 )
 
 // announce tells the replicas of a difference. One that misses it learns of it from the next comparison.
@@ -46,7 +45,7 @@ func (v *Verifier) remedy(ctx context.Context, x Outvoted, logged string) (reaso
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	log := v.o.Logger.With("partition", nameOf(t.Topic, x.Index), "majority", x.Majority)
-	if x.Remedy == Replace && local.Log().SizeBytes() > v.o.Room() {
+	if x.Remedy == Replace && v.o.Topics.Condemn(x.Partition, x.Verdict()) != nil {
 		x.Remedy, x.Reason = Hold, "the disk has no room for a second copy; free some space, or reassign the partition"
 	}
 	var err error
@@ -64,7 +63,6 @@ func (v *Verifier) remedy(ctx context.Context, x Outvoted, logged string) (reaso
 		}
 	case Replace:
 		log.Warn("this replica differs from the majority; leaving the ISR to copy the leader's log", "leader", x.Leader)
-		v.o.Topics.ApproveReplacement(x.Partition, reconcile.Approval{Leader: x.Leader, Epoch: x.Epoch, Outvoted: true})
 		err = v.o.Cluster.LeaveISR(ctx, []decisions.Leadership{x.Leadership})
 		v.with(func(c *Core, now time.Time) { c.Left(now, x, v.o.Topics.Store().Image()) })
 	}

@@ -92,6 +92,11 @@ type Outvoted struct {
 	Reason               string // of a Hold
 }
 
+// Verdict returns that of a Replace.
+func (x Outvoted) Verdict() reconcile.Verdict {
+	return reconcile.Verdict{Cause: reconcile.Outvoted, Leader: x.Leader, Epoch: x.Epoch + 1}
+}
+
 // Remedies returns what is due, and is repeated while its evidence lasts. minISR is min.insync.replicas.
 func (c *Core) Remedies(now time.Time, minISR func(*meta.Topic) int) (all []Outvoted) {
 	maps.DeleteFunc(c.replaced, func(_ decisions.Partition, at time.Time) bool { return now.Sub(at) >= replacementInterval })

@@ -39,7 +39,7 @@ func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s s
 	switch {
 	case f != nil && f.outcome != nil && !f.outcome.began.Before(since):
 		s.Result, s.Detail = f.outcome.Describe(f.outcome.at)
-	case t == nil || p == nil:
+	case t == nil || p == nil || len(t.at.Brokers) < 2:
 		return s, false
 	case t.answers(since):
 		s.Result, s.Detail = t.last.Describe(t.last.at)

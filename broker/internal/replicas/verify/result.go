@@ -44,16 +44,15 @@ func (r Result) Vouches(at meta.Replicas, staying []int32) bool {
 	return contains(slices.Concat(r.Groups...), staying)
 }
 
-// Confirms reports whether a replica that has started over may delete its stale copy (V7).
-func (r Result) Confirms(at meta.Replicas, replica int32) bool {
-	return len(r.Groups) == 1 && confirms(at, r.Groups[0], replica)
+// Confirms reports whether a broker may delete an old copy (V7). Unless it is absent, its new replica must have taken part.
+func (r Result) Confirms(at meta.Replicas, broker int32, absent bool) bool {
+	return len(r.Groups) == 1 && confirms(at, r.Groups[0], broker, absent)
 }
 
-// confirms reports whether a group has a replica, and more than half of the partition's other voting replicas.
-func confirms(at meta.Replicas, group []int32, replica int32) bool {
-	others := without(without(at.Brokers, at.Adding), []int32{replica})
-	absent := without(others, group)
-	return slices.Contains(group, replica) && 2*len(absent) < len(others)
+// confirms reports whether a group has more than half of the voting replicas on other brokers.
+func confirms(at meta.Replicas, group []int32, broker int32, absent bool) bool {
+	others := without(without(at.Brokers, at.Adding), []int32{broker})
+	return (absent || slices.Contains(group, broker)) && 2*len(without(others, group)) < len(others)
 }
 
 // Describe returns a result of package status, and the details for an operator.

@@ -59,7 +59,7 @@ func TestConfirmation(t *testing.T) {
 		"one of five is down":     {[][]int32{{1, 2, 3, 4}}, inSync(1, 2, 3, 4, 5), true},
 		"another replica differs": {[][]int32{{1, 2, 3, 4}, {5}}, inSync(1, 2, 3, 4, 5), false},
 	} {
-		if got := (Result{Groups: x.groups}).Confirms(x.at, 2); got != x.want {
+		if got := (Result{Groups: x.groups}).Confirms(x.at, 2, false); got != x.want {
 			t.Errorf("%s: confirmed is %t", name, got)
 		}
 	}

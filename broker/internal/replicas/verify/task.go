@@ -21,8 +21,8 @@ const (
 	// reassignment waits at most maxBackoff.
 	minBackoff = time.Second
 	maxBackoff = 10 * time.Minute
-	// maxReplacementBackoff is maxBackoff for a replacement, which holds up nothing but the deletion of its stale copy.
-	maxReplacementBackoff = 6 * time.Hour
+	// maxInquiryBackoff is maxBackoff for an inquiry, which holds up nothing but the deletion of an old copy.
+	maxInquiryBackoff = 6 * time.Hour
 	// differenceBackoff replaces minBackoff after a difference, which a remedy ends sooner by changing the members.
 	differenceBackoff = time.Minute
 )
@@ -44,7 +44,7 @@ func membersOf(i *meta.Image, at meta.Replicas) members {
 
 func (m members) ids() []int32 { return slices.Sorted(maps.Keys(m)) }
 
-// task schedules the comparisons of a partition that this broker leads, and that has other replicas.
+// task schedules the comparisons of a partition that this broker leads.
 type task struct {
 	partition decisions.Partition
 	interval  time.Duration // between comparisons in the background; 0: none
@@ -53,15 +53,17 @@ type task struct {
 	members  members
 	run      *Run     // in progress, or nil
 	last     *outcome // of the last awaited comparison of these members, or nil
-	differs  bool     // the last comparison that could tell found a difference
-	majority []int32  // of that difference, or nil
+	proof    *outcome // that has let the last reassignment complete, or nil; it outlasts the leader epoch
+	proved   time.Time
+	differs  bool    // the last comparison that could tell found a difference
+	majority []int32 // of that difference, or nil
 
 	due     time.Time    // of the next comparison in the background; zero: never
 	agreed  batch.Offset // the members agree below it, so the background does not read a plain log there again
 	backoff time.Duration
 	retry   time.Time // of a reassignment's comparison
 
-	requested, polled time.Time // the newest ticket of the admin client or a replacement, and the last request
+	requested, polled time.Time // the newest ticket of the admin client or an inquiry, and the last request
 	reassigning       time.Time // since when a reassignment waits only for a comparison; zero: none does
 }
 

@@ -23,7 +23,6 @@ type Options struct {
 	Peers    Peers
 	Interval time.Duration // between a partition's comparisons in the background; 0: none
 	MaxKeys  int           // see engine.DigestOptions; two digests may run at once
-	Room     func() int64  // bytes that the disk can still take
 	Logger   *slog.Logger
 }
 
@@ -100,7 +99,7 @@ func (v *Verifier) Run(ctx context.Context) {
 	wg.Go(func() { v.runLane(ctx, false) })
 	wg.Go(func() { v.runRemedies(ctx) })
 	wg.Go(func() { v.runVouching(ctx) })
-	wg.Go(func() { v.runReplacements(ctx) })
+	wg.Go(func() { v.runInquiries(ctx) })
 	for v.follow(); v.followWake.wait(ctx, time.Hour); {
 		v.follow()
 	}

@@ -230,6 +230,8 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_clock_jump_seconds", s.ClockJump.Seconds())
 	e.num("streambus_scrubs_total", float64(s.Scrubs))
 	e.num("streambus_scrubbed_bytes_total", float64(s.ScrubbedBytes))
+	e.num("streambus_set_aside_bytes", float64(s.SetAsideBytes))
+	e.num("streambus_set_aside_last_copies", float64(s.LastCopies))
 	e.num("streambus_damaged_stretches", float64(s.Damaged))
 	e.num("streambus_repaired_ranges_total", float64(s.Repaired))
 	e.num("streambus_disk_full_refusals_total", float64(s.FullRefusals))

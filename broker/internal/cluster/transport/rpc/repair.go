@@ -30,6 +30,8 @@ type InspectReplica struct {
 	Topic  meta.UUID `json:"Topic"`
 	Index  int32     `json:"Index"`
 	Verify bool      `json:"Verify"` // read every byte first
+
+	Committed Prefix `json:"Committed,omitzero"` // what the caller's replica knows to be committed
 }
 
 // ReplicaReport is the state of a replica: see repair.Report.
@@ -37,6 +39,13 @@ type ReplicaReport struct {
 	Intact   bool         `json:"Intact"`
 	Verified bool         `json:"Verified"`
 	End      batch.Offset `json:"End"`
+	Holds    bool         `json:"Holds,omitzero"` // it has InspectReplica.Committed
+}
+
+// Prefix is an engine.Prefix.
+type Prefix struct {
+	End   batch.Offset `json:"End"`
+	Epoch batch.Epoch  `json:"Epoch"`
 }
 
 // Transfer is a Resignation in favour of one broker.

@@ -85,16 +85,17 @@ var samples = map[int8][2]any{
 	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 
-	CallFetchRange:     {FetchRange{Topic: meta.UUID{7}, Index: 3, From: 10, End: 20}, []byte("batches")},
-	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true}, ReplicaReport{Intact: true, Verified: true, End: 20}},
-	CallTransfer:       {Transfer{From: resignation, To: 3}, index},
+	CallFetchRange: {FetchRange{Topic: meta.UUID{7}, Index: 3, From: 10, End: 20}, []byte("batches")},
+	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true, Committed: Prefix{20, 4}},
+		ReplicaReport{Intact: true, Verified: true, End: 20, Holds: true}},
+	CallTransfer: {Transfer{From: resignation, To: 3}, index},
 
 	CallDigest: {DigestRequest{meta.UUID{7}, 3, 4, 10, 20, 15, 1<<63 + 1, 25, true, true},
 		Digest{Sum: 1<<63 + 2, Compacted: 12, Start: 5, Corrupt: true, Failure: "behind"}},
 	CallDifference: {Difference{meta.UUID{7}, 3, 4, 1, []int32{2, 3}}, Empty{}},
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
 
-	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5"}, Confirmation{"5", true, "differ"}},
+	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5", Prefix{20, 4}, true}, Confirmation{"5", true, "differ", true, true}},
 	CallDisk:               {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}}}},
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},

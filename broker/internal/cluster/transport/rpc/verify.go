@@ -68,14 +68,17 @@ type Verification struct {
 	Brokers []int32     `json:"Brokers"`
 }
 
-// Replacement asks whether a replica that has started over agrees with the others. The caller repeats it until the
-// Confirmation has a result.
+// Replacement asks whether the replicas have the records of an old copy on the calling broker. The caller repeats it until
+// the Confirmation has a result.
 type Replacement struct {
 	Topic  meta.UUID   `json:"Topic"`
 	Index  int32       `json:"Index"`
 	Epoch  batch.Epoch `json:"Epoch"`
 	Broker int32       `json:"Broker"`
 	Ticket string      `json:"Ticket"` // of the last Confirmation; empty for a new comparison
+
+	Committed Prefix `json:"Committed,omitzero"` // what the copy knows to be committed
+	Absent    bool   `json:"Absent,omitzero"`    // the comparison need not include a replica of the caller
 }
 
 // Confirmation has the result of a comparison that began after its ticket was issued, or no result yet.
@@ -83,4 +86,8 @@ type Confirmation struct {
 	Ticket    string `json:"Ticket"`
 	Confirmed bool   `json:"Confirmed"`
 	Refusal   string `json:"Refusal"` // why the comparison does not confirm the replica
+
+	// With Confirmed, one of these says whether the leader has Replacement.Committed. A leader of format 5 sets neither.
+	Holds bool `json:"Holds,omitzero"`
+	Lacks bool `json:"Lacks,omitzero"`
 }

@@ -4,6 +4,9 @@
 //
 //	image.go    one metadata image: deleted and new topics
 //	replica.go  one partition's assignment
+//	state.go    State: how far a replica's log can be trusted
+//	gate.go     the rules by which a broker removes a log
+//	verdicts.go what other brokers have found about the local logs
 package reconcile
 
 import (
@@ -29,7 +32,7 @@ type Broker interface {
 	CloseDeleted(ctx context.Context, before, i *meta.Image) error
 	// DropTopics deletes the logs of closed topics.
 	DropTopics(all []*meta.Topic) error
-	// DropLogs deletes the logs for which match returns true. It has to look at every log.
+	// DropLogs deletes the logs, and their pending copies, for which match returns true. It has to look at every log.
 	DropLogs(match func(topic string, partition int) bool) error
 	// Applied reports whether this version of a topic is fully in effect.
 	Applied(t *meta.Topic) bool
@@ -107,9 +110,9 @@ func deleteTopics(ctx context.Context, b Broker, h Hosted, before, i *meta.Image
 	return h.RemoveHosted(ctx, deleted...)
 }
 
-// Reassigned reports whether a log that a starting broker finds belongs to a partition that was reassigned while it was
+// WasReassigned reports whether a log that a starting broker finds belongs to a partition that was reassigned while it was
 // down, or just before it stopped. hosted has the topics of which it had replicas then.
-func Reassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string], node int32, topic string, partition int) bool {
+func WasReassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string], node int32, topic string, partition int) bool {
 	t := i.Topics.Get(topic)
 	return t != nil && hosted.Get(t.ID) != "" && partition < len(t.Replicas) && !slices.Contains(t.Replicas[partition].Brokers, node)
 }

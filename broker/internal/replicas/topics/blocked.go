@@ -4,22 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine"
 )
-
-// Replacements returns the partitions whose stale copies wait until their new local replicas are verified.
-func (m *Manager) Replacements() (all []decisions.Partition) {
-	for _, name := range m.reconciler.engine.StaleCopies() {
-		if topic, n, ok := parseLogName(name); ok {
-			if t := m.Topic(topic); t != nil {
-				all = append(all, decisions.Partition{Topic: t.ID, Index: int32(n)})
-			}
-		}
-	}
-	return all
-}
 
 // Blocked names the local followers that are outside the ISR for another reason than lag. The lists are sorted.
 type Blocked struct {
@@ -37,7 +24,7 @@ func (m *Manager) Blocked() (b Blocked) {
 			case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node), slices.Contains(at.Adding, node):
 			case errors.Is(s.err, engine.ErrNoRoomForCopy):
 				b.NoRoom = append(b.NoRoom, logName(t.Name, n))
-			case t.Corrupt(n), s.p != nil && hasCorruptRecords(s.p):
+			case t.Corrupt(n), s.p != nil && logState(s.p).Corrupt:
 				b.Corrupt = append(b.Corrupt, logName(t.Name, n))
 			case s.p != nil && s.p.LeaderUnreadable():
 				b.LeaderUnreadable = append(b.LeaderUnreadable, logName(t.Name, n))

@@ -1,0 +1,134 @@
+package topics
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
+)
+
+// This file is the shell around the gate of package reconcile, and the only one that removes a replica's log or an old copy of
+// it. TestOnlyTheGateRemovesLogs checks that.
+
+// Remove implements reconcile.Replica.
+func (r *localReplica) Remove(removal reconcile.Removal) error {
+	m, to := r.m, r.topic.Replicas[r.index]
+	if r.p != nil && !removal.Replaced {
+		m.StopFetching(r.p, nil) // the removal ends a truncation that is waiting for disk space
+	}
+	dir, err := m.engine.RemoveLog(r.name(), removal.Removal)
+	r.failed = err != nil && !errors.Is(err, engine.ErrNoLog)
+	if r.failed {
+		return err
+	}
+	if r.p != nil {
+		r.p.Close()
+	}
+	m.withVerdicts(func(all reconcile.Verdicts) { all.Removed(r.id(), to) })
+	if err == nil {
+		event, reason := describeRemoval(removal)
+		m.states.Change(event, r.name(), reason, "epoch", to.Epoch, "leader", to.Leader, "replicas", to.Brokers, "dir", dir)
+	}
+	past := r.traffic()
+	r.slot = slot{past: &past}
+	return nil
+}
+
+// describeRemoval returns the event and the reason of a log line.
+func describeRemoval(r reconcile.Removal) (event, reason string) {
+	reason = r.Cause.Reason()
+	if r.Replaced {
+		reason += "; it is replicated again"
+	}
+	switch r.Copy {
+	case engine.NoCopy:
+		return "deleting replica", reason
+	case engine.PendingCopy:
+		return "set replica aside", reason + "; the old copy is kept until the leader confirms its records"
+	}
+	return "set replica aside", reason + "; delete the old copy when you no longer need it"
+}
+
+// removeReassigned removes the logs that reconcile.WasReassigned names. No log may be open. One that cannot be set aside stays
+// where it is until the next start.
+func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string]) error {
+	removal := reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal(reconcile.NoEvidence)}
+	event, reason := describeRemoval(removal)
+	logs := matching(r.engine.Names(), func(topic string, n int) bool { return reconcile.WasReassigned(i, hosted, r.Node, topic, n) })
+	return forEach(len(logs), maxParallel, func(n int) error {
+		dir, err := r.engine.RemoveLog(logs[n], removal.Removal)
+		if err != nil {
+			r.log.Error("cannot set a replica aside, although "+removal.Cause.Reason(), "partition", logs[n], "err", err)
+			return r.engine.Err()
+		}
+		r.states.Change(event, logs[n], reason, "dir", dir)
+		return nil
+	})
+}
+
+// SetAsideUnknown is for a broker that replaces its metadata log, and has no other log open. It sets logs aside for the operator,
+// and leaves the pending copies to the operator too: nothing tells any more to which topic and history they belong.
+func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why string) error {
+	for _, c := range e.Copies() {
+		e.SettleCopy(c.Dir, engine.KeptCopy)
+	}
+	for _, name := range logs {
+		dir, err := e.RemoveLog(name, reconcile.Unknown.Removal(reconcile.NoEvidence))
+		if err != nil {
+			return err
+		}
+		log.Warn("set a log aside, "+why+"; delete its files when you no longer need them", "log", name, "dir", dir)
+	}
+	return nil
+}
+
+// PendingCopies returns those of a cluster member, with the copies of a partition from the oldest to the newest.
+func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
+	for _, c := range m.reconciler.engine.Copies() {
+		topic, n, ok := parseLogName(c.Log)
+		if t := m.Topic(topic); ok && t != nil && c.State == engine.PendingCopy {
+			all = append(all, reconcile.PendingCopy{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Copy: c})
+		}
+	}
+	return all
+}
+
+// SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
+func (m *Manager) SettleCopy(c engine.Copy, evidence reconcile.Evidence) {
+	r := m.reconciler
+	if evidence == reconcile.Missing {
+		r.log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
+			"`streambus log dump` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
+	}
+	if evidence != reconcile.NoEvidence {
+		r.engine.SettleCopy(c.Dir, evidence.Settles())
+	}
+}
+
+// dropLogs deletes the logs of the partitions [lo, hi) of a deleted topic, or of ones that were never visible (T2), and their
+// pending copies.
+func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
+	return forEach(hi-lo, maxParallel, func(i int) error { return dropLog(e, logName(topic, lo+i)) })
+}
+
+// dropMatching is dropLogs for the partitions for which match returns true.
+func dropMatching(e *engine.Engine, match func(topic string, partition int) bool) error {
+	names := e.Names()
+	for _, c := range e.Copies() {
+		names = append(names, c.Log)
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(matching(names, match))))
+	return forEach(len(names), maxParallel, func(i int) error { return dropLog(e, names[i]) })
+}
+
+func dropLog(e *engine.Engine, name string) error {
+	if err := e.Drop(name); !errors.Is(err, engine.ErrNoLog) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package topics
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// destructive are the methods that delete, empty or truncate a log or an old copy, with the numbers of arguments that tell them
+// from other methods of the same name.
+var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
+	"Restart": {1, 3}, "RestartWith": {2}, "RestartAt": {1}, "Truncate": {1, 2}}
+
+// outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
+var outsideTheGate = map[string]string{
+	"rebuild_metadata.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
+
+	"internal/replicas/verify/inquiries.go inquire SettleCopy": "it passes the evidence to the gate",
+
+	"internal/replicas/replication/realign.go truncate Truncate":   "the records diverge from the leader's, and are not committed",
+	"internal/replicas/replication/realign.go reset Restart":       "the leader has deleted the records, or they all diverge",
+	"internal/replicas/partition/follower.go Truncate Truncate":    "it implements the truncation above",
+	"internal/replicas/partition/follower.go Restart RestartWith":  "it implements the reset above",
+	"internal/replicas/partition/receive.go Receive Restart":       "the log is empty",
+	"internal/replicas/partition/mirror.go AppendMirrored Restart": "the log is empty, which the engine checks",
+	"internal/tier/restore/logs.go append Restart":                 "a restore fills a new data directory",
+	"internal/tier/restore/logs.go reachEnd Restart":               "likewise",
+	"internal/tier/restore/offsets.go lowerShare Truncate":         "it is a share partition's window, not a log",
+	"internal/coordination/share/persist.go open Truncate":         "likewise",
+
+	"internal/replicas/topics/tier.go alignWithTier RestartAt": "the metadata says that the bucket has a longer log",
+	"internal/replicas/partition/refill.go Replace RestartAt":  "likewise, for a compacted log",
+	"internal/replicas/partition/tiered.go RestartAt Restart":  "it implements those two",
+}
+
+// TestOnlyTheGateRemovesLogs fails for a new way to destroy a replica's records. Give its cause a rule in package reconcile.
+func TestOnlyTheGateRemovesLogs(t *testing.T) {
+	root, found := filepath.Join(testenv.Root(), "broker"), map[string]bool{}
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains([]string{"admin", "clients", "internal/testsupport"}, name): // these have no engine
+			return filepath.SkipDir
+		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"), name == "internal/replicas/topics/gate.go":
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		for _, call := range destructiveCalls(file) {
+			found[name+" "+call] = true
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range slices.Sorted(maps.Keys(found)) {
+		if outsideTheGate[call] == "" {
+			t.Errorf("%s: a log may be removed outside the gate", call)
+		}
+	}
+	for call := range outsideTheGate {
+		if !found[call] {
+			t.Errorf("%s: the exception is no longer needed", call)
+		}
+	}
+}
+
+// destructiveCalls returns the calling function and the method of each. Truncating a time or a duration does not count.
+func destructiveCalls(file *ast.File) (calls []string) {
+	for _, decl := range file.Decls {
+		caller := "-"
+		if f, ok := decl.(*ast.FuncDecl); ok {
+			caller = f.Name.Name
+		}
+		ast.Inspect(decl, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok {
+				method, ok := call.Fun.(*ast.SelectorExpr)
+				if ok && slices.Contains(destructive[method.Sel.Name], len(call.Args)) && !slices.ContainsFunc(call.Args, isDuration) {
+					calls = append(calls, caller+" "+method.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+	return calls
+}
+
+func isDuration(arg ast.Expr) (found bool) {
+	ast.Inspect(arg, func(n ast.Node) bool {
+		name, ok := n.(*ast.Ident)
+		found = found || (ok && name.Name == "time")
+		return !found
+	})
+	return found
+}

@@ -1,0 +1,174 @@
+package reconcile
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine"
+)
+
+// The gate decides whether a broker may remove its log of a partition, and what becomes of the records. Each Cause has one
+// rule. Retention, compaction, DeleteRecords and the truncation of uncommitted records have their own rules, and an operator's
+// deletion of a topic needs no evidence (Image).
+//
+//	                 ┌─ Elsewhere ─────────────────▶ deleted ◀── Elsewhere ─┐
+//	cause ──▶ rule ──┼─ no evidence yet ──▶ set aside, pending ─────────────┤
+//	                 └─ it has other records ──▶ set aside for the operator ◀┘ Missing, with an alert
+//
+// # Invariants
+//
+//	G1  A log with records is deleted only with the Evidence that those which it knows to be committed exist elsewhere.
+//	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
+//	    its replacement is Replacing until it has caught up.
+//	G3  A log is replaced only if the disk has room for it and for its old copy (engine.Engine.ReserveCopy).
+
+// Evidence is what another broker has shown about the records that a log knows to be committed.
+type Evidence uint8
+
+// The kinds of Evidence.
+const (
+	NoEvidence Evidence = iota
+	Elsewhere           // the leader has them (partition.Holds), and has just read them without finding corruption
+	Missing             // the replicas agree with each other, and lack some
+)
+
+// Settles returns what the evidence makes of a pending copy (G1).
+func (e Evidence) Settles() engine.CopyState {
+	switch e {
+	case Elsewhere:
+		return engine.NoCopy
+	case Missing:
+		return engine.LastCopy
+	}
+	return engine.PendingCopy
+}
+
+// PendingCopy is an old copy of a local replica that waits for Evidence.
+type PendingCopy struct {
+	decisions.Partition
+	engine.Copy
+}
+
+// Cause is why a broker removes a log. If several apply, the first counts, which makes the old copy most valuable.
+type Cause uint8
+
+// The causes; rules explains them.
+const (
+	Unknown Cause = iota + 1
+	Reassigned
+	Abandoned
+	Diverged
+	Outvoted
+	Stale
+	Voided
+	Unsynced
+	Corrupt
+)
+
+// standing is how much a partition relies on a broker's log.
+type standing uint8
+
+const (
+	unassigned standing = iota
+	outOfSync           // it follows a leader, and may not lead
+	eligible            // it follows a leader, and is an eligible leader replica
+	needed              // it is in the ISR, or there is no leader to copy from
+)
+
+func standingOf(at meta.Replicas, node int32) standing {
+	switch {
+	case !slices.Contains(at.Brokers, node):
+		return unassigned
+	case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node):
+		return needed
+	case slices.Contains(at.Eligible, node):
+		return eligible
+	}
+	return outOfSync
+}
+
+// facts are what the rules see.
+type facts struct {
+	LogState
+	standing  standing
+	at        meta.Replicas
+	node      int32
+	verdict   Verdict // the one in force, or zero
+	newLeader bool    // it has yet to fetch in this leader epoch
+}
+
+type rule struct {
+	reason  string
+	upTo    standing // the highest that allows the removal (G2)
+	kept    bool     // no evidence lets the broker delete the log
+	applies func(f facts) bool
+}
+
+var rules = [...]rule{
+	// The quorum may have lost the topic or the assignment instead of removing it. Only a broker that replaces its metadata log
+	// can tell.
+	Unknown: {"the cluster's metadata does not assign it to this broker", unassigned, true,
+		func(facts) bool { return false }},
+	Reassigned: {"the partition was reassigned", unassigned, false,
+		func(facts) bool { return true }},
+	Abandoned: {"the other replicas have lost committed records and continued without them, and the topic's current flush " +
+		"settings allow a loss; the old copy may be the only one with those records", outOfSync, true,
+		func(f facts) bool { return f.verdict.Cause == Abandoned }},
+	// The quorum may have assigned the log's leader epochs again, so the follower cannot find where it differs from the leader.
+	Diverged: {"it may have records of a history that the quorum has lost", eligible, true,
+		func(f facts) bool { return f.Diverged }},
+	Outvoted: {"it differs from the majority", outOfSync, true,
+		func(f facts) bool { return f.verdict.Cause == Outvoted }},
+	Stale: {"compaction has removed records without which it cannot continue from the leader's log", eligible, false,
+		func(f facts) bool { return f.Erased.Stale }},
+	Voided: {"it lacks records in favor of later ones, which an unclean election may have voided", outOfSync, false,
+		func(f facts) bool {
+			return f.newLeader && f.compacted() && f.Erased.Compacted > f.End && f.Erased.Source.Epoch < decisions.LastUnclean(f.at.Epoch)
+		}},
+	// Until the other replicas knew that they had to wait for this one, each removed tombstones and markers on its own
+	// schedule. So it may lack one that its previous leader had yet to send, and that this leader has removed.
+	Unsynced: {"its initial sync was interrupted, and its new leader's release does not record what compaction has removed", outOfSync, false,
+		func(f facts) bool {
+			return f.newLeader && f.OldLeader && f.compacted() && !f.SameLeader && (f.Syncing || slices.Contains(f.at.Adding, f.node))
+		}},
+	Corrupt: {"it is corrupt", outOfSync, false,
+		func(f facts) bool { return f.verdict.Cause == Corrupt && f.Corrupt }},
+}
+
+// Reason completes a log line about the removal.
+func (c Cause) Reason() string { return rules[c].reason }
+
+// Removal returns how a log is removed for a cause, unless it is empty.
+func (c Cause) Removal(evidence Evidence) engine.Removal {
+	how := engine.Removal{Copy: evidence.Settles(), Replaced: rules[c].upTo != unassigned}
+	if rules[c].kept {
+		how.Copy = engine.KeptCopy
+	}
+	return how
+}
+
+// Removal is the gate's permission to remove a log.
+type Removal struct {
+	engine.Removal
+	Cause Cause
+}
+
+// gate returns why and how a log must be removed now, if it must.
+func gate(f facts) (r Removal, ok bool) {
+	for c := Unknown; int(c) < len(rules); c++ {
+		if f.standing > rules[c].upTo || !rules[c].applies(f) {
+			continue
+		}
+		evidence := NoEvidence
+		if c == f.verdict.Cause {
+			evidence = f.verdict.Evidence
+		}
+		r = Removal{c.Removal(evidence), c}
+		if f.Open && f.Start == f.End && !r.Replaced {
+			r.Copy = engine.NoCopy
+		}
+		return r, true
+	}
+	return r, false
+}

@@ -1,0 +1,114 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
+)
+
+// A broker asks the leader about each of its pending copies until it has the evidence that settles it (V7). The engine lists
+// those copies durably, so a restarted broker asks again.
+
+// proofLifetime is how long the comparison that has completed a reassignment also confirms the removed replicas' copies. A
+// broker that is running asks within a second or two, so a move reads the log only once.
+const proofLifetime = 15 * time.Second
+
+// inquiry is the progress of one copy in one leader epoch.
+type inquiry struct {
+	term    decisions.Leadership
+	absent  bool   // see rpc.Replacement
+	ticket  string // see Core.redeem
+	backoff time.Duration
+	retry   time.Time
+}
+
+// Inquiry is a request that is due.
+type Inquiry struct {
+	reconcile.PendingCopy
+	Leader  int32
+	Request rpc.Replacement
+}
+
+// Inquiries returns the requests about the local pending copies, which are ordered as topics.Manager.PendingCopies does.
+func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []Inquiry) {
+	before, seen := c.inquiries, map[decisions.Partition]bool{}
+	c.inquiries = map[string]*inquiry{}
+	for _, pending := range copies {
+		at, ok := c.replicas(pending.Partition)
+		// Only the oldest copy waits for the new replica, for which the later ones might leave no room.
+		absent := seen[pending.Partition] || !slices.Contains(at.Brokers, c.node)
+		seen[pending.Partition] = true
+		if !ok || at.Leader == meta.NoBroker || !confirms(at, membersOf(c.image, at).ids(), c.node, absent) {
+			continue
+		}
+		x, term := before[pending.Dir], decisions.Leadership{Partition: pending.Partition, Epoch: at.Epoch}
+		if x == nil || x.term != term || x.absent != absent {
+			x = &inquiry{term: term, absent: absent}
+		}
+		c.inquiries[pending.Dir] = x
+		if !now.Before(x.retry) {
+			due = append(due, Inquiry{pending, at.Leader, rpc.Replacement{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch,
+				Broker: c.node, Ticket: x.ticket, Committed: rpc.Prefix(pending.Committed), Absent: absent}})
+		}
+	}
+	return due
+}
+
+// Answered takes the leader's answer. refusal is why it has a result but no evidence, and retry is the time until the next
+// comparison then.
+func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e reconcile.Evidence, refusal string, retry time.Duration) {
+	x := c.inquiries[asked.Dir]
+	switch {
+	case x == nil || x.term.Epoch != asked.Request.Epoch:
+		return reconcile.NoEvidence, "", 0
+	case a.Confirmed && a.Lacks:
+		return reconcile.Missing, "", 0
+	case a.Confirmed && (a.Holds || asked.Committed.End == 0):
+		return reconcile.Elsewhere, "", 0
+	case a.Confirmed:
+		a.Refusal = "the leader runs an older release, which cannot tell whether it has the copy's records"
+	}
+	x.ticket = a.Ticket
+	if a.Refusal != "" {
+		x.backoff = min(max(2*x.backoff, minBackoff), maxInquiryBackoff)
+		x.ticket, x.retry = "", now.Add(x.backoff)
+	}
+	return reconcile.NoEvidence, a.Refusal, x.backoff
+}
+
+// Confirm answers an Inquiry about a partition that this broker leads. It starts a comparison, and does not wait. log is that of
+// the local replica if it leads in the request's epoch and has no known corruption, and otherwise nil.
+func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) (a rpc.Confirmation) {
+	var since time.Time
+	a.Ticket, since = c.redeem(r.Ticket, now)
+	p := decisions.Partition{Topic: r.Topic, Index: r.Index}
+	at, _ := c.replicas(p)
+	if log == nil || at.Leader != c.node || at.Epoch != r.Epoch {
+		return a
+	}
+	t := c.tasks.get(p)
+	if t == nil {
+		t = &task{partition: p}
+		t.update(now, at, membersOf(c.image, at), false)
+		c.tasks.put(p, t)
+	}
+	switch {
+	case r.Absent && t.proof != nil && now.Sub(t.proved) < proofLifetime && slices.Contains(t.proof.at.Removing, r.Broker):
+	case !t.answers(since):
+		t.request(now, since)
+		return a
+	case !t.last.Confirms(t.at, r.Broker, r.Absent):
+		result, detail := t.last.Describe(t.at)
+		a.Refusal = result + ": " + detail
+		return a
+	}
+	holds := partition.Holds(log, engine.Prefix(r.Committed), decisions.LastUnclean(at.Epoch))
+	a.Confirmed, a.Holds, a.Lacks = true, holds, !holds
+	return a
+}

@@ -1,0 +1,64 @@
+package planted
+
+const (
+	verdicts       = "broker/internal/replicas/topics/reconcile/verdicts.go"
+	evidence       = "broker/internal/replicas/verify/evidence.go"
+	committed      = "broker/internal/replicas/partition/committed.go"
+	brokerReports  = "broker/internal/cluster/decisions/reports.go"
+	replicaRealign = "broker/internal/replicas/replication/realign.go"
+)
+
+var (
+	ignoresComparison = bug{"a confirmation ignores the comparison's result",
+		[]edit{{evidence, "case !t.last.Confirms(t.at, r.Broker, r.Absent):", "case false:"}}}
+	ignoresVerifiedBrokers = bug{"a reassignment ignores which brokers were verified",
+		[]edit{{brokerReports, "return slices.Equal(c.Verified[p], brokers)", "return len(slices.Clone(c.Verified[p])) > 0"}}}
+	assumesEvidence = bug{"a removed replica is deleted without evidence",
+		[]edit{{reconcileGate, "	return engine.PendingCopy\n", "	return engine.NoCopy\n"}}}
+)
+
+// gate negates the conditions under which a broker removes a replica's log, or deletes an old copy of it.
+var gate = []plan{
+	{unit("broker/internal/replicas/topics/reconcile", "TestGate"), []bug{
+		assumesEvidence,
+		{"a member of the ISR gives up its log", []edit{{reconcileGate, "case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node):", "case at.Leader == meta.NoBroker:"}}},
+		{"a replica without a leader gives up its log", []edit{{reconcileGate, "case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node):", "case slices.Contains(at.ISR, node):"}}},
+		{"an eligible replica gives up its log for any cause", []edit{{reconcileGate, "		return eligible\n", "		return outOfSync\n"}}},
+		{"evidence deletes a copy that is the operator's", []edit{{reconcileGate, "if rules[c].kept {", "if false {"}}},
+		{"the evidence for one cause counts for another", []edit{{reconcileGate, "if c == f.verdict.Cause {", "if true {"}}},
+		{"a log with records counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Open &&"}}},
+		{"a log that does not open counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Start == f.End &&"}}},
+		{"a repaired log is removed", []edit{{reconcileGate, "Corrupt && f.Corrupt", "Corrupt"}}},
+		{"an initial sync ends with any leader", []edit{{reconcileGate, " && f.OldLeader", ""}}},
+	}},
+	{unit("broker/internal/replicas/topics/reconcile", "TestVerdicts"), []bug{
+		{"a verdict outlasts its leader", []edit{{verdicts, "v.Leader == at.Leader && ", ""}}},
+		{"a verdict outlasts its epoch", []edit{{verdicts, " && v.Epoch == at.Epoch", ""}}},
+		{"a delayed verdict condemns the replacement", []edit{{verdicts, "(old.done || outranks)", "outranks"}}},
+	}},
+	{unit("broker/internal/replicas/verify", "TestEvidence"), []bug{
+		ignoresComparison,
+		{"a shorter leader confirms a copy", []edit{{committed, " && end >= committed.End", " && end >= 0"}}},
+		{"a leader with another epoch confirms a copy", []edit{{committed, "epoch == committed.Epoch && ", "epoch >= 0 && "}}},
+		{"a copy does not wait for its replacement", []edit{{evidence, "absent := seen[pending.Partition] ||", "absent := true ||"}}},
+	}},
+	{unit("broker/internal/replicas/verify", "TestMoveIsReadOnce"), []bug{
+		{"the comparison of a move counts forever", []edit{{evidence, " && now.Sub(t.proved) < proofLifetime", ""}}},
+		{"it counts for any broker", []edit{{evidence, " && slices.Contains(t.proof.at.Removing, r.Broker)", ""}}},
+	}},
+	{unit("broker/internal/replicas/verify", "TestOlderLeaderProvesNothing"), []bug{
+		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed.End == 0)", "true"}}},
+	}},
+	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
+	{unit("engine", "TestReplacementsShareTheRoom"), []bug{
+		{"replacements do not count each other", []edit{{"engine/room.go", "size+outstanding <= free", "size <= free"}}},
+	}},
+	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
+		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State == PendingCopy", "c.Dir == dir"}}},
+	}},
+	{simulation("broker/sim", "TestLosses"), []bug{
+		{"a follower truncates a committed epoch that its leader lacks", []edit{{replicaRealign, "case committed > max(to, start):", "case false:"}}},
+	}},
+	{simulation("broker/sim", "TestHealing"), []bug{assumesEvidence}},
+	{simulation("broker/sim", "TestSeeds"), []bug{ignoresComparison, ignoresVerifiedBrokers}},
+}
