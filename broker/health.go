@@ -148,7 +148,9 @@ func (h *health) problems() (all []problem.Problem) {
 	}
 	all = append(all, divergence(h.verifier.Load())...)
 	all = append(all, replicaProblems(h.replicas.Load())...)
-	all = append(all, setAsideProblems(h.engine.Load())...)
+	if e := h.engine.Load(); e != nil {
+		all = append(all, setAsideProblems(e.Copies(), time.Now())...)
+	}
 	all = append(all, h.demotionProblems()...)
 	return append(all, h.backups.Load().problems()...)
 }

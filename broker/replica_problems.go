@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -11,8 +10,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
-	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/text"
 )
 
 // replicaProblems lists why a cluster member's partitions lack replicas that no restart brings back. m may be nil.
@@ -49,34 +46,6 @@ func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 	if len(b.LeaderUnreadable) > 0 {
 		all = append(all, problem.Problem{Code: "leader_unreadable", Message: "the replicas of " + abbreviate(b.LeaderUnreadable) +
 			" stay out of the ISR, because their leaders cannot read the next records; the leaders' logs have the cause and the fix"})
-	}
-	return all
-}
-
-// setAsideProblems describes what set-aside/ holds for the operator. The broker deletes a pending copy by itself, usually within
-// seconds, so those count only towards the size. e may be nil.
-func setAsideProblems(e *engine.Engine) (all []problem.Problem) {
-	if e == nil {
-		return nil
-	}
-	var last, kept []string
-	var bytes int64
-	for _, c := range e.Copies() {
-		bytes += c.Bytes
-		switch c.State {
-		case engine.LastCopy:
-			last = append(last, path.Base(c.Dir))
-		case engine.KeptCopy:
-			kept = append(kept, path.Base(c.Dir))
-		}
-	}
-	if len(last) > 0 {
-		all = append(all, problem.Problem{Code: "records_set_aside", Message: "set-aside/ has the last copy of committed records " +
-			"that the replicas lack, in " + abbreviate(last) + "; print them with `streambus log dump`, and then delete that directory"})
-	}
-	if len(kept)+len(last) > 0 {
-		all = append(all, problem.Problem{Code: "set_aside", Message: fmt.Sprintf("set-aside/ in the data directory takes %s; "+
-			"delete %s when you no longer need the old records", text.Bytes(bytes), abbreviate(append(kept, last...)))})
 	}
 	return all
 }

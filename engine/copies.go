@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -33,6 +34,7 @@ type Copy struct {
 	State     CopyState
 	Committed Prefix // see Engine.KnownCommitted
 	Bytes     int64
+	Since     time.Time // zero if the directory's name does not tell
 }
 
 // Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
@@ -98,7 +100,7 @@ func (x *copies) load() error {
 
 // readCopy describes a directory. In doubt it is the operator's. Errors: I/O errors.
 func readCopy(dir logdir.Dir) (oldCopy, error) {
-	c := oldCopy{Copy: Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir)}}
+	c := oldCopy{Copy: Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}}
 	k, ok, err := dir.ReadKeep()
 	if !ok && err == nil {
 		k, ok, err = readStaleCopy(dir)

@@ -99,6 +99,7 @@ func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
 	}
 	c.held = slices.DeleteFunc(c.held, (*segment.Segment).Released)
 	c.Bytes = max(directorySize(e.copies.dir(&c)), size) // after a shortage, the directory has yet to arrive
+	c.Since = logdir.SetAsideTime(c.Dir)
 	e.copies.add(c)
 	if how.Replaced {
 		e.room.expect(name, size)

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -49,6 +51,15 @@ func CheckName(name string) error {
 func SetAsideName(log string, at time.Time) string {
 	name := fmt.Sprintf("%s.%d", log, at.UnixNano())
 	return name[max(len(name)-maxName, 0):]
+}
+
+// SetAsideTime returns the time in a SetAsideName, or zero.
+func SetAsideTime(name string) time.Time {
+	nanos, err := strconv.ParseInt(strings.TrimPrefix(path.Ext(name), "."), 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Unix(0, nanos)
 }
 
 // SyncParents makes the names of a directory and its ancestors durable, since losing one loses the whole data

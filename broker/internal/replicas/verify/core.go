@@ -153,7 +153,7 @@ func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
 	differed := t.differs
 	o, news := t.finish(now, r.Result(), compact)
 	f = Finished{News: news, Resolved: differed && !t.differs, Reassigning: !t.reassigning.IsZero(), Vouches: t.vouches()}
-	if f.Vouches {
+	if f.Vouches && r.awaited { // the background may skip what has agreed before
 		t.proof, t.proved = o, now
 	}
 	f.Result, f.Detail = o.Describe(o.at)

@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/text"
+)
+
+// pendingGrace is how long a pending copy is no problem. After a reassignment the broker deletes it within seconds.
+const pendingGrace = time.Minute
+
+// setAsideProblems describes what set-aside/ holds.
+func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Problem) {
+	names, bytes := map[engine.CopyState][]string{}, int64(0)
+	for _, c := range copies {
+		bytes += c.Bytes
+		if c.State != engine.PendingCopy || now.Sub(c.Since) >= pendingGrace {
+			names[c.State] = append(names[c.State], path.Base(c.Dir))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	if last := names[engine.LastCopy]; len(last) > 0 {
+		all = append(all, problem.Problem{Code: "records_set_aside", Message: "set-aside/ has the last copy of committed records " +
+			"that the replicas lack, in " + abbreviate(last) + "; save them with `streambus log dump` before you delete it"})
+	}
+	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
+	if pending := names[engine.PendingCopy]; len(pending) > 0 {
+		parts = append(parts, "the broker deletes "+abbreviate(pending)+" once the other replicas are in sync and verified")
+	}
+	if kept := names[engine.KeptCopy]; len(kept) > 0 {
+		parts = append(parts, "delete "+abbreviate(kept)+" when you no longer need the old records")
+	}
+	return append(all, problem.Problem{Code: "set_aside", Message: strings.Join(parts, "; ")})
+}
