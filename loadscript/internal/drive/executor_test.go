@@ -146,8 +146,8 @@ func TestFindMaxRate(t *testing.T) {
 		for _, p := range sc.Probes {
 			held = append(held, p.Pass)
 		}
-		// Doubling tries 150, 300 and 600; bisection tries 450 and 375, which are within the tolerance.
-		if want := []bool{true, true, false, false, true}; sc.MaxRate != 375 || !slices.Equal(held, want) {
+		// Doubling tries 150, 300 and 600; bisection tries 450 and 375, which are within the tolerance, and confirms both.
+		if want := []bool{true, true, false, false, true, false, true}; sc.MaxRate != 375 || !slices.Equal(held, want) {
 			t.Errorf("found %v/s; probes %+v; want 375/s, after %v", sc.MaxRate, sc.Probes, want)
 		}
 		if sc.Totals.Acked != int64(math.Ceil(sc.MaxRate)) || len(sc.Stages) != 1 || sc.Stages[0].From != sc.MaxRate ||
@@ -171,7 +171,7 @@ func TestFindMaxRateThatDoesNotExist(t *testing.T) {
 		Hold: 300 * time.Millisecond, Tolerance: 0.1})))
 	expect(t, res, plan.ExitThreshold)
 	sc := res.Scenarios[0]
-	if sc.MaxRate != 0 || len(sc.Probes) != 3 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {
-		t.Errorf("found %v, probes %+v; want none after 6, 3 and 1.5", sc.MaxRate, sc.Probes)
+	if sc.MaxRate != 0 || len(sc.Probes) != 4 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {
+		t.Errorf("found %v, probes %+v; want none after 6, 3 and twice 1.5", sc.MaxRate, sc.Probes)
 	}
 }

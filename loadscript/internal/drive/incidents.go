@@ -87,10 +87,12 @@ func (s *scenario) faultExplains(e report.Event) bool {
 // searchWithIncidents runs find_max_rate. The report keeps the timeline of only one trial, so incidents become notes.
 func (s *scenario) searchWithIncidents(ctx context.Context, result *report.Scenario) {
 	var seen []report.Event
+	var changes atomic.Int64
 	stop := s.watchIncidents(ctx, func(e report.Event) {
+		changes.Add(1)
 		seen = append(slices.DeleteFunc(seen, func(o report.Event) bool { return o.TNs == e.TNs }), e)
 	})
-	newSearch(s).run(ctx, result)
+	newSearch(s).run(ctx, result, &changes)
 	stop()
 	s.incidents.seen.Store(int64(len(seen)))
 	for _, e := range seen {

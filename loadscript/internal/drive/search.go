@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
@@ -43,31 +44,33 @@ func newSearch(s *scenario) *search {
 }
 
 // run tries one rate after another and drains after each. The scenario keeps the measurement of the highest passing
-// rate, or of the last trial if none passed.
-func (x *search) run(ctx context.Context, result *report.Scenario) {
-	var trials []report.Probe
+// rate, or of the last trial if none passed. changes counts the beginnings and ends of incidents.
+func (x *search) run(ctx context.Context, result *report.Scenario, changes *atomic.Int64) {
 	e := x.plan.Executor
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
-	b := maxrate.Bisection{Start: e.StartRate, Tolerance: e.Tolerance}
+	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
+	passed := map[float64]measurement{} // by rate; further trials can lower the result
 	for ctx.Err() == nil {
 		rate, ok := b.Next()
 		if !ok {
 			break
 		}
-		probe, m := x.try(ctx, rate)
+		before := changes.Load()
+		probe, throttle := x.try(ctx, rate)
+		m := x.save()
 		if ctx.Err() != nil || died(x.opts.Dead) {
-			if len(trials) == 0 {
+			if len(b.Trials) == 0 {
 				kept = m // keep the partial measurement
 			}
 			break
 		}
-		trials = append(trials, probe)
-		b.Record(probe)
-		if probe.Pass && rate == b.Low || b.Low == 0 {
-			kept = m
+		b.Record(probe, throttle, changes.Load() != before)
+		kept = m
+		if probe.Pass {
+			passed[rate] = m
 		}
 		if x.meter.monitor.IsAborted() {
 			break
@@ -78,16 +81,19 @@ func (x *search) run(ctx context.Context, result *report.Scenario) {
 			break
 		}
 	}
-	x.restore(kept)
-	if b.Low > 0 {
+	result.Probes = b.Trials
+	if result.MaxRate, result.MaxRateCaveat = b.Result(); result.MaxRate > 0 {
+		kept = passed[result.MaxRate]
 		x.outcome.Notes = append(x.outcome.Notes,
-			fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
-				plan.FormatRate(b.Low), len(trials)))
+			fmt.Sprintf("highest passing rate: %s, after %d trials; latencies, counts and the series are from its last passing trial, "+
+				"and the ledger covers all trials", plan.FormatRate(result.MaxRate), len(b.Trials)))
 	}
-	result.Probes, result.MaxRate = trials, b.Low
-	if b.Low > 0 {
-		result.MaxRateCaveat = b.Caveat()
+	if note := b.Throttle.Note("hold"); b.Throttle.Brief() {
+		x.outcome.Findings = append(x.outcome.Findings, report.Finding{Name: "quota", Required: "measured after its burst", Measured: note})
+	} else if note != "" {
+		x.outcome.Notes = append(x.outcome.Notes, note)
 	}
+	x.restore(kept)
 }
 
 // warmUp runs the warm-up before the first trial.
@@ -104,7 +110,7 @@ func (x *search) warmUp(ctx context.Context) {
 }
 
 // try offers one rate for the hold time, drains, and evaluates the SLO.
-func (x *search) try(ctx context.Context, rate float64) (report.Probe, measurement) {
+func (x *search) try(ctx context.Context, rate float64) (report.Probe, maxrate.Throttle) {
 	e := x.plan.Executor
 	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
 	x.schedule.SetStages(stages, 0)
@@ -142,7 +148,7 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
 	}
 	probe.Detail = strings.Join(details, "; ")
-	return probe, x.save()
+	return probe, maxrate.ThrottleOf(&r, rate)
 }
 
 // measurement holds everything measured in one trial.

@@ -381,13 +381,14 @@ type Trend struct {
 // Failed reports whether the trend fails the run. A weak one proves nothing, so it is only a warning.
 func (t *Trend) Failed() bool { return !t.Pass && !t.Weak }
 
-// Probe is one rate that find_max_rate tried.
+// Probe is one trial of find_max_rate. A rate may have several.
 type Probe struct {
 	Rate   float64 `json:"rate"`
 	Pass   bool    `json:"pass"`
 	Detail string  `json:"detail"` // the deciding threshold: "produce.latency.p99 = 12ms < 20ms"
 	// the generator's limit that a failed probe reached; the failure then says nothing about the cluster
 	GeneratorLimit string `json:"generator_limit,omitempty"`
+	Discarded      bool   `json:"discarded,omitempty"` // an incident disturbed it, so it does not count
 }
 
 // Broker is a one-second sample of a broker process. Unknown fields are -1.

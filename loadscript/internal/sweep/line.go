@@ -25,9 +25,10 @@ var fractions = []float64{0.25, 0.5, 0.75, 0.9}
 // line is a variant with its points so far.
 type line struct {
 	*Variant
-	dir    string   // of its runs, relative to the sweep's directory
-	points []*point // by rate
-	vote   bool     // as in point
+	dir      string           // of its runs, relative to the sweep's directory
+	points   []*point         // by rate
+	vote     bool             // as in point
+	throttle maxrate.Throttle // the longest of its runs
 }
 
 func (l *line) at(rate float64) *point {
@@ -44,7 +45,10 @@ func (l *line) add(rate float64, r run) {
 		l.points = append(l.points, &point{rate: rate, runs: []run{r}, vote: l.vote})
 		slices.SortFunc(l.points, func(a, b *point) int { return cmp.Compare(a.rate, b.rate) })
 	}
-	l.applyQuota()
+	l.throttle = l.throttle.Longer(r.throttle)
+	for _, p := range l.points {
+		p.overQuota = l.throttle.Excess(p.rate) // S4
+	}
 }
 
 // bounds returns the highest point that has passed all its runs, and the lowest point above it that has not passed.
@@ -172,11 +176,10 @@ func (l *line) finding(o *Options) (f finding) {
 			f.note = "; a lower rate did not pass: " + describe(p)
 		}
 	}
-	switch t, _ := l.longestThrottle(); {
-	case t.lasted >= minThrottled:
-		f.note += "; a quota throttled the load to about " + report.FormatRate(t.rate)
-	case t.lasted > 0:
-		f.note += "; a quota throttled the load too briefly to measure, so the rate may include its burst: raise --duration"
+	if note := l.throttle.Note("--duration"); note != "" {
+		f.note += "; " + note
+	}
+	if l.throttle.Brief() {
 		f.code = plan.Worse(f.code, plan.ExitInvalid)
 	}
 	if above == nil {

@@ -41,15 +41,11 @@ type run struct {
 	started  time.Time
 	reused   bool
 	incident bool // a broker or a leader changed during the run
-	throttle throttle
+	throttle maxrate.Throttle
 	achieved float64                   // acknowledged records per second
 	latency  map[string]report.Latency // by metric; only those with samples
 	shared   bool                      // the brokers and the generator shared a machine
 }
-
-// minAchieved is the fraction of the sent rate that the cluster must acknowledge. In a short run it reveals a backlog
-// that drains too quickly for maxrate.Overload.
-const minAchieved = 0.95
 
 // classify reads the results of a run.
 func classify(res *report.Results) run {
@@ -59,7 +55,7 @@ func classify(res *report.Results) run {
 	if len(res.Scenarios) == 1 {
 		s = &res.Scenarios[0]
 	}
-	r.achieved, r.throttle = s.Totals.AckedRate, throttleOf(s)
+	r.achieved, r.throttle = s.Totals.AckedRate, maxrate.ThrottleOf(s, s.Config.PeakRate())
 	for _, m := range s.Metrics {
 		if m.Whole.Count > 0 {
 			r.latency[m.Name] = m.Whole
@@ -104,7 +100,7 @@ func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
 	if len(missed) == 0 {
 		missed = append(maxrate.Overload(s, s.Config.Duration()), s.Reasons...)
 	}
-	if t := s.Totals; len(missed) == 0 && t.AckedRate < minAchieved*t.HandedRate {
+	if t := s.Totals; len(missed) == 0 && t.AckedRate < maxrate.MinAchieved*t.HandedRate {
 		missed = []string{fmt.Sprintf("acknowledged %s of the %s sent", report.FormatRate(t.AckedRate), report.FormatRate(t.HandedRate))}
 	}
 	switch {
