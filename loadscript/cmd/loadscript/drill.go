@@ -31,6 +31,7 @@ type drillFlags struct {
 	hooks    drill.Hooks // set by check
 	rolls    bool        // the hooks restart every broker, rather than apply the script's faults
 	restarts int         // the brokers that the command of --while must restart, as in drive.Operation
+	topics   []string    // of the plan
 }
 
 func (f *drillFlags) add(flags *pflag.FlagSet) {
@@ -40,7 +41,8 @@ func (f *drillFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.while, "while", "", "hold the load while this shell `command` runs, such as your rolling upgrade")
 	flags.DurationVar(&f.timeout, "hook-timeout", drill.DefaultTimeout, "give up if a hook, or the return to full ISRs, takes this `time`")
 	flags.StringSliceVar(&f.waived, "waive", nil,
-		"let hooks stop brokers without a safety `check`: topics (that you may describe them all) or quorum (that its voters are up)")
+		"let hooks stop brokers without a safety `check`: topics (that you may describe them all), quorum (that its voters are up) "+
+			"or replicas (that every topic has one to spare)")
 	flags.StringVar(&f.expect, "expect-restarts", "",
 		"with --while, hold the load until `N` brokers have restarted, or all (default: all if the script limits recovery.time, else 0)")
 }
@@ -55,6 +57,11 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	}
 	if f.restarts, err = f.expectedRestarts(p); err != nil {
 		return err
+	}
+	for i := range p.Scenarios {
+		for _, t := range p.Scenarios[i].Topics() {
+			f.topics = append(f.topics, t.Name)
+		}
 	}
 	flag := "--hook"
 	switch {
@@ -89,7 +96,7 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 func (f *drillFlags) checkWaivers() error {
 	for _, name := range f.waived {
 		if !slices.Contains(drill.Waivers, name) {
-			return usagef("--waive %s: must be %s", name, strings.Join(drill.Waivers, " or "))
+			return usagef("--waive %s: must be one of %s", name, strings.Join(drill.Waivers, ", "))
 		}
 		if len(f.hooks) == 0 {
 			return usagef("--waive needs --hook: loadscript checks the cluster only before it stops a broker itself")
@@ -152,7 +159,8 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 		return func() {}, nil
 	}
 	operator := &drill.Operator{
-		Hooks: f.hooks, Waived: f.waived, Client: kclient.Config{Brokers: o.Brokers, Security: o.Security}, Timeout: f.timeout, Note: o.Note,
+		Hooks: f.hooks, Waived: f.waived, OwnTopics: f.topics,
+		Client: kclient.Config{Brokers: o.Brokers, Security: o.Security}, Timeout: f.timeout, Note: o.Note,
 	}
 	if len(f.hooks) > 0 {
 		if err := operator.CheckAccess(ctx); err != nil {

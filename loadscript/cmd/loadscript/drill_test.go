@@ -217,7 +217,7 @@ func TestDrillFlags(t *testing.T) {
 		"plan @std/drill.star --while ./upgrade.sh":                     "has recovered\n  ./upgrade.sh",
 		"run @std/drill.star --brokers 127.0.0.1:1 --hook stop=x":       "add --hook start=",
 		"run @std/drill.star --while y --waive topics":                  "--waive needs --hook",
-		"run @std/drill.star --hook restart=x --waive isr":              "must be topics or quorum",
+		"run @std/drill.star --hook restart=x --waive isr":              "must be one of topics, quorum, replicas",
 		"run @std/drill.star --expect-restarts 1":                       "needs --while",
 		"run @std/drill.star --while y --expect-restarts some":          "must be a number of brokers, or all",
 		"plan @std/drill.star --while y":                                "every broker has restarted",

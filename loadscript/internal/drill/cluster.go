@@ -114,7 +114,7 @@ func (o *Operator) await(ctx context.Context, limit time.Duration, times int, ch
 		switch {
 		case err == nil && passed == times:
 			return nil
-		case errors.Is(err, ErrCannotCheck):
+		case errors.Is(err, ErrUnsafe):
 			return err
 		case err != nil && ctx.Err() == nil && time.Now().After(deadline):
 			return fmt.Errorf("the cluster was not in sync within %s (--hook-timeout): %w", o.Timeout, err)

@@ -6,7 +6,7 @@
 //	command.go    running a command
 //	operator.go   stopping and starting brokers, with confirmation
 //	cluster.go    what the cluster shows: lost connections and full ISRs
-//	safety.go     the quorum, and whether the user can see enough
+//	safety.go     the quorum, spare replicas, and whether the user can see enough
 //
 // Invariants:
 //
@@ -18,4 +18,5 @@
 //	H5  Signals from the terminal do not reach hooks, and loadscript never ends a start or restart hook.
 //	H6  The results hold neither the text of a command nor its output, because both may contain secrets.
 //	H7  A check that cannot see the whole cluster fails, unless the user has waived it.
+//	H8  No broker is stopped if that causes an outage of someone else's topic, unless the user has waived it.
 package drill

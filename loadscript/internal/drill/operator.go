@@ -24,14 +24,15 @@ const DefaultTimeout = 5 * time.Minute
 // effectTimeout is how long a broker may keep its connections after the hook that stops it has exited.
 const effectTimeout = 30 * time.Second
 
-// Operator runs commands against a cluster. All exported fields but Hooks and Waived are required. It is safe for concurrent use.
+// Operator runs commands against a cluster. All exported fields from Client on are required. It is safe for concurrent use.
 type Operator struct {
-	Hooks   Hooks
-	Waived  []string // some of Waivers
-	Client  kclient.Config
-	Timeout time.Duration // of each hook, and of each wait for full ISRs
-	Log     *os.File      // opened for reading and appending; receives the commands' output
-	Note    func(format string, a ...any)
+	Hooks     Hooks
+	Waived    []string // some of Waivers
+	OwnTopics []string // the run's topics, whose outage is part of the test
+	Client    kclient.Config
+	Timeout   time.Duration // of each hook, and of each wait for full ISRs
+	Log       *os.File      // opened for reading and appending; receives the commands' output
+	Note      func(format string, a ...any)
 
 	mu      sync.Mutex
 	brokers map[int32]broker // every broker that the metadata has listed; mu guards this and all fields below
@@ -41,7 +42,7 @@ type Operator struct {
 	command *command       // of --while, once it has been started
 }
 
-// Acquire waits until no other disruption is in progress and the cluster is in sync (H3, H7). The caller may then call
+// Acquire waits until no other disruption is in progress and the cluster is in sync (H3, H7, H8). The caller may then call
 // Stop, and calls release once the brokers are started again.
 func (o *Operator) Acquire(ctx context.Context) (release func(), err error) {
 	o.mu.Lock()
@@ -61,7 +62,7 @@ func (o *Operator) Acquire(ctx context.Context) (release func(), err error) {
 	if failed {
 		err = errors.New("no further broker is stopped after a failure")
 	} else {
-		err = o.check(o.await(ctx, o.Timeout, confirmations, o.checkVisibility, o.checkQuorum, o.checkISRs))
+		err = o.check(o.await(ctx, o.Timeout, confirmations, o.checkVisibility, o.checkQuorum, o.checkISRs, o.checkSpareReplicas))
 	}
 	if err != nil {
 		release()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -122,15 +123,62 @@ func TestChecksDoNotPassBlind(t *testing.T) {
 	defer c.Close()
 	config := kclient.Config{Brokers: c.ListenAddrs(), Security: client.Security{Mechanism: "PLAIN", User: "load", Password: "secret"}}
 	for waived, want := range map[string]string{
-		WaiveQuorum:     "--allow load --operation describe --topic '*'",
+		WaiveQuorum:     "--allow load --operation describe --operation describe-configs --topic '*'",
 		WaiveTopics:     "--waive quorum", // kfake has no quorum
 		"topics,quorum": "",
 	} {
 		o := &Operator{Waived: strings.Split(waived, ","), Client: config, Timeout: time.Hour}
 		_, acquireErr := o.Acquire(t.Context())
 		for _, err := range []error{o.CheckAccess(t.Context()), acquireErr} {
-			if errors.Is(err, ErrCannotCheck) != (want != "") || (err != nil && !strings.Contains(err.Error(), want)) {
+			if errors.Is(err, ErrUnsafe) != (want != "") || (err != nil && !strings.Contains(err.Error(), want)) {
 				t.Errorf("--waive %s: %v, want %q", waived, err, want)
+			}
+		}
+	}
+}
+
+// H8.
+func TestNoOutageOfOtherTopics(t *testing.T) {
+	t.Parallel()
+	allow := func(op kmsg.ACLOperation, resource kmsg.ACLResourceType, name string) kfake.ACL {
+		return kfake.ACL{Resource: resource, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true}
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "admin", "secret"),
+		kfake.User("PLAIN", "load", "secret", allow(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, "*"),
+			allow(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, "kafka-cluster")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	as := func(user string) kclient.Config {
+		return kclient.Config{Brokers: c.ListenAddrs(), Security: client.Security{Mechanism: "PLAIN", User: user, Password: "secret"}}
+	}
+	admin, err := kadm.NewOptClient(as("admin").Opts("test")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	create := func(name string, replicas int16, minISR string) {
+		if _, err := admin.CreateTopic(t.Context(), 1, replicas, map[string]*string{"min.insync.replicas": &minISR}, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	create("safe", 3, "2")
+	create("single", 1, "1")
+	create("strict", 3, "3")
+	for _, c := range []struct{ user, own, waived, want string }{
+		{"admin", "single", "", "1 topic without a replica to spare, such as strict (replication factor 3, min.insync.replicas 3)"},
+		{"admin", "strict", "", "such as single (replication factor 1"},
+		{"admin", "single,strict", "", ""},
+		{"admin", "", WaiveReplicas, ""},
+		{"load", "single,strict", "", "lacks DESCRIBE_CONFIGS on topic safe"},
+		{"load", "", WaiveTopics, "1 topic without a replica to spare, such as single"},
+	} {
+		o := &Operator{Waived: []string{WaiveQuorum, c.waived}, OwnTopics: strings.Split(c.own, ","), Client: as(c.user), Timeout: time.Hour}
+		_, acquireErr := o.Acquire(t.Context())
+		for _, err := range []error{o.CheckAccess(t.Context()), acquireErr} {
+			if errors.Is(err, ErrUnsafe) != (c.want != "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
+				t.Errorf("%+v: %v", c, err)
 			}
 		}
 	}
