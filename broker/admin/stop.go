@@ -127,7 +127,7 @@ func (c *Client) viewForStop(ctx context.Context, o StopOptions) (s stopView, er
 	if s.topics, err = allTopicsFrom(ctx, c, informant); err != nil {
 		return s, err
 	}
-	if s.settings, err = c.topicValues(ctx, informant, topicNames(s.topics), minISR); err != nil || len(nodes) == 1 {
+	if s.settings, err = c.minISRs(ctx, informant, topicNames(s.topics), o); err != nil || len(nodes) == 1 {
 		return s, err
 	}
 	q, err := c.describeQuorum(ctx, informant)
@@ -135,6 +135,19 @@ func (c *Client) viewForStop(ctx context.Context, o StopOptions) (s stopView, er
 		s.voters = append(s.voters, v.ReplicaID)
 	}
 	return s, err
+}
+
+// minISRs returns the min ISR of topics. If ACLs hide one, the error wraps ErrUnsafeToStop, or the waiver omits it.
+func (c *Client) minISRs(ctx context.Context, from kmsg.Requestor, topics []string, o StopOptions) (map[string]map[string]string, error) {
+	values, err := c.topicValues(ctx, from, topics, minISR)
+	switch {
+	case !errors.Is(err, kerr.TopicAuthorizationFailed):
+		return values, err
+	case o.WaiveTopics:
+		return values, nil
+	}
+	return nil, fmt.Errorf("%w: the %s of some topics is unknown; get DESCRIBE_CONFIGS on topic *, "+
+		"or require full ISRs of them with --waive topics", ErrUnsafeToStop, minISR)
 }
 
 // checkSeesAllTopics returns an error that wraps ErrUnsafeToStop if ACLs hide topics from the caller.
@@ -175,13 +188,16 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 	var missing, standIns []int32
 	for _, t := range s.topics {
 		topic := deref(t.Topic, "")
-		least, _ := strconv.Atoi(s.settings[topic][minISR]) // 0 if the topic has just been deleted
+		least, unknown := strconv.Atoi(s.settings[topic][minISR])
 		for _, p := range t.Partitions {
 			name := fmt.Sprintf("%s-%d", topic, p.Partition)
 			if slices.Contains(p.Replicas, id) {
 				held = append(held, name)
 			}
 			settled, inSync := except(p.Replicas, s.running[partitionKey{topic, p.Partition}].adding), p.ISR
+			if unknown != nil { // ACLs hide it, or the topic has just been deleted
+				least = len(settled) - 1
+			}
 			if len(except(p.ISR, []int32{id})) > 0 { // a standby needs a leader to join
 				inSync = slices.Concat(p.ISR, s.problems.caughtUpDemoted(except(settled, p.ISR)))
 			}

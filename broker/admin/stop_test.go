@@ -47,7 +47,9 @@ func TestStopRisks(t *testing.T) {
 		"a standby cannot lead":      {replicas: ids{1, 2}, isr: ids{1}, minISR: "1", demoted: 2, caughtUp: true, want: []string{short + "2"}},
 		"leaving too early": {replicas: ids{1, 2, 3}, isr: ids{1, 2, 3}, leaving: true,
 			want: []string{"t-0 has a replica on it", "It is a quorum voter"}},
-		"leaving after a drain": {brokers: "a B C D", replicas: ids{2, 3, 4}, isr: ids{2, 3, 4}, leaving: true},
+		"an unknown min ISR needs the others": {minISR: "?", replicas: ids{1, 2, 3}, isr: ids{1, 2}, want: []string{"t-0"}},
+		"an unknown min ISR with a full ISR":  {minISR: "?", replicas: ids{1, 2, 3}, isr: ids{1, 2, 3}},
+		"leaving after a drain":               {brokers: "a B C D", replicas: ids{2, 3, 4}, isr: ids{2, 3, 4}, leaving: true},
 	} {
 		s := stopView{
 			brokers: nodesOf(cmp.Or(c.brokers, "A B C d")), topics: onePartition("t", c.replicas, c.isr),

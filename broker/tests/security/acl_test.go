@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -57,7 +58,6 @@ func TestACLsAuthorizeClients(t *testing.T) {
 	}
 }
 
-// ACLs and quotas apply to the authenticated principal, not to the client ID.
 func TestCanStopDoesNotPassBlind(t *testing.T) {
 	t.Parallel()
 	dir := harness.MemDir(t)
@@ -88,6 +88,50 @@ func TestCanStopDoesNotPassBlind(t *testing.T) {
 	}
 }
 
+func TestCanStopNeedsTheMinISRs(t *testing.T) {
+	t.Parallel()
+	b := harness.Start(t, harness.MemDir(t), harness.EnforceACLs, "allow.everyone.if.no.acl.found=true")
+	if _, err := b.Admin().CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	b.CreateACL(true, kmsg.ACLOperationDescribe, "*")
+	brokers, err := b.Admin().ListBrokers(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	operator, id := harness.Connect(t, b.Endpoint), brokers[0].NodeID
+	err = operator.CanStop(t.Context(), id, admin.StopOptions{})
+	if !errors.Is(err, admin.ErrUnsafeToStop) || !strings.Contains(err.Error(), "get DESCRIBE_CONFIGS on topic *") {
+		t.Errorf("without DESCRIBE_CONFIGS: %v", err)
+	}
+	if err := operator.CanStop(t.Context(), id, admin.StopOptions{WaiveTopics: true}); err != nil {
+		t.Errorf("with the waiver: %v", err)
+	}
+}
+
+func TestCanStopNeedsTheBrokersProblems(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.EnforceACLs, "allow.everyone.if.no.acl.found=true")
+	operator := harness.Connect(t, c.Brokers[0].Endpoint)
+	if err := operator.CanStop(t.Context(), 1, admin.StopOptions{Wait: harness.Timeout}); err != nil {
+		t.Fatalf("without ACLs: %v", err)
+	}
+	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction).
+		ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:*").AllowHosts()
+	if _, err := c.Brokers[0].Admin().CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the check names the missing ACL and the waiver", func() bool {
+		err := operator.CanStop(t.Context(), 1, admin.StopOptions{WaiveTopics: true})
+		return errors.Is(err, admin.ErrUnsafeToStop) && strings.Contains(err.Error(), "DESCRIBE_CONFIGS on the cluster") &&
+			strings.Contains(err.Error(), "--waive health")
+	})
+	if err := operator.CanStop(t.Context(), 1, admin.StopOptions{Wait: harness.Timeout, WaiveHealth: true}); err != nil {
+		t.Errorf("with the waiver: %v", err)
+	}
+}
+
+// ACLs and quotas apply to the authenticated principal, not to the client ID.
 func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 	t.Parallel()
 	l := harness.StartSASL(t, harness.MemDir(t))
