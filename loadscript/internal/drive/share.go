@@ -33,6 +33,11 @@ func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err erro
 	if f.group, err = s.fixtures.Groups.PrepareShare(ctx, f.plan, s.runID, empty); err != nil {
 		return fmt.Errorf("%w: %w", setup.ErrMismatch, err)
 	}
+	if f.unprobed && !empty { // otherwise the broker looks the end up at the first fetch, which may follow the first record
+		if err := s.fixtures.Groups.StartShareAt(ctx, f.group, f.topic.plan.Name, f.topic.begin); err != nil {
+			return fmt.Errorf("%w: setting the start offsets of %s: %w", kclient.ErrUnreachable, f.name(), err)
+		}
+	}
 	f.share = f.topic.ledger.ShareGroup(f.reader, f.plan.Share.DeliveryLimit, f.plan.Share.DeadLetter != nil)
 	if s.plan.VerifiesKeyOrder(f.plan) {
 		f.share.VerifyKeyOrder()

@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -94,6 +95,37 @@ func TestShareGroupFinishesEveryRecord(t *testing.T) {
 		if !slices.ContainsFunc(s.Metrics, func(m report.Metric) bool { return m.Name == "e2e.latency" && m.Whole.Count == s.Totals.Delivered }) {
 			t.Errorf("%s: no latency for each of %d records: %+v", acquire, s.Totals.Delivered, s.Metrics)
 		}
+	}
+}
+
+// The members' first fetch comes after the load, and the group still receives all of it, and no older record.
+func TestRowsThatAreSentOnceReachAShareGroupOnce(t *testing.T) {
+	t.Parallel()
+	for _, older := range []int64{0, 3} {
+		bubble(t, func(t *testing.T) {
+			b := fake(t, kfake.SeedTopics(1, "orders"))
+			for client := b.client(t); b.PartitionInfo("orders", 0).HighWatermark < older; {
+				if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("old")}).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b.ControlKey(kmsg.ShareFetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+				b.DropControl()
+				b.SleepControl(func() { time.Sleep(3 * time.Second) })
+				return nil, nil, false
+			})
+			res := run(t, b, queue(plan.Share{}, func(sc *plan.Scenario) {
+				f := &sc.Produce[0]
+				f.Topic.Partitions, f.Value = 1, plan.Value{Kind: "pool", Size: 1, Pool: bytes.Split([]byte("a b c d e"), []byte(" "))}
+				sc.Consume[0].Topic, sc.Consume[0].Members = f.Topic, 1
+				sc.Stages, sc.Executor = nil, &plan.Executor{Kind: plan.ExecutorRecords, Records: 5}
+			}))
+			expect(t, res, plan.ExitPass)
+			s := &res.Scenarios[0]
+			if end := b.PartitionInfo("orders", 0).HighWatermark; end != older+5 || s.ShareGroups[0].Finished() != 5 {
+				t.Errorf("after %d older records, the log ends at %d; %+v", older, end, s.ShareGroups)
+			}
+		})
 	}
 }
 

@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"slices"
+	"math"
 	"time"
 )
 
@@ -42,9 +42,15 @@ func (s *Scenario) SharedFraction(i int) float64 {
 	if s.Produce[i].Weight == 0 {
 		return 1 / float64(s.Sharing())
 	}
-	sum := 0.0
-	for _, p := range s.Produce {
+	var before, sum float64
+	for j, p := range s.Produce {
+		if j == i {
+			before = sum
+		}
 		sum += p.Weight
+	}
+	if n := float64(s.Count); n > 0 { // whole records, which add up to the count
+		return (math.Round(n*(before+s.Produce[i].Weight)/sum) - math.Round(n*before/sum)) / n
 	}
 	return s.Produce[i].Weight / sum
 }
@@ -103,12 +109,9 @@ func (s *Scenario) FitCount() {
 func (s *Scenario) CatchesUp(c *Consume) bool { return c.Late || len(s.Produce) == 0 }
 
 // SendsRowsOnce reports whether produce flow i takes its keys or values from a file or another list, and ends before
-// it has sent each entry twice. It is false if a share group reads the topic, whose start only a probe can confirm.
+// it has sent each entry twice.
 func (s *Scenario) SendsRowsOnce(i int) bool {
 	p := &s.Produce[i]
-	if slices.ContainsFunc(s.Consume, func(c Consume) bool { return c.Share != nil && c.Topic.Name == p.Topic.Name }) {
-		return false
-	}
 	rows := max(p.Value.rows(), len(p.Key.Pool))
 	if p.Key.Value != nil {
 		rows = max(rows, p.Key.Value.rows())

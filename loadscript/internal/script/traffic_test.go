@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -34,6 +35,24 @@ func TestCountAtARate(t *testing.T) {
 		before := p.Scenarios[0].Records()
 		if err := p.ScaleRate(30); err != nil || before != 1000 || p.Scenarios[0].Records() != 1000 || p.ScaleDuration(time.Hour) == nil {
 			t.Errorf("%s: %d records, and %d at another rate; %v", rate, before, p.Scenarios[0].Records(), err)
+		}
+	}
+}
+
+func TestWeightsKeepACount(t *testing.T) {
+	for _, n := range []int64{1, 10, 100, 1000, 999_983, 1e9} {
+		for _, rate := range []string{"70k/s", "500k/s", "333333/s"} {
+			for _, w := range [][3]float64{{1, 1, 1}, {70, 20, 10}, {0.1, 0.2, 0.7}, {1000, 1, 3}} {
+				s := planOf(t, fmt.Sprintf(`scenario("s", produce("a", weight = %v), produce("b", weight = %v), produce("c", weight = %v),
+    executor = records(%d), rate = %q)`, w[0], w[1], w[2], n, rate)).Scenarios[0]
+				var sum int64
+				for i := range s.Produce {
+					sum += (&plan.Scenario{Stages: s.FlowStages(i, s.Stages)}).Records()
+				}
+				if sum != n {
+					t.Errorf("weights %v at %s: %d records, want %d", w, rate, sum, n)
+				}
+			}
 		}
 	}
 }

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -35,6 +38,24 @@ func (g *Groups) PrepareShare(ctx context.Context, f *plan.Consume, id uint64, e
 		g.created[name], g.configured[name] = true, settings
 	}
 	return name, err
+}
+
+// StartShareAt sets the start offsets, by partition, of a share group that has no members yet. It retries until ctx ends
+// while the cluster creates or loads the topic that stores them.
+func (g *Groups) StartShareAt(ctx context.Context, group, topic string, starts []int64) error {
+	var offsets kadm.Offsets
+	for p, at := range starts {
+		offsets.AddOffset(topic, int32(p), at, -1)
+	}
+	for {
+		altered, err := g.admin.AlterShareGroupOffsets(ctx, group, offsets)
+		for _, refused := range altered[topic] {
+			err = cmp.Or(err, refused)
+		}
+		if !kerr.IsRetriable(err) || pace.Sleep(ctx, 200*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 // CheckShare returns an error if the cluster cannot run a share_consume(…) flow. Call it before creating the topics,
