@@ -15,10 +15,10 @@ import (
 
 // catchUp is a flow's progress through its backlog.
 type catchUp struct {
-	size     atomic.Int64 // offsets between the flow's position and the log end when it started
-	took     atomic.Int64 // nanoseconds needed to catch up; 0 until then
-	reported atomic.Bool  // the initial lag has been reported
-	measure  sync.Once    // sets size beside producers
+	size      atomic.Int64 // offsets between the flow's position and the log end when it started
+	took      atomic.Int64 // nanoseconds needed to catch up; 0 until then
+	unsampled atomic.Int64 // size, until a sample of the lag has included it; the flow may read much of it before that
+	measure   sync.Once    // sets size beside producers
 }
 
 // caughtUpLag is the lag, in time of the topic's traffic, at which a flow has caught up with the producers. A busy
@@ -39,10 +39,18 @@ func (f *consumeFlow) awaitStart(ctx context.Context) bool {
 		return false
 	}
 	if !f.run.schedule.ConsumeOnly() {
-		f.catchUp.measure.Do(func() { f.catchUp.size.Store(f.backlog()) })
+		f.catchUp.measure.Do(f.measureBacklog)
 	}
 	f.checkCaughtUp()
 	return true
+}
+
+func (f *consumeFlow) measureBacklog() {
+	n := f.backlog()
+	f.catchUp.size.Store(n)
+	if f.run.plan.CatchesUp(f.plan) {
+		f.catchUp.unsampled.Store(n)
+	}
 }
 
 // backlog returns how many offsets the flow has yet to read before it has caught up.

@@ -84,6 +84,22 @@ func TestLateConsumerDrainsBesideProducers(t *testing.T) {
 	}
 }
 
+// The consumer starts and catches up between two samples.
+func TestLagIncludesALateConsumersBacklog(t *testing.T) {
+	t.Parallel()
+	p := lightLoad(4 * time.Second)
+	f := &p.Scenarios[0].Consume[0]
+	f.Late, f.StartAfter = true, 2800*time.Millisecond
+	sc := runVirtual(t, p).Scenarios[0]
+	var most int64
+	for _, row := range sc.Series {
+		most = max(most, row.Lag)
+	}
+	if backlog := sc.CatchUps[0].Backlog; backlog < 50 || most < backlog {
+		t.Errorf("the backlog was %d, and the lag at most %d", backlog, most)
+	}
+}
+
 func TestWeightedFlows(t *testing.T) {
 	t.Parallel()
 	p := lightLoad(0)

@@ -109,7 +109,7 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 		if f.from, err = f.startOffsets(ctx, fresh); err != nil {
 			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", kclient.ErrUnreachable, f.name(), flow.Topic.Name, err)
 		}
-		f.catchUp.size.Store(f.backlog())
+		f.measureBacklog()
 		if flow.Process != nil {
 			var err error
 			if f.process, err = newPipeline(f, s.topics[flow.Process.To.Name]); err != nil {

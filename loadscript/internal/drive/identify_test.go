@@ -4,8 +4,36 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
+
+func TestIdentifyNoticesQuotas(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		admin := kadm.NewClient(c.client(t))
+		withQuota := func(op kadm.AlterClientQuotaOp) Identity {
+			op.Key = "producer_byte_rate"
+			entity := kadm.ClientQuotaEntity{{Type: "user", Name: new("load")}}
+			altered, err := admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}})
+			if err != nil || altered[0].Err != nil {
+				t.Fatal(err, altered)
+			}
+			id, err := Identify(t.Context(), options(c, Options{}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return id
+		}
+		first := withQuota(kadm.AlterClientQuotaOp{Value: 1000})
+		for _, op := range []kadm.AlterClientQuotaOp{{Value: 2000}, {Remove: true}, {Value: 1000}} {
+			if id := withQuota(op); reflect.DeepEqual(id, first) != (op.Value == 1000) {
+				t.Errorf("after %+v: quotas %q, at first %q", op, id.Quotas, first.Quotas)
+			}
+		}
+	})
+}
 
 // All these clusters have the same address.
 func TestIdentify(t *testing.T) {

@@ -75,9 +75,6 @@ func (f *consumeFlow) lag() (n int64) {
 	if f.share != nil {
 		return f.share.Behind()
 	}
-	if f.run.schedule.ConsumeOnly() && !f.catchUp.reported.Swap(true) { // the flow may read much of it before the first sample
-		return f.catchUp.size.Load()
-	}
 	ends := f.topic.ends.high
 	if f.plan.Isolation == "read_committed" {
 		ends = f.topic.ends.stable
