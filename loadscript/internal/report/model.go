@@ -175,6 +175,11 @@ type Stage struct {
 	Errors      int64   `json:"errors"`  // failed and unknown
 }
 
+// length is rounded for display, because a count at a rate can last any number of nanoseconds.
+func (s *Stage) length() time.Duration {
+	return time.Duration(s.EndNs - s.StartNs).Round(time.Millisecond)
+}
+
 // Totals counts records, warm-up included.
 type Totals struct {
 	Offered     int64   `json:"offered"` // scheduled until the end or the interrupt

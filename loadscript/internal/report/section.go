@@ -125,7 +125,7 @@ func newSection(i int, s *Scenario, n int) section {
 	}
 	for j, st := range s.Stages {
 		row := stageRow{
-			Name: st.Name, Length: plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)),
+			Name: st.Name, Length: plan.FormatDuration(st.length()),
 			Offered: s.stageRate(&st, st.OfferedRate), Achieved: s.stageRate(&st, st.AckedRate),
 			Consumed: s.stageRate(&st, st.ConsumeRate), Errors: formatCount(st.Errors),
 		}

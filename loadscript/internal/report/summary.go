@@ -5,7 +5,6 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -278,7 +277,7 @@ func (t *textWriter) stages(s *Scenario) {
 	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", farName + " p99", "errors"}}
 	produce := s.metric("produce.latency")
 	for i, st := range s.Stages {
-		row := []string{st.Name, plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)),
+		row := []string{st.Name, plan.FormatDuration(st.length()),
 			s.stageRate(&st, st.OfferedRate), s.stageRate(&st, st.AckedRate)}
 		none := &Latency{}
 		p, e := none, none
