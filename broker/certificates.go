@@ -143,6 +143,9 @@ func (c *certificate) logIdentity(log *slog.Logger, what string) {
 	}
 	log.Info(what, "listener", c.listener, "subject", name, "hosts", strings.Join(certs.Hosts(leaf), ","), "until",
 		leaf.NotAfter.UTC().Format(time.RFC3339))
+	if names := c.trustedIssuers(); len(names) > 0 {
+		log.Info("trusting client certificates from these subjects", "listener", c.listener, "count", len(names), "subjects", abbreviate(names))
+	}
 	for _, w := range id.Warnings {
 		log.Warn(w, "listener", c.listener)
 	}

@@ -147,23 +147,6 @@ func (p *Bundle) keyStore(b []byte, s Source, secret Secrets) error {
 	return p.add(key)
 }
 
-func (p *Bundle) trustStore(b []byte, s Source, secret Secrets) error {
-	certs, err := pkcs12.DecodeTrustStore(b, secret.Store)
-	if err == nil {
-		p.Certs = append(p.Certs, certs...)
-		return nil
-	}
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
-		return storeError(err, secret)
-	}
-	if _, leaf, chain, other := pkcs12.DecodeChain(b, secret.Store); other == nil { // a key store: trust its chain
-		p.Certs = append(append(p.Certs, chain...), leaf)
-		return nil
-	}
-	return fmt.Errorf("marks no certificate as trusted (%w), so Java would not trust any either; extract them: openssl pkcs12 -in %s -nokeys -out ca.pem",
-		err, ShellQuote(s.Path))
-}
-
 // ErrNoPassword reports that a password is missing.
 var ErrNoPassword = errors.New("a password is required")
 

@@ -38,7 +38,9 @@ func (p *Bundle) jks(b []byte, secret Secrets, trust bool) error {
 		chain, err := store.GetPrivateKeyEntryCertificateChain(alias)
 		if entry, other := store.GetTrustedCertificateEntry(alias); other == nil {
 			chain = []jks.Certificate{entry.Certificate}
-		} else if err == nil && !trust {
+		} else if trust { // as in trustStore
+			chain = chain[:min(len(chain), 1)]
+		} else if err == nil {
 			if err := p.jksKey(store, alias, cmp.Or(secret.Key, secret.Store)); err != nil {
 				return err
 			}
