@@ -384,12 +384,8 @@ func (e *Expr) readUnit(value string, m plan.Metric) *units.Error {
 	switch m.Unit {
 	case plan.UnitDuration:
 		d, err := units.ParseDuration(value)
-		uerr := units.AsError(err)
-		if uerr != nil && uerr.Suggest == value+"s" { // a latency without a unit is usually in milliseconds
-			uerr.Suggest = value + "ms"
-		}
 		e.Value = float64(d)
-		return uerr
+		return units.AsError(err)
 	case plan.UnitRate:
 		r, err := units.ParseRate(value)
 		e.Value, e.Bytes = r.PerSecond, r.Bytes

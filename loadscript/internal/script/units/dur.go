@@ -175,8 +175,7 @@ func (d *Dur) Unpack(v starlark.Value) error {
 		*d = v
 		return nil
 	case starlark.Int:
-		return &Error{Text: v.String(), Width: len(v.String()), Reason: "has no unit", Suggest: v.String() + "s",
-			Want: WantDuration, Bare: true}
+		return &Error{Text: v.String(), Width: len(v.String()), Reason: noTimeUnit(v.String()), Want: WantDuration, Bare: true}
 	}
 	return WrongType(v, WantDuration)
 }

@@ -231,6 +231,11 @@ func durationUnit(name string) time.Duration {
 	return 0
 }
 
+// noTimeUnit names two units rather than suggest one, because Kafka's settings count milliseconds and other tools seconds.
+func noTimeUnit(digits string) string {
+	return fmt.Sprintf(`has no unit (as in "%[1]ss" or "%[1]sms")`, digits)
+}
+
 func badDurationUnit(text string, off int, digits, unit string) *Error {
 	e := &Error{Text: text, Off: off, Width: len(unit), Want: WantDuration}
 	whole := text == digits+unit // only then can a correction be suggested
@@ -238,7 +243,7 @@ func badDurationUnit(text string, off int, digits, unit string) *Error {
 	case unit == "" && off == len(text):
 		e.Reason = "has no unit"
 		if whole {
-			e.Off, e.Width, e.Suggest = 0, len(text), digits+"s"
+			e.Off, e.Width, e.Reason = 0, len(text), noTimeUnit(digits)
 		}
 	case unit == "":
 		_, w := utf8.DecodeRuneInString(text[off:])
@@ -341,12 +346,13 @@ func ParseRate(text string) (Rate, error) {
 
 func parseRate(text string) (Rate, *Error) { return lenient(text, rateWords, strictRate) }
 
+// ratePeriods are the seconds in each period that a rate can have.
+var ratePeriods = map[string]float64{"s": 1, "m": 60, "min": 60, "h": 3600}
+
 func strictRate(text string) (Rate, *Error) {
 	value, unit, off, err := quantity(text, WantRate)
 	if err != nil {
-		if squeezed := strings.Join(strings.Fields(text), ""); err.Suggest != "" && squeezed != text {
-			err.Suggest = rateGuess(squeezed)
-		}
+		err.Suggest = refine(err.Suggest, strictRate)
 		return Rate{}, err
 	}
 	bad := func(off, width int, reason, suggest string) (Rate, *Error) {
@@ -354,10 +360,11 @@ func strictRate(text string) (Rate, *Error) {
 	}
 	what, per, slash := strings.Cut(unit, "/")
 	perOff := off + len(what) + 1
-	seconds := map[string]float64{"s": 1, "m": 60, "min": 60, "h": 3600}[per]
+	seconds := ratePeriods[per]
+	suggest, hint := guessRate(text[:off], value, unit)
 	switch {
 	case slash && seconds == 0:
-		return bad(perOff, len(per), fmt.Sprintf("is per %q; a rate is per second: /s (also /m, /h)", per), rateGuess(text))
+		return bad(perOff, len(per), fmt.Sprintf("is per %q; a rate is per second: /s (also /m, /h)", per), suggest)
 	case !slash:
 		seconds = 1
 	}
@@ -370,7 +377,7 @@ func strictRate(text string) (Rate, *Error) {
 		}
 		return checkRate(text, Rate{PerSecond: value * scale / seconds, Bytes: true})
 	}
-	return bad(off, len(what), fmt.Sprintf("has the unknown unit %q", what), rateGuess(text))
+	return bad(off, len(what), fmt.Sprintf("has the unknown unit %q", what)+hint, suggest)
 }
 
 func checkRate(text string, r Rate) (Rate, *Error) {
@@ -378,27 +385,6 @@ func checkRate(text string, r Rate) (Rate, *Error) {
 		return Rate{}, &Error{Text: text, Width: len(text), Reason: "is too high", Want: WantRate}
 	}
 	return r, nil
-}
-
-// rateGuess corrects common misspellings: "20k/sec", "1000msg/s", "1000 rps", "5kb/s". It returns "" if it has no
-// suggestion.
-func rateGuess(text string) string {
-	_, unit, off, err := quantity(text, WantRate)
-	if err != nil {
-		return ""
-	}
-	what, _, _ := strings.Cut(unit, "/")
-	what = strings.ToLower(what)
-	for _, word := range []string{"records", "record", "messages", "message", "msgs", "msg", "recs", "rec", "events",
-		"req", "rps", "mps", "ps", "qps"} {
-		what = strings.TrimSuffix(what, word)
-	}
-	canonical := map[string]string{"": "", "k": "k", "m": "M", "g": "G", "b": "B", "kb": "KB", "kib": "KiB", "mb": "MB",
-		"mib": "MiB", "gb": "GB", "gib": "GiB", "bytes": "B"}
-	if c, ok := canonical[what]; ok {
-		return text[:off] + c + "/s"
-	}
-	return ""
 }
 
 // ParsePercent reads "5%" or a fraction "0.05"; the result is in [0, 1].
@@ -431,7 +417,11 @@ func strictPercent(text string) (Percent, *Error) {
 			return bad(0, len(text), "is more than 100%: a number without % is a fraction", text+"%")
 		}
 	default:
-		return bad(off, len(unit), fmt.Sprintf("has the unknown unit %q", unit), text[:off]+"%")
+		suggest := ""
+		if unit == "pct" || unit == "pc" {
+			suggest = text[:off] + "%"
+		}
+		return bad(off, len(unit), fmt.Sprintf("has the unknown unit %q", unit), suggest)
 	}
 	if value > 1 {
 		return bad(0, len(text), "is more than 100%", "")

@@ -27,7 +27,7 @@ func TestParseDuration(t *testing.T) {
 		{in: "106751d", err: `"106751d" is too long`},
 		{in: "365d1ns", want: 365*24*time.Hour + 1},
 		{in: "", err: `"" is empty`},
-		{in: "30", err: `"30" has no unit; did you mean "30s"?`},
+		{in: "30", err: `"30" has no unit (as in "30s" or "30ms")`},
 		{in: "-5s", err: `"-5s" is negative`},
 		{in: "+5s", err: `"+5s" has a sign; did you mean "5s"?`},
 		{in: " 5s", want: 5 * time.Second},
@@ -112,14 +112,28 @@ func TestParseRate(t *testing.T) {
 		{in: "1_000/s", want: Rate{PerSecond: 1000}},
 		{in: "1,000,000/s", want: Rate{PerSecond: 1e6}},
 		{in: "50 MiB/s", want: Rate{PerSecond: 50 << 20, Bytes: true}},
-		{in: "20k/fortnight", err: `"20k/fortnight" is per "fortnight"; a rate is per second: /s (also /m, /h); did you mean "20k/s"?`},
-		{in: "5mb/s", err: `"5mb/s" has the unknown unit "mb"; did you mean "5MB/s"?`},
+		{in: "20k/fortnight", err: `"20k/fortnight" is per "fortnight"; a rate is per second: /s (also /m, /h)`},
+		{in: "5mb/s", err: `"5mb/s" has the unknown unit "mb" (write "5MB/s" if it means bytes, or "0.625MB/s" if it means bits)`},
+		{in: "5m/s", err: `"5m/s" has the unknown unit "m" (millions are "5M/s", messages "5/s", and per minute is "5/m")`},
 		{in: "5xy/s", err: `"5xy/s" has the unknown unit "xy"`},
 		{in: "20_000/s", want: Rate{PerSecond: 20_000}},
 		{in: "-1/s", err: `"-1/s" is negative`},
 	} {
 		got, err := ParseRate(tc.in)
 		check(t, tc.in, got, tc.want, err, tc.err)
+	}
+}
+
+func TestSuggestedRateKeepsItsMeaning(t *testing.T) {
+	for in, want := range map[string]string{
+		"100Mbps": "12.5MB/s", "100 Mbps": "12.5MB/s", "100mbps": "12.5MB/s", "100Mb/s": "12.5MB/s", "1Gbit/s": "0.125GB/s",
+		"1,6Mbps": "0.2MB/s", "80bps": "10B/s", "8Mibit/min": "1MiB/m", "100MBps": "100MB/s", "5mB/s": "5MB/s",
+		"1M/day": "11.5741/s", "5/ms": "5000/s", "100/10s": "10/s", "864GB/day": "0.01GB/s", "60msg/min": "60/m", "9k/hr": "9k/h",
+		"5mps": "5/s", "5kRPS": "5k/s", "5m": "", "5m/s": "", "5kb/s": "", "5rpm": "", "5/month": "", "5/0s": "",
+	} {
+		if _, err := parseRate(in); err == nil || err.Suggest != want {
+			t.Errorf("%s: got %v, want the suggestion %q", in, err, want)
+		}
 	}
 }
 
@@ -135,6 +149,7 @@ func TestParsePercentAndCount(t *testing.T) {
 		{in: "100%", want: 1},
 		{in: "5", err: `"5" is more than 100%: a number without % is a fraction; did you mean "5%"?`},
 		{in: "101%", err: `"101%" is more than 100%`},
+		{in: "5ms", err: `"5ms" has the unknown unit "ms"`},
 		{in: "5pct", err: `"5pct" has the unknown unit "pct"; did you mean "5%"?`},
 	} {
 		got, err := ParsePercent(tc.in)
