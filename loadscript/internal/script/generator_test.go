@@ -178,6 +178,10 @@ func TestGeneratorNeverBecomesConstant(t *testing.T) {
 		{"", `key = gen.file("people.csv", json = True)["nane"]`, `did you mean "name"?`},
 		{`o = gen.json({"id": gen.int(1, 9)})`, `key = o["id"], value = gen.avro("id.avsc", o, pool = 5)`, "remove pool"},
 		{`o = gen.pick([gen.avro("id.avsc", gen.json({"id": 1}))])`, `key = o["id"], value = o`, "cannot be shared"},
+		{"", `value = gen.json([1 if gen.pick([True, False]) else 2])`, "this condition"},
+		{`n = gen.int(1, 2)`, `value = gen.json([1 == n])`, "this condition"},
+		{`row = gen.file("people.csv", json = True)`, `value = gen.json([row["city"] != "Köln"])`, "this condition"},
+		{"def f():\n  vip = gen.pick([True, False])\n  if not vip:\n    pass", "", "this condition"},
 		{"", `value = gen.now("epoch")`, `"unix_ms"`},
 		{"", `value = gen.now("%Q")`, "%Q is not supported"},
 		{"", `value = gen.float(0.001, 0.009)`, "too few"},
@@ -205,6 +209,13 @@ func TestNotesOnWhatHasNoEffect(t *testing.T) {
 		{`consume("t", group = "g")`, "", "consume(…) has no effect"},
 		{`(consume("t"), watch("g"))`, "", "watch(…) has no effect"},
 		{`optional = consume("t")`, "", ""},
+		{"", `value = gen.json({"id": "order-{{seq}}"})`, "{{seq}} is sent as it is written"},
+		{"", `value = gen.template("order-{uuid}")`, `gen.template("{{uuid}}")`},
+		{"", `headers = {"at": "{{now}}"}`, "{{now}} is sent"},
+		{"", `value = gen.template("order-{{seq}}")`, ""},
+		// These conditions ask whether there is a generator.
+		{"k = None\nif True:\n  k = gen.int(1, 9)", `key = k if k else None`, ""},
+		{"k = gen.int(1, 9)\ndef f(k):\n  return k if k else gen.seq()", `key = f(k) if k != None else None`, ""},
 	} {
 		s, err := evaluate(t, nil, c.setup, c.args)
 		if got := fmt.Sprint(s.Notes); err != nil || !strings.Contains(got, c.want) || (c.want == "" && len(s.Notes) > 0) {

@@ -122,6 +122,7 @@ func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName
 		s.diags.reportResolve(src, err)
 		return nil, errReported
 	}
+	s.reportGeneratorConditions(src)
 	thread := s.newThread(ctx, src, moduleName)
 	release := context.AfterFunc(ctx, func() { thread.Cancel(context.Cause(ctx).Error()) })
 	defer release()

@@ -28,6 +28,7 @@ func (c *call) link(p *plan.Produce) {
 	record := p.Generators()
 	c.s.share(record)
 	c.noteIndependentUses(record)
+	c.noteStrayPlaceholders(record)
 	all := sharedUses(record...)
 	for _, root := range record {
 		root.Walk(func(v *plan.Value) {
