@@ -139,9 +139,10 @@ func (c *cell) get(g *Values) []byte {
 
 // use is one use of a cell, or of a field of the cell's JSON.
 type use struct {
-	cell *cell
-	path []string
-	as   rendering
+	cell     *cell
+	path     []string
+	branches [][]literal // see branchNames
+	as       rendering
 }
 
 // rendering is the way in which a place writes values.
@@ -160,14 +161,21 @@ func (c compiler) use(v plan.Value, as rendering) (part, error) {
 		p.path = append([]string{v.Text}, p.path...)
 	}
 	var err error
-	p.cell, err = c.cell(v)
-	return p, err
+	if p.cell, err = c.cell(v); err != nil {
+		return nil, err
+	}
+	if s, sampled := p.cell.source.root.(*sampler); sampled && p.path != nil {
+		p.branches = branchNames(s.root, p.path)
+	}
+	return p, nil
 }
 
 func (p use) append(g *Values, dst []byte) []byte {
 	data, isJSON := p.cell.get(g), p.cell.isJSON
 	isNull := len(data) == 0
-	if p.path != nil {
+	if p.branches != nil {
+		data = unionField(data, p.path, p.branches)
+	} else if p.path != nil {
 		data, isJSON = rawField(data, p.path), true
 	}
 	if isJSON {

@@ -42,6 +42,10 @@ func buildSampled(c *call) (any, error) {
 	if c.has("references") && (param == "subject" || v.Schema.Kind != "avro") {
 		c.reject("references", "applies only to an Avro file: other schemas name their own", "", "")
 	}
+	if v.Schema.Kind == "avro" && strings.Contains(v.Schema.Text, `"arg.properties"`) {
+		c.s.note(c.pos, `the schema's "arg.properties", which are for kafka-connect-datagen, have no effect: `+
+			`set such fields with gen.schema(…, fields = {"NAME": gen.pick(…)})`)
+	}
 	source := plan.Value{Kind: "sampled", Schema: v.Schema, Fields: overrides("", arg[[]plan.Field](c, "fields"))}
 	if !checkSampled(c, param, source) {
 		return nil, nil

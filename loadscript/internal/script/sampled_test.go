@@ -25,6 +25,8 @@ var sampledFiles = map[string]string{
 		{"name": "items", "type": {"type": "array", "items": {"type": "record", "name": "I", "fields": [{"name": "n", "type": "int"}]}}},
 		{"name": "who", "type": ["null", "I", {"type": "record", "name": "P", "fields": [{"name": "name", "type": "string"}]}]}]}`,
 	"tree.avsc":    `{"type": "record", "name": "T", "fields": [{"name": "n", "type": "long"}, {"name": "l", "type": ["null", "T"]}, {"name": "r", "type": {"type": "array", "items": "T"}}]}`,
+	"wide.avsc":    `{"type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 18}`,
+	"datagen.avsc": `{"type": "string", "arg.properties": {"options": ["a", "b"]}}`,
 	"endless.avsc": `{"type": "record", "name": "T", "fields": [{"name": "next", "type": "T"}]}`,
 	"all.proto": `syntax = "proto3"; package shop;
 		import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto"; import "google/protobuf/any.proto";
@@ -66,6 +68,7 @@ func TestValuesFromSchemas(t *testing.T) {
 			[]string{`"NEW"`, `"who":null`, `"who":{"n":`, `"who":{"a.P":`, `{"long":`}},
 		{`gen.schema("all.avsc", {"state": "NEW", "items.n": 5, "who": {"name": gen.template("u{{seq}}")}, "tags.k": None})`,
 			`"state":"NEW","tags":{"k":null.*"items":\[({"n":5},?)+\],"who":{"a.P":{"name":"u\d+"}}`, []string{`"u199"`}},
+		{`gen.schema("wide.avsc")`, `^\d{1,3}\.\d{6}$`, nil},
 		{`gen.schema("tree.avsc")`, `^.{10,1000}$`, []string{`"l":{`}},
 		{`gen.schema("all.proto")`, `^{"order_id":\d+,"state":"NEW"`, []string{`"note"`, `"true":{"order_id"`}},
 		{`gen.schema("all.proto", fields = {"orderId": gen.seq(), "points": 3})`, `"points":3[,}]`, []string{`{"order_id":199,`}},
@@ -96,6 +99,7 @@ func TestValuesFromJSONSchemaKeywords(t *testing.T) {
 		`{"$schema": "http://json-schema.org/draft-04/schema#", "type": "integer", "minimum": 1, "exclusiveMinimum": true}`: 100,
 		`{"pattern": "^[a-f0-9]+$", "minLength": 64, "maxLength": 64}`:                                                      200,
 		`{"pattern": "^(SKU|ref)-\\d{3}[^\\w]\\.\"?$"}`:                                                                     150,
+		`{"pattern": "^[\\u00e0-\\u00ff]{4}\\\\u0041[\\w-.]$"}`:                                                             190,
 		`{"items": {"enum": [1, 2, 3]}, "minItems": 3, "uniqueItems": true}`:                                                6,
 		`{"items": [{"const": "a"}, {"type": "integer"}], "additionalItems": false}`:                                        100,
 		`{"items": {"type": "integer"}, "contains": {"const": 7}}`:                                                          50,
@@ -143,9 +147,11 @@ func TestSchemaConstructsAreRefusedByName(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %s", generator, err, want)
 		}
 	}
-	s, err := evaluate(t, sampledFiles, "", `value = gen.schema("all.proto")`)
-	if err != nil || !strings.Contains(fmt.Sprint(s.Notes), "google.protobuf.Any") {
-		t.Errorf("an optional Any: notes %v, error %v", s.Notes, err)
+	for file, want := range map[string]string{"all.proto": "google.protobuf.Any", "datagen.avsc": "arg.properties"} {
+		s, err := evaluate(t, sampledFiles, "", `value = gen.schema("`+file+`")`)
+		if err != nil || !strings.Contains(fmt.Sprint(s.Notes), want) {
+			t.Errorf("%s: notes %v and error %v, want a note on %s", file, s.Notes, err, want)
+		}
 	}
 }
 
@@ -154,6 +160,26 @@ func TestKeyFromSampledValue(t *testing.T) {
 	for _, line := range sampled(t, s, err, 20) {
 		if key, value, _ := strings.Cut(line, "|"); len(key) != 36 || !strings.HasPrefix(value, `{"id":"`+key+`"`) {
 			t.Fatalf("the key is not the value's ID: %s", line)
+		}
+	}
+}
+
+func TestFieldOfEachUnionBranch(t *testing.T) {
+	const event = `{"type": "record", "name": "%s", "fields": [{"name": "id", "type": ["int", "long"]}]}`
+	events := fmt.Sprintf("["+event+", "+event+"]", "Paid", "Sent")
+	for field, text := range map[string]string{
+		`o["id"]`:      events,
+		`o["e"]["id"]`: `{"type": "record", "name": "Envelope", "fields": [{"name": "e", "type": ` + events + `}]}`,
+	} {
+		s, err := evaluate(t, map[string]string{"s.avsc": text}, `o = gen.schema("s.avsc")`, "value = o, key = "+field)
+		lines := sampled(t, s, err, 50)
+		for _, line := range lines {
+			if m := regexp.MustCompile(`^(\d+)\|\D+(\d+)}+$`).FindStringSubmatch(line); m == nil || m[1] != m[2] {
+				t.Fatalf("%s: the key is not the value's ID: %s", field, line)
+			}
+		}
+		if !strings.Contains(strings.Join(lines, ""), `{"Sent":{"id":{"long":`) {
+			t.Errorf("%s: no value has the second branches: %s", field, lines)
 		}
 	}
 }

@@ -86,10 +86,10 @@ func (t *node) logicalShape() *shape.Shape {
 	case "big-decimal":
 		return shape.Float
 	case "decimal":
-		decimals := min(t.scale, maxPrecision-1)
-		largest := math.Pow10(min(t.precision, decimals+3, 15)) - 1
+		decimals := min(t.scale, 6)
+		largest := math.Pow10(min(t.precision-t.scale, 3)+decimals) - 1
 		if t.kind == "fixed" {
-			largest = min(largest, math.Ldexp(1, 8*t.size-1)-1)
+			largest = min(largest, (math.Ldexp(1, 8*min(t.size, 100)-1)-1)/math.Pow10(t.scale-decimals))
 		}
 		return shape.Range(0, int64(largest), decimals)
 	case "duration":

@@ -52,7 +52,7 @@ func (s *Schema) compile(allFormats bool) (*validator.Schema, error) {
 	}
 	c.UseLoader(loader{s}) // the default one opens files
 	c.UseRegexpEngine(func(expression string) (validator.Regexp, error) {
-		if re, err := regexp.Compile(expression); err == nil {
+		if re, err := regexp.Compile(toRE2(expression)); err == nil {
 			return re, nil
 		}
 		return anyString(expression), nil
@@ -127,6 +127,19 @@ func (d *document) withDraft() any {
 	root = maps.Clone(root)
 	root["$schema"] = validatorDrafts[d.draft].String()
 	return root
+}
+
+// escapes matches each escape of a pattern. It takes \uXXXX as a whole unless that is half of a surrogate pair.
+var escapes = regexp.MustCompile(`\\(u(?i:[0-9a-cef][0-9a-f]|d[0-7])(?i:[0-9a-f]{2})|.)`)
+
+// toRE2 rewrites ECMAScript's \uXXXX, which RE2 lacks.
+func toRE2(expression string) string {
+	return escapes.ReplaceAllStringFunc(expression, func(escape string) string {
+		if len(escape) != len(`\uXXXX`) {
+			return escape
+		}
+		return `\x{` + escape[2:] + "}"
+	})
 }
 
 type anyString string
