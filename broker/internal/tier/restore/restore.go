@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -159,6 +160,13 @@ func overwrite(fsys disk.FS, name, text string) error {
 	return errors.Join(f.WriteVec([][]byte{[]byte(text)}, 0), f.Sync(), f.Close())
 }
 
+// lockedFS is for an engine in a directory that Run has locked through the marker. That lock includes the directory's
+// fence (disk.Fenced), for which a second lock would wait forever.
+type lockedFS struct{ disk.FS }
+
+// Lock implements disk.FS, and locks nothing.
+func (lockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
 // withEngine opens the directory with a commit log that is just large enough for any batch. The broker resizes it.
 func (o *Options) withEngine(ctx context.Context, logs []*log, f func(*engine.Engine) error) error {
 	size := int64(1 << 20)
@@ -167,7 +175,7 @@ func (o *Options) withEngine(ctx context.Context, logs []*log, f func(*engine.En
 			size = max(size, min(l.pointer.Bytes, 255<<20))
 		}
 	}
-	e, err := engine.Open(ctx, engine.Options{Dir: o.Dir, FS: o.FS, IO: "buffered", Logger: o.Logger, ReserveBytes: -1,
+	e, err := engine.Open(ctx, engine.Options{Dir: o.Dir, FS: lockedFS{o.FS}, IO: "buffered", Logger: o.Logger, ReserveBytes: -1,
 		CommitFileBytes: size&^4095 + 1<<20, LargeCacheBytes: -1, ScrubInterval: -1})
 	if err != nil {
 		return err
