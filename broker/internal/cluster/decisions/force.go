@@ -11,7 +11,7 @@ import (
 // and with a reused producer ID new records would be dropped as duplicates.
 const (
 	lostEpochs      = 1_000_000
-	lostProducerIDs = 1_000_000_000
+	lostProducerIDs = meta.LostProducerIDs
 )
 
 // ForceQuorum fences all brokers but one, and makes that one the leader wherever it has all committed records. Brokers

@@ -167,9 +167,10 @@ func TestProducerIDsAreUnique(t *testing.T) {
 	})
 }
 
-// Two clusters with the same metadata, as after a restore, assign different IDs, also if they have counted from 0.
+// Two clusters with the same metadata, as after a restore, assign different IDs, wherever they had counted to.
 func TestProducerIDsOfTwoClusters(t *testing.T) {
-	for _, counted := range []int64{0, 3000, 1_800_000_000_000} { // the last follows a rebuild of the metadata
+	const rebuilt = 1_800_000_000_000 // follows a rebuild of the metadata
+	for _, counted := range []int64{0, 3000, rebuilt, firstUniqueID + 3000, lastUniqueID} {
 		var ids [2]batch.ProducerID
 		for n := range ids {
 			s := open(t, &memJournal{})

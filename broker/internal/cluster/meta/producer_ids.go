@@ -12,12 +12,18 @@ import (
 const producerIDBlock = 1000
 
 // A cluster counts its producer IDs from a random point in [firstUniqueID, lastUniqueID), because a running client keeps
-// its ID when it moves to another cluster (M3). The point is drawn with the first block, not derived from the cluster ID,
-// so a cluster that is restored from an earlier backup draws another. The IDs stay exact in a JSON reader's float64.
+// its ID when it moves to another cluster (M3). A Store cannot tell a restart from a start on a copy of its metadata, whose
+// original has assigned further IDs, so its first block skips a random number of IDs, up to maxSkippedIDs. For about 100,000
+// starts, the IDs stay below 2^53, and so exact in a JSON reader's float64.
 const (
 	firstUniqueID = 1 << 44
-	lastUniqueID  = 1<<53 - 1<<44
+	lastUniqueID  = 1 << 52
+	maxSkippedIDs = 1 << 36
 )
+
+// LostProducerIDs is how many IDs a cluster skips when it knows that it has lost part of its history. It covers what that
+// history may have skipped in 16 starts.
+const LostProducerIDs = 16 * maxSkippedIDs
 
 // Ambiguous reports whether another cluster may have given the same ID to another producer. Apache Kafka and earlier
 // releases count from 0.
@@ -73,9 +79,14 @@ func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err e
 		lo = batch.ProducerID(i.NextProducerID)
 		if Ambiguous(lo) {
 			lo = firstUniqueID + rand.N[batch.ProducerID](lastUniqueID-firstUniqueID)
+		} else if !s.skippedIDs.Load() {
+			lo += rand.N[batch.ProducerID](maxSkippedIDs)
 		}
 		hi = lo + producerIDBlock
 		return record{kind: producerIDs, next: uint64(hi)}, nil
 	})
+	if err == nil {
+		s.skippedIDs.Store(true)
+	}
 	return lo, hi, err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"sync/atomic"
 )
 
 // ErrTooLong reports a name or value that exceeds the metadata's limits (Kafka: INVALID_REQUEST).
@@ -15,6 +16,8 @@ type Store struct {
 	writer
 	member *Member
 	ids    *idAllocator
+
+	skippedIDs atomic.Bool // ProducerIDs has allocated its first block
 }
 
 func newStore(j Journal) *Store {

@@ -19,7 +19,7 @@ import (
 // can have assigned.
 const (
 	LostEpochs      = meta.GenerationEpochs
-	LostProducerIDs = 1_000_000_000
+	LostProducerIDs = meta.LostProducerIDs
 )
 
 // ClaimGrace is the Controller.Grace of a broker.
