@@ -139,6 +139,33 @@ func TestWrongDirection(t *testing.T) {
 	}
 }
 
+// The primary's host name may already point to the standby, or to an emptied primary. No command mirrors a topic into itself,
+// or advises deleting what may be the only copy.
+func TestSourceIsNotThePrimary(t *testing.T) {
+	t.Parallel()
+	a, b, emptied := startSite(t), startSite(t), startSite(t)
+	a.create(nil, "t")
+	a.write("t", "one")
+	b.catchUp(a)
+	emptied.create(nil, "t")
+	o := standbyOptions
+	wantRefusal := func(err error, advice string) {
+		t.Helper()
+		wantError(t, err, advice)
+		if strings.Contains(err.Error(), "delete") {
+			t.Errorf("it advises a deletion: %v", err)
+		}
+	}
+	wantRefusal(b.Mirror(b.ctx, emptied.Client, o), "the only copy")
+	wantRefusal(b.Mirror(b.ctx, b.Client, o), "is its own source")
+	_, err := b.Cutover(b.ctx, b.Client, admin.MirrorOptions{Force: true})
+	b.must(err)
+	b.write("t", "two")
+	wantRefusal(b.Mirror(b.ctx, b.Client, o), "is its own source")
+	wantRefusal(b.MirrorBack(b.ctx, b.Client, o), "is its own source")
+	b.want("t", "one two")
+}
+
 // Topics are created, re-created and deleted around a failover. The cutover names what the mirror had seen, and the reversal
 // saves the records of each.
 func TestReverseAccountsForEveryTopic(t *testing.T) {

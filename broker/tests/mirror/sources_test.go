@@ -76,6 +76,19 @@ func TestMirrorWithoutDescribeConfigs(t *testing.T) {
 	}
 }
 
+// A DENY hides a topic from the mirror, although it may describe all others.
+func TestMirrorNamesHiddenTopics(t *testing.T) {
+	t.Parallel()
+	source := harness.Start(t, harness.MemDir(t), harness.EnforceACLs, "allow.everyone.if.no.acl.found=true")
+	a, b := newSite(t, source.Endpoint), startSite(t)
+	a.create(nil, "t", "salaries")
+	source.CreateACL(false, kmsg.ACLOperationAll, "salaries")
+	checks, _ := b.VerifyMirror(b.ctx, a.Client, admin.MirrorOptions{})
+	if !strings.Contains(fmt.Sprint(checks), "lacks DESCRIBE on topic salaries") {
+		t.Errorf("the hidden topic is not named: %v", checks)
+	}
+}
+
 // A source that lets everyone in has no ACLs to mirror, and the target must not lock its applications out.
 func TestMirrorProvesAccess(t *testing.T) {
 	t.Parallel()

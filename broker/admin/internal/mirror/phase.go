@@ -127,6 +127,13 @@ func (t *topic) cutOver() bool {
 	return t.record.SourceCluster == t.sourceCluster && (t.target.settings.cutOver() || forgotten)
 }
 
+// isItsOwnSource reports whether both sides are one topic. The cluster IDs alone do not tell: a restored copy keeps its
+// cluster's ID, and is the source from which a deleted topic is recovered.
+func (t *topic) isItsOwnSource() bool {
+	return t.sourceCluster == t.targetCluster && t.source != nil && t.target != nil &&
+		t.source.id == t.target.id && t.source.id != topicID{}
+}
+
 // errSourceUnseen stands for the source's topic where a command does not ask the source.
 var errSourceUnseen = errors.New("the source was not asked")
 
@@ -143,6 +150,9 @@ func phaseOf(t *topic) (phase, error) {
 	mirrored := exists && t.target.settings.mirrored()
 	wasSource := exists && t.takenOver() && t.theirs.SourceID == t.target.id.String()
 	switch {
+	case t.isItsOwnSource():
+		return phaseUnknown, permanentf("topic %s is its own source: --from names the same cluster as --bootstrap-server, as after "+
+			"a host name has moved, or a restored copy of it", t.name)
 	case mirrored && t.reversal.Pending != "" && t.reversal.Pending == t.target.id.String():
 		return phaseReversing, permanentf("topic %s is being reversed; if `streambus mirror reverse` has stopped, run it again", t.name)
 	case exists && !t.takenOver() && t.cutOver():
@@ -187,7 +197,8 @@ func (t *topic) checkIdentity() error {
 	r := cmp.Or(t.record, &topicRecord{SourceCluster: t.sourceCluster})
 	switch {
 	case r.SourceCluster != t.sourceCluster:
-		return stopped("mirrors cluster %s, but --from names cluster %s", r.SourceCluster, t.sourceCluster)
+		return permanentf("topic %s mirrors cluster %s, but --from names cluster %s: check --from. If the former is lost, the "+
+			"target may have the only copy, which `streambus mirror cutover --force` opens", t.name, r.SourceCluster, t.sourceCluster)
 	case t.source == nil:
 		return permanentf("topic %[1]s was deleted on the source, or the principal lacks DESCRIBE on it; the target keeps "+
 			"its records until you delete it (`streambus topic delete %[1]s`) or cut it over with --force", t.name)

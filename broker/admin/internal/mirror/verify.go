@@ -115,11 +115,11 @@ func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Chec
 	if len(m.selection) > 0 && len(m.selection.literals()) == len(m.selection) {
 		return checks
 	}
-	if all, err := m.source.seesAllTopics(ctx); err != nil {
+	if hidden, err := m.source.hiddenTopics(ctx); err != nil {
 		checks = append(checks, unknown("topic", "*", err))
-	} else if !all {
-		checks = append(checks, Check{"topic", "*", "?", "", Note,
-			"the principal lacks DESCRIBE on topic * on the source, so topics that it cannot see are not compared"})
+	} else if hidden != "" {
+		checks = append(checks, Check{"topic", hidden, "?", "", Note,
+			"the principal lacks DESCRIBE on topic " + hidden + " on the source, so topics that it cannot see are not compared"})
 	}
 	return checks
 }
