@@ -32,6 +32,7 @@ type Copy struct {
 	Log       string // empty if it is unknown, as for the bytes that recovery has set aside
 	Dir       string
 	State     CopyState
+	Replaced  bool   // see Removal
 	Committed Prefix // see Engine.KnownCommitted
 	Bytes     int64
 	Since     time.Time // zero if the directory's name does not tell
@@ -47,7 +48,7 @@ func (e *Engine) Copies() (all []Copy) {
 }
 
 // SettleCopy changes the state of a PendingCopy, and does nothing to any other. NoCopy deletes it, in the background and under
-// the pacer. If the change cannot be stored, as on a full disk, the copy is pending again after a restart.
+// the pacer. If the change cannot be stored, the copy is pending again after a restart.
 func (e *Engine) SettleCopy(dir string, to CopyState) {
 	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State == PendingCopy }, func(c *oldCopy) { c.State = to })
 }
@@ -68,11 +69,36 @@ type oldCopy struct {
 }
 
 func (c *oldCopy) record() logdir.Keep {
-	return logdir.Keep{Log: c.Log, State: uint8(c.State), Committed: c.Committed.End, Epoch: c.Committed.Epoch, Required: c.required}
+	return logdir.Keep{Log: c.Log, State: uint8(c.State), Replaced: c.Replaced,
+		Committed: c.Committed.End, Epoch: c.Committed.Epoch, Required: c.required}
 }
 
 func (x *copies) parent() string            { return path.Join(x.e.o.Dir, logdir.SetAsideDir) }
 func (x *copies) dir(c *oldCopy) logdir.Dir { return logdir.Dir{FS: x.e.o.FS, Path: c.Dir} }
+
+const probeFile = "probe" + disk.TmpSuffix
+
+// prepare creates set-aside/, and checks that it is writable: a rename that fails after a log is dropped fails the engine.
+func (x *copies) prepare() error {
+	if err := x.e.o.FS.MkdirAll(x.parent()); err != nil {
+		return err
+	}
+	probe := path.Join(x.parent(), probeFile)
+	if f, err := x.e.o.FS.Create(probe); err == nil {
+		_ = f.Close() // it is empty
+	} else if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := x.e.o.FS.Remove(probe); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil // a concurrent removal has deleted it
+}
+
+// store writes a copy's state, even if the disk is full.
+func (x *copies) store(dir logdir.Dir, k logdir.Keep) error {
+	return x.e.vol.Classify(x.e.vol.WithBallast(func() error { return dir.Keep(k) }))
+}
 
 // load finds the copies at the start, and resumes interrupted deletions. Errors: I/O errors.
 func (x *copies) load() error {
@@ -82,6 +108,9 @@ func (x *copies) load() error {
 	}
 	slices.SortFunc(entries, func(a, b disk.Entry) int { return cmp.Compare(a.Name, b.Name) }) // the names end in the time
 	for _, entry := range entries {
+		if entry.Name == probeFile {
+			_ = x.e.o.FS.Remove(path.Join(x.parent(), probeFile)) // prepare tolerates it
+		}
 		if !entry.Dir {
 			continue
 		}
@@ -106,7 +135,8 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 		k, ok, err = readStaleCopy(dir)
 	}
 	if ok && CopyState(k.State) <= LastCopy {
-		c.Log, c.State, c.Committed, c.required = k.Log, CopyState(k.State), Prefix{k.Committed, k.Epoch}, k.Required
+		c.Log, c.State, c.Replaced = k.Log, CopyState(k.State), k.Replaced
+		c.Committed, c.required = Prefix{k.Committed, k.Epoch}, k.Required
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrCorrupt) || errors.Is(err, erased.ErrCorrupt) {
 		err = nil
@@ -118,7 +148,7 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 // deletion begins.
 func readStaleCopy(dir logdir.Dir) (k logdir.Keep, ok bool, err error) {
 	file, err := dir.ReadErased()
-	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(PendingCopy)}
+	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(PendingCopy), Replaced: true}
 	if file.Name == "" {
 		k.State = uint8(NoCopy)
 	}
@@ -205,7 +235,7 @@ func (x *copies) update(match func(*oldCopy) bool, change func(*oldCopy)) {
 		x.all = slices.DeleteFunc(x.all, func(c oldCopy) bool { return c.State == NoCopy })
 		x.mu.Unlock()
 		for _, c := range changed {
-			_ = x.e.vol.Classify(x.dir(&c).Keep(c.record())) // the volume reports a failed disk
+			_ = x.store(x.dir(&c), c.record()) // the volume reports a failed disk
 			if c.State == NoCopy {
 				x.e.o.Logger.Info("deleting the old copy of a log, which is no longer needed", "log", c.Log, "dir", c.Dir)
 				x.sweep(c)

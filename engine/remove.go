@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -80,7 +82,7 @@ func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
 	if how.Copy == NoCopy {
 		return "", e.drop(name, "")
 	}
-	c := oldCopy{Copy: Copy{Log: name, State: how.Copy, Committed: e.KnownCommitted(name)}}
+	c := oldCopy{Copy: Copy{Log: name, State: how.Copy, Replaced: how.Replaced, Committed: e.KnownCommitted(name)}}
 	size := e.logSize(name)
 	if how.Replaced {
 		if err := e.room.reserve(name); err != nil {
@@ -122,14 +124,17 @@ func requiredOfReplacement(l *Log) batch.Offset {
 // moveAside drops a log, and moves its directory to logdir.SetAsideDir.
 func (e *Engine) moveAside(k logdir.Keep) (kept string, err error) {
 	dir := e.copies.parent()
-	if err := e.o.FS.MkdirAll(dir); err != nil {
+	err = e.vol.WithBallast(e.copies.prepare) // moving a replica away must relieve a full disk
+	if errors.Is(err, fs.ErrPermission) {
+		return "", fmt.Errorf("cannot move log %s to %s: make the broker's user the owner of that directory: %v", k.Log, dir, err)
+	} else if err != nil {
 		return "", e.vol.Classify(err)
 	}
 	if disk.IsMountPoint(e.o.FS, dir) {
 		return "", fmt.Errorf("cannot move log %s to %s, which is on another file system: remove that link or mount", k.Log, dir)
 	}
-	if err := logdir.In(e.o.FS, e.o.Dir, k.Log).Keep(k); err != nil {
-		return "", e.vol.Classify(err)
+	if err := e.copies.store(logdir.In(e.o.FS, e.o.Dir, k.Log), k); err != nil {
+		return "", err
 	}
 	if err := e.syncDataDir(); err != nil { // or a crash could keep the rename and lose its destination
 		return "", e.vol.Classify(err)

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -114,5 +116,43 @@ func TestReplacementsShareTheRoom(t *testing.T) {
 		ReplicaOf(mustLog(t, e, "t-1", LogOptions{})).ConfirmComplete()
 		d.free.Store(e.o.ReserveBytes + 5*size/2)
 		want("after a replacement is complete", nil, remove("t-2", true))
+	}
+}
+
+// refusingDisk refuses to create files in set-aside/, or anywhere while it is full.
+type refusingDisk struct {
+	disk.FS
+	foreign atomic.Bool // set-aside/ belongs to another user
+}
+
+func (d *refusingDisk) Create(name string) (disk.File, error) {
+	if d.foreign.Load() && strings.Contains(name, logdir.SetAsideDir) {
+		return nil, syscall.EACCES
+	}
+	if free, _ := d.Free(""); free == 0 {
+		return nil, syscall.ENOSPC
+	}
+	return d.FS.Create(name)
+}
+
+func TestRemoveLogWithoutPermissionOrSpace(t *testing.T) {
+	mem := disk.NewMem()
+	d := &refusingDisk{FS: mem}
+	o := crashOptions(d)
+	mem.Capacity, o.ReserveBytes = 64<<20, 8<<20
+	e := mustOpen(t, o)
+	halfCommitted(t, e, "t-0", 1000)
+	d.foreign.Store(true)
+	if _, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy}); err == nil || e.Err() != nil || e.KnownCommitted("t-0").End != 1 {
+		t.Fatalf("with another user's set-aside/: %v; the engine: %v", err, e.Err())
+	}
+	d.foreign.Store(false)
+	must(t, e.checkpoints.await())
+	rest, err := mem.Create("/d/rest")
+	must(t, err)
+	free, _ := mem.Free("")
+	must(t, rest.Allocate(free))
+	if _, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy}); err != nil || len(e.Copies()) != 1 {
+		t.Errorf("on a full disk: %v", err)
 	}
 }
