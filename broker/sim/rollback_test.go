@@ -294,6 +294,10 @@ func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leade
 			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.log(at.Eligible[0]).erased.Short(t.log(at.Eligible[0]).end) {
 				t.giveUp("the only electable replica knows that it is short") // the partition rightly waits for an unclean election
 			}
+			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && slices.ContainsFunc(at.Adding, t.hasAll) &&
+				!slices.ContainsFunc(at.Brokers, func(b int32) bool { return !slices.Contains(at.Adding, b) && t.hasAll(b) }) {
+				t.giveUp("only a replica that is being added has the committed records") // likewise
+			}
 			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && t.canWitness(b) }) {
 				t.unwitnessed = append(t.unwitnessed, at.PartitionEpoch)
 			}
@@ -305,6 +309,12 @@ func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leade
 func (t *oracle) log(broker int32) *log { return t.w.nodes[broker-1].logs[t.name] }
 
 func (t *oracle) short(broker int32) bool { l := t.log(broker); return l != nil && l.short }
+
+// hasAll reports whether a broker has the partition's committed records.
+func (t *oracle) hasAll(broker int32) bool {
+	l := t.log(broker)
+	return l != nil && t.has(t.w.nodes[broker-1], t.w.newest.ByID.Get(t.at.Topic).Name, 0)
+}
 
 // canWitness reports whether a broker's log has lost nothing, and opens.
 func (t *oracle) canWitness(broker int32) bool {

@@ -127,8 +127,11 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 		}
 		out, next = append(out, b...), e.next
 	}
-	if len(out) == 0 {
-		return 0, from, r.Err()
+	if len(out) == 0 { // a short log that an unclean election has chosen may end with offsets that were compacted away
+		if len(r.log.read(from, r.log.end, 1)) == 0 {
+			next = max(from, r.log.sendable())
+		}
+		return 0, next, r.Err()
 	}
 	w.cover(severalFetches, from > f.acked[r])
 	w.cover(oldFollower, f.to.p.n.legacy && next > r.log.flushed)
