@@ -23,12 +23,12 @@ func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Proble
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
 	if last := names[engine.LastCopy]; len(last) > 0 {
 		all = append(all, problem.Problem{Code: "records_set_aside", Message: "set-aside/ has the last copy of committed records " +
-			"that the replicas lack, in " + abbreviate(last) + "; save them with `streambus log dump` before you delete it"})
+			"that the replicas lack, in " + abbreviate(last) + "; save them with `streambus log dump --values` before you delete it"})
+	}
+	if len(names[engine.PendingCopy])+len(names[engine.KeptCopy]) == 0 {
+		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
 	if pending := names[engine.PendingCopy]; len(pending) > 0 {

@@ -20,7 +20,7 @@ func TestSetAsideProblems(t *testing.T) {
 		{engine.PendingCopy, time.Second, 0, ""},
 		{engine.PendingCopy, pendingGrace, 1, "takes 2.0 KiB; the broker deletes orders-0.1 once"},
 		{engine.KeptCopy, 0, 1, "takes 2.0 KiB; delete orders-0.1 when"},
-		{engine.LastCopy, 0, 2, "records_set_aside set-aside/ has the last copy"},
+		{engine.LastCopy, 0, 1, "records_set_aside set-aside/ has the last copy"},
 	} {
 		got := setAsideProblems([]engine.Copy{{Dir: "/d/set-aside/orders-0.1", State: x.state, Bytes: 2048, Since: now.Add(-x.age)}}, now)
 		if len(got) != x.codes || !strings.Contains(fmt.Sprint(got), x.want) {

@@ -116,7 +116,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has set aside the last copy of committed records, which the replicas lack"
-          do: "Its /readyz names the directory. Print the records with streambus log dump, produce them again if they are needed, and then delete it; see docs/operations/backup-and-recovery.md."
+          do: "Its /readyz names the directory. Print the records with streambus log dump --values, produce them again if they are needed, and then delete it; see docs/operations/backup-and-recovery.md."
 
       - alert: StreamBusReplicasDiffered
         expr: increase(streambus_replica_verifications_total{result="differ"}[1h]) > 0

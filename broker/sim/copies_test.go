@@ -55,7 +55,8 @@ func (p *process) removeLog(at decisions.Partition, name string, how reconcile.R
 		w.oracles[at].checkDeleted(n, l, known.End, w.now)
 	} else {
 		w.values++
-		n.copies = append(n.copies, &oldCopy{engine.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Committed: known}, at, new(*l), w.now})
+		kept := engine.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Replaced: how.Replaced, Committed: known}
+		n.copies = append(n.copies, &oldCopy{kept, at, new(*l), w.now})
 	}
 	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
 	if !how.Replaced {
@@ -110,7 +111,9 @@ func (p *process) settleCopy(dir string, to engine.CopyState) {
 		return
 	}
 	w.cover(lastCopyKept, true)
-	t.failf("V62: broker %d raises an alert for its copy of partition %d, with %+v", n.id, c.at.Index, c.Committed)
+	if !t.voids(c.log) {
+		t.failf("V62: broker %d raises an alert for its copy of partition %d, with %+v", n.id, c.at.Index, c.Committed)
+	}
 }
 
 // pendingCopies describes a pending copy that the replicas can confirm, or returns "".
@@ -118,7 +121,7 @@ func (w *world) pendingCopies() string {
 	for _, n := range w.nodes {
 		for _, c := range n.copies {
 			t := w.newest.ByID.Get(c.at.Topic)
-			if c.State == engine.PendingCopy && (t == nil || !slices.Equal(t.Replicas[c.at.Index].Brokers, []int32{n.id})) {
+			if c.State == engine.PendingCopy && (t == nil || !c.Replaced || !slices.Equal(t.Replicas[c.at.Index].Brokers, []int32{n.id})) {
 				return fmt.Sprintf("broker %d has a pending copy of partition %d", n.id, c.at.Index)
 			}
 		}

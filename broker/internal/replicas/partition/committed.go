@@ -25,10 +25,10 @@ func (d Diverged) Loses(log History, committed, start batch.Offset) bool {
 	return committed > max(d.End, start, log.StartOffset())
 }
 
-// Holds reports whether a leader's log has the records that another log knows to be committed, or has rightly given them up:
-// to retention, or in the last unclean election, in epoch unclean.
-func Holds(log History, committed engine.Prefix, unclean batch.Epoch) bool {
-	if committed.End <= log.StartOffset() || committed.Epoch < unclean {
+// Holds reports whether a leader's log has the records that another log knows to be committed, or has given them up to
+// retention. An unclean election is no excuse: the operator may want the records that it lost.
+func Holds(log History, committed engine.Prefix) bool {
+	if committed.End <= log.StartOffset() {
 		return true
 	}
 	epoch, end, ok := log.EpochEnd(committed.Epoch)

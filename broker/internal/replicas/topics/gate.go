@@ -103,7 +103,7 @@ func (m *Manager) SettleCopy(c engine.Copy, evidence reconcile.Evidence) {
 	r := m.reconciler
 	if evidence == reconcile.Missing {
 		r.log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
-			"`streambus log dump` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
+			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
 		r.engine.SettleCopy(c.Dir, evidence.Settles())

@@ -41,9 +41,9 @@ func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []I
 	c.inquiries = map[string]*inquiry{}
 	for _, pending := range copies {
 		at, ok := c.replicas(pending.Partition)
-		// Only the oldest copy waits for the new replica, for which the later ones might leave no room.
-		absent := seen[pending.Partition] || !slices.Contains(at.Brokers, c.node)
-		seen[pending.Partition] = true
+		// Only the oldest copy that a new replica replaces waits for it. The others might leave it no room.
+		absent := seen[pending.Partition] || !pending.Replaced || !slices.Contains(at.Brokers, c.node)
+		seen[pending.Partition] = seen[pending.Partition] || pending.Replaced
 		if !ok || at.Leader == meta.NoBroker || !confirms(at, membersOf(c.image, at).ids(), c.node, absent) {
 			continue
 		}
@@ -108,7 +108,7 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) 
 		a.Refusal = result + ": " + detail
 		return a
 	}
-	holds := partition.Holds(log, engine.Prefix(r.Committed), decisions.LastUnclean(at.Epoch))
+	holds := partition.Holds(log, engine.Prefix(r.Committed))
 	a.Confirmed, a.Holds, a.Lacks = true, holds, !holds
 	return a
 }

@@ -33,6 +33,7 @@ type pair struct {
 	image         *meta.Image
 	leader, asker *Core
 	log           leaderLog
+	reassigned    bool // the copies are those of a reassignment
 }
 
 func newPair(t *testing.T, at meta.Replicas) *pair {
@@ -70,7 +71,7 @@ func (p *pair) ask(copies ...engine.Prefix) reconcile.Evidence {
 	var pending []reconcile.PendingCopy
 	for n, committed := range copies {
 		pending = append(pending, reconcile.PendingCopy{Partition: decisions.Partition{Topic: meta.UUID{1}},
-			Copy: engine.Copy{Dir: string(rune('a' + n)), Committed: committed}})
+			Copy: engine.Copy{Dir: string(rune('a' + n)), Committed: committed, Replaced: !p.reassigned}})
 	}
 	for _, x := range p.asker.Inquiries(p.now, pending) {
 		if x.Dir == pending[len(pending)-1].Dir {
@@ -98,7 +99,7 @@ func TestEvidence(t *testing.T) {
 		"it has those of another epoch":     {others, 0, []engine.Prefix{{End: 50, Epoch: 4}}, agreed, reconcile.Missing},
 		"retention has deleted them":        {others, 50, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Elsewhere},
 		"retention has deleted some":        {others, 49, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Missing},
-		"an unclean election voided them":   {unclean, 0, []engine.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Elsewhere},
+		"an unclean election voided them":   {unclean, 0, []engine.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
 		"the only replica has read them":    {inSync(1), 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1}}}, reconcile.Elsewhere},
 		"most replicas are corrupt":         {others, 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1}}, Corrupt: ids(2, 3)}, reconcile.NoEvidence},
 		"the replicas differ":               {others, 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1, 2}, {3}}}, reconcile.NoEvidence},
@@ -176,5 +177,21 @@ func TestOutvotedOnceADay(t *testing.T) {
 				p.asker.Left(p.now, due[0], p.image)
 			}
 		}
+	}
+}
+
+// V7: the disk may have no room for the new replica until the old copy is gone.
+func TestReassignedCopyDoesNotWaitForAReplicaThatReturns(t *testing.T) {
+	at, held := inSync(1, 2, 4), engine.Prefix{End: 100, Epoch: 3}
+	at.ISR = ids(1, 2)
+	p := newPair(t, at)
+	p.reassigned = true
+	p.ask(held)
+	p.compare(Result{Groups: [][]int32{{1, 2}}})
+	if got := p.ask(held); got != reconcile.Elsewhere {
+		t.Errorf("evidence %d", got)
+	}
+	if only := (Result{Groups: [][]int32{{4}}}); !only.Confirms(inSync(4), 4, true) || only.Confirms(inSync(4), 4, false) {
+		t.Error("the only replica must confirm a reassigned copy, and not one that it replaces")
 	}
 }

@@ -49,9 +49,13 @@ func (r Result) Confirms(at meta.Replicas, broker int32, absent bool) bool {
 	return len(r.Groups) == 1 && confirms(at, r.Groups[0], broker, absent)
 }
 
-// confirms reports whether a group has more than half of the voting replicas on other brokers.
+// confirms reports whether a group has more than half of the voting replicas on other brokers. A broker that has
+// become the only replica again, after a reassignment, confirms its own copy.
 func confirms(at meta.Replicas, group []int32, broker int32, absent bool) bool {
 	others := without(without(at.Brokers, at.Adding), []int32{broker})
+	if len(others) == 0 {
+		return absent && slices.Contains(group, broker)
+	}
 	return (absent || slices.Contains(group, broker)) && 2*len(without(others, group)) < len(others)
 }
 
