@@ -253,7 +253,8 @@ func (t *oracle) hasCompacted(n *node, l *log) bool {
 	if t.tableAt != t.high {
 		t.table, t.tableAt = t.w.tableOf(t.seen), t.high
 	}
-	if got := t.w.tableOf(entries); got.values != t.table.values || got.open != t.table.open {
+	voidAborts := t.voidHigh > t.high && l.flushed > t.high // that history may have aborted transactions, and compaction removed them
+	if got := t.w.tableOf(entries); got.values != t.table.values || (got.open != t.table.open && !voidAborts) {
 		t.failf("V48: below offset %d, partition %d on broker %d has the values %v and open transactions %v, want %v and %v",
 			t.high, t.at.Index, n.id, got.values, got.open, t.table.values, t.table.open)
 	}

@@ -330,7 +330,10 @@ func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
 	}
 	short := was.Eligible[n]
 	mustWait := t.log(short).suspect && slices.ContainsFunc(was.Eligible, t.canWitness)
+	leader := w.nodes[at.Leader-1].p
 	switch {
+	case t.short(at.Leader) && (leader == nil || leader.registered(w.newest) == nil):
+		// It lost its tail after the controller's decision, as any leader may, and has to register again before it serves.
 	// an ineligible replica leads if it extends the short log, and may still be short itself
 	case slices.Contains(t.unwitnessed, was.PartitionEpoch) && !mustWait && (at.Leader == short || !electable(was, at.Leader)):
 		w.tracef("broker %d leads partition %d without a witness", at.Leader, t.at.Index)

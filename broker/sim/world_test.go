@@ -148,6 +148,9 @@ func (w *world) after(d time.Duration, p *process, f func()) {
 	w.queue.push(event{w.now + d, w.seq, p, f})
 }
 
+// maxSteps is far above what a seed needs.
+const maxSteps = 20_000_000
+
 // run runs events for at most span, and reports whether done returned true.
 func (w *world) run(span time.Duration, done func() bool) bool {
 	for until := w.now + span; len(w.queue) > 0 && w.queue[0].at <= until; {
@@ -164,7 +167,9 @@ func (w *world) run(span time.Duration, done func() bool) bool {
 			}
 		}
 		e.f()
-		w.steps++
+		if w.steps++; w.steps > maxSteps {
+			w.failf("livelock: more than %d steps", maxSteps)
+		}
 		if e.p != nil && e.p.doomed {
 			e.p.stop("power cut")
 			if w.faultsOff {
