@@ -88,7 +88,7 @@ func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 }
 
 // takeSpare durably gives a spare a new header and the name of its sequence. It returns the file's current name even on
-// error.
+// error, or "" if the file is unusable until the next start.
 func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, err error) {
 	f, err := fs.Open(spare)
 	if err != nil {
@@ -98,7 +98,11 @@ func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, e
 	if err = f.WriteVec([][]byte{h.append(nil)}, 0); err == nil {
 		err = f.Sync()
 	}
-	if err == nil {
+	if err != nil { // the caller may retry, and no later write to a page whose write-back has failed is durable (D4)
+		if _, stale := disk.Evict(fs, spare, 0); stale != nil {
+			name = ""
+		}
+	} else {
 		err = fs.Rename(spare, fileName(dir, h.sequence))
 	}
 	if err == nil {
