@@ -90,10 +90,11 @@ func compactedLog(t *testing.T) *Log {
 	e := mustOpen(t, o)
 	w := newWatcher()
 	l := mustLog(t, e, "leader", LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01})
+	var size int64 // of the values: compaction may shrink the log while they are appended
 	for i := range 300 {
 		appendAll(t, l, w, keyed(fmt.Sprint("k", i%7), strings.Repeat("x", 100+i), int64(i)))
+		size += int64(100 + i)
 	}
-	size := l.SizeBytes()
 	l.tasks.request(taskMaintain)
 	for deadline := time.Now().Add(time.Minute); e.Stats().Compactions == 0 || l.SizeBytes() > size/2; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
