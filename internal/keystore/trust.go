@@ -15,7 +15,7 @@ import (
 const trustedAttribute = "2.16.840.1.113894.746875.1.1"
 
 // trustStore adds what Java trusts in a PKCS#12 file: its trusted entries, and the first certificate of a key entry. The rest
-// of that entry's chain is not trusted, or everybody with a certificate from the same issuer would be.
+// of that entry's chain is not trusted, or every peer with a certificate from the same issuer would be.
 func (p *Bundle) trustStore(b []byte, s Source, secret Secrets) error {
 	certs, err := pkcs12.DecodeTrustStore(b, secret.Store)
 	if err == nil {

@@ -79,7 +79,7 @@ func (o *Operator) checkVisibility(ctx context.Context, cluster *kgo.Client) err
 }
 
 // checkSpareReplicas returns an error if a topic other than the run's own rejects writes while one of its replicas is
-// down (H8). Whoever restarts a cluster's only broker expects that.
+// down (H8). An operator who restarts a cluster's only broker expects that.
 func (o *Operator) checkSpareReplicas(ctx context.Context, cluster *kgo.Client) error {
 	if slices.Contains(o.Waived, WaiveReplicas) {
 		return nil

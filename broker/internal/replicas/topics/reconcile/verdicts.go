@@ -20,7 +20,7 @@ type Verdict struct {
 	done bool // the log was removed, so a repetition may be about the old one
 }
 
-// Verdicts has the latest Verdict of each local replica. They are in memory only, because whoever found one finds it again.
+// Verdicts has the latest Verdict of each local replica. They are in memory only, because the check that found one finds it again.
 type Verdicts map[decisions.Partition]Verdict
 
 // Add records a verdict, and reports whether it is news. Of two for the same epoch it keeps the one whose Cause is first.
