@@ -113,11 +113,9 @@ func (x maintenanceLock) compact(c *compaction) error {
 	l.ckpt.cleaned = c.cleaner.Mapped()
 	l.mu.Unlock()
 	x.setBacklog(0)
-	if keys, limit := c.cleaner.Keys(); keys >= limit && c.cleaner.Mapped() < plan.End {
+	if mapped := c.cleaner.Mapped(); mapped > plan.Start && mapped < plan.End {
 		l.e.o.Logger.Info("the cleaner's key map is full, so the log takes several rounds; more memory for it saves CPU and I/O",
-			"log", l.name, "keys", keys, "map_bytes", c.mapBytes)
-	}
-	if mapped := c.cleaner.Mapped(); mapped > plan.Start && mapped < plan.End { // a small map may be full below its limit
+			"log", l.name, "keys", c.cleaner.Keys(), "map_bytes", c.mapBytes)
 		l.tasks.request(taskMaintain)
 	}
 	l.e.count.compactions.Add(1)

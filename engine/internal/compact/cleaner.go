@@ -160,8 +160,8 @@ func (c *Cleaner) Begin(r Round) error {
 // Mapped is the end of what the round cleans, and the Start of the next round: the first offset that Map has not seen.
 func (c *Cleaner) Mapped() batch.Offset { return c.mapped }
 
-// Keys is how many keys the map holds, and how many it can hold.
-func (c *Cleaner) Keys() (n, limit int) { return c.offsets.Len(), c.offsets.Cap() }
+// Keys is how many keys the map holds.
+func (c *Cleaner) Keys() int { return c.offsets.Len() }
 
 // Map adds the batch's keys to the offset map. Batches must come in log order; those below Start are skipped. It
 // returns false once the map is full or End is reached; the rest belongs to a later round. Errors: batch.ErrCorrupt,

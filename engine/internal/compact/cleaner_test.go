@@ -306,7 +306,7 @@ func TestUnreadableBatchesStay(t *testing.T) {
 			if !errors.Is(err, class) || more != (class == ErrUnreadable) {
 				t.Fatalf("codec %d %s: Map: %v, %v", cd, name, more, err)
 			}
-			if n, _ := c.Keys(); n != 1 {
+			if n := c.Keys(); n != 1 {
 				t.Fatalf("codec %d %s: %d keys of a batch that cannot be read", cd, name, n-1)
 			}
 			if class == batch.ErrCorrupt {

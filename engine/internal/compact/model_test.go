@@ -419,7 +419,7 @@ func TestState(t *testing.T) {
 		if a, b := state(t, log), state(t, cleaned); !slices.Equal(a, b) {
 			t.Fatalf("the full log gives %v, the compacted log %v", a, b)
 		}
-		if n, _ := c.Keys(); n > 14 || c.Mapped() != next {
+		if n := c.Keys(); n > 14 || c.Mapped() != next {
 			t.Fatalf("%d keys, mapped to %d of %d", n, c.Mapped(), next)
 		}
 	})
