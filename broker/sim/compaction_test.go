@@ -76,8 +76,10 @@ func (x change) batch(value uint64) batch.Batch {
 
 // clientsOf returns the producers as of a log's last batch, which compaction never removes.
 func (w *world) clientsOf(l *log) (all [producerCount]client) {
-	if n := len(l.entries); n > 0 {
-		all = w.payloads[l.entries[n-1].value].(change).after
+	for _, e := range slices.Backward(l.entries) {
+		if !e.placeholder() {
+			return w.payloads[e.value].(change).after
+		}
 	}
 	return all
 }
@@ -220,7 +222,7 @@ func (w *world) tableOf(entries []entry) (t table) {
 	}
 	var pending [producerCount][]entry
 	for _, e := range entries {
-		switch x := w.payloads[e.value].(change); {
+		switch x, _ := w.payloads[e.value].(change); {
 		case e.emptied():
 		case x.txn == 0:
 			apply(e)

@@ -22,6 +22,9 @@ func (e entry) original() entry { e.rewritten = ""; return e }
 
 func (e entry) emptied() bool { return len(e.rewritten) == batch.HeaderSize }
 
+// placeholder reports whether the entry is from partition.Role.FinalGap.
+func (e entry) placeholder() bool { return int64(e.value) == -1 }
+
 // log models the contract of engine.Log without a disk; TestModel compares the two. Offsets [start, flushed) survive a
 // crash.
 type log struct {

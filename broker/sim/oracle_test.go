@@ -61,10 +61,12 @@ func (t *oracle) appended(r *replica, e entry) {
 // received checks a new batch against other replicas (V5) and against its predecessor (V13).
 func (t *oracle) received(r *replica, e entry) {
 	at := logPosition{e.epoch, e.base}
-	if v, known := t.values[at]; known && v != e.value {
-		t.w.failf("V5: broker %d has %v at %v of partition %d, where other replicas have %d", r.p.n.id, e, at, t.at.Index, v)
+	if !e.placeholder() {
+		if v, known := t.values[at]; known && v != e.value {
+			t.w.failf("V5: broker %d has %v at %v of partition %d, where other replicas have %d", r.p.n.id, e, at, t.at.Index, v)
+		}
+		t.values[at] = e.value
 	}
-	t.values[at] = e.value
 	if n := len(r.log.entries); n > 1 && r.log.entries[n-2].epoch > e.epoch {
 		t.w.failf("V13: partition %d on broker %d has epoch %d after %d", t.at.Index, r.p.n.id, e.epoch, r.log.entries[n-2].epoch)
 	}

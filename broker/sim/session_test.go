@@ -128,10 +128,12 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 		out, next = append(out, b...), e.next
 	}
 	if len(out) == 0 { // a short log that an unclean election has chosen may end with offsets that were compacted away
-		if len(r.log.read(from, r.log.end, 1)) == 0 {
-			next = max(from, r.log.sendable())
+		if len(r.log.read(from, r.log.flushed, 1)) == 0 {
+			next = max(from, r.log.flushed)
 		}
-		return 0, next, r.Err()
+		if out = r.role.FinalGap(r.log, r.log.erased, from, next); out == nil || r.Err() != nil {
+			return 0, next, r.Err()
+		}
 	}
 	w.cover(severalFetches, from > f.acked[r])
 	w.cover(oldFollower, f.to.p.n.legacy && next > r.log.flushed)
@@ -216,7 +218,7 @@ func (w *world) encode(e entry) batch.Batch {
 // decode reverses encode.
 func (w *world) decode(b batch.Batch) entry {
 	e := entry{base: b.BaseOffset(), next: b.NextOffset(), epoch: b.LeaderEpoch(), value: uint64(b.MaxTimestamp())}
-	if _, keyed := w.payloads[e.value].(change); keyed && !bytes.Equal(b, w.encode(e)) {
+	if _, keyed := w.payloads[e.value].(change); e.placeholder() || keyed && !bytes.Equal(b, w.encode(e)) {
 		e.rewritten = string(b)
 	}
 	return e

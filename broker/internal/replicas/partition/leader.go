@@ -44,14 +44,22 @@ func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 // ReadForFollower reads batches for a follower in a leader epoch, including those that the leader is still flushing.
 // Errors: ErrNotLeader, those of engine.Replica.Read, and Err once there is nothing left to send.
 func (l Leader) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
-	if r := l.Role(); !r.Leads() || r.Epoch != epoch {
+	r := l.Role()
+	if !r.Leads() || r.Epoch != epoch {
 		return engine.Span{}, ErrNotLeader
 	}
 	span, err := engine.ReplicaOf(l.log).Read(from, maxBytes)
-	if span.Size() == 0 {
-		err = cmp.Or(l.Err(), err)
+	if span.Size() > 0 {
+		return span, err
 	}
-	return span, err
+	if err = cmp.Or(l.Err(), err); err != nil {
+		return span, err
+	}
+	erased, _ := l.Erased()
+	if b := r.FinalGap(l.log, erased, from, span.Next()); b != nil {
+		return engine.MemorySpan(span.Next(), b), nil
+	}
+	return span, nil
 }
 
 // Trim calls Partition.Trim and notifies the followers. Below min ISR it returns ErrNotEnoughReplicas, because a former

@@ -225,7 +225,7 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 		if c.p.History().StartOffset() > c.start {
 			s.add(out, c, 0)
 		}
-		s.await(c, next) // the log may end with offsets that were compacted away
+		s.await(c, next)
 		return 0
 	}
 	tags := s.add(out, c, size)
