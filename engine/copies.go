@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
@@ -78,8 +79,16 @@ func (x *copies) dir(c *oldCopy) logdir.Dir { return logdir.Dir{FS: x.e.o.FS, Pa
 
 const probeFile = "probe" + disk.TmpSuffix
 
-// prepare creates set-aside/, and checks that it is writable: a rename that fails after a log is dropped fails the engine.
-func (x *copies) prepare() error {
+// prepare creates set-aside/ for a copy of a log, and checks that it is writable: any later error fails the engine.
+func (x *copies) prepare(log string) error {
+	err := x.e.vol.WithBallast(x.probe) // moving a replica away must relieve a full disk
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("cannot keep a copy of log %s in %s: make the broker's user the owner of that directory: %w", log, x.parent(), err)
+	}
+	return x.e.vol.Classify(err)
+}
+
+func (x *copies) probe() error {
 	if err := x.e.o.FS.MkdirAll(x.parent()); err != nil {
 		return err
 	}
@@ -109,7 +118,7 @@ func (x *copies) load() error {
 	slices.SortFunc(entries, func(a, b disk.Entry) int { return cmp.Compare(a.Name, b.Name) }) // the names end in the time
 	for _, entry := range entries {
 		if entry.Name == probeFile {
-			_ = x.e.o.FS.Remove(path.Join(x.parent(), probeFile)) // prepare tolerates it
+			_ = x.e.o.FS.Remove(path.Join(x.parent(), probeFile)) // probe tolerates it
 		}
 		if !entry.Dir {
 			continue

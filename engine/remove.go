@@ -1,9 +1,7 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -124,11 +122,8 @@ func requiredOfReplacement(l *Log) batch.Offset {
 // moveAside drops a log, and moves its directory to logdir.SetAsideDir.
 func (e *Engine) moveAside(k logdir.Keep) (kept string, err error) {
 	dir := e.copies.parent()
-	err = e.vol.WithBallast(e.copies.prepare) // moving a replica away must relieve a full disk
-	if errors.Is(err, fs.ErrPermission) {
-		return "", fmt.Errorf("cannot move log %s to %s: make the broker's user the owner of that directory: %v", k.Log, dir, err)
-	} else if err != nil {
-		return "", e.vol.Classify(err)
+	if err := e.copies.prepare(k.Log); err != nil {
+		return "", err
 	}
 	if disk.IsMountPoint(e.o.FS, dir) {
 		return "", fmt.Errorf("cannot move log %s to %s, which is on another file system: remove that link or mount", k.Log, dir)

@@ -16,7 +16,8 @@ import (
 // from the new leader. It waits for appends in progress and blocks new ones; the caller must ensure that those are
 // meant for the truncated log. It returns only once a checkpoint records the new end, however long the disk stays full.
 // It reads little of the log unless the removed batches are transactional or are the only ones known of their
-// producers. Errors: ErrOffsetOutOfRange if to is below the start, ErrFailed, ErrClosed, ErrCorrupt.
+// producers. A replicated log first copies them to set-aside/ if it had them when it was opened, above its high watermark.
+// Errors: ErrOffsetOutOfRange if to is below the start, ErrFull if that copy does not fit, ErrFailed, ErrClosed, ErrCorrupt.
 func (l *Log) Truncate(to batch.Offset) error {
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
@@ -39,6 +40,9 @@ func (l *Log) Truncate(to batch.Offset) error {
 		return err
 	}
 	defer func() { _ = c.segment.seg.Release() }() // read-only
+	if err := c.keepUnconfirmed(); err != nil {
+		return err
+	}
 	if err := c.reopen(); err != nil {
 		return err
 	}
@@ -275,6 +279,7 @@ func (c *truncation) switchOver() {
 	}
 	l.state.Epochs.Truncate(c.end)
 	l.recent.Clear()
+	l.replica.unconfirmed = min(l.replica.unconfirmed, c.end)
 	a := &l.ckpt
 	l.replica.high.Store(min(l.replica.high.Load(), int64(c.end)))
 	a.cleaned, a.trimTarget, a.draft, a.completed = min(a.cleaned, c.end), 0, snapshotDraft{}, completedSnapshot{}

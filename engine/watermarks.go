@@ -65,6 +65,7 @@ func (w *watermarks) restore(l *Log) {
 		high = max(high, entry.Committed(&l.state.Epochs, l.core.Flushed))
 	}
 	l.replica.high.Store(int64(high))
+	l.replica.unconfirmed = l.core.Flushed
 }
 
 // run writes the checkpoint at every interval, until the engine stops.

@@ -21,7 +21,7 @@ func (f Dir) CopyPrefix(from *segment.Segment, size int64, interval int) (seg *s
 	if err != nil {
 		return nil, err
 	}
-	if err = errors.Join(copyPrefix(to, from, size), to.Close()); err == nil {
+	if err = errors.Join(copyRange(to, from, 0, size), to.Close()); err == nil {
 		seg, err = f.OpenCleaned(from.Base, interval)
 	}
 	if err != nil {
@@ -30,14 +30,31 @@ func (f Dir) CopyPrefix(from *segment.Segment, size int64, interval int) (seg *s
 	return seg, err
 }
 
-func copyPrefix(to disk.File, from *segment.Segment, size int64) error {
-	buf := make([]byte, min(size, copyStep))
-	for pos := int64(0); pos < size; pos += copyStep {
-		p := buf[:min(copyStep, size-pos)]
-		if err := from.ReadAt(p, pos); err != nil {
+// CopySuffix durably copies a segment's bytes from pos on into this directory, as the segment with that base offset. It stops
+// at bytes that cannot be read.
+func (f Dir) CopySuffix(from *segment.Segment, pos int64, base batch.Offset) error {
+	to, err := f.FS.Create(f.File(base))
+	if err != nil {
+		return err
+	}
+	if err = copyRange(to, from, pos, from.Size()); errors.Is(err, errUnreadable) {
+		err = to.Sync()
+	}
+	return errors.Join(err, to.Close())
+}
+
+var errUnreadable = errors.New("cannot read the segment")
+
+func copyRange(to disk.File, from *segment.Segment, lo, hi int64) error {
+	buf := make([]byte, min(hi-lo, copyStep))
+	for pos := lo; pos < hi; pos += copyStep {
+		p := buf[:min(copyStep, hi-pos)]
+		if err := from.ReadAt(p, pos); disk.IsUnreadable(err) {
+			return errors.Join(errUnreadable, err)
+		} else if err != nil {
 			return err
 		}
-		if err := to.WriteVec([][]byte{p}, pos); err != nil {
+		if err := to.WriteVec([][]byte{p}, pos-lo); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -144,7 +145,7 @@ func (c *Core) backOff(now time.Time, r *replica, err error) {
 	full := errors.Is(err, engine.ErrFull) && errors.Is(r.lastErr, engine.ErrFull)
 	if r.lastErr == nil || r.lastErr.Error() != err.Error() && !full {
 		level := c.Logger.Debug
-		if errors.Is(err, engine.ErrCorrupt) || errors.Is(err, engine.ErrFull) {
+		if errors.Is(err, engine.ErrCorrupt) || errors.Is(err, engine.ErrFull) || errors.Is(err, fs.ErrPermission) {
 			level = c.Logger.Warn
 		}
 		level("cannot replicate partition; backing off", "partition", r.Name(), "leader", c.leader, "err", err)
