@@ -56,6 +56,12 @@ var gate = []plan{
 	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
 		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State == PendingCopy", "c.Dir == dir"}}},
 	}},
+	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
+		{"a restarted replica truncates without a copy", []edit{{"engine/unconfirmed.go", "c.end >= l.replica.unconfirmed ||", "true ||"}}},
+	}},
+	{unit("broker/internal/replicas/partition", "TestFollowerCrossesFinalGap"), []bug{
+		{"a follower skips offsets that no compaction has removed", []edit{{"broker/internal/replicas/partition/gap.go", " || end > erased.Compacted", ""}}},
+	}},
 	{simulation("broker/sim", "TestLosses"), []bug{
 		{"a follower truncates a committed epoch that its leader lacks", []edit{{replicaRealign, "case committed > max(to, start):", "case false:"}}},
 	}},
