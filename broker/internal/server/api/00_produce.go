@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
@@ -67,7 +66,7 @@ type ack struct {
 	err  error
 	done atomic.Bool // err is set
 
-	retry batch.Batch // the batch, if it passed for a retry and checkRetry must confirm that
+	retry *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
 }
 
 var pendingProduces = sync.Pool{New: func() any { return &pendingProduce{done: make(chan struct{}, 1)} }}
@@ -490,8 +489,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		unflushed.Add(-1)
 		return err
 	}
-	if at.Duplicate && meta.Ambiguous(b.ProducerID()) {
-		a.retry = b
+	if at.Duplicate {
+		a.retry = &retry{b, &topic.Rules}
 		a.p.failed.Store(true) // it may, and the check reads the log
 	}
 	a.part.BaseOffset, a.part.LogStartOffset = int64(at.Base), int64(to.LogStart())
