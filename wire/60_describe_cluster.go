@@ -6,11 +6,16 @@ const (
 	EndpointControllers = 2
 )
 
+// TagChecksRetries is the tag of an empty field of StreamBus's own. A request has it to ask whether the broker tells a retry
+// from the batch of another producer with the same ID, and the response has it if so. A broker that does not know it skips it.
+const TagChecksRetries = 10000
+
 // DescribeClusterRequest asks for the cluster's brokers.
 type DescribeClusterRequest struct {
 	IncludeClusterAuthorizedOperations bool
 	EndpointType                       int8 // 1+
 	IncludeFencedBrokers               bool // 2+
+	ChecksRetries                      bool // TagChecksRetries
 }
 
 // Key returns KeyDescribeCluster.
@@ -29,7 +34,7 @@ func (r *DescribeClusterRequest) visit(v *visitor) {
 	if v.version >= 2 {
 		v.boolean(&r.IncludeFencedBrokers)
 	}
-	v.tags()
+	v.flagTag(TagChecksRetries, &r.ChecksRetries)
 }
 
 // DescribeClusterResponse is the response to a DescribeClusterRequest.
@@ -42,6 +47,7 @@ type DescribeClusterResponse struct {
 	ControllerID                int32 // -1 unknown
 	Brokers                     []DescribeClusterResponseBroker
 	ClusterAuthorizedOperations int32 // a bit field
+	ChecksRetries               bool  // TagChecksRetries
 }
 
 // DescribeClusterResponseBroker is one broker.
@@ -76,7 +82,7 @@ func (r *DescribeClusterResponse) visit(v *visitor) {
 	v.int32(&r.ControllerID)
 	array(v, &r.Brokers, 11, (*DescribeClusterResponseBroker).visit)
 	v.int32(&r.ClusterAuthorizedOperations)
-	v.tags()
+	v.flagTag(TagChecksRetries, &r.ChecksRetries)
 }
 
 func (b *DescribeClusterResponseBroker) visit(v *visitor) {

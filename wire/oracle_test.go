@@ -183,6 +183,8 @@ var extensionFields = map[string]bool{
 	"FetchResponseTags.Producers":       true,
 	"FetchResponseTags.Erased":          true,
 
+	"DescribeClusterRequest.ChecksRetries":               true,
+	"DescribeClusterResponse.ChecksRetries":              true,
 	"DescribeShareGroupOffsetsRequestGroup.Details":      true,
 	"DescribeShareGroupOffsetsResponsePartition.Details": true,
 }

@@ -222,6 +222,17 @@ func (v *visitor) rawTag(tag uint32, field *[]byte) {
 	}
 }
 
+// flagTag is rawTag for an empty field, which is present or absent.
+func (v *visitor) flagTag(tag uint32, present *bool) {
+	var field []byte
+	if *present {
+		field = []byte{}
+	}
+	if v.rawTag(tag, &field); v.decoding {
+		*present = field != nil
+	}
+}
+
 // tagger is a struct with known tagged fields, all in [0, tagEnd). It is an interface because closures would allocate
 // once per element, outside the budget.
 type tagger interface {

@@ -1,12 +1,23 @@
 package mirror
 
 import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // wantProduce sends one batch to partition 0 of the topic t.
@@ -47,22 +58,99 @@ func TestRunningProducerChangesClusters(t *testing.T) {
 	a.want("t", "a0 b0 b1 a1 a2 b2")
 }
 
-// Apache Kafka and earlier releases count from 0, so two running producers may have one ID. The batch of one does not pass
-// for a retry of the other's, also after a restart, and a real retry still does.
+// Two running producers may have one ID: often if Apache Kafka or an earlier release assigned it, and rarely after a restore.
+// The batch of one does not pass for a retry of the other's, also after a restart, and a real retry still does.
 func TestProducersWithOneID(t *testing.T) {
 	t.Parallel()
-	data := harness.MemDir(t)
-	broker := harness.Start(t, data)
-	s := newSite(t, broker.Endpoint)
-	s.create(nil, "t")
-	s.wantProduce(harness.Batch(0, 0, 0, "first"), wire.CodeNone)
-	for range 2 {
-		s.wantProduce(harness.Batch(0, 0, 0, "other"), wire.CodeOutOfOrderSequenceNumber)
-		s.wantProduce(harness.Batch(0, 0, 0, "first"), wire.CodeNone)
-		broker.Stop()
-		broker = harness.Start(t, data)
-		s = newSite(t, broker.Endpoint)
+	const accepted, refused = wire.CodeNone, wire.CodeOutOfOrderSequenceNumber
+	for id, unproven := range map[batch.ProducerID]wire.ErrorCode{0: refused, 1 << 50: accepted} {
+		record := func(ms int64, key, value []byte, headers ...batch.Header) batch.Batch {
+			b := batch.Builder{ProducerID: id, Sequenced: true}
+			b.Add(time.UnixMilli(ms), key, value, headers...)
+			return b.Batch()
+		}
+		now, value := time.Now().UnixMilli(), []byte("first")
+		first := record(now, nil, value)
+		compressed, err := codec.Encode(first.Plain(nil, nil), batch.Gzip, first.Records())
+		data := harness.MemDir(t)
+		broker := harness.Start(t, data)
+		s := newSite(t, broker.Endpoint)
+		s.must(err)
+		s.create(nil, "t")
+		s.wantProduce(first, accepted)
+		for range 2 {
+			s.wantProduce(record(now, nil, []byte("other")), refused)
+			s.wantProduce(record(now, []byte{}, value), refused)
+			s.wantProduce(record(now, nil, value, batch.Header{Key: []byte("h")}), refused)
+			s.wantProduce(first, accepted)
+			s.wantProduce(first.Recoded(compressed, batch.Gzip), accepted)
+			s.wantProduce(record(now+1, nil, value), unproven)
+			broker.Stop()
+			broker = harness.Start(t, data)
+			s = newSite(t, broker.Endpoint)
+		}
+		s.wantProduce(harness.Batch(id, 0, 1, "second"), accepted)
+		s.want("t", "first second")
+
+		var before kadm.Offsets
+		before.AddOffset("t", 0, 1, -1)
+		_, err = s.adm.DeleteRecords(s.ctx, before)
+		s.must(err)
+		s.wantProduce(first, unproven)
+		s.wantProduce(harness.Batch(id, 1, 0, "other"), accepted) // as clients continue
 	}
-	s.wantProduce(harness.Batch(0, 1, 0, "other"), wire.CodeNone) // as clients continue
-	s.want("t", "first other")
+}
+
+// olderRelease is a connection to a broker that does not know wire.TagChecksRetries: it changes that tag in requests.
+type olderRelease struct{ net.Conn }
+
+func (c olderRelease) Write(request []byte) (int, error) {
+	if wire.Key(binary.BigEndian.Uint16(request[4:])) == wire.KeyDescribeCluster {
+		request = bytes.Replace(request, binary.AppendUvarint(nil, wire.TagChecksRetries), binary.AppendUvarint(nil, wire.TagChecksRetries+1), 1)
+	}
+	return c.Conn.Write(request)
+}
+
+// A target's broker that could confuse producer IDs makes the mirror unready, stops a cutover, and fails a forced one, which
+// still opens the topics.
+func TestTargetOfAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	const row = "broker producer-ids/"
+	for name, finish := range map[string]func(a, b *site) ([]admin.Result, error){
+		"forced":            func(a, b *site) ([]admin.Result, error) { return b.force(a) },
+		"forced, no source": func(a, b *site) ([]admin.Result, error) { return b.force(lost(a.t)) },
+		"waived": func(a, b *site) ([]admin.Result, error) {
+			return b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Waive: []string{"broker:producer-ids/*"}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := startSite(t), startSite(t)
+			older, err := admin.Connect(admin.Options{Brokers: b.addrs, Dial: func(ctx context.Context) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, "tcp", b.addrs[0])
+				return olderRelease{conn}, err
+			}})
+			b.must(err)
+			defer older.Close()
+			b.Client = older
+			a.create(nil, "t")
+			a.write("t", "one")
+			b.catchUp(a)
+			status, stop := b.follow(a)
+			testenv.Eventually(t, "the status names the broker", func() bool { return strings.Contains(fmt.Sprint(status().Differences), row) })
+			stop()
+			if opened, err := b.Cutover(b.ctx, a.Client, standbyOptions); len(opened) > 0 || !strings.Contains(fmt.Sprint(err), row) {
+				t.Fatalf("cut over %v: %v", opened, err)
+			}
+			opened, err := finish(a, b)
+			if name == "waived" {
+				b.must(err)
+			} else if !errors.Is(err, admin.ErrMirrorDiffers) || strings.Count(err.Error(), row) != 1 {
+				t.Errorf("want the broker named once: %v", err)
+			}
+			if len(opened) != 1 {
+				t.Errorf("cut over %v", opened)
+			}
+		})
+	}
 }

@@ -143,7 +143,7 @@ func TestCompareTransactions(t *testing.T) {
 	of := func(producer int64) kadm.ListedTransactions {
 		return kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}
 	}
-	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(firstUniqueID), Differs)) != 0 {
+	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(1<<44), Differs)) != 0 {
 		t.Error("only the same producer ID is a difference")
 	}
 }

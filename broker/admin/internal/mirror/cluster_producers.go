@@ -3,13 +3,12 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// firstUniqueID is the lowest producer ID that only one cluster assigns (meta.Ambiguous in the broker).
-const firstUniqueID = 1 << 44
 
 // transactions returns the transactional IDs that the cluster lists. Kafka before 3.0 lists none.
 func (c *Cluster) transactions(ctx context.Context) kadm.ListedTransactions {
@@ -33,15 +32,23 @@ func compareTransactions(source, target kadm.ListedTransactions, result string) 
 	return checks
 }
 
-// checkProducerIDs returns a row for each broker that still counts producer IDs from 0. It skips those that do not answer.
-func (c *Cluster) checkProducerIDs(ctx context.Context) (checks []Check) {
+// checkProducerIDs returns a row with a result for each broker that could take a producer of another cluster for one of its
+// own. The IDs that a broker assigns do not show that, because they come from the controller. It skips brokers that are down.
+func (c *Cluster) checkProducerIDs(ctx context.Context, result string) (checks []Check) {
 	m, _ := c.metadata(ctx, probeName)
-	for _, id := range m.brokers {
-		resp, err := send[*kmsg.InitProducerIDResponse](ctx, c, c.broker(id), kmsg.NewPtrInitProducerIDRequest())
-		if err == nil && resp.ErrorCode == 0 && resp.ProducerID < firstUniqueID {
-			checks = append(checks, Check{"broker", fmt.Sprint("producer-ids/", id), "?", "", Differs,
-				"it or its controller runs a release that may take a producer of the source for one of its own, and drop " +
-					"its records; restart every producer before it moves here"})
+	for _, id := range slices.Sorted(slices.Values(m.brokers)) {
+		req := kmsg.NewPtrDescribeClusterRequest()
+		req.UnknownTags.Set(wire.TagChecksRetries, nil)
+		resp, err := send[*kmsg.DescribeClusterResponse](ctx, c, c.broker(id), req)
+		if err != nil {
+			continue
+		}
+		upgraded := false
+		resp.UnknownTags.Each(func(tag uint32, _ []byte) { upgraded = upgraded || tag == wire.TagChecksRetries })
+		if !upgraded {
+			checks = append(checks, Check{"broker", fmt.Sprint("producer-ids/", id), "", "outdated", result,
+				"this broker of the target may take a running producer of the source for one of its own, and drop records that it " +
+					"acknowledges; upgrade it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"})
 		}
 	}
 	return checks

@@ -97,7 +97,7 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 		if err == nil {
 			var permissions []Check
 			permissions, err = m.target.checkPermissions(ctx, namesOf(s.with(actionFollow)))
-			checks = append(checks, permissions...)
+			checks = slices.Concat(checks, permissions, m.target.checkProducerIDs(ctx, Differs))
 		}
 		m.report("access", err)
 		if err == nil {

@@ -13,7 +13,7 @@ import (
 var ErrDifferent = errors.New("the clusters differ")
 
 var (
-	errAllCutOver = errors.New("the selected topics have already been cut over")
+	errAllCutOver = errors.New("the selected topics have already been cut over to this cluster: --from names the cluster that the clients leave")
 	errNoTopics   = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
 	errBackwards  = errors.New("the selected topics of --from are mirrors of this cluster's: exchange --from and --bootstrap-server")
 	errNoResponse = errors.New("the broker's response does not mention it")

@@ -299,9 +299,13 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 				"it was being mirrored again, and may lack records; its earlier copy is in topic " + key.Name})
 		}
 	}
-	waivable = append(waivable, f.target.checkProducerIDs(ctx)...)
 	if f.verified == nil {
 		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
+	}
+	for _, c := range f.target.checkProducerIDs(ctx, Differs) {
+		if !slices.Contains(waivable, c) { // the mirror may have recorded it
+			waivable = append(waivable, c)
+		}
 	}
 	waive(waivable, f.Waivers)
 	return append(waivable, checks...)

@@ -60,6 +60,9 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 	if len(s.with(actionFollow)) > 0 {
 		checks, _ := m.checkInstallation(ctx, s, m.cutoverOnly(), Note) // the error has its row
 		v.checks = append(v.checks, checks...)
+		if !m.Force { // a forced cutover checks that with or without a verification
+			v.checks = append(v.checks, m.target.checkProducerIDs(ctx, m.cutoverOnly())...)
+		}
 	}
 	if m.Quotas && len(s.with(actionNone)) < len(s.topics) {
 		v.checks = append(v.checks, compareQuotas(m.observeQuotas(ctx, s))...)

@@ -25,6 +25,7 @@ func describeCluster(r *request) (listen.Pending, error) {
 			message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
 		return r.respond(resp), nil
 	}
+	resp.ChecksRetries = req.ChecksRetries
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
 	for _, n := range r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers) {
