@@ -317,3 +317,17 @@ func TestLastingDifferences(t *testing.T) {
 		})
 	}
 }
+
+// Verification counts the finished jobs that the target would deliver again.
+func TestFinishedJobsAboveTheStartOffset(t *testing.T) {
+	t.Parallel()
+	primary := harness.Start(t, harness.MemDir(t))
+	m := harness.JoinShareGroup(primary, "jobs", "slow", "b", "c", "d")
+	m.Fetch(4, "- - - [{0 3 1}]")
+	m.Fetch(0, "- - - []", harness.Acknowledgement(1, wire.AcknowledgeAccept), harness.Acknowledgement(2, wire.AcknowledgeAccept))
+	a, b := newSite(t, primary.Endpoint), startSite(t)
+	b.catchUp(a)
+	if checks, err := b.VerifyMirror(b.ctx, a.Client, standbyOptions); err != nil || !strings.Contains(fmt.Sprint(checks), "deliver 2 finished") {
+		t.Errorf("%v: %v", err, checks)
+	}
+}

@@ -52,6 +52,7 @@ func (c *Cluster) checkSeesAllGroups(ctx context.Context) error {
 // committed is the offsets of one group.
 type committed struct {
 	offsets map[partitionID]commit
+	lags    map[partitionID]int64 // a share group's unfinished records, where the cluster reports them
 	err     error
 }
 

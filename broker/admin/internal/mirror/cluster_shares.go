@@ -16,7 +16,7 @@ import (
 func (c *Cluster) fetchStartOffsets(ctx context.Context, group string) committed {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
-	g := committed{offsets: map[partitionID]commit{}}
+	g := committed{offsets: map[partitionID]commit{}, lags: map[partitionID]int64{}}
 	resp, err := send[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, c.Client, req)
 	if err == nil && len(resp.Groups) != 1 {
 		err = errNoResponse
@@ -27,6 +27,9 @@ func (c *Cluster) fetchStartOffsets(ctx context.Context, group string) committed
 			for _, p := range t.Partitions {
 				err = cmp.Or(err, codeError(p.ErrorCode, p.ErrorMessage))
 				g.offsets[partitionID{t.Topic, p.Partition}] = commit{offset: max(p.StartOffset, noCommit.offset)}
+				if resp.Version >= 1 && p.StartOffset >= 0 && p.Lag >= 0 {
+					g.lags[partitionID{t.Topic, p.Partition}] = p.Lag
+				}
 			}
 		}
 	}

@@ -310,6 +310,10 @@ func compareGroup(g *group) (checks []Check) {
 	case moved:
 		c.Detail = "it has moved to the target, and keeps its offsets there"
 	}
+	if g.finished > 0 && !moved {
+		return []Check{c, {"group", g.name, fmt.Sprintf("finished=%d", g.finished), "", Note, fmt.Sprintf("the target will deliver "+
+			"%d finished records again, because they follow unfinished ones; let the workers finish those first", g.finished)}}
+	}
 	return []Check{c}
 }
 

@@ -26,6 +26,7 @@ type group struct {
 	name          string
 	share         bool
 	settings      []settingDifference // of a share group that has not moved
+	finished      int64               // records above a share group's start offsets that are finished on the source
 	positions     []position
 	unavailable   []position // in partitions with errors; only their claims are known
 	onSource      bool       // the source lists it

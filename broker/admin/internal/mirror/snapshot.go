@@ -274,6 +274,9 @@ func (m *mirror) observeOffsets(ctx context.Context, s *snapshot) ([]*group, err
 					inherited:   t.record == nil || t.record.Inherited,
 					sourceStart: from.start, targetStart: to.start, targetEnd: max(to.end, m.streams.written(id)),
 				})
+				if lag, known := source.lags[id]; known {
+					g.finished += max(from.end-source.of(id).offset-lag, 0)
+				}
 			}
 		}
 		_, g.onSource = onSource[name]
