@@ -19,6 +19,9 @@ import (
 type Prefix struct {
 	End   batch.Offset
 	Epoch batch.Epoch // of the record before End
+	// Unconfirmed is where the records end that the log had when the broker started, if that is above End; otherwise 0. The
+	// high watermark is checkpointed only periodically, so they may be committed too.
+	Unconfirmed batch.Offset
 }
 
 // KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
@@ -29,7 +32,7 @@ func (e *Engine) KnownCommitted(name string) Prefix {
 	if !exists {
 		return Prefix{}
 	}
-	entry, diverged := e.watermarks.loaded[id], false
+	entry, diverged, unconfirmed := e.watermarks.loaded[id], false, e.catalog.recoveredEnd(id)
 	if l == nil {
 		marked, err := logdir.In(e.o.FS, e.o.Dir, name).Marked(logdir.DivergedFile)
 		diverged = marked || err != nil
@@ -37,13 +40,27 @@ func (e *Engine) KnownCommitted(name string) Prefix {
 		record, _ := ReplicaOf(l).Erased()
 		l.mu.Lock()
 		entry, _ = watermark.Of(id, max(l.replica.ceiling(&l.core), min(record.Compacted, l.core.Flushed)), &l.state.Epochs)
+		unconfirmed = l.replica.unconfirmed
 		l.mu.Unlock()
 		diverged = ReplicaOf(l).Diverged()
 	}
 	if diverged {
-		return Prefix{math.MaxInt64, math.MaxInt32}
+		return Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
 	}
-	return Prefix{entry.High, entry.Epoch}
+	if unconfirmed <= entry.High {
+		unconfirmed = 0
+	}
+	return Prefix{entry.High, entry.Epoch, unconfirmed}
+}
+
+// recoveredEnd returns the end offset of a log that is not open, or 0 if it is empty.
+func (c *catalog) recoveredEnd(id uint64) batch.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.known[id]; s.End > s.Start {
+		return s.End
+	}
+	return 0
 }
 
 // named finds a log. l is nil unless it is open.

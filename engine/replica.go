@@ -68,7 +68,7 @@ type replicaState struct {
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
 
-	unconfirmed batch.Offset // the end of the records that it had when it was opened; guarded by the exclusive lock
+	unconfirmed batch.Offset // the end of the records that it had when it was opened; changed under the exclusive lock and mu
 
 	compactAhead atomic.Bool            // see SetCompactAhead
 	diverged     atomic.Bool            // see Engine.MarkDiverged

@@ -41,6 +41,9 @@ func (p *process) knownCommitted(at decisions.Partition, name string) (known eng
 			known = engine.Prefix{End: high, Epoch: s.epoch}
 		}
 	}
+	if l.unconfirmed > max(known.End, l.start) {
+		known.Unconfirmed = l.unconfirmed
+	}
 	return known
 }
 
@@ -52,7 +55,7 @@ func (p *process) removeLog(at decisions.Partition, name string, how reconcile.R
 	w.cover(removalSchedules[how.Cause], true)
 	w.cover(discarded, l.offline && how.Replaced)
 	if how.Copy == engine.NoCopy {
-		w.oracles[at].checkDeleted(n, l, known.End, w.now)
+		w.oracles[at].checkDeleted(n, l, known, w.now)
 	} else {
 		w.values++
 		kept := engine.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Replaced: how.Replaced, Committed: known}
@@ -106,12 +109,12 @@ func (p *process) settleCopy(dir string, to engine.CopyState) {
 	w.tracef("broker %d settles its copy of partition %d: %d", n.id, c.at.Index, to)
 	if c.State = to; to == engine.NoCopy {
 		w.cover(copyDeleted, true)
-		t.checkDeleted(n, c.log, c.Committed.End, c.since)
+		t.checkDeleted(n, c.log, c.Committed, c.since)
 		n.copies = slices.Delete(n.copies, index, index+1)
 		return
 	}
 	w.cover(lastCopyKept, true)
-	if !t.voids(c.log) {
+	if to == engine.LastCopy && !t.voids(c.log) {
 		t.failf("V62: broker %d raises an alert for its copy of partition %d, with %+v", n.id, c.at.Index, c.Committed)
 	}
 }
@@ -149,7 +152,7 @@ const evidenceLifetime = 30 * time.Second
 // checkDeleted checks V43 for a log that a broker is about to delete or empty, and began to remove at some time. The broker
 // knows that the records below an offset are committed. A log that does not open counts as a copy, because an operator can
 // still salvage it.
-func (t *oracle) checkDeleted(n *node, l *log, known batch.Offset, since time.Duration) {
+func (t *oracle) checkDeleted(n *node, l *log, known engine.Prefix, since time.Duration) {
 	w := t.w
 	topic := w.newest.ByID.Get(t.at.Topic)
 	if topic == nil || w.unclean {
@@ -166,7 +169,8 @@ func (t *oracle) checkDeleted(n *node, l *log, known batch.Offset, since time.Du
 	}
 	others = slices.DeleteFunc(others, func(o *log) bool { return o == nil || o == l || o.topic != l.topic })
 	for _, e := range l.read(t.start, l.flushed, 1<<30) {
-		committed := t.committed(e) && (!(t.excused || t.lost) || (e.next <= known && !t.voids(l)))
+		protected := e.next <= known.End || e.next <= known.Unconfirmed && e.epoch == known.Epoch
+		committed := t.committed(e) && (!(t.excused || t.lost) || (protected && !t.voids(l)))
 		if !committed || !l.intact(e) || w.obsolete[e.value] || slices.ContainsFunc(others, func(o *log) bool { return o.intact(e) }) {
 			continue
 		}

@@ -35,6 +35,7 @@ type log struct {
 	epochs              []epochStart
 	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
+	unconfirmed         batch.Offset // see engine.Prefix
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
 	suspect             bool         // see engine.Replica.Suspect
 	damage
@@ -123,7 +124,7 @@ func (l *log) truncate(to batch.Offset) {
 	}
 	l.entries = l.entries[:n:n]
 	l.end, l.flushed, l.sending, l.truncations = to, to, 0, l.truncations+1
-	l.high, l.cleaned = min(l.high, to), min(l.cleaned, to)
+	l.high, l.cleaned, l.unconfirmed = min(l.high, to), min(l.cleaned, to), min(l.unconfirmed, to)
 	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 	l.dropDamage()
@@ -169,7 +170,7 @@ func (l *log) crash(more int) {
 	} else {
 		l.end = l.flushed
 	}
-	l.flushed = l.end
+	l.flushed, l.unconfirmed = l.end, l.end
 	l.entries = l.entries[:n:n]
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= l.end })
 }

@@ -137,7 +137,7 @@ func (p *process) inspect(a repair.Action) {
 			}
 		}
 		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed,
-			Holds: partition.Holds(r.log, a.Committed)}
+			Holds: partition.HoldsAll(r.log, a.Committed)}
 	}, func(result any) {
 		report, _ := result.(repair.Report)
 		p.repair.Inspected(p.monotonic(), a, report)

@@ -93,6 +93,25 @@ var diskLosses = []loss{
 		s.start(s.b)
 		s.until("its records are kept", func() bool { return s.covered[lastCopyKept] > 0 })
 	}},
+	{"a reassignment removes a replica that crashed before it had checkpointed those records as committed", 2, 0, func(s *scenario) {
+		s.write(2)
+		s.wait(3 * time.Second) // for the checkpoints of the high watermark
+		old, high := s.a.snapshot(), s.replica(s.b).log.high
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		s.write(5)
+		crashed := s.replica(s.b).log
+		s.stop(s.a, s.b)
+		crashed.high = high
+		s.a.rollBack(old)
+		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.start(s.a, s.c)
+		s.awaitISR(s.a, s.c)
+		s.reassign(s.a, s.c, s.d)
+		s.until("the reassignment completes", func() bool { return !slices.Contains(s.at().Brokers, s.b.id) })
+		s.start(s.b)
+		s.until("its records are kept", func() bool { return s.covered[lastCopyKept] > 0 })
+	}},
 	{"a leader returns from a snapshot with an uncommitted tail that is longer than what was committed instead", 1, 0, func(s *scenario) {
 		s.write(2)
 		s.stop(s.c)

@@ -39,6 +39,7 @@ var gate = []plan{
 	{unit("broker/internal/replicas/verify", "TestEvidence"), []bug{
 		ignoresComparison,
 		{"a shorter leader confirms a copy", []edit{{committed, " && end >= committed.End", " && end >= 0"}}},
+		{"a copy's unconfirmed records do not count", []edit{{committed, "max(committed.End, committed.Unconfirmed)", "max(committed.End, 0)"}}},
 		{"a leader with another epoch confirms a copy", []edit{{committed, "epoch == committed.Epoch && ", "epoch >= 0 && "}}},
 		{"a copy does not wait for its replacement", []edit{{evidence, "absent := seen[pending.Partition] ||", "absent := true ||"}}},
 	}},
@@ -47,7 +48,7 @@ var gate = []plan{
 		{"it counts for any broker", []edit{{evidence, " && slices.Contains(t.proof.at.Removing, r.Broker)", ""}}},
 	}},
 	{unit("broker/internal/replicas/verify", "TestOlderLeaderProvesNothing"), []bug{
-		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed.End == 0)", "true"}}},
+		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == engine.Prefix{})", "true"}}},
 	}},
 	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
 	{unit("engine", "TestReplacementsShareTheRoom"), []bug{

@@ -23,24 +23,26 @@ import (
 //	12  4  epoch
 //	16  8  committed
 //	24  8  required
-//	32  1  state      bit 7: replaced
-//	33  …  log        name
+//	32  8  unconfirmed
+//	40  1  state      bit 7: replaced
+//	41  …  log        name
 const KeepFile = "log.keep"
 
 const (
 	keepMagic      = "SBKEEP01"
-	keepHeaderSize = 33
+	keepHeaderSize = 41
 	keepReplaced   = 1 << 7
 )
 
 // Keep describes a copy in SetAsideDir.
 type Keep struct {
-	Log       string
-	State     uint8        // an engine.CopyState
-	Replaced  bool         // a new log of that name receives the records again
-	Committed batch.Offset // the log knew that its records below it are committed
-	Epoch     batch.Epoch  // of the last of those
-	Required  batch.Offset // the end that its replacement must reach; 0 once that is complete
+	Log         string
+	State       uint8        // an engine.CopyState
+	Replaced    bool         // a new log of that name receives the records again
+	Committed   batch.Offset // the log knew that its records below it are committed
+	Epoch       batch.Epoch  // of the last of those
+	Unconfirmed batch.Offset // see engine.Prefix
+	Required    batch.Offset // the end that its replacement must reach; 0 once that is complete
 }
 
 // Encode returns the file's content.
@@ -48,9 +50,10 @@ func (k Keep) Encode() []byte {
 	b := binary.LittleEndian.AppendUint32([]byte(keepMagic+"\x00\x00\x00\x00"), uint32(k.Epoch))
 	b = binary.LittleEndian.AppendUint64(b, uint64(k.Committed))
 	b = binary.LittleEndian.AppendUint64(b, uint64(k.Required))
+	b = binary.LittleEndian.AppendUint64(b, uint64(k.Unconfirmed))
 	b = append(append(b, k.State), k.Log...)
 	if k.Replaced {
-		b[32] |= keepReplaced
+		b[40] |= keepReplaced
 	}
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	return b
@@ -64,8 +67,8 @@ func ParseKeep(b []byte) (Keep, error) {
 	if binary.LittleEndian.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
 		return Keep{}, fmt.Errorf("%w: %s has a wrong checksum", fault.ErrCorrupt, KeepFile)
 	}
-	return Keep{Log: string(b[keepHeaderSize:]), State: b[32] &^ keepReplaced, Replaced: b[32]&keepReplaced != 0,
-		Epoch:     batch.Epoch(binary.LittleEndian.Uint32(b[12:])),
+	return Keep{Log: string(b[keepHeaderSize:]), State: b[40] &^ keepReplaced, Replaced: b[40]&keepReplaced != 0,
+		Epoch: batch.Epoch(binary.LittleEndian.Uint32(b[12:])), Unconfirmed: batch.Offset(binary.LittleEndian.Uint64(b[32:])),
 		Committed: batch.Offset(binary.LittleEndian.Uint64(b[16:])), Required: batch.Offset(binary.LittleEndian.Uint64(b[24:]))}, nil
 }
 

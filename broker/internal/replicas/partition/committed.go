@@ -34,3 +34,9 @@ func Holds(log History, committed engine.Prefix) bool {
 	epoch, end, ok := log.EpochEnd(committed.Epoch)
 	return ok && epoch == committed.Epoch && end >= committed.End
 }
+
+// HoldsAll is Holds for the other log's unconfirmed records too. If those are of a later epoch, it errs towards false.
+func HoldsAll(log History, committed engine.Prefix) bool {
+	committed.End = max(committed.End, committed.Unconfirmed)
+	return Holds(log, committed)
+}

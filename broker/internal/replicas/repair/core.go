@@ -31,7 +31,7 @@ type Report struct {
 	Intact   bool // its log is open, and has no known corruption
 	Verified bool // it has just read every byte
 	End      batch.Offset
-	Holds    bool // it has Action.Committed (partition.Holds)
+	Holds    bool // it has Action.Committed (partition.HoldsAll)
 }
 
 // Kind is a kind of Action.

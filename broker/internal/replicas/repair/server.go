@@ -41,7 +41,7 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 	report := s.inspect(ctx, at, r.Verify)
 	if report.Verified {
 		_, p := local(s.topics, at)
-		report.Holds = p != nil && partition.Holds(p.History(), engine.Prefix(r.Committed))
+		report.Holds = p != nil && partition.HoldsAll(p.History(), engine.Prefix(r.Committed))
 	}
 	return rpc.Encode(report), nil
 }

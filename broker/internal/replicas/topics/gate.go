@@ -101,7 +101,11 @@ func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
 // SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
 func (m *Manager) SettleCopy(c engine.Copy, evidence reconcile.Evidence) {
 	r := m.reconciler
-	if evidence == reconcile.Missing {
+	switch evidence {
+	case reconcile.InDoubt:
+		r.log.Warn("keeping an old copy, because the other replicas lack its last records, which may have been acknowledged; "+
+			"delete it when you no longer need it", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
+	case reconcile.Missing:
 		r.log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}

@@ -69,7 +69,9 @@ func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e rec
 		return reconcile.NoEvidence, "", 0
 	case a.Confirmed && a.Lacks:
 		return reconcile.Missing, "", 0
-	case a.Confirmed && (a.Holds || asked.Committed.End == 0):
+	case a.Confirmed && a.LacksUnconfirmed:
+		return reconcile.InDoubt, "", 0
+	case a.Confirmed && (a.Holds || asked.Committed == engine.Prefix{}):
 		return reconcile.Elsewhere, "", 0
 	case a.Confirmed:
 		a.Refusal = "the leader runs an older release, which cannot tell whether it has the copy's records"
@@ -108,7 +110,14 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) 
 		a.Refusal = result + ": " + detail
 		return a
 	}
-	holds := partition.Holds(log, engine.Prefix(r.Committed))
-	a.Confirmed, a.Holds, a.Lacks = true, holds, !holds
+	a.Confirmed = true
+	switch committed := engine.Prefix(r.Committed); {
+	case partition.HoldsAll(log, committed):
+		a.Holds = true
+	case partition.Holds(log, committed):
+		a.LacksUnconfirmed = true
+	default:
+		a.Lacks = true
+	}
 	return a
 }

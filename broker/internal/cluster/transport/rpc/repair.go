@@ -44,8 +44,9 @@ type ReplicaReport struct {
 
 // Prefix is an engine.Prefix.
 type Prefix struct {
-	End   batch.Offset `json:"End"`
-	Epoch batch.Epoch  `json:"Epoch"`
+	End         batch.Offset `json:"End"`
+	Epoch       batch.Epoch  `json:"Epoch"`
+	Unconfirmed batch.Offset `json:"Unconfirmed,omitzero"`
 }
 
 // Transfer is a Resignation in favour of one broker.

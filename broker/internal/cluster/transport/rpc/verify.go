@@ -87,7 +87,8 @@ type Confirmation struct {
 	Confirmed bool   `json:"Confirmed"`
 	Refusal   string `json:"Refusal"` // why the comparison does not confirm the replica
 
-	// With Confirmed, one of these says whether the leader has Replacement.Committed. A leader of format 5 sets neither.
-	Holds bool `json:"Holds,omitzero"`
-	Lacks bool `json:"Lacks,omitzero"`
+	// With Confirmed, one of these says how much of Replacement.Committed the leader has. A leader of format 5 sets none.
+	Holds            bool `json:"Holds,omitzero"`
+	Lacks            bool `json:"Lacks,omitzero"`
+	LacksUnconfirmed bool `json:"LacksUnconfirmed,omitzero"`
 }

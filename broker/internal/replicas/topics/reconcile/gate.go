@@ -14,7 +14,7 @@ import (
 //
 //	                 ┌─ Elsewhere ─────────────────▶ deleted ◀── Elsewhere ─┐
 //	cause ──▶ rule ──┼─ no evidence yet ──▶ set aside, pending ─────────────┤
-//	                 └─ it has other records ──▶ set aside for the operator ◀┘ Missing, with an alert
+//	                 └─ it has other records ──▶ set aside for the operator ◀┘ InDoubt, or Missing with an alert
 //
 // # Invariants
 //
@@ -29,8 +29,9 @@ type Evidence uint8
 // The kinds of Evidence.
 const (
 	NoEvidence Evidence = iota
-	Elsewhere           // the leader has them (partition.Holds), and has just read them without finding corruption
+	Elsewhere           // the leader has them (partition.HoldsAll), and has just read them without finding corruption
 	Missing             // the replicas agree with each other, and lack some
+	InDoubt             // they lack only later records, which the log had before a restart
 )
 
 // Settles returns what the evidence makes of a pending copy (G1).
@@ -40,6 +41,8 @@ func (e Evidence) Settles() engine.CopyState {
 		return engine.NoCopy
 	case Missing:
 		return engine.LastCopy
+	case InDoubt:
+		return engine.KeptCopy
 	}
 	return engine.PendingCopy
 }
