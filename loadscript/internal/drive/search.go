@@ -53,9 +53,10 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
+	var cooldown time.Duration
 	for ctx.Err() == nil {
 		rate, ok := b.Next()
-		if !ok {
+		if !ok || pace.Sleep(ctx, cooldown) != nil {
 			break
 		}
 		before := changes.Load()
@@ -68,7 +69,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 			break
 		}
 		b.Record(probe, throttle, changes.Load() != before)
-		kept = m
+		kept, cooldown = m, throttle.Cooldown()
 		if probe.Pass {
 			passed[rate] = m
 		}
@@ -148,7 +149,7 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, maxrate.T
 		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
 	}
 	probe.Detail = strings.Join(details, "; ")
-	return probe, maxrate.ThrottleOf(&r, rate)
+	return probe, maxrate.ThrottleOf(&r)
 }
 
 // measurement holds everything measured in one trial.

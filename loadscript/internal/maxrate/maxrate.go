@@ -87,6 +87,9 @@ func Overload(r *report.Scenario, hold time.Duration) (signs []string) {
 		signs = append(signs, fmt.Sprintf("took %s to catch up after the load ended, more than %s",
 			plan.FormatDuration(took.Round(10*time.Millisecond)), plan.FormatDuration(limit)))
 	}
+	if ThrottleOf(r).lasted > 0 {
+		signs = append(signs, "exceeded a quota, and was throttled")
+	}
 	if !r.Drain.Converged {
 		signs = append(signs, "the cluster did not converge: "+r.Drain.Detail)
 	}

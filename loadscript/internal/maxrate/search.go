@@ -1,8 +1,10 @@
 package maxrate
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -17,6 +19,13 @@ type Search struct {
 
 // maxDiscarded is how often a rate is tried again because of an incident.
 const maxDiscarded = 2
+
+// If a quota has throttled only briefly, a search measures it with higher rates: in steps that are small enough for the
+// backlog to drain, up to a multiple of the lowest failing rate.
+const (
+	quotaStep        = 1.25
+	maxQuotaOverload = 3
+)
 
 // Record records a trial. disturbed says that an incident began or ended during it.
 func (s *Search) Record(p report.Probe, t Throttle, disturbed bool) {
@@ -42,7 +51,12 @@ func (s *Search) Record(p report.Probe, t Throttle, disturbed bool) {
 
 // Next returns the rate to try; ok is false when the search is over.
 func (s *Search) Next() (rate float64, ok bool) {
-	_, rate, ok = s.replay()
+	b, rate, ok := s.replay()
+	if !ok && s.Throttle.Brief() {
+		highest := slices.MaxFunc(s.Trials, func(a, b report.Probe) int { return cmp.Compare(a.Rate, b.Rate) })
+		rate = highest.Rate * quotaStep
+		ok = rate <= min(b.High*maxQuotaOverload, plan.MaxRate)
+	}
 	return rate, ok && len(s.Trials) < maxTrials
 }
 

@@ -3,7 +3,6 @@ package maxrate
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -43,21 +42,6 @@ func TestDisturbedTrialsAreRepeated(t *testing.T) {
 	s = search(func(_ int, rate float64) (bool, Throttle, bool) { return rate <= 800, Throttle{}, true })
 	if got, _ := s.Result(); got != 800 {
 		t.Errorf("with an incident in every trial: %v after %+v", got, s.Trials)
-	}
-}
-
-// The burst carries a trial up to twice the quota.
-func TestBurstDoesNotRaiseTheResult(t *testing.T) {
-	t.Parallel()
-	const quota = 500
-	s := search(func(_ int, rate float64) (bool, Throttle, bool) {
-		if rate <= 2*quota {
-			return true, Throttle{}, false
-		}
-		return false, Throttle{lasted: 10 * time.Second, rate: quota, offered: rate}, false
-	})
-	if got, _ := s.Result(); got < 0.95*quota || got > quota/MinAchieved || !strings.Contains(s.Trials[3].Detail, "burst") {
-		t.Errorf("%v after %+v", got, s.Trials)
 	}
 }
 

@@ -14,5 +14,5 @@
 //	S2  With --repeat, a point has the worst status of its runs. Without it, the highest rate and the next one are run
 //	    twice, and a third time if the two disagree; the majority decides. A run with an incident is made again.
 //	S3  A violated invariant is never measured again: it stays in the verdict of every sweep that resumes.
-//	S4  If a quota has throttled any run, no rate passes above the one that the cluster sustained while it throttled.
+//	S4  A run that a quota has throttled does not pass, nor does any rate above the one that it sustained meanwhile.
 package sweep

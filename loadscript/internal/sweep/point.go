@@ -55,7 +55,7 @@ func classify(res *report.Results) run {
 	if len(res.Scenarios) == 1 {
 		s = &res.Scenarios[0]
 	}
-	r.achieved, r.throttle = s.Totals.AckedRate, maxrate.ThrottleOf(s, s.Config.PeakRate())
+	r.achieved, r.throttle = s.Totals.AckedRate, maxrate.ThrottleOf(s)
 	for _, m := range s.Metrics {
 		if m.Whole.Count > 0 {
 			r.latency[m.Name] = m.Whole
@@ -81,6 +81,10 @@ func classify(res *report.Results) run {
 	return r
 }
 
+// minAchieved is the fraction of the sent rate that the cluster must acknowledge. In a short run it reveals a backlog
+// that drains too quickly for maxrate.Overload.
+const minAchieved = 0.95
+
 // classifyMeasured classifies a scenario that ran to its end and was verified. Finding the limit is what a sweep is for,
 // so a missed SLO and the generator's limit do not fail it.
 func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
@@ -100,7 +104,7 @@ func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
 	if len(missed) == 0 {
 		missed = append(maxrate.Overload(s, s.Config.Duration()), s.Reasons...)
 	}
-	if t := s.Totals; len(missed) == 0 && t.AckedRate < maxrate.MinAchieved*t.HandedRate {
+	if t := s.Totals; len(missed) == 0 && t.AckedRate < minAchieved*t.HandedRate {
 		missed = []string{fmt.Sprintf("acknowledged %s of the %s sent", report.FormatRate(t.AckedRate), report.FormatRate(t.HandedRate))}
 	}
 	switch {

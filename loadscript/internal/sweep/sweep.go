@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -181,9 +182,10 @@ const maxRetries = 2
 func (s *Sweep) Run(ctx context.Context) error {
 	err, done := s.writeFiles(), 0
 	disturbed := map[string]int{} // discarded runs, by directory
+	var cooldown time.Duration
 	s.each(s.lines, func(l *line, rate float64, dir string) bool {
 		full := filepath.Join(s.opts.Dir, dir)
-		if err = errors.Join(err, report.RemoveResults(full)); err != nil || ctx.Err() != nil {
+		if err = errors.Join(err, report.RemoveResults(full)); err != nil || ctx.Err() != nil || pace.Sleep(ctx, cooldown) != nil {
 			return false
 		}
 		left, about := s.Estimate(), ""
@@ -198,6 +200,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 			r = classify(res)
 			r.dir = dir
 		}
+		cooldown = r.throttle.Cooldown()
 		if ctx.Err() != nil && r.status != Violated {
 			return false
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -307,7 +308,12 @@ func TestNoSingleRunDecides(t *testing.T) {
 // The quota allows 1,000/s. A run at 1,300/s ends within the burst, and one at 2,000/s does not.
 func TestQuotaBurstDoesNotCount(t *testing.T) {
 	t.Parallel()
-	for seconds, code := range map[int64]plan.ExitCode{10: plan.ExitPass, 2: plan.ExitInvalid} {
+	synctest.Test(t, quotaBurstDoesNotCount)
+}
+
+func quotaBurstDoesNotCount(t *testing.T) {
+	for seconds, code := range map[int64]plan.ExitCode{11: plan.ExitPass, 10: plan.ExitInvalid} {
+		start := time.Now()
 		m := &model{limit: 1500, spoil: func(r *report.Results) {
 			slow(r)
 			rows := []report.Second{{TNs: 1e9, WidthNs: 1e9, Acked: 2000}, {TNs: 2e9, WidthNs: 1e9, Acked: 1700, ProduceThrottleNs: 1e8}}
@@ -320,6 +326,9 @@ func TestQuotaBurstDoesNotCount(t *testing.T) {
 		f := s.lines[0].finding(&s.opts)
 		if s.ExitCode() != code || !strings.Contains(f.note, "a quota throttled") || (code == plan.ExitPass && f.String() != "900/s") {
 			t.Errorf("throttled for %d s: %s (%s) with exit code %d", seconds, f, f.note, s.ExitCode())
+		}
+		if time.Since(start) < maxrate.QuotaWindow {
+			t.Error("the run after a throttled one did not wait for the quota's window")
 		}
 	}
 }
