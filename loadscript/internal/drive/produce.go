@@ -40,6 +40,7 @@ type shard struct {
 	clients     []*producer
 	turn        int
 	generators  *gen.Records
+	encodes     bool        // flow.Encodes()
 	pool        sync.Pool   // of *record
 	closed      atomic.Bool // errors are final from now on
 
@@ -109,7 +110,7 @@ func (s *scenario) openProducers() error {
 				return err
 			}
 			sh := &shard{
-				run: s.execution, flow: flow, topic: state, generators: generators,
+				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes(),
 				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
 				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
 				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
@@ -252,6 +253,9 @@ func (sh *shard) Send(h pace.Dispatch) {
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, p, h)
+	if sh.encodes { // which can take milliseconds: they are the generator's lag, and not the broker's service time
+		h.Now = sh.run.clocks.Load.Now()
+	}
 	rec.size = int64(len(rec.buf))
 	sh.run.inFlight.bytes.Add(rec.size)
 	if sh.replies != nil {

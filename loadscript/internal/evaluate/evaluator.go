@@ -64,6 +64,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	notes, findings := ev.watchedGroups(r.Series)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
+	r.Notes = append(r.Notes, ev.encodingNotes(r.Validity)...)
 	r.Notes = append(r.Notes, throttleNotes(r.Series)...)
 	r.Notes = append(r.Notes, ev.errorNotes()...)
 	r.Notes = append(r.Notes, ev.withBacklog().catchUpNotes()...)

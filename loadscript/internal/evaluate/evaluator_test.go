@@ -53,6 +53,17 @@ func seconds(n int, cores float64) (rows []report.Second) {
 	return rows
 }
 
+func TestSlowGeneratorPointsAtItsSchema(t *testing.T) {
+	t.Parallel()
+	for _, lag := range []time.Duration{time.Millisecond, time.Second} {
+		ev, r := measured(time.Second, lag, pace.Counts{}, nil)
+		ev.plan.Produce = []plan.Produce{{Value: plan.Value{Kind: "bytes"}}, {Value: plan.Value{Kind: "encoded"}}}
+		if notes := ev.encodingNotes(ev.validity(r, false)); len(notes) != int(lag/time.Second) {
+			t.Errorf("with a lag of %v: %q", lag, notes)
+		}
+	}
+}
+
 func TestValidity(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond

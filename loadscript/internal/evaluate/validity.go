@@ -125,6 +125,20 @@ func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 	return ""
 }
 
+// encodingNotes names the flows whose schema may be why the generator reached its limit.
+func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
+	if !slices.ContainsFunc(v.Findings, func(f report.Finding) bool { return f.Generator && !f.Pass }) {
+		return nil
+	}
+	for i := range ev.plan.Produce {
+		if flow := &ev.plan.Produce[i]; flow.Encodes() {
+			notes = append(notes, fmt.Sprintf("loadscript checks each record of %s against its schema under load, which is slow "+
+				"for a large schema: the generator's argument pool, as in pool = 100, moves that work before the run", flow.Topic.Name))
+		}
+	}
+	return notes
+}
+
 // minFreeSpace is slightly more than a broker's reserve (log.reserve.bytes). With less, the broker rejects records, and
 // the run has measured the local disk's capacity.
 const minFreeSpace = 96 << 20

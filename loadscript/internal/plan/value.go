@@ -185,6 +185,11 @@ func (p *Produce) Generators() []*Value {
 	return list
 }
 
+// Encodes reports whether the flow encodes or validates each record with a schema under load.
+func (p *Produce) Encodes() bool {
+	return slices.ContainsFunc(p.Generators(), func(v *Value) bool { return v.Contains("encoded") })
+}
+
 // Generators returns the generators of all the scenario's flows.
 func (s *Scenario) Generators() (list []*Value) {
 	for i := range s.Produce {
