@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -29,12 +31,12 @@ func broker(b *testing.B) *cluster.Cluster {
 	return c
 }
 
-// runScenario runs a minimal scenario with values of the given size.
-func runScenario(b *testing.B, c *cluster.Cluster, size int, change func(*plan.Scenario)) report.Scenario {
+// runScenario runs a minimal scenario with the given values.
+func runScenario(b *testing.B, c *cluster.Cluster, value plan.Value, change func(*plan.Scenario)) report.Scenario {
 	b.Helper()
 	p := load(change, func(sc *plan.Scenario) {
 		f := &sc.Produce[0]
-		f.Topic.Partitions, f.Value, f.BatchBytes = 6, plan.Value{Kind: "bytes", Size: size}, 1<<20
+		f.Topic.Partitions, f.Value, f.BatchBytes = 6, value, 1<<20
 		sc.Verify, sc.Drain = nil, time.Minute
 	})
 	pids := func() map[int32]int { return map[int32]int{1: c.Nodes()[0].PID} }
@@ -60,7 +62,7 @@ func BenchmarkPace(b *testing.B) {
 			cpu, records := 0.0, int64(0)
 			for b.Loop() {
 				before := cpuOf(b, os.Getpid())
-				sc := runScenario(b, c, 100, func(sc *plan.Scenario) {
+				sc := runScenario(b, c, plan.Value{Kind: "bytes", Size: 100}, func(sc *plan.Scenario) {
 					sc.Warmup, sc.Produce[0].Linger = time.Second, 5*time.Millisecond
 					sc.Stages = []plan.Stage{{Kind: "hold", Name: "pace", Duration: 6 * time.Second, From: rate, To: rate}}
 				})
@@ -109,15 +111,24 @@ func BenchmarkFullSpeed(b *testing.B) {
 	if jars == "" {
 		jars = filepath.Join("..", "..", "..", "bin", "clients", "kafka-4")
 	}
-	for _, size := range []int{100, 1024} {
-		records := int64(1_500_000_000 / (size + 400)) // 3 million of 100 bytes, 1 million of 1 KiB
-		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) {
+	nested, payloads := nestedJSON(b)
+	for _, one := range []struct {
+		name    string
+		value   plan.Value
+		payload [2]string // the flag that gives kafka-producer-perf-test such values
+	}{
+		{"bytes=100", plan.Value{Kind: "bytes", Size: 100}, [2]string{"--record-size", "100"}},
+		{"bytes=1024", plan.Value{Kind: "bytes", Size: 1024}, [2]string{"--record-size", "1024"}},
+		{"json=nested", nested, [2]string{"--payload-file", payloads}},
+	} {
+		records := int64(1_500_000_000 / (one.value.Size + 400)) // 3 million of 100 bytes, 1 million of 1 KiB
+		b.Run(one.name, func(b *testing.B) {
 			c := broker(b)
 			var own, perf, ownCPU, perfCPU float64
 			n := 0
 			for b.Loop() {
 				before := cpuOf(b, os.Getpid())
-				sc := runScenario(b, c, size, func(sc *plan.Scenario) {
+				sc := runScenario(b, c, one.value, func(sc *plan.Scenario) {
 					sc.Produce[0].Producers, sc.Produce[0].BatchBytes = 1, 64<<10
 					sc.Stages, sc.Executor = nil, &plan.Executor{Kind: "records", Records: records}
 				})
@@ -127,7 +138,7 @@ func BenchmarkFullSpeed(b *testing.B) {
 				if _, err := os.Stat(jars); err != nil {
 					continue
 				}
-				rate, cpu := perfTest(b, jars, c.Addrs()[0], records, size)
+				rate, cpu := perfTest(b, jars, c.Addrs()[0], records, one.payload)
 				perf, perfCPU = perf+rate, perfCPU+cpu/float64(records)
 			}
 			b.ReportMetric(own/float64(n), "records/s")
@@ -142,10 +153,41 @@ func BenchmarkFullSpeed(b *testing.B) {
 	}
 }
 
-// perfTest runs kafka-producer-perf-test and returns its reported records per second and its CPU seconds.
-func perfTest(b *testing.B, jars, addr string, records int64, size int) (rate, cpu float64) {
+// nestedJSON returns a generator of orders of about 350 bytes, and a file with 1,000 of them. loadscript generates each
+// record under load, whereas kafka-producer-perf-test can only repeat those of the file.
+func nestedJSON(b *testing.B) (value plan.Value, file string) {
 	b.Helper()
-	topic := fmt.Sprintf("perf-%d-%d", size, time.Now().UnixNano())
+	s, err := script.Load(b.Context(), script.Options{Path: "orders.star", Source: []byte(`
+item = {"sku": gen.template("sku-{{n}}", {"n": gen.int(1, 99999)}), "count": gen.int(1, 9), "price": gen.float(0.99, 499.99)}
+scenario("orders", produce("orders", value = gen.json({
+    "id": gen.uuid(),
+    "number": gen.template("order-{{seq}}"),
+    "at": gen.now("unix_ms"),
+    "customer": {"id": gen.int(1, 100000), "address": {"country": gen.pick({"de": 70, "fr": 20, "jp": 10}), "street": gen.text("24B")}},
+    "items": [item, item, item],
+})), rate = 1, duration = "5s")`)})
+	if err != nil {
+		b.Fatal(err)
+	}
+	value, file = s.Plan.Scenarios[0].Produce[0].Value, filepath.Join(b.TempDir(), "orders.ndjson")
+	values, err := gen.NewValues(value, gen.SampleSeed, 0, 1)
+	if err != nil {
+		b.Fatal(err)
+	}
+	var lines []byte
+	for range 1000 {
+		lines = append(values.Append(lines, gen.SampleTime), '\n')
+	}
+	if err := os.WriteFile(file, lines, 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return value, file
+}
+
+// perfTest runs kafka-producer-perf-test and returns its reported records per second and its CPU seconds.
+func perfTest(b *testing.B, jars, addr string, records int64, payload [2]string) (rate, cpu float64) {
+	b.Helper()
+	topic := fmt.Sprintf("perf-%d", time.Now().UnixNano())
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 	run := func(args ...string) (string, *exec.Cmd) {
@@ -158,7 +200,7 @@ func perfTest(b *testing.B, jars, addr string, records int64, size int) (rate, c
 	}
 	run("org.apache.kafka.tools.TopicCommand", "--bootstrap-server", addr, "--create", "--topic", topic, "--partitions", "6")
 	out, cmd := run("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", fmt.Sprint(records),
-		"--record-size", fmt.Sprint(size),
+		payload[0], payload[1],
 		"--throughput", "-1", "--producer-props", "bootstrap.servers="+addr, "acks=all", "batch.size=65536",
 		"linger.ms=0", "compression.type=none")
 	lines := bufio.NewScanner(strings.NewReader(out))
