@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
+	"github.com/streambus/streambus/wire/schema/avro"
 )
 
 // encoded converts each document of a JSON generator to Avro or Protobuf, or validates it with a JSON Schema.
@@ -44,6 +45,9 @@ func (c compiler) encoded(v plan.Value) (*encoded, error) {
 		return nil, fmt.Errorf("gen: %s: %w", v.Path, err)
 	}
 	source := v.List[0]
+	if e, ok := encoder.(*avro.Encoder); ok && source.Contains("now") {
+		e.CheckUnits(SampleTime)
+	}
 	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == "field" || source.Kind == "sampled",
 		plainText: isText(source) && source.Kind != "template" && source.Kind != "pool"}
 	compile := func(c compiler) error {

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"go.starlark.net/starlark"
 
@@ -340,6 +341,10 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 		if limit == 0 && source.Kind == "sampled" && i >= rows && documentBytes > sampledBytes {
 			n = i
 			break
+		}
+		if limit > 0 && source.Kind == "sampled" && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
+			c.reject("pool", fmt.Sprintf("this schema allows only about %d values within a script's time limit: choose a smaller pool", i), "", "")
+			return nil
 		}
 		body = values.Append(body[:0], gen.SampleTime)
 		if _, err := values.Mismatches(); err != nil {

@@ -404,6 +404,8 @@ func explainEval(d *Diagnostic, msg string, steps uint64) {
 		switch {
 		case m[1] == "string" && m[3] == "string":
 			d.Example = `dur("5m") - dur("30s"): convert strings with dur() before doing arithmetic`
+		case (m[1] == "string" || m[3] == "string") && (m[2] == "*" || m[2] == "/" || m[2] == "//"):
+			d.Example = `per_second("500/s") / 2, or dur("5m") / 2: convert a string before doing arithmetic`
 		case m[1] == "string" || m[3] == "string":
 			d.Example = `"%d per second" % n, or "n = " + str(n)`
 		}

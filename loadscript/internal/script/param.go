@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.starlark.net/starlark"
+	"go.starlark.net/syntax"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -171,26 +172,47 @@ func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.
 	return starlark.String(set.Value), set.Value, nil
 }
 
-// rejectRepeatedRates catches arithmetic on a parameter that is a string. Starlark repeats it, so "100" * 2 would be
-// the valid rate "100100".
+// rejectRepeatedRates catches arithmetic on a rate that is a string. Starlark repeats it, so "100" * 2 would be the
+// valid rate "100100".
 func (c *call) rejectRepeatedRates() {
 	for i, p := range c.table.Params {
 		text, isString := c.given[i].(starlark.String)
-		if _, isRate := c.values[i].(units.Rate); !isRate || !isString {
+		if _, isRate := c.values[i].(units.Rate); !isRate && p.Type != typeRate || !isString {
 			continue
 		}
-		if slices.ContainsFunc(c.s.params.declared, func(d declared) bool { return d.Value == string(text) }) {
-			continue
-		}
-		for _, d := range c.s.params.declared {
-			if d.isString && len(d.Value) > 1 && len(text) > 0 && strings.ReplaceAll(string(text), d.Value, "") == "" {
-				c.problems = slices.DeleteFunc(c.problems, func(other problem) bool { return other.param == p.Name })
-				c.reject(p.Name, fmt.Sprintf("%s repeats the parameter %s, because that is a string: convert it for arithmetic", text, d.Name),
-					"", fmt.Sprintf("2 * per_second(%s)", d.Name))
-				break
-			}
+		if what, operand := c.repeated(p.Name, string(text)); what != "" {
+			c.problems = slices.DeleteFunc(c.problems, func(other problem) bool { return other.param == p.Name })
+			c.reject(p.Name, fmt.Sprintf("%.60s repeats %s, because that is a string: convert it for arithmetic", text, what),
+				"", fmt.Sprintf("2 * per_second(%s)", operand))
 		}
 	}
+}
+
+// repeated describes the string that an argument repeats, and returns an expression for it. Both are empty if the
+// argument is no repetition.
+func (c *call) repeated(param, text string) (what, operand string) {
+	if text == "" || slices.ContainsFunc(c.s.params.declared, func(d declared) bool { return d.Value == text }) {
+		return "", ""
+	}
+	for _, d := range c.s.params.declared {
+		if d.isString && len(d.Value) > 1 && strings.ReplaceAll(text, d.Value, "") == "" {
+			return "the parameter " + d.Name, d.Name
+		}
+	}
+	period := strings.Index((text + text)[1:], text) + 1
+	if period == len(text) {
+		return "", ""
+	}
+	isProduct := false
+	if c.node != nil {
+		e, ok := argument(c.node, param, c.positionOf(param)).(*syntax.BinaryExpr)
+		isProduct = ok && e.Op == syntax.STAR
+	}
+	if !isProduct && !strings.Contains(text, "/") { // "1010" can be meant
+		return "", ""
+	}
+	operand = fmt.Sprintf("%.60q", text[:period])
+	return operand, operand
 }
 
 func shownDefault(text string) string {

@@ -2,6 +2,7 @@ package script
 
 import (
 	"go.starlark.net/starlark"
+	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -9,6 +10,7 @@ import (
 // session is one evaluation of one script. It is not safe for concurrent use.
 type session struct {
 	opts    Options
+	started time.Time
 	dir     scriptDir
 	sources sources
 	modules map[string]*module // by path relative to the script's directory
@@ -30,7 +32,7 @@ type session struct {
 }
 
 func newSession(opts Options, tables []*Builtin) *session {
-	s := &session{opts: opts, dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
+	s := &session{opts: opts, started: time.Now(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
 		modules: map[string]*module{}, tables: tables,
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
 	s.diags.sources = &s.sources

@@ -83,6 +83,8 @@ func TestTrafficErrors(t *testing.T) {
 		a + `consume("a", start_after = "9s")` + steady:                     "ends at 9s",
 		a + `consume("a"), thresholds = ["consume.catch_up < 1s"]` + steady: "needs a backlog",
 		a + `duration = "1s", rate = text * 2`:                              "repeats the parameter text",
+		a + `duration = "1s", rate = 2 * "5/s"`:                             `"5/s5/s" repeats "5/s"`,
+		a + `duration = "1s", rate = "20" * 2`:                              `"2020" repeats "20"`,
 		a + `duration = "1s", rate = per_second(1) - per_second(2)`:         "is negative",
 		a + `duration = "1s", rate = per_second(1) + "5/s"`:                 `write per_second("5/s")`,
 		a + `duration = "1s", rate = per_second(1) + per_second("1B/s")`:    "different units",

@@ -20,7 +20,7 @@ import (
 const (
 	wantTopic    = `a topic("…") or its name`
 	wantValue    = `a generator such as gen.bytes("1KiB")`
-	wantKey      = "a key distribution such as keys.zipf(100000)"
+	wantKey      = `a key distribution such as keys.zipf(100000), or a generator such as gen.template("order-{{seq}}")`
 	wantFlow     = "a flow: produce(…), consume(…), share_consume(…), process(…), watch(…) or replies(…)"
 	wantStages   = "a list of stages: hold(…), ramp(…), wave(…), steps(…)"
 	wantSizes    = `a size such as "1KiB", or sizes such as sizes.lognormal(p50 = "600B", p99 = "8KiB")`

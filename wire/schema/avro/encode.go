@@ -44,6 +44,7 @@ type Encoder struct {
 	limit   int // of len(out)
 	steps   int // remaining budget
 	failure failure
+	clock   int64 // see CheckUnits; 0: none
 }
 
 // failure is the last mismatch. Trying a union's branches causes many, so it is formatted only at the end.
@@ -56,6 +57,9 @@ type failure struct {
 
 // NewEncoder returns an encoder for documents in the given dialect.
 func (s *Schema) NewEncoder(d Dialect) *Encoder { return &Encoder{root: s.root, dialect: d} }
+
+// CheckUnits makes a time type reject the given Unix time in nanoseconds, if it is written as a number of another unit.
+func (e *Encoder) CheckUnits(unixNano int64) { e.clock = unixNano }
 
 // Append implements schema.Encoder.
 func (e *Encoder) Append(dst, document []byte) ([]byte, error) {
@@ -180,6 +184,9 @@ func (e *Encoder) integer(t *node, v token) bool {
 	n, err := strconv.ParseInt(string(v.text), 10, 64)
 	if err != nil || t.kind == "int" && n != int64(int32(n)) {
 		return e.fail(t, v, "not an integer in the type's range")
+	}
+	if t.logical != "" && e.clock != 0 && inOtherUnit(n, e.clock, t.logical) {
+		return e.fail(t, v, "the current time in another unit; use the type's unit, or a time as text")
 	}
 	return e.long(n)
 }

@@ -64,6 +64,16 @@ func (t *node) annotate(attributes map[string]any) {
 	}
 }
 
+// inOtherUnit reports whether n is the Unix time unixNano in a unit that the time type does not have.
+func inOtherUnit(n, unixNano int64, logical string) bool {
+	for unit := time.Nanosecond; unit <= time.Second; unit *= 1000 {
+		if n == unixNano/int64(unit) {
+			return unit != timeTypes[logical].unit || timeTypes[logical].layout == time.TimeOnly
+		}
+	}
+	return false
+}
+
 // timeValue converts text to the units of a time type, rounding down. Local timestamps and times of day keep the
 // clock reading as written; the date of an instant is its date in UTC.
 func timeValue(logical string, text []byte) (int64, bool) {
