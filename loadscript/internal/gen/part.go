@@ -1,6 +1,7 @@
 package gen
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -109,12 +110,27 @@ func (c compiler) json(v plan.Value) (part, error) {
 	}
 	inner, err := c.plain(v)
 	switch {
-	case v.Kind == "now" && v.Text == "":
-		return list{literal(`"`), inner, literal(`"`)}, err
-	case isText(v), v.Schema != nil && v.Schema.Kind != "json":
-		return &quoted{inner: inner}, err
+	case err != nil:
+		return nil, err
+	case !isText(v) && (v.Schema == nil || v.Schema.Kind == "json"):
+		return inner, nil
+	case needsNoEscape(inner):
+		return list{literal(`"`), inner, literal(`"`)}, nil
 	}
-	return inner, err
+	return &quoted{inner: inner}, nil
+}
+
+// needsNoEscape reports whether all the text of p can stand in a JSON string as it is.
+func needsNoEscape(p part) bool {
+	switch p := p.(type) {
+	case number, *counter, uuid, unixTime, layout, fraction, *prose:
+		return true
+	case literal:
+		return bytes.Equal(appendEscaped(nil, p), p)
+	case list:
+		return !slices.ContainsFunc(p, func(inner part) bool { return !needsNoEscape(inner) })
+	}
+	return false
 }
 
 // container compiles an object (Fields) or an array (List).
@@ -328,7 +344,11 @@ type list []part
 
 func (p list) append(g *Values, dst []byte) []byte {
 	for _, inner := range p {
-		dst = inner.append(g, dst)
+		if text, ok := inner.(literal); ok { // every other part; this saves a call
+			dst = append(dst, text...)
+		} else {
+			dst = inner.append(g, dst)
+		}
 	}
 	return dst
 }
@@ -396,7 +416,11 @@ func (p number) append(g *Values, dst []byte) []byte {
 	for len(dst)-digits <= p.decimals {
 		dst = slices.Insert(dst, digits, '0')
 	}
-	return slices.Insert(dst, len(dst)-p.decimals, '.')
+	dst = append(dst, '.')
+	for i := len(dst) - 1; i >= len(dst)-p.decimals; i-- { // faster than slices.Insert for a few digits
+		dst[i], dst[i-1] = dst[i-1], dst[i]
+	}
+	return dst
 }
 
 // uuid is a random UUID (version 4, RFC 9562).
