@@ -342,8 +342,8 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 			n = i
 			break
 		}
-		if limit > 0 && source.Kind == "sampled" && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
-			c.reject("pool", fmt.Sprintf("this schema allows only about %d values within a script's time limit: choose a smaller pool", i), "", "")
+		if limit > 0 && i > 0 && source.Kind == "sampled" && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
+			c.reject("pool", fmt.Sprintf("is too large for this schema: after %d values, the script was near its time limit", i), "", "")
 			return nil
 		}
 		body = values.Append(body[:0], gen.SampleTime)
