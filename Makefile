@@ -174,7 +174,7 @@ benchmark-load: build ## short runs of the bundled load scripts, in Go benchmark
 	$(KEPT) -name load -exec -- $(GO) run ./bench/load -duration $(BENCHTIME) -count $(COUNT) $(SCRIPTS)
 
 .PHONY: benchmark-loadscript
-benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about a minute; RECORD=1
+benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about 2 minutes; RECORD=1
 	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test (skipped without its jars: make test-clients)'
 	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
 		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
