@@ -40,7 +40,7 @@ func (b *Broker) openBackups() {
 	}
 	x := &backups{uploads: b.tiering.manager, url: at.String(), opened: time.Now(), controller: &backup.Controller{
 		Store: backup.Retrying(b.tiering.bucket), Metadata: b.topics.Store(), Settings: b.topics.Live().View,
-		Now: b.engine.LimitedTime, Steady: b.engine.SteadyTime, Logger: b.o.Logger,
+		Clock: b.engine.Clock(), Logger: b.o.Logger,
 		Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,
 	}}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
@@ -85,7 +85,7 @@ func (x *backups) state() status.Broker {
 		MissingObjects: health.Defects, Failures: health.Failures,
 	}
 	if s.BackupMs != 0 {
-		s.BackupAgeMs = max(c.Now().UnixMilli()-s.BackupMs, 0)
+		s.BackupAgeMs = max(c.Clock.Stamp().UnixMilli()-s.BackupMs, 0)
 	}
 	if !image.Tiered() {
 		s.State = status.Enabling

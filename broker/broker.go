@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +64,7 @@ type Options struct {
 // Broker is a running broker.
 type Broker struct {
 	o          Options
-	now        func() time.Time // the wall clock, for timestamps; durations use time.Now
+	now        func() time.Time // the wall clock; whatever is written or expires takes engine.Clock instead
 	memory     memory.Plan
 	capacity   meta.Capacity
 	health     *health
@@ -219,16 +218,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err := b.openSchemas(ctx); err != nil {
 		return err
 	}
-	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, now: b.now,
-		latest: b.engine.LatestTime, stamp: b.stampTime, steady: b.engine.SteadyTime, tier: b.tiering.reader(),
+	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, clock: b.engine.Clock(), tier: b.tiering.reader(),
 		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
 	return b.coordinators.open(ctx, b.membership)
-}
-
-// stampTime dates commits and LogAppendTime records. It is the wall clock, as in Kafka, unless that seems to be behind:
-// they would then expire at its correction.
-func (b *Broker) stampTime() time.Time {
-	return slices.MaxFunc([]time.Time{b.now(), b.engine.LatestTime()}, time.Time.Compare)
 }
 
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
@@ -307,7 +299,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
 		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels,
-		Requests: requests, Now: b.now, AppendTime: b.stampTime, Logger: b.o.Logger, Draining: b.tasks.draining,
+		Requests: requests, Clock: b.engine.Clock(), Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
 	deadLetters.Server = handlers
@@ -323,6 +315,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.descriptors.server.Store(b.server)
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.SetProducerExpiration(config.Millis(v.Long("producer.id.expiration.ms")))
+		b.confirmTime(v.Long(confirmedTimeKey))
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
 		conns.limit()
 	})
@@ -331,7 +324,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.tasks.every(time.Second, b.descriptors.warn)
 	deadLetterTopics := &deadLetterMonitor{coordination: &b.coordinators}
 	b.tasks.everyWithContext(deadLettersInterval, deadLetterTopics.round)
-	b.tasks.run((&foreignTransactions{topics: b.topics, now: b.now, log: b.o.Logger}).run)
+	b.tasks.run((&foreignTransactions{topics: b.topics, clock: b.engine.Clock(), log: b.o.Logger}).run)
 	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
@@ -29,10 +30,7 @@ type coordination struct {
 	config  *config.Config
 	logger  *slog.Logger
 	topics  *topics.Manager
-	now     func() time.Time // the wall clock
-	latest  func() time.Time // engine.Engine.LatestTime
-	stamp   func() time.Time // Broker.stampTime
-	steady  func() time.Time // engine.Engine.SteadyTime
+	clock   clock.Clock
 	budgets memory.States
 
 	leaders dispatch.Locator

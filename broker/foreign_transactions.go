@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -19,7 +20,7 @@ const foreignRetryInterval = 500 * time.Millisecond
 // No coordinator of this cluster knows them, so read_committed consumers would wait forever.
 type foreignTransactions struct {
 	topics *topics.Manager
-	now    func() time.Time
+	clock  clock.Clock
 	log    *slog.Logger
 
 	wake    chan struct{}
@@ -80,7 +81,7 @@ func (f *foreignTransactions) abort(id meta.UUID) (done bool) {
 		if p == nil {
 			continue
 		}
-		aborted, err := partition.Leader{Partition: p}.AbortForeign(func() bool { return f.topics.Mirrors(id) }, f.now())
+		aborted, err := partition.Leader{Partition: p}.AbortForeign(func() bool { return f.topics.Mirrors(id) }, f.clock.Stamp())
 		for _, x := range aborted {
 			f.log.Info("aborted a transaction that a producer of the mirrored cluster had left open", "topic", t.Name,
 				"partition", n, "first_offset", x.TxnStart)

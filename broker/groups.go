@@ -19,7 +19,7 @@ func (c *coordination) openGroups(ctx context.Context) error {
 	limits := c.groupLimits()
 	c.groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
 		Open: func(_ context.Context, log partition.Leadership) (*group.Coordinator, error) {
-			offsets, err := group.OpenOffsets(log, c.stamp)
+			offsets, err := group.OpenOffsets(log, c.clock)
 			if err != nil {
 				return nil, err
 			}
@@ -73,8 +73,8 @@ func (c *coordination) groupLimits() group.Limits {
 		ShareMaxSize: s.Int("group.share.max.size"), ShareSettings: c.shareSettings, Brokers: c.preferredLeaders,
 		Retention:     c.offsetsRetention,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),
-		Now:           c.stamp, Steady: c.steady,
-		Log: group.NewRebalanceLog(c.logger), Budget: c.budgets.Groups, MemberBudget: c.budgets.Members,
+		Clock:         c.clock,
+		Log:           group.NewRebalanceLog(c.logger), Budget: c.budgets.Groups, MemberBudget: c.budgets.Members,
 	}
 }
 

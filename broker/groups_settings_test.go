@@ -46,8 +46,8 @@ func TestGroupSettings(t *testing.T) {
 	if s := got.Settings("g"); s != (group.Settings{Session: 300 * time.Millisecond, Heartbeat: 7 * time.Millisecond}) {
 		t.Errorf("a group that sets its own: %+v", s)
 	}
-	if got.Now == nil || got.Steady == nil {
-		t.Error("no clocks")
+	if got.Clock == nil {
+		t.Error("no clock")
 	}
 	if got.ShareSettings == nil || got.Brokers == nil || got.Budget == nil || got.MemberBudget == nil {
 		t.Error("no settings of share groups, no brokers, or no memory budget")
@@ -61,7 +61,7 @@ func TestGroupSettings(t *testing.T) {
 		t.Errorf("with the largest dynamic setting, offsets are kept for %v: %v", d, err)
 	}
 	got.ShareSettings, got.Brokers, got.Budget, got.MemberBudget, got.Retention = nil, nil, nil, nil, nil
-	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
+	got.Settings, got.Topics, got.Clock, got.Log = nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,
 		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade,

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
@@ -20,7 +20,7 @@ import (
 type markers struct {
 	topics  *topics.Catalog
 	groups  *coordinators.Directory[*group.Coordinator]
-	now     func() time.Time // the wall clock
+	clock   clock.Clock
 	workers sync.WaitGroup
 
 	mu      sync.Mutex
@@ -109,6 +109,6 @@ func (m *markers) append(x txn.Marker, p *partition.Partition, w waiterFunc) err
 	if x.Commit {
 		kind = batch.Commit
 	}
-	_, err := p.Append(batch.NumberedMarker(kind, x.ID, x.Epoch, int32(x.CoordinatorEpoch), x.Number, m.now()), nil, w)
+	_, err := p.Append(batch.NumberedMarker(kind, x.ID, x.Epoch, int32(x.CoordinatorEpoch), x.Number, m.clock.Stamp()), nil, w)
 	return err
 }

@@ -16,7 +16,7 @@ import (
 // openSchemas opens the schema registry, which loads in the background.
 func (b *Broker) openSchemas(ctx context.Context) (err error) {
 	b.schemas, err = registry.Open(ctx, registry.Options{Topics: b.topics, Cluster: b.control.registryCluster(),
-		Memory: b.memory.Heap, Audit: b.audit, Now: b.now, Logger: b.o.Logger})
+		Memory: b.memory.Heap, Audit: b.audit, Clock: b.engine.Clock(), Logger: b.o.Logger})
 	return err
 }
 

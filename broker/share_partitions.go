@@ -16,7 +16,7 @@ func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 	settings := &shareSettingsCache{topics: c.topics, standalone: c.leaders.Standalone}
 	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
 		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded,
-		Backlogs: settings.backlogs, ClockLead: c.clockLead, Logger: c.logger})
+		Backlogs: settings.backlogs, Clock: c.clock, ClockLead: c.clockLead, Logger: c.logger})
 	c.probed.Store(c.shares)
 }
 

@@ -65,7 +65,7 @@ func (b *Broker) openTiering() (err error) {
 	b.tiering.manager = tier.Open(tier.Options{
 		Node: int32(c.Int("node.id")), Bucket: b.tiering.bucket, Directory: at.Bucket == "", Topics: b.topics,
 		FS: cmp.Or[disk.FS](b.o.FS, disk.OS{}), Dir: c.DataDir(),
-		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Steady: b.engine.SteadyTime, Latest: b.engine.LatestTime,
+		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Clock: b.engine.Clock(),
 		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
 	return nil

@@ -22,7 +22,7 @@ const markerWait = 3 * time.Second
 
 // openTransactions runs a coordinator for each partition of __transaction_state that this broker leads.
 func (c *coordination) openTransactions(ctx context.Context) error {
-	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, now: c.now}
+	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, clock: c.clock}
 	c.allMarkers = remote.NewMarkers(c.peers, func(p txn.TopicPartition) dispatch.Location {
 		return c.leaders.Leader(p.Topic, p.Partition)
 	}, c.markers)
@@ -41,7 +41,7 @@ func (c *coordination) txnOptions(log txn.Log) txn.Options {
 			AbortInterval:  millis(s, "transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 			ExpireInterval: millis(s, "transaction.remove.expired.transaction.cleanup.interval.ms"),
 			AdmitWait:      c.waits.markers,
-			Version:        c.txnLevel(), Now: c.latest, Steady: c.steady, Budget: c.budgets.Transactions,
+			Version:        c.txnLevel(), Clock: c.clock, Budget: c.budgets.Transactions,
 			Ambiguous: meta.Ambiguous,
 		},
 		Log: log, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,

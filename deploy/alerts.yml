@@ -48,7 +48,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the clock of {{ $labels.instance }} has advanced by {{ $value | humanizeDuration }}; within a day, retention will delete by it"
-          do: "Correct the clock if it is wrong. If the broker was really down that long, nothing is needed."
+          do: "Correct the clock if it is wrong. If the broker was really down that long, streambus cluster confirm-time ends the wait."
 
       - alert: StreamBusBackupOld
         expr: streambus_backup_age_seconds > 900 and streambus_bucket_detached == 0

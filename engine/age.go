@@ -42,10 +42,10 @@ func (p *logSegment) initAge() {
 // uses the file time. The caller holds log.mu.
 func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
 	idle := elapsed - p.touched
-	if wall := p.log.e.o.Now(); wall.Before(now) { // the clock was set back since, and may have dated the newest record
+	if wall := p.log.e.vol.LimitedTime(); wall.Before(now) { // the clock was set back since, and may have dated the newest record
 		now = wall
 	}
-	if ago, ok := since(time.UnixMilli(p.seg.Newest().Time), now); ok {
+	if ago, ok := since(p.log.e.vol.Redate(time.UnixMilli(p.seg.Newest().Time)), now); ok {
 		return max(ago, min(idle, elapsed))
 	}
 	return idle

@@ -13,25 +13,48 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
-// SteadyTime returns the time by which data expires. It is the wall clock, unless that has jumped by more than
+// Clock dates what the engine's user writes, and tells its age.
+type Clock struct{ e *Engine }
+
+// Clock returns the engine's clock.
+func (e *Engine) Clock() Clock { return Clock{e} }
+
+// Wall returns Options.Now.
+func (c Clock) Wall() time.Time { return c.e.o.Now() }
+
+// Stamp returns the wall clock, or the time of SetMajorityTime if that differs by more than Options.MaxClockJump.
+func (c Clock) Stamp() time.Time { return c.e.vol.Stamp() }
+
+// Age returns the age of a timestamp by SteadyTime. What was stamped while the clock was behind does not age when that is
+// corrected.
+func (c Clock) Age(stamp time.Time) time.Duration {
+	return c.e.vol.SteadyTime().Sub(c.e.vol.Redate(stamp))
+}
+
+// Jump returns Stats.ClockJump.
+func (c Clock) Jump() time.Duration {
+	_, jump := c.e.vol.Clock()
+	return jump
+}
+
+// SteadyTime returns the time by which data expires. It is Clock.Stamp, unless that has jumped by more than
 // Options.MaxClockJump, in this run or since the last one. Then it is the earlier of the times with and without the jump,
-// so data that is recent by either is kept. A jump is accepted after a minute of running time for each of its seconds, or
-// after a day.
+// so data that is recent by either is kept. A jump is accepted a minute later for each of its seconds, or after a day.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
-// LatestTime returns the later of the two times of SteadyTime. Date with it whatever expires by SteadyTime, or that would
-// age at once when a jump is accepted or a clock is corrected.
-func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
+// SetMajorityTime says which time the clocks of a majority show now. It advances with the monotonic clock. The zero time
+// unsets it.
+func (e *Engine) SetMajorityTime(now time.Time) { e.vol.SetMajorityTime(now) }
 
-// LimitedTime returns the wall clock, up to the limit of LimitTime. It is the best estimate of the true time.
-func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }
+// MajorityTime returns the time of SetMajorityTime, or zero.
+func (e *Engine) MajorityTime() time.Time { return e.vol.MajorityTime() }
 
 // LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
-// clock, and bounds SteadyTime, LimitedTime and the age of producers. The zero time lifts it.
+// clock, and bounds SteadyTime and the age of producers. The zero time lifts it.
 func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
 
-// ConfirmTime says that it is no earlier than reached, by the clocks of other machines. A forward jump is accepted at
-// once up to that time, and LatestTime does not fall behind it.
+// ConfirmTime says that it is no earlier than reached, by the word of other machines or an operator. A forward jump
+// is accepted at once up to that time.
 func (e *Engine) ConfirmTime(reached time.Time) { e.vol.ConfirmTime(reached) }
 
 // clockKeeper carries the state of SteadyTime from one run to the next, and logs its changes. It belongs to Open, then
@@ -69,9 +92,10 @@ func (k *clockKeeper) load() error {
 		e.o.Logger.Warn("the wall clock is far ahead of the last run; if it is wrong, correct it before the wait ends, "+
 			"or retention deletes records early", attrs...)
 	default:
-		e.o.Logger.Info("retention counts the downtime after a wait, in case the wall clock is wrong", attrs...)
+		e.o.Logger.Info("retention counts the downtime after a wait, in case the wall clock is wrong; "+
+			"`streambus cluster confirm-time` ends the wait", attrs...)
 	}
-	if found {
+	if found && jump > 0 { // a jump back is stored before anything is dated by it
 		return nil
 	}
 	return k.write(state)

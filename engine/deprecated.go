@@ -175,3 +175,13 @@ func (r Replica) ConfirmVerified() {
 		r.l.e.SettleCopy(c.Dir, to)
 	}
 }
+
+// LatestTime returns the later of the two times of SteadyTime.
+//
+// Deprecated: use Clock.Stamp and Clock.Age.
+func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
+
+// LimitedTime returns Clock.Stamp, up to the limit of LimitTime.
+//
+// Deprecated: use Clock.Stamp.
+func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }

@@ -137,7 +137,7 @@ func (e *Engine) Stats() Stats {
 			DelayedGroups: logged.Delayed, WriteTwiceLimit: logged.TwiceLimit, LinkedSyncs: logged.LinkedSyncs,
 		},
 	}
-	_, s.ClockJump = e.vol.Clock()
+	s.ClockJump = e.Clock().Jump()
 	for _, c := range e.Copies() {
 		s.SetAsideBytes += c.Bytes
 		if c.State == LastCopy {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
@@ -34,7 +35,7 @@ func (p *process) runGroupCoordinator() {
 	}
 	p.w.cover(loadBelowMinISR, !r.core.Settled())
 	k := &groupCoordinator{r: r, epoch: r.role.Epoch}
-	offsets, err := group.OpenOffsets(k, p.w.time)
+	offsets, err := group.OpenOffsets(k, clock.Func(p.w.time))
 	if err != nil {
 		p.w.failf("broker %d cannot load offsets: %v", p.n.id, err)
 	}

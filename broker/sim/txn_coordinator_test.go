@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
@@ -42,7 +43,7 @@ type txnRecord struct {
 func (w *world) txnLimits() txn.Limits {
 	return txn.Limits{
 		Version: 2, MaxTimeout: time.Minute, AbortInterval: time.Second, Expiration: 1000 * time.Hour,
-		AdmitWait: 3 * time.Second, Now: w.time,
+		AdmitWait: 3 * time.Second, Clock: clock.Func(w.time),
 	}
 }
 

@@ -4,9 +4,9 @@ import "slices"
 
 // coordinators has the guards of the expiry and deletion of groups, offsets, share state and transactions.
 var coordinators = slices.Concat(
-	guardsOf("broker/groups.go",
-		guard{"offsets expire by a jump of the clock", "broker/tests/durability.TestStandaloneStartWithTheClockAhead",
-			replace("c.steady", "c.latest")},
+	guardsOf("engine/clock.go",
+		guard{"offsets, objects and backups expire by a jump of the clock", "broker/tests/durability.TestStandaloneStartWithTheClockAhead",
+			replace("c.e.vol.SteadyTime()", "c.e.vol.LimitedTime()")},
 	),
 	guardsOf("broker/internal/coordination/group/expire.go",
 		guard{"offsets expire during a rebalance", "TestShareGroupExpiry", always("if «canExpire»")},
@@ -28,7 +28,7 @@ var coordinators = slices.Concat(
 		guard{"a group expires during its first commit", "TestUnfinishedCommitsPreventExpiry",
 			never("len(g.inFlight) > 0")},
 		guard{"an offset expires before the time that its commit asked for", "TestPerCommitRetention",
-			always("now.UnixMilli() >= s.expireMs")},
+			always("now.Age(from) >= time.UnixMilli(s.expireMs).Sub(from)")},
 		guard{"unlimited offset retention expires everything", "TestPerCommitRetention", never("retention < 0")},
 	),
 	guardsOf("broker/internal/coordination/group/core.go",

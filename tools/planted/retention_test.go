@@ -24,6 +24,8 @@ var retention = slices.Concat(
 			replace("e.vol.SteadyTime()", "e.vol.LimitedTime()")},
 	),
 	guardsOf("engine/age.go",
+		guard{"records age when a clock that was behind is corrected", "broker/tests/durability.TestClockIsBehindAProducer",
+			replace("«p.log.e.vol.Redate»(", "")},
 		guard{"a record with timestamp 0 expires at once", "TestRetention", never("at.Before(minTimestamp)")},
 		guard{"records expire that were dated by a clock that is set back", "TestClockIsSetBackDuringRetention",
 			never("wall.Before(now)")},

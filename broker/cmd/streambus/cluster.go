@@ -35,7 +35,7 @@ drain it, stop it, unregister it.
 		show("api-versions", "List the Kafka API keys and versions that each broker serves",
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
 		balanceCommand(r), reassignCommand(r), drainCommand(r), cordonCommand(r), uncordonCommand(r), canStopCommand(r),
-		demoteCommand(r), promoteCommand(r),
+		demoteCommand(r), promoteCommand(r), confirmTimeCommand(r),
 		unregisterCommand(r), electCommand(r), verifyReplicasCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {

@@ -104,7 +104,8 @@ func New(o Options) *Cluster {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.Peers = peers.New(peers.Options{
 		Node: o.Node, Address: transport.TargetOf(&meta.Broker{PeerListener: o.Listener, Endpoints: o.Endpoints}).Address,
-		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now, Steady: o.Expiry.SteadyTime,
+		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now,
+		Steady: o.Expiry.SteadyTime, Agreed: o.Expiry.MajorityTime,
 		OnExit: c.memberExited,
 		Local: func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 			return c.Controller.Handle(ctx, call, body)

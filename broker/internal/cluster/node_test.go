@@ -133,9 +133,11 @@ func (n *node) begin() {
 // expiresNothing is a lifecycle.ExpiryClock.
 type expiresNothing struct{}
 
-func (expiresNothing) SteadyTime() time.Time { return time.Time{} }
-func (expiresNothing) LimitTime(time.Time)   {}
-func (expiresNothing) ConfirmTime(time.Time) {}
+func (expiresNothing) SteadyTime() time.Time     { return time.Time{} }
+func (expiresNothing) MajorityTime() time.Time   { return time.Time{} }
+func (expiresNothing) SetMajorityTime(time.Time) {}
+func (expiresNothing) LimitTime(time.Time)       {}
+func (expiresNothing) ConfirmTime(time.Time)     {}
 
 // write is called before each disk operation.
 func (n *node) write(op disk.Op, _ string) error {

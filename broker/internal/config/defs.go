@@ -125,6 +125,8 @@ var brokerDefs = []Def{
 		Doc: "The lowest level of the messages that the broker logs: debug, info, warn or error. It overrides --log-level."},
 	{Name: "log.reserve.bytes", Kind: Long, Default: "67108864", Lo: 0, Hi: maxInt64, Own: true,
 		Doc: "Free disk space that produce requests cannot use, so that a full disk can be emptied. Offset commits and other internal topics may use half of it; the rest is kept for compaction, metadata changes, retention and deletion. 0 keeps nothing."},
+	{Name: "clock.confirmed.ms", Kind: Long, Default: "0", Lo: 0, Hi: maxInt64, Dynamic: true, Own: true, Importance: Low,
+		Doc: "A Unix time that has certainly been reached. Retention counts downtime and clock jumps up to it without a wait. `streambus cluster confirm-time` sets it."},
 	{Name: "replication.factor.cap.enable", Kind: Bool, Default: "false", Own: true, Importance: Low,
 		Doc: "Create a topic with fewer replicas than requested if there are not enough brokers, and log that, instead of refusing. It lets code written for production run against a development broker, and --dev enables it."},
 	{Name: "max.connections", Kind: Int, Default: "10000", Lo: 1, Hi: maxInt32, Dynamic: true,

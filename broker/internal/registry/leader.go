@@ -265,7 +265,7 @@ func (r *Registry) commit(ctx context.Context, at *routed, l partition.Leadershi
 	}
 	var builder batch.Builder
 	for _, record := range c.records {
-		builder.Add(r.o.Now(), record.key, record.value)
+		builder.Add(r.o.Clock.Stamp(), record.key, record.value)
 	}
 	committed := partition.NewFuture()
 	appended, err := l.Append(builder.Batch(), nil, committed)

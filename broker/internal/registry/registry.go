@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
@@ -24,7 +25,7 @@ type Options struct {
 	Cluster Cluster // default: there are no other brokers
 	Memory  int64   // the limit of the broker's heap in bytes
 	Audit   *audit.Log
-	Now     func() time.Time // the wall clock
+	Clock   clock.Clock
 	Logger  *slog.Logger
 }
 

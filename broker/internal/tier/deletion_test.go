@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock/clocktest"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -40,7 +41,7 @@ func inBothTiers(t *testing.T, tier topics.Tier, ms int64) (*world, *simLeader) 
 	w.lead(l.log)
 	l = w.current()
 	l.commit = w.commitUnchecked
-	l.latestTime = func() time.Time { return time.Now().AddDate(1, 0, 0) }
+	l.clock = clocktest.Jumped(func() time.Time { return time.Now().AddDate(1, 0, 0) }, time.Now)
 	return w, l
 }
 

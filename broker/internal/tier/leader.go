@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -38,7 +39,7 @@ type localLog interface {
 	SetUploaded(end batch.Offset)
 	SetCompactAhead(on bool)
 	Producers() []engine.ProducerState
-	EndTxn(t format.OpenTxn, uploaded batch.Offset) error
+	EndTxn(t format.OpenTxn, uploaded batch.Offset, now time.Time) error
 	TxnsHeld() bool
 	ResumeTxns(batch.Epoch)
 	Trim(to batch.Offset) error
@@ -48,8 +49,7 @@ type localLog interface {
 type uploader struct {
 	*Reader
 	commit      func(context.Context, decisions.PointerCommit) error // returns when the local image has the result
-	steadyTime  func() time.Time                                     // Options.Steady
-	latestTime  func() time.Time                                     // Options.Latest
+	clock       clock.Clock
 	puts        *semaphore
 	congestion  *congestion // gives puts its limit
 	throttle    *throttle
@@ -184,7 +184,7 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 func (l *leader) erasureDue(at meta.Pointer) bool {
 	o, lag := l.oldest, l.tier.MaxCompactionLag
 	return lag > 0 && at.Bytes > 0 && o.of == at.Manifest && l.log.Cleaned() > o.cleaned &&
-		l.latestTime().Sub(time.UnixMilli(o.object.Uploaded)).Abs() >= lag // a clock that was ahead postpones nothing
+		l.clock.Stamp().Sub(time.UnixMilli(o.object.Uploaded)).Abs() >= lag // a clock that was ahead postpones nothing
 }
 
 // lag returns the size and the age of the records that are not uploaded, and what holds them back, if not the interval or the

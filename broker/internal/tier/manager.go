@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -33,9 +34,8 @@ type Options struct {
 	FS         disk.FS
 	Dir        string // the data directory
 	CacheBytes int64
-	Retention  time.Duration    // between retention checks
-	Steady     func() time.Time // the time by which objects expire: engine.Engine.SteadyTime
-	Latest     func() time.Time // the time that dates them: engine.Engine.LatestTime
+	Retention  time.Duration // between retention checks
+	Clock      clock.Clock
 	Logger     *slog.Logger
 }
 
@@ -89,7 +89,7 @@ func Open(o Options) *Manager {
 	m.onDefect, m.refills = m.suspectBelow, &semaphore{limit: func() int { return maxRefills }}
 	m.outage.after = o.Retention
 	link := &congestion{configured: func() int { return settings().Uploads }}
-	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, steadyTime: o.Steady, latestTime: o.Latest,
+	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, clock: o.Clock,
 		objectBytes: format.MaxObjectBytes, puts: &semaphore{limit: link.limit}, congestion: link,
 		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)

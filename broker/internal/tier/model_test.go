@@ -76,18 +76,18 @@ func sizeOf(all []*record) (n int64) {
 	return n
 }
 
-func (l *modelLog) Start() batch.Offset                       { return l.start }
-func (l *modelLog) Cleaned() batch.Offset                     { return l.cleaned }
-func (l *modelLog) End() batch.Offset                         { return l.end }
-func (l *modelLog) SetCompactAhead(on bool)                   { l.ahead = on }
-func (l *modelLog) Producers() []engine.ProducerState         { return nil }
-func (l *modelLog) EndTxn(format.OpenTxn, batch.Offset) error { return nil }
-func (l *modelLog) TxnsHeld() bool                            { return false }
-func (l *modelLog) ResumeTxns(batch.Epoch)                    {}
-func (l *modelLog) TrimmedSince(int64) bool                   { return false }
-func (l *modelLog) Settled() bool                             { return true }
-func (l *modelLog) SetUploaded(end batch.Offset)              { l.uploaded = end }
-func (l *modelLog) BytesFrom(offset batch.Offset) int64       { return sizeOf(from(l.records, offset)) }
+func (l *modelLog) Start() batch.Offset                                  { return l.start }
+func (l *modelLog) Cleaned() batch.Offset                                { return l.cleaned }
+func (l *modelLog) End() batch.Offset                                    { return l.end }
+func (l *modelLog) SetCompactAhead(on bool)                              { l.ahead = on }
+func (l *modelLog) Producers() []engine.ProducerState                    { return nil }
+func (l *modelLog) EndTxn(format.OpenTxn, batch.Offset, time.Time) error { return nil }
+func (l *modelLog) TxnsHeld() bool                                       { return false }
+func (l *modelLog) ResumeTxns(batch.Epoch)                               {}
+func (l *modelLog) TrimmedSince(int64) bool                              { return false }
+func (l *modelLog) Settled() bool                                        { return true }
+func (l *modelLog) SetUploaded(end batch.Offset)                         { l.uploaded = end }
+func (l *modelLog) BytesFrom(offset batch.Offset) int64                  { return sizeOf(from(l.records, offset)) }
 
 func (l *modelLog) PaceUpload(ctx context.Context, _ int) error { return ctx.Err() }
 

@@ -155,7 +155,7 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 	object, table, digest := builder.Finish(format.Stamp{}, aborted)
 	u.Object = object
 	err = r.retry(ctx, func() error {
-		u.Stamp, u.Uploaded = r.newStamp(), r.latestTime().UnixMilli()
+		u.Stamp, u.Uploaded = r.newStamp(), r.clock.Stamp().UnixMilli()
 		in := &extentReader{ctx: ctx, log: r.log, rest: x, buf: buf}
 		if err := r.put(ctx, r.name.Log(u.Object), bucket.Body{Reader: in, Size: x.size, MD5: digest}); err != nil {
 			return err

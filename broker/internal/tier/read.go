@@ -46,13 +46,13 @@ func (r replica) Producers() []engine.ProducerState { return r.Log().Producers()
 func (r replica) SetCompactAhead(on bool)           { engine.ReplicaOf(r.Log()).SetCompactAhead(on) }
 
 // EndTxn appends a transaction's marker unless the log has it.
-func (r replica) EndTxn(t format.OpenTxn, uploaded batch.Offset) error {
+func (r replica) EndTxn(t format.OpenTxn, uploaded batch.Offset, now time.Time) error {
 	if _, lacks := lacksMarker(r.Producers(), t, uploaded); !lacks {
 		return nil
 	}
 	return r.AppendLostMarker(func() (err error) {
 		if coordinator, lacks := lacksMarker(r.Producers(), t, uploaded); lacks { // again, now that the producer cannot append
-			_, err = r.AppendLocal(t.Marker(coordinator, time.Now()), nil, nil)
+			_, err = r.AppendLocal(t.Marker(coordinator, now), nil, nil)
 		}
 		return err
 	})

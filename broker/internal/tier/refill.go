@@ -99,7 +99,7 @@ func (m *Manager) downloadLog(ctx context.Context, key meta.TierKey, r *partitio
 	at := image.Tiers.Pointers.Get(key)
 	var markers []batch.Batch
 	for _, t := range contents.Open {
-		markers = append(markers, t.Marker(0, m.o.Latest()))
+		markers = append(markers, t.Marker(0, m.o.Clock.Stamp()))
 	}
 	if err := r.Replace(ctx, partition.RemoteLog{Start: at.Start, End: at.End, LastEpoch: at.LastEpoch, Scan: scan, Markers: markers}); err != nil {
 		return err

@@ -152,7 +152,7 @@ func (r *round) confirmObject(ctx context.Context, o format.Object, deep bool) e
 // standIn returns a page with one entry that sums up an unreadable one.
 func (l *leader) standIn(ref format.PageRef) *format.Page {
 	return &format.Page{Objects: []format.Object{{Base: ref.Base, End: ref.End, Size: ref.Size, MaxTimestamp: ref.MaxTimestamp,
-		Uploaded: l.latestTime().UnixMilli()}}}
+		Uploaded: l.clock.Stamp().UnixMilli()}}}
 }
 
 // repair uploads the local records of the defective entries again. An entry that also has records below the local log

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -24,7 +25,7 @@ func (l *leader) oldestDue(at meta.Pointer) bool {
 		return false
 	}
 	o := l.oldest.object
-	return l.oldest.of != at.Manifest || o.End <= at.Start || expired(o, l.tier, at.Bytes+l.log.BytesFrom(at.End), l.steadyTime())
+	return l.oldest.of != at.Manifest || o.End <= at.Start || expired(o, l.tier, at.Bytes+l.log.BytesFrom(at.End), l.clock)
 }
 
 // minTimestamp is the earliest plausible record timestamp, as in the engine.
@@ -33,19 +34,19 @@ var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 // expired reports whether retention deletes the oldest object of a partition with total bytes. An object with
 // implausible timestamps ages from its upload. One that is only later than the upload is plausible once its time has come,
 // because the uploader's clock may have been behind.
-func expired(o format.Object, t topics.Tier, total int64, now time.Time) bool {
-	newest := o.MaxTimestamp
-	if newest < minTimestamp || newest > max(o.Uploaded, now.UnixMilli()) {
-		newest = o.Uploaded
+func expired(o format.Object, t topics.Tier, total int64, c clock.Clock) bool {
+	age := c.Age(time.UnixMilli(o.MaxTimestamp))
+	if o.MaxTimestamp < minTimestamp || o.MaxTimestamp > o.Uploaded && age < 0 {
+		age = c.Age(time.UnixMilli(o.Uploaded))
 	}
 	// the bucket also has a compacted log's obsolete records, so only its local size counts
 	return t.RetentionBytes > 0 && !t.Compact && total-o.Counted() >= t.RetentionBytes ||
-		t.RetentionTime > 0 && now.Sub(time.UnixMilli(newest)) > t.RetentionTime
+		t.RetentionTime > 0 && age > t.RetentionTime
 }
 
 // remoteRetention returns the log start offset after the expired objects. Records in both tiers count once.
 func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
-	start, now := r.next.Start, r.steadyTime()
+	start := r.next.Start
 	others := r.log.BytesFrom(r.next.End) // the local bytes beyond the manifest, less those of the expired objects
 	for o, err := range objectsOf(&r.m, 0, func(ref format.PageRef) (*format.Page, error) {
 		page, err := r.pageLoader(ctx)(ref)
@@ -57,7 +58,7 @@ func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
 		if err != nil {
 			return 0, err
 		}
-		if o.End > start && !expired(o, r.topic, r.next.Bytes+others, now) {
+		if o.End > start && !expired(o, r.topic, r.next.Bytes+others, r.clock) {
 			break
 		}
 		start, others = max(start, o.End), others-o.Counted()
@@ -85,7 +86,7 @@ func (l *leader) localRetention() (start batch.Offset, ok bool) {
 	bytes, age := l.tier.RetentionBytes, l.tier.RetentionTime
 	l.mu.Unlock()
 	// The records before the local log may be newer than those in it, but none is newer than the pointer's timestamp.
-	if at.Start < local && at.HasManifest() && (at.MaxTimestamp < minTimestamp || l.steadyTime().Sub(time.UnixMilli(at.MaxTimestamp)) <= age) {
+	if at.Start < local && at.HasManifest() && (at.MaxTimestamp < minTimestamp || l.clock.Age(time.UnixMilli(at.MaxTimestamp)) <= age) {
 		age = 0
 	}
 	start = l.log.Expired(bytes, age)

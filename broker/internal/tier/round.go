@@ -100,7 +100,7 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 	}
 	r.m = *m
 	for _, t := range m.Open {
-		if err := l.log.EndTxn(t, at.End); err != nil {
+		if err := l.log.EndTxn(t, at.End, l.clock.Stamp()); err != nil {
 			return nil, fmt.Errorf("append the marker of an uploaded transaction: %w", err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -144,7 +145,7 @@ func (w *world) between(lo, hi batch.Offset) batch.Offset {
 func (w *world) lead(log *modelLog) {
 	epoch := batch.Epoch(len(w.leaders))
 	w.apply(meta.Place(simPartition.ID, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}, Epoch: epoch}}))
-	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, steadyTime: time.Now, latestTime: time.Now,
+	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, clock: clock.Func(time.Now),
 		objectBytes: 16 << 10,
 		congestion:  &congestion{configured: func() int { return 1 }},
 		puts:        &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}

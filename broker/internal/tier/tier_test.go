@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -294,7 +295,7 @@ func TestExpired(t *testing.T) {
 		"less would remain":       {format.Object{Size: 11}, bySize, false},
 		"obsolete copies counted": {format.Object{Size: 10}, topics.Tier{RetentionBytes: 90, Compact: true}, false},
 	} {
-		if got := expired(c.object, c.tier, 100, now); got != c.want {
+		if got := expired(c.object, c.tier, 100, clock.Func(func() time.Time { return now })); got != c.want {
 			t.Errorf("%s: expired is %t", name, got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 )
 
 const year = 365 * 24 * time.Hour
@@ -35,7 +37,7 @@ func startWithClock(t *testing.T, dir string) (*harness.FaultInjector, *harness.
 
 // Clock jumps of seconds to a year, forward and back, lose nothing: offsets stay in order, retention and offset expiry
 // delete nothing recent, members stay in their group, and an open transaction commits. Records get the producer's
-// timestamp or the broker's current time, but not one from which they would expire when the clock returns.
+// timestamp or the broker's current time.
 func TestClockJumps(t *testing.T) {
 	t.Parallel()
 	dir := harness.MemDir(t)
@@ -67,7 +69,7 @@ func TestClockJumps(t *testing.T) {
 				t.Fatalf("%s, %v ahead: offset %d, want %d; %v", topic, skew, r.Offset, len(want), err)
 			}
 		}
-		want = append(want, time.Now().Add(max(skew, 0)))
+		want = append(want, time.Now().Add(skew))
 	}
 	write(0)
 	if member.PollFetches(ctx).NumRecords() == 0 {
@@ -149,6 +151,7 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	dir := harness.MemDir(t)
 	b, br := startWithClock(t, dir)
 	br.CreateTopic("t")
+	br.CreateTopic("appended", "message.timestamp.type=LogAppendTime")
 	c := br.Client()
 	produce := func() error {
 		return c.ProduceSync(harness.Context(t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
@@ -173,6 +176,7 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	var committed kadm.Offsets
 	committed.Add(kadm.Offset{Topic: "t", Partition: 0, At: 1, LeaderEpoch: -1})
 	harness.Must(t, br.Admin().CommitAllOffsets(harness.Context(t), "g", committed))
+	harness.Must(t, br.Client().ProduceSync(harness.Context(t), &kgo.Record{Topic: "appended"}).FirstErr())
 	b.Skew(-year)
 	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after a start with the clock a year behind, want 2", len(got))
@@ -180,6 +184,9 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	b.Skew(0)
 	if got := harness.ReadAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after the clock was corrected, want 2", len(got))
+	}
+	if got := harness.ReadAll(t, br, "appended", kgo.ReadUncommitted()); len(got) != 1 {
+		t.Errorf("after the correction, %d records are left that the broker had stamped a year ago, want 1", len(got))
 	}
 	offsets, err := br.Admin().FetchOffsets(harness.Context(t), "g")
 	if o, ok := offsets.Lookup("t", 0); err != nil || !ok || o.At != 1 {
@@ -281,4 +288,63 @@ func TestNewBrokerWithTheClockBehind(t *testing.T) {
 		records := cl.PollFetches(harness.Context(t)).Records()
 		return len(records) > 0 && time.Since(records[len(records)-1].Timestamp) < time.Hour
 	})
+}
+
+// Whatever the broker writes has its clock's time, which in a cluster is the majority's.
+func TestOneClockDatesEverything(t *testing.T) {
+	t.Parallel()
+	faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
+	b := harness.StartWith(t, broker.Options{Failpoints: own}, harness.MemDir(t), "log.message.timestamp.type=LogAppendTime",
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
+	faults.Recv()
+	ctx := harness.Context(t)
+	b.CreateTopic("out")
+	b.CreateTopic("dlq.jobs", "errors.deadletterqueue.group.enable=true", "message.timestamp.type=CreateTime")
+	harness.ConfigureShareGroup(t, b.Client(), "workers", "errors.deadletterqueue.topic.name=dlq.jobs")
+	worker := harness.JoinShareGroup(b, "workers", "job")
+	worker.Fetch(1, "- - - [{0 0 1}]")
+	worker.Fetch(0, "- - - []", harness.Acknowledgement(0, wire.AcknowledgeReject))
+	writer := b.Client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("out"))
+	harness.Must(t, errors.Join(writer.BeginTransaction(), writer.ProduceSync(ctx, &kgo.Record{}).FirstErr(), writer.EndTransaction(ctx, kgo.TryCommit)))
+	var committed kadm.Offsets
+	committed.Add(kadm.Offset{Topic: "out", At: 1, LeaderEpoch: -1})
+	harness.Must(t, b.Admin().CommitAllOffsets(ctx, "g", committed))
+
+	missing := map[string]int{"out": 2, "dlq.jobs": 1, "__consumer_offsets": 2, "__transaction_state": 2} // out has a marker
+	reader := b.Client(kgo.ConsumeTopics(slices.Collect(maps.Keys(missing))...), kgo.KeepControlRecords())
+	for slices.Max(slices.Collect(maps.Values(missing))) > 0 {
+		fetches := reader.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("%v records are missing: %v", missing, err)
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			if missing[r.Topic]--; (time.Since(r.Timestamp) - year).Abs() > time.Hour {
+				t.Errorf("offset %d of %s is dated %v", r.Offset, r.Topic, r.Timestamp)
+			}
+		})
+	}
+}
+
+// An operator ends the wait after downtime, as far as the operator's clock confirms it.
+func TestConfirmTime(t *testing.T) {
+	t.Parallel()
+	faults, b := startWithClock(t, harness.MemDir(t))
+	b.CreateTopic("t", "retention.ms=3600000")
+	harness.Must(t, b.Client().ProduceSync(harness.Context(t), &kgo.Record{Topic: "t"}).FirstErr())
+	confirm := func(ahead time.Duration) {
+		_, err := b.Admin().AlterBrokerConfigs(harness.Context(t), []kadm.AlterConfig{
+			{Name: "clock.confirmed.ms", Value: new(fmt.Sprint(time.Now().Add(ahead).UnixMilli()))}})
+		harness.Must(t, err)
+	}
+	confirm(2 * year)
+	b.WantLog("ignoring clock.confirmed.ms")
+	faults.Skew(year)
+	confirm(0)
+	faults.Skew(year) // waits for a retention check
+	raw := harness.Dial(t, b.Endpoint)
+	if raw.OffsetAt("t", 0, harness.EarliestOffset) != 0 {
+		t.Fatal("the record has expired by a time that was not confirmed")
+	}
+	confirm(year)
+	raw.AwaitOffset("t", 0, harness.EarliestOffset, 1)
 }

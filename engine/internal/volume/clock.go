@@ -11,9 +11,26 @@ type times struct {
 	// Guarded by clock.mu.
 	started time.Time // LatestTime at the start
 	limit   time.Time // the latest possible start time, by other clocks; zero if unknown
+	agreed  time.Time // the start time by the clocks of a majority; zero if unknown
 }
 
-// LimitedTime is the wall clock, up to the limit of LimitTime.
+// Stamp returns the wall clock, or the majority's time if that differs.
+func (t *times) Stamp() time.Time {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	wall, _ := t.estimate()
+	t.clock.backdating = t.clock.by < 0
+	return wall
+}
+
+// Redate returns a timestamp as it would be if the clock had not been behind.
+func (t *times) Redate(stamp time.Time) time.Time {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	return t.clock.redate(stamp)
+}
+
+// LimitedTime is Stamp, up to the limit of LimitTime.
 func (t *times) LimitedTime() time.Time {
 	wall, _ := t.both()
 	return wall
@@ -23,8 +40,8 @@ func (t *times) LimitedTime() time.Time {
 // not accepted yet. So data that is recent by either is kept.
 func (t *times) SteadyTime() time.Time { return earlier(t.both()) }
 
-// LatestTime is the later of those two times. It dates whatever expires by SteadyTime, which thus does not age when a
-// jump is accepted or a clock is corrected.
+// LatestTime is the later of those two times. The engine's own deadlines count from it, so that they do not come
+// closer when a jump is accepted or a clock is corrected.
 func (t *times) LatestTime() time.Time { return later(t.both()) }
 
 func (t *times) both() (wall, jumpless time.Time) {
@@ -35,11 +52,20 @@ func (t *times) both() (wall, jumpless time.Time) {
 
 // read returns LimitedTime, and the time without the jumps. The caller holds clock.mu.
 func (t *times) read() (wall, jumpless time.Time) {
-	wall, elapsed := t.now(), t.Elapsed()
-	if jumpless = t.clock.read(wall, elapsed); !t.limit.IsZero() {
-		wall = earlier(wall, t.limit.Add(elapsed))
+	wall, jumpless = t.estimate()
+	if !t.limit.IsZero() {
+		wall = earlier(wall, t.limit.Add(t.clock.mono))
 	}
 	return wall, jumpless
+}
+
+// estimate returns Stamp, and the time without its jumps. The caller holds clock.mu.
+func (t *times) estimate() (wall, jumpless time.Time) {
+	wall, elapsed := t.now(), t.Elapsed()
+	if agreed := t.agreed.Add(elapsed); !t.agreed.IsZero() && wall.Sub(agreed).Abs() > t.clock.maxJump {
+		wall = agreed
+	}
+	return wall, t.clock.read(wall, elapsed)
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -85,9 +111,32 @@ func (t *times) ConfirmTime(reached time.Time) {
 func (t *times) LimitTime(limit time.Time) {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	if t.limit = limit.Round(0); !limit.IsZero() {
-		t.limit = t.limit.Add(-t.Elapsed())
+	t.limit = t.startBy(limit)
+}
+
+// SetMajorityTime sets the time of a majority of the clocks, which advances with the monotonic clock. The zero time unsets it.
+func (t *times) SetMajorityTime(now time.Time) {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	t.agreed = t.startBy(now)
+}
+
+// MajorityTime returns the time of SetMajorityTime, or zero.
+func (t *times) MajorityTime() time.Time {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	if t.agreed.IsZero() {
+		return time.Time{}
 	}
+	return t.agreed.Add(t.Elapsed())
+}
+
+// startBy returns the start time by a clock that shows now, or zero for zero.
+func (t *times) startBy(now time.Time) time.Time {
+	if now.IsZero() {
+		return time.Time{}
+	}
+	return now.Round(0).Add(-t.Elapsed())
 }
 
 // Elapsed is the time since New by the monotonic clock, never 0.

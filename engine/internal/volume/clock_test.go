@@ -37,3 +37,69 @@ func TestTimes(t *testing.T) {
 		})
 	}
 }
+
+// Stamp is never ahead of the majority or, alone, of the wall clock. What it dates does not age when a clock is corrected.
+func TestStamp(t *testing.T) {
+	for name, x := range map[string]struct {
+		wall     time.Duration
+		majority bool
+		want     time.Duration
+	}{
+		"ahead, and alone":      {year, false, year},
+		"behind, and alone":     {-year, false, -year},
+		"ahead of the majority": {year, true, 0},
+		"behind the majority":   {-year, true, 0},
+	} {
+		for _, restart := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				skew := x.wall
+				start := func(last ClockState) *Volume {
+					v := New(Options{MaxJump: time.Second, Now: func() time.Time { return time.Now().Round(0).Add(skew) }})
+					saved, _ := ParseClockState(last.Encode())
+					v.ResumeClock(saved)
+					return v
+				}
+				v := start(ClockState{Time: time.Now()})
+				if x.majority {
+					v.SetMajorityTime(time.Now())
+				}
+				stamp := v.Stamp()
+				if off := time.Until(stamp).Round(time.Hour); off != x.want {
+					t.Errorf("%s: the stamp is off by %v, want %v", name, off, x.want)
+				}
+				time.Sleep(time.Hour)
+				for range 2 {
+					state, _ := v.Clock()
+					if skew = 0; restart {
+						v = start(state)
+					}
+					time.Sleep(day)
+				}
+				if age, want := v.SteadyTime().Sub(v.Redate(stamp)), 49*time.Hour-max(x.want, 0); age.Round(time.Hour) != want {
+					t.Errorf("%s, with a restart %t: its age after the correction is %v, want %v", name, restart, age, want)
+				}
+				if old := time.Now().Add(-year - 4*day); !v.Redate(old).Equal(old) {
+					t.Errorf("%s: an older record is dated %v", name, v.Redate(old))
+				}
+			})
+		}
+	}
+}
+
+// A clock that was ahead and has been corrected looks like one that is behind. Its records must still expire.
+func TestCorrectedClockRedatesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := Options{MaxJump: time.Second, Now: func() time.Time { return time.Now().Round(0) }}
+		v := New(o)
+		v.ResumeClock(ClockState{Time: time.Now().Round(0).Add(year)})
+		stamp := v.Stamp()
+		state, _ := v.Clock()
+		time.Sleep(time.Minute)
+		v = New(o)
+		v.ResumeClock(state)
+		time.Sleep(2 * day)
+		if age := v.SteadyTime().Sub(v.Redate(stamp)); age.Round(time.Hour) != 2*day {
+			t.Errorf("the age is %v", age)
+		}
+	})
+}

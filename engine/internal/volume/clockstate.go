@@ -3,35 +3,52 @@ package volume
 import (
 	"fmt"
 	"hash/crc32"
+	"strconv"
+	"strings"
 	"time"
 )
 
 // ClockState is what the clock for retention keeps across restarts. Its file is one line of text, replaced atomically:
 //
-//	TIME JUMP WAIT CRC
+//	TIME JUMP WAIT [AT BY]... CRC
 //
-// TIME is in Unix milliseconds, JUMP and WAIT are in milliseconds, and CRC is the CRC-32C of the three, in hexadecimal.
+// TIME and AT are in Unix milliseconds, the other numbers in milliseconds, and CRC is the CRC-32C of the rest, in
+// hexadecimal. Format 5 has no corrections, and takes a file with one for missing.
 type ClockState struct {
 	Time time.Time     // the time without the jumps that are not accepted
 	Jump time.Duration // the oldest of those jumps, or 0
-	Wait time.Duration // the running time that is left until it is accepted
+	Wait time.Duration // the time that is left until it is accepted, less any later jumps
+
+	Corrections []Correction
 }
 
 // MaxClockStateBytes bounds the file.
-const MaxClockStateBytes = 128
+const MaxClockStateBytes = 512
 
 // Encode returns the file's content.
 func (s ClockState) Encode() []byte {
 	b := fmt.Appendf(nil, "%d %d %d", s.Time.UnixMilli(), s.Jump.Milliseconds(), s.Wait.Milliseconds())
+	for _, x := range s.Corrections {
+		b = fmt.Appendf(b, " %d %d", x.At.UnixMilli(), x.By.Milliseconds())
+	}
 	return fmt.Appendf(b, " %08x\n", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // ParseClockState decodes what Encode wrote, and reports whether b is that.
 func ParseClockState(b []byte) (s ClockState, ok bool) {
-	var at int64
-	if _, err := fmt.Sscanf(string(b), "%d %d %d", &at, &s.Jump, &s.Wait); err != nil {
-		return ClockState{}, false
+	fields := strings.Fields(string(b))
+	if len(fields) < 4 || len(fields) > 4+2*maxCorrections {
+		return s, false
 	}
-	s = ClockState{Time: time.UnixMilli(at), Jump: s.Jump * time.Millisecond, Wait: s.Wait * time.Millisecond}
+	next := func() int64 {
+		n, _ := strconv.ParseInt(fields[0], 10, 64) // the comparison below fails for anything else
+		fields = fields[1:]
+		return n
+	}
+	millis := func() time.Duration { return time.Duration(next()) * time.Millisecond }
+	s = ClockState{Time: time.UnixMilli(next()), Jump: millis(), Wait: millis()}
+	for len(fields) > 2 {
+		s.Corrections = append(s.Corrections, Correction{time.UnixMilli(next()), millis()})
+	}
 	return s, string(s.Encode()) == string(b)
 }

@@ -2,6 +2,8 @@ package volume
 
 import (
 	"bytes"
+	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -10,7 +12,11 @@ const clockStateLine = "1800000000123 -7200000 86400000 288efa53\n"
 
 func TestClockState(t *testing.T) {
 	want := ClockState{Time: time.UnixMilli(1800000000123), Jump: -2 * time.Hour, Wait: day}
-	if got, ok := ParseClockState([]byte(clockStateLine)); !ok || got != want {
+	if got, ok := ParseClockState([]byte(clockStateLine)); !ok || !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %+v, %t from %q", got, ok, want.Encode())
+	}
+	want.Corrections = slices.Repeat([]Correction{{time.UnixMilli(-1800000000123), 200 * year}}, maxCorrections)
+	if got, ok := ParseClockState(want.Encode()); !ok || !reflect.DeepEqual(got, want) || len(want.Encode()) > MaxClockStateBytes {
 		t.Fatalf("got %+v, %t from %q", got, ok, want.Encode())
 	}
 	for bit := range 8 * len(clockStateLine) {

@@ -53,15 +53,15 @@ func TestSteadyClock(t *testing.T) {
 		{name: "a start ten years ahead", restart: true, jump: 10 * year, want: -10 * year},
 		{name: "less than a day later", passes: 23 * time.Hour, want: -10 * year},
 		{name: "a restart does not end the wait", restart: true, want: -10 * year},
-		{name: "a second jump", passes: time.Minute, jump: year, want: -11 * year},
-		{name: "the first one is accepted", passes: time.Hour, want: -year},
-		{name: "the second one has its own day", passes: 23 * time.Hour, want: -year},
+		{name: "a second jump", passes: time.Minute, jump: 30 * time.Minute, want: -10*year - 30*time.Minute},
+		{name: "counts toward the first one's wait", passes: 30 * time.Minute, want: -30 * time.Minute},
+		{name: "but not toward its own", passes: 23 * time.Hour, want: -30 * time.Minute},
 		{name: "and is accepted", passes: time.Hour},
 
 		{name: "a start a year ahead", restart: true, jump: year + time.Minute, want: -year - time.Minute},
 		{name: "the correction leaves the downtime", passes: time.Minute, jump: -year, want: -time.Minute},
-		{name: "a new jump does not inherit the wait", passes: 59 * time.Minute, jump: year, want: -year - time.Minute},
-		{name: "only the downtime is accepted", passes: time.Minute, want: -year},
+		{name: "a new jump does not inherit the wait", passes: 30 * time.Minute, jump: year, want: -year},
+		{name: "only the downtime is accepted", passes: 23 * time.Hour, want: -year},
 		{name: "the clock returns", passes: time.Minute, jump: -year},
 
 		{name: "a start a year behind", restart: true, jump: -year},
@@ -103,35 +103,42 @@ func TestSteadyClockIsConfirmed(t *testing.T) {
 	}
 }
 
-// A machine that is off every night never runs for a day, and still counts its downtime.
+// A machine that runs for part of each day counts its downtime a day later.
 func TestSteadyClockKeepsUpWithRestarts(t *testing.T) {
-	m := newMachine(5 * time.Second)
-	for n := range 100 {
-		m.restart(16 * time.Hour)
-		if off := m.advance(8*time.Hour, 0); off < -5*day {
-			t.Fatalf("after %d days: offset %v", n, off)
+	for _, runs := range []time.Duration{time.Minute, 2 * time.Hour, 8 * time.Hour} {
+		m := newMachine(5 * time.Second)
+		for n := range 100 {
+			m.restart(day - runs)
+			if off := m.advance(runs, 0); off != runs-day {
+				t.Fatalf("running for %v a day, after %d days: offset %v", runs, n, off)
+			}
 		}
 	}
 }
 
-// Whatever the restarts and the wrong times, the clock keeps the true time until a wait can have ended.
+// Whatever the restarts, and however often a clock is wrong and corrected, it keeps the true time until a wait can have ended.
 func TestSteadyClockKeepsTheTrueTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(5 * time.Second)
 		truth := m.now
-		for range 23 {
-			wrong := rapid.SampledFrom([]time.Duration{0, time.Hour, -time.Hour, 2 * day, -2 * day, year, -year}).Draw(t, "wrong")
-			jump := truth.Add(wrong).Sub(m.now)
-			if rapid.Bool().Draw(t, "restart") {
+		set := func(wrong time.Duration) {
+			if jump := truth.Add(wrong).Sub(m.now); rapid.Bool().Draw(t, "restart") {
 				m.restart(jump)
 			} else {
 				m.advance(0, jump)
 			}
-			m.advance(time.Hour, 0)
-			truth = truth.Add(time.Hour)
-			if got := m.read(m.now, m.uptime); !got.Equal(truth) {
-				t.Fatalf("the time is %v, want %v", got, truth)
+		}
+		for range 10 {
+			wrong := rapid.SampledFrom([]time.Duration{time.Hour, -time.Hour, 2 * day, -2 * day, year, -year}).Draw(t, "wrong")
+			for range rapid.IntRange(1, 23).Draw(t, "hours") {
+				set(wrong)
+				m.advance(time.Hour, 0)
+				truth = truth.Add(time.Hour)
+				if got := m.read(m.now, m.uptime); !got.Equal(truth) {
+					t.Fatalf("the time is %v, want %v", got, truth)
+				}
 			}
+			set(0)
 		}
 	})
 }

@@ -13,6 +13,7 @@ type PeerClock struct {
 	Now    time.Time
 	Skew   time.Duration // by how much it was ahead of this broker's at that moment
 	Steady time.Time     // the time by which it expires data; zero if unknown
+	Agreed time.Time     // its last result of Agreed, as of Now; zero without one
 }
 
 // Clock decides by which time a broker expires data: its own, unless that is ahead of the majority's. A clock that agrees
@@ -65,6 +66,27 @@ func (c *Clock) Confirmed(others []PeerClock) (reached time.Time) {
 		return c.trusted
 	}
 	return reached
+}
+
+// Agreed returns the time by which a broker dates what it writes: the one on which the clocks of a majority agree. Without such
+// a majority, last stays, which was that time once; a broker without one takes it from another. Zero means its own clock.
+func Agreed(own, last time.Time, others []PeerClock, brokers int) time.Time {
+	if brokers <= 1 {
+		return time.Time{}
+	}
+	skews := []time.Duration{0}
+	for _, o := range others {
+		skews = append(skews, o.Skew)
+		if last.IsZero() && !o.Agreed.IsZero() {
+			last = own.Add(o.Skew + o.Agreed.Sub(o.Now))
+		}
+	}
+	slices.Sort(skews)
+	median := skews[len(skews)/2]
+	if agreeing := slices.DeleteFunc(skews, func(s time.Duration) bool { return (s - median).Abs() > MaxClockSkew }); len(agreeing) > brokers/2 {
+		return own.Add(median)
+	}
+	return last
 }
 
 // majorityTime returns the latest time that the clocks of a majority of the brokers have reached. If too few have

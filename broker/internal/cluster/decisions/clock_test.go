@@ -116,3 +116,39 @@ func TestClockConfirmed(t *testing.T) {
 		}
 	}
 }
+
+func TestAgreed(t *testing.T) {
+	const none, wrong = time.Duration(1), 30 * 24 * time.Hour
+	now := time.Unix(1_800_000_000, 0)
+	at := func(off time.Duration) time.Time {
+		if off == none {
+			return time.Time{}
+		}
+		return now.Add(off)
+	}
+	type peer struct{ clock, agreed time.Duration }
+	for name, x := range map[string]struct {
+		own, last time.Duration
+		others    []peer
+		brokers   int
+		want      time.Duration
+	}{
+		"ahead of the majority":          {wrong, none, []peer{{0, none}, {0, none}}, 3, 0},
+		"behind it":                      {-wrong, -wrong, []peer{{0, none}, {0, none}}, 3, 0},
+		"another is wrong":               {0, none, []peer{{-wrong, none}, {0, none}}, 3, 0},
+		"and the third has stopped":      {0, 0, []peer{{-wrong, none}}, 3, 0},
+		"behind, while the third is out": {-wrong, none, []peer{{0, 0}}, 3, 0},
+		"a wrong peer knows the time":    {0, none, []peer{{wrong, 0}}, 3, 0},
+		"no majority has ever agreed":    {0, none, []peer{{wrong, none}}, 3, none},
+		"two of five":                    {0, none, []peer{{0, none}}, 5, none},
+		"the only broker":                {wrong, 0, nil, 1, none},
+	} {
+		var others []PeerClock
+		for _, p := range x.others {
+			others = append(others, PeerClock{Now: at(p.clock), Skew: p.clock - x.own, Agreed: at(p.agreed)})
+		}
+		if got := Agreed(at(x.own), at(x.last), others, x.brokers); !got.Equal(at(x.want)) {
+			t.Errorf("%s: %v, want %v", name, got, at(x.want))
+		}
+	}
+}

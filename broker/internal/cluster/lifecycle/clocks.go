@@ -13,9 +13,11 @@ import (
 
 const auditInterval = 30 * time.Second
 
-// ExpiryClock is the clock by which this broker expires data. engine.Engine implements it.
+// ExpiryClock is the clock by which this broker dates and expires data. engine.Engine implements it.
 type ExpiryClock interface {
 	SteadyTime() time.Time
+	MajorityTime() time.Time
+	SetMajorityTime(time.Time)
 	LimitTime(time.Time)
 	ConfirmTime(time.Time)
 }
@@ -35,7 +37,7 @@ func (l *Lifecycle) auditPeers(ctx context.Context) {
 			l.o.Logger.Error("brokers disagree on cluster identity or quorum history", "err", err)
 		}
 		for _, g := range skewed.update(same) {
-			l.o.Logger.Warn("clock skew between brokers; timestamps use the leader's clock, so synchronize them with NTP",
+			l.o.Logger.Warn("clock skew between brokers; synchronize them with NTP",
 				"broker", g.Node, "ahead", g.ClockSkew.Round(time.Second))
 		}
 	}
@@ -71,9 +73,9 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 	}
 }
 
-// compareClocks limits the time by which this broker expires data to about the majority's. Below that limit, a time
-// that another broker has accepted needs no wait, so a broker's downtime does not delay retention, and a clock that is
-// behind backdates nothing. It reports whether a majority has responded.
+// compareClocks makes this broker date data by the majority's time, and limits the time by which it expires data to about
+// that. Below that limit, a time that another broker has accepted needs no wait, so a broker's downtime does not delay
+// retention. It reports whether a majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
@@ -81,11 +83,13 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	var others []decisions.PeerClock
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			others, l.skews[k.broker] = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady}), g.ClockSkew
+			others = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady, Agreed: g.Agreed})
+			l.skews[k.broker] = g.ClockSkew
 		}
 	}
-	wasAhead := l.clock.Ahead
-	limit, set, conclusive := l.clock.Compare(own, others, len(l.o.Store.Image().Registered))
+	wasAhead, brokers := l.clock.Ahead, len(l.o.Store.Image().Registered)
+	l.o.Expiry.SetMajorityTime(decisions.Agreed(own, l.o.Expiry.MajorityTime(), others, brokers))
+	limit, set, conclusive := l.clock.Compare(own, others, brokers)
 	if !set {
 		return conclusive
 	}
@@ -93,7 +97,7 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	case wasAhead && !l.clock.Ahead:
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
 	case !wasAhead && l.clock.Ahead:
-		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",
+		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it dates and expires data by theirs; synchronize them with NTP",
 			"ahead", own.Sub(limit).Round(time.Second))
 	}
 	l.o.Expiry.LimitTime(limit)

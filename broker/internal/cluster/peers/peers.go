@@ -42,6 +42,7 @@ type Options struct {
 	Session time.Duration // broker.session.timeout.ms
 	Now     func() time.Time
 	Steady  func() time.Time // the time by which this broker expires data
+	Agreed  func() time.Time // the majority's time, or zero
 
 	// Local handles a call to the controller while this broker is the controller.
 	Local func(ctx context.Context, call int8, body []byte) ([]byte, error)
@@ -180,6 +181,7 @@ func (p *Peers) Greeting() rpc.Greeting {
 		Brokers:    len(i.Registered),
 		Generation: i.Generation(),
 		Steady:     p.o.Steady(),
+		Agreed:     p.o.Agreed(),
 	}
 	if q := p.Quorum(); q != nil {
 		s := q.State()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -133,7 +134,8 @@ func TestRestartPreservesState(t *testing.T) {
 				done(c.Admin.Delete(group(), f), f)
 			},
 			"expire": func(t *rapid.T) {
-				c.expirer.expire(c.ctx, time.Now().Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours"))*time.Hour))
+				later := time.Now().Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours")) * time.Hour)
+				c.expirer.expire(c.ctx, clock.Func(func() time.Time { return later }))
 			},
 			"heartbeat": func(t *rapid.T) {
 				id, m := group(), rapid.SampledFrom([]string{"m1", "m2"}).Draw(t, "member")

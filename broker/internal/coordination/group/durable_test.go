@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
+	"github.com/streambus/streambus/broker/internal/base/clock/clocktest"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -354,11 +356,11 @@ func TestWallClockJumps(t *testing.T) {
 		var skew atomic.Int64
 		now := func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
 		s := &memLog{}
-		o, err := OpenOffsets(s, now)
+		o, err := OpenOffsets(s, clock.Func(now))
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := Start(Limits{Now: now, Steady: time.Now, Retention: constant(time.Hour), CheckInterval: time.Minute}, o)
+		c := Start(Limits{Clock: clocktest.Jumped(now, time.Now), Retention: constant(time.Hour), CheckInterval: time.Minute}, o)
 		defer c.Close()
 		j := anyJoin("")
 		j.RequireKnownID = false

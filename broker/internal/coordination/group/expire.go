@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
@@ -22,18 +23,18 @@ func (x *expirer) run(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
-			x.expire(ctx, x.limits.Steady())
+			x.expire(ctx, clock.OrSystem(x.limits.Clock))
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// expire deletes what has expired at time now. It does not wait for durability; a later pass repeats any lost deletion.
+// expire deletes what has expired. It does not wait for durability; a later pass repeats any lost deletion.
 //
 // An offset expires when its last commit is older than Retention and either its group has been empty for that long
 // (KIP-211), or its group is stable or has only simple consumers and no member subscribes to the topic.
-func (x *expirer) expire(ctx context.Context, now time.Time) {
+func (x *expirer) expire(ctx context.Context, now clock.Clock) {
 	ids := x.offsets.Names()
 	entries, _ := x.groups.all()
 	for _, e := range entries {
@@ -49,7 +50,7 @@ func (x *expirer) expire(ctx context.Context, now time.Time) {
 }
 
 // expireGroup expires one group. It ignores errors: the engine reports disk errors, and the next pass retries.
-func (x *expirer) expireGroup(id string, now time.Time) {
+func (x *expirer) expireGroup(id string, now clock.Clock) {
 	none := partition.NewFuture()
 	e, open := x.groups.find(id, false)
 	if !open {

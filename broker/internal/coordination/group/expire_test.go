@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/clock"
 )
 
 // A commit that is under way keeps the offset that it replaces, and its group, from expiring.
@@ -20,11 +22,11 @@ func TestUnfinishedCommitsPreventExpiry(t *testing.T) {
 	} {
 		cache := newOffsetCache()
 		c.commit(&cache)
-		if _, remaining := cache.get("g").expired(now, time.Hour, time.Time{}, nil); remaining != c.keeps {
+		if _, remaining := cache.get("g").expired(clock.Func(func() time.Time { return now }), time.Hour, time.Time{}, nil); remaining != c.keeps {
 			t.Errorf("with %s and no offsets, the group remains: %t", c.name, remaining)
 		}
 		cache.put("g", row)
-		if due, _ := cache.get("g").expired(now, time.Hour, time.Time{}, nil); (len(due) == 0) != c.keeps {
+		if due, _ := cache.get("g").expired(clock.Func(func() time.Time { return now }), time.Hour, time.Time{}, nil); (len(due) == 0) != c.keeps {
 			t.Errorf("with %s, these offsets expire: %v", c.name, due)
 		}
 	}

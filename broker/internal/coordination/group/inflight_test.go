@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -16,7 +17,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 		c.Leave("g", []Identity{{Member: formGroup(t, c, "g", "t")}})
 	}
 	simple := func(*testing.T, *Coordinator) {}
-	expire := func(c *Coordinator) { c.expirer.expire(c.ctx, c.limits.Steady()) }
+	expire := func(c *Coordinator) { c.expirer.expire(c.ctx, clock.Func(time.Now)) }
 	for name, x := range map[string]struct {
 		group func(t *testing.T, c *Coordinator)
 		out   func(c *Coordinator)

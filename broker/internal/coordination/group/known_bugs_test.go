@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/clock"
 )
 
 // TestKnownBugs replays bugs that lost committed offsets in other brokers and made consumers reset their position.
@@ -32,7 +34,7 @@ func TestKnownBugs(t *testing.T) {
 			time.Sleep(3 * retention)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.ctx, c.limits.Steady())
+			c.expirer.expire(c.ctx, clock.Func(time.Now))
 			has(t, c, "loaded", true)
 			time.Sleep(3 * retention)
 			has(t, c, "later", true)
@@ -40,7 +42,7 @@ func TestKnownBugs(t *testing.T) {
 			time.Sleep(retention / 2)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.ctx, c.limits.Steady())
+			c.expirer.expire(c.ctx, clock.Func(time.Now))
 			has(t, c, "loaded after the group was empty for half the retention", true)
 			time.Sleep(retention/2 + 2*time.Minute)
 			has(t, c, "after the retention", false)
@@ -82,11 +84,11 @@ func TestKnownBugs(t *testing.T) {
 			time.Sleep(3 * retention)
 			has(t, c, "while it has a member", true)
 			beat(t, c, "g", minimal("m", -1))
-			c.expirer.expire(c.ctx, c.limits.Steady())
+			c.expirer.expire(c.ctx, clock.Func(time.Now))
 			has(t, c, "when its last member has just left", true)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.ctx, c.limits.Steady())
+			c.expirer.expire(c.ctx, clock.Func(time.Now))
 			has(t, c, "loaded", true)
 			time.Sleep(retention + 2*time.Minute)
 			has(t, c, "empty for longer than the retention", false)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
@@ -38,9 +39,8 @@ type Limits struct {
 	// Budget limits the memory of groups and committed offsets, and MemberBudget that of members. nil: no limit.
 	Budget, MemberBudget *memory.State
 
-	// Now is the wall clock for state timestamps; nil uses the time of the step. Session and rebalance timeouts ignore
-	// it. Steady is the clock for offset expiration and should not jump; it defaults to Now.
-	Now, Steady func() time.Time
+	// Clock dates the states, and expires offsets; nil dates by the time of the step. Session and rebalance timeouts ignore it.
+	Clock clock.Clock
 }
 
 func (l *Limits) defaults() {
@@ -62,9 +62,6 @@ func (l *Limits) defaults() {
 	if l.CheckInterval == 0 {
 		l.CheckInterval = 10 * time.Minute
 	}
-	if l.Steady == nil {
-		l.Steady = func() time.Time { return l.wall(time.Now()) }
-	}
 }
 
 // checkSession validates a session timeout. Errors: ErrInvalidSession.
@@ -77,10 +74,10 @@ func (l *Limits) checkSession(d time.Duration) error {
 
 // wall returns the wall-clock time of a step.
 func (l *Limits) wall(step time.Time) time.Time {
-	if l.Now == nil {
+	if l.Clock == nil {
 		return step
 	}
-	return l.Now()
+	return l.Clock.Stamp()
 }
 
 // Settings are the group configs of one consumer or share group. A zero value selects the default shown.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
@@ -21,10 +22,9 @@ type loadedGroup struct {
 	updated      time.Time    // timestamp of its latest record
 }
 
-// OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
-// timestamps; nil uses time.Now.
-func OpenOffsets(log Log, now func() time.Time) (_ *Offsets, err error) {
-	o := newOffsets(log, now)
+// OpenOffsets loads the committed offsets, and the groups that Start then takes over. A nil clock is the system's.
+func OpenOffsets(log Log, c clock.Clock) (_ *Offsets, err error) {
+	o := newOffsets(log, c)
 	if err := o.loader().replay(); err != nil {
 		return nil, fmt.Errorf("committed offsets: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -261,7 +262,7 @@ func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
 }
 
 // expired returns the expired offsets. remaining reports whether the group has others.
-func (g *groupOffsets) expired(now time.Time, retention time.Duration, since time.Time,
+func (g *groupOffsets) expired(now clock.Clock, retention time.Duration, since time.Time,
 	subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	set := map[TopicPartition]bool{}
 	for tp, s := range g.offsets {
@@ -288,16 +289,13 @@ func (g *groupOffsets) hasPending(tp TopicPartition) bool {
 	return false
 }
 
-func (s stored) expired(now time.Time, retention time.Duration, since time.Time) bool {
+func (s stored) expired(now clock.Clock, retention time.Duration, since time.Time) bool {
+	from := time.UnixMilli(s.committedMs)
 	if s.expireMs > 0 {
-		return now.UnixMilli() >= s.expireMs
+		return now.Age(from) >= time.UnixMilli(s.expireMs).Sub(from)
 	}
 	if retention < 0 {
 		return false
 	}
-	from := time.UnixMilli(s.committedMs)
-	if since.After(from) {
-		from = since
-	}
-	return !now.Before(from.Add(retention))
+	return now.Age(from) >= retention && now.Age(since) >= retention
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -44,11 +45,8 @@ type Offsets struct {
 	loaded map[string]*loadedGroup // groups read by OpenOffsets, until Start takes them
 }
 
-func newOffsets(log Log, now func() time.Time) *Offsets {
-	if now == nil {
-		now = time.Now
-	}
-	return &Offsets{writer: &writer{log: log, now: now}, topics: new(Limits).image, cache: newOffsetCache(),
+func newOffsets(log Log, c clock.Clock) *Offsets {
+	return &Offsets{writer: &writer{log: log, clock: clock.OrSystem(c)}, topics: new(Limits).image, cache: newOffsetCache(),
 		loaded: map[string]*loadedGroup{}}
 }
 
@@ -124,7 +122,7 @@ func (o *Offsets) existing(group string, all []TopicPartition) []TopicPartition 
 }
 
 // expired returns the group's expired offsets. remaining reports whether it has others.
-func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time,
+func (o *Offsets) expired(group string, now clock.Clock, retention time.Duration, since time.Time,
 	subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -138,7 +136,7 @@ func (o *Offsets) Commit(group string, all []Committed, w partition.Waiter) erro
 }
 
 func (o *Offsets) commit(group string, retention time.Duration, all []Committed, w partition.Waiter) error {
-	rows, kvs := offsetRecords(group, all, o.writer.now(), retention)
+	rows, kvs := offsetRecords(group, all, o.writer.clock.Stamp(), retention)
 	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return o.writer.write(kvs, apply) },
 		func() { o.cache.put(group, rows...) })
 }
@@ -173,7 +171,7 @@ type Producer struct {
 // w when they are durable; they take effect when Marker commits the transaction. Errors: as for Commit, and
 // engine.ErrFencedProducer.
 func (o *Offsets) txnCommit(group string, p Producer, all []Committed, w partition.Waiter) error {
-	now := o.writer.now()
+	now := o.writer.clock.Stamp()
 	rows, kvs := offsetRecords(group, all, now, 0)
 	b := batch.Builder{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: batch.NoSequence, Sequenced: true, Transactional: true}
 	built, err := build(&b, now, kvs)
@@ -196,7 +194,7 @@ func (o *Offsets) Marker(p Producer, coordinatorEpoch int32, number int64, commi
 	if commit {
 		kind = batch.Commit
 	}
-	return o.writer.append(batch.NumberedMarker(kind, p.ID, p.Epoch, coordinatorEpoch, number, o.writer.now()), func(err error) {
+	return o.writer.append(batch.NumberedMarker(kind, p.ID, p.Epoch, coordinatorEpoch, number, o.writer.clock.Stamp()), func(err error) {
 		if err == nil {
 			o.mu.Lock()
 			o.cache.completeTxn(p.ID, commit)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -20,8 +21,8 @@ type Log interface {
 // writer appends to the coordinator's partition of __consumer_offsets. It applies records once they are durable (G5), in log order
 // (G6).
 type writer struct {
-	log Log
-	now func() time.Time // the wall clock, for record timestamps
+	log   Log
+	clock clock.Clock
 
 	mu sync.Mutex // held during an append, so that q is in log order
 	q  queue
@@ -81,7 +82,7 @@ func (l *writer) write(kvs []keyValue, apply func(err error)) error {
 // writeWith is write using the given append function: append or appendLocked.
 func (l *writer) writeWith(appends func(batch.Batch, func(error)) error, kvs []keyValue, apply func(err error)) error {
 	var b batch.Builder
-	built, err := build(&b, l.now(), kvs)
+	built, err := build(&b, l.clock.Stamp(), kvs)
 	switch {
 	case err != nil:
 		return err

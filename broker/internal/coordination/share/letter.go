@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 	"github.com/streambus/streambus/engine"
@@ -119,7 +118,7 @@ func (p *sharePartition) encode(letters []letter, maxBytes int) (batch.Batch, er
 		return batch.Header{Key: []byte("__dlq.errors." + name), Value: []byte(value)}
 	}
 	var builder batch.Builder
-	now := time.Now()
+	now := p.m.o.Clock.Stamp()
 	for _, x := range letters {
 		headers := append(slices.Clip(x.headers),
 			header("topic", p.log.topic), header("partition", strconv.Itoa(int(p.key.Partition))),

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
@@ -51,6 +52,7 @@ type Options struct {
 	Succeeded func() <-chan struct{}
 	// Backlogs reports whether every broker can read a state with backlogs. It must be fast.
 	Backlogs func() bool
+	Clock    clock.Clock // dates the dead letters; nil: the system's
 	// ClockLead returns by how much this broker's clock may be ahead of an earlier leader's. It is nil on a standalone broker.
 	ClockLead func() time.Duration
 	Logger    *slog.Logger
@@ -82,6 +84,7 @@ type Manager struct {
 
 // New returns a Manager. The caller must Close it.
 func New(o Options) *Manager {
+	o.Clock = clock.OrSystem(o.Clock)
 	return &Manager{o: o, sessions: map[SessionID]*Session{}, partitions: map[state.Key]*sharePartition{}}
 }
 

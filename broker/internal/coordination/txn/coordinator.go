@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/coordination/timerqueue"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -105,9 +106,7 @@ func Open(o Options) (*Coordinator, error) {
 		return nil, fmt.Errorf("transaction.version %d is not 0, 1 or 2", o.Version)
 	}
 	o.defaults()
-	if o.Now == nil {
-		o.Now = time.Now
-	}
+	o.Clock = clock.OrSystem(o.Clock)
 	if o.MaxIDs == 0 {
 		o.MaxIDs = 1_000_000
 	}
@@ -261,7 +260,7 @@ func (c *Coordinator) write(e *entry, w Write) {
 		value = appendValue(nil, &w.Meta, c.featureLevel())
 	}
 	var b batch.Builder
-	b.Add(c.opts.Now(), appendKey(nil, e.id), value)
+	b.Add(c.opts.Clock.Stamp(), appendKey(nil, e.id), value)
 	if _, err := c.opts.Log.Append(b.Batch(), nil, writeWaiter{c, e}); err != nil {
 		c.inbox.post(e, Written{Err: err})
 	}

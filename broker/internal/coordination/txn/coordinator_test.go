@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"go.uber.org/goleak"
@@ -320,7 +321,7 @@ func TestWallClockJumps(t *testing.T) {
 		var skew atomic.Int64
 		now := func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
 		r := new(fakeEnv)
-		c := r.start(t, func(o *Options) { o.Now = now })
+		c := r.start(t, func(o *Options) { o.Clock = clock.Func(now) })
 		state := func(id string, want State, when string) {
 			t.Helper()
 			synctest.Wait()
@@ -349,7 +350,7 @@ func TestWallClockJumps(t *testing.T) {
 		checkErr(t, "add", wait(t, c.AddPartitions("idle", Producer{1, 0}, tps(0), 0)).Err, nil)
 		c.Close()
 		skew.Store(0) // the stored timestamps are now a year ahead
-		c = r.start(t, func(o *Options) { o.Now = now })
+		c = r.start(t, func(o *Options) { o.Clock = clock.Func(now) })
 		defer c.Close()
 		time.Sleep(59 * time.Second)
 		state("idle", Ongoing, "after a restart")

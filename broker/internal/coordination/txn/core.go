@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -27,12 +28,9 @@ type Limits struct {
 	// Budget limits the memory for the partitions of all open transactions. nil: no limit.
 	Budget *memory.State
 
-	// Now is the wall clock, used for stored and reported timestamps; nil uses the time of the step. Timeouts depend on
-	// it only across a restart.
-	Now func() time.Time
-	// Steady replaces Now when Load computes how long an ID has been idle, and should not jump; nil uses Now. An open
-	// transaction ages by Now, so that it does not block consumers again after an outage.
-	Steady func() time.Time
+	// Clock gives the stored and reported timestamps; nil uses the time of the step. Timeouts depend on it only across a
+	// restart. An open transaction then ages by Stamp, so that it does not block consumers again after an outage.
+	Clock clock.Clock
 }
 
 func (l *Limits) defaults() {
@@ -57,10 +55,10 @@ func (l *Limits) defaults() {
 
 // wall returns the wall-clock time of a step.
 func (l *Limits) wall(step time.Time) time.Time {
-	if l.Now == nil {
+	if l.Clock == nil {
 		return step
 	}
-	return l.Now()
+	return l.Clock.Stamp()
 }
 
 // maxDoublings caps the retry backoff at 64 times its initial value.
@@ -119,13 +117,12 @@ func Load(l Limits, now time.Time, m Meta) *Txn {
 	if m.LastEpoch == NoEpoch {
 		t.meta.LastEpoch = m.epochBeforeBump()
 	}
-	wall := t.limits.wall(now)
-	steady := wall
-	if t.limits.Steady != nil {
-		steady = t.limits.Steady()
+	c := l.Clock
+	if c == nil {
+		c = clock.Func(func() time.Time { return now })
 	}
-	ago := func(by time.Time, ms int64) time.Time { return now.Add(-max(by.Sub(time.UnixMilli(ms)), 0)) }
-	t.started, t.updated = ago(wall, m.StartedMs), ago(steady, m.UpdatedMs)
+	t.started = now.Add(-max(c.Stamp().Sub(time.UnixMilli(m.StartedMs)), 0))
+	t.updated = now.Add(-max(c.Age(time.UnixMilli(m.UpdatedMs)), 0))
 	return t
 }
 

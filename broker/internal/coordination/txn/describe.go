@@ -94,7 +94,7 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 		if closed {
 			return nil, nil, ErrNotAvailable
 		}
-		nowMs := c.opts.Now().UnixMilli()
+		nowMs := c.opts.Clock.Stamp().UnixMilli()
 		for _, e := range entries {
 			m, ok := e.meta()
 			switch {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/clock/clocktest"
 )
 
 // TestTimedOutProducerRecoversAfterFailover checks that a producer whose transaction timed out can get the next epoch,
@@ -40,7 +42,7 @@ func TestLoadWithClockAhead(t *testing.T) {
 		checkErr(t, "add", wait(t, c.AddPartitions("busy", initID(t, c, "busy"), tps(0), 0)).Err, nil)
 		c.Close()
 		c = r.start(t, func(o *Options) {
-			o.Now, o.Steady = func() time.Time { return time.Now().Round(0).AddDate(1, 0, 0) }, time.Now
+			o.Clock = clocktest.Jumped(func() time.Time { return time.Now().Round(0).AddDate(1, 0, 0) }, time.Now)
 		})
 		defer c.Close()
 		time.Sleep(50 * time.Second)

@@ -544,7 +544,7 @@ func validateBatch(records []byte, version int16) (batch.Batch, error) {
 // admitTime returns the time in ms with which a topic's records are stamped, or against which they are validated.
 func (s *Server) admitTime(t *topics.Topic) int64 {
 	if t.Rules.AppendTime {
-		return s.AppendTime().UnixMilli()
+		return s.Clock.Stamp().UnixMilli()
 	}
-	return s.Now().UnixMilli()
+	return s.Clock.Wall().UnixMilli()
 }

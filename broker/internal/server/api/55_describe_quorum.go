@@ -29,7 +29,7 @@ func describeQuorum(r *request) (listen.Pending, error) {
 			if in.Name != topics.MetadataTopic || p.PartitionIndex != 0 {
 				err := noTopic(in.Name)
 				q.ErrorCode, q.ErrorMessage = r.s.codeOf(err), message(err)
-			} else if err := r.s.admin.describeQuorum(r.ctx, r.s.Now().UnixMilli(), &q); err != nil {
+			} else if err := r.s.admin.describeQuorum(r.ctx, r.s.Clock.Stamp().UnixMilli(), &q); err != nil {
 				return nil, err
 			} else {
 				found = true

@@ -222,7 +222,7 @@ func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (repor
 
 func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuery) observe.GroupReport {
 	s := c.session.s
-	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Now()
+	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Clock.Stamp()
 	commits := map[group.TopicPartition]observe.Commit{}
 	wanted := func(tp group.TopicPartition) bool {
 		return c.mayDescribe(tp.Topic) && (q.Topic == "" || tp.Topic == q.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
@@ -303,7 +303,7 @@ func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []obse
 		if next, ms, err := search.FirstRecord(log, batch.Offset(p.Next), high, &buffer); err == nil && next == high {
 			p.Next, p.Behind = p.End, 0
 		} else if p.Next = int64(next); err == nil && ms > 0 {
-			p.Behind = max(s.Now().Sub(time.UnixMilli(ms)), 0)
+			p.Behind = max(s.Clock.Stamp().Sub(time.UnixMilli(ms)), 0)
 		}
 	}
 	return out

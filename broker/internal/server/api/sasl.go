@@ -156,7 +156,7 @@ func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime t
 	}
 	lifetime = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {
-		left := r.Expires.Sub(c.s.Now())
+		left := r.Expires.Sub(c.s.Clock.Wall())
 		if left <= 0 {
 			return 0, &authn.Failure{User: r.User, Why: fmt.Sprintf("the token expired %v ago", -left.Round(time.Second))}
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	members "github.com/streambus/streambus/broker/internal/cluster"
@@ -54,8 +55,7 @@ type Options struct {
 	Levels            map[string]int16  // feature levels that are fixed until restart; other features follow the metadata
 	Requests          *metrics.Requests // optional
 	Console           *Console          // nil: nothing is recorded for the console
-	Now               func() time.Time  // the clock for validating record timestamps; nil: time.Now
-	AppendTime        func() time.Time  // the clock for LogAppendTime; nil: Now
+	Clock             clock.Clock       // nil: the system's
 	Logger            *slog.Logger
 	Draining          <-chan struct{} // closed at shutdown, which ends long polls
 }
@@ -115,12 +115,7 @@ func New(o Options) *Server {
 	if o.Security.Audit == nil {
 		o.Security.Audit = audit.New(o.Logger, false)
 	}
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.AppendTime == nil {
-		o.AppendTime = o.Now
-	}
+	o.Clock = clock.OrSystem(o.Clock)
 	if o.Quotas == nil {
 		o.Quotas = quota.New(quota.Windows{})
 	}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
@@ -37,7 +38,7 @@ func TestExpire(t *testing.T) {
 			state = next(state, listed, uint32(n+1))
 			listed = append(listed, format.BackupID{Number: state.Number, Nonce: state.Nonce, Time: now.UnixMilli() - int64(hours)*3_600_000})
 		}
-		doomed, horizon, ok := expire(state, listed, now, 24*time.Hour)
+		doomed, horizon, ok := expire(state, listed, clock.Func(func() time.Time { return now }), 24*time.Hour)
 		if ok != (c.horizon >= 0) || ok && horizon != listed[c.horizon] || !slices.Equal(doomed, listed[:max(c.horizon, 0)]) {
 			t.Errorf("%s: deletes %v, with the horizon %v, %t", name, doomed, horizon, ok)
 		}

@@ -143,7 +143,7 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 		return fmt.Errorf("%w: the bucket holds the data of cluster %s, and this is cluster %s. To get that data back, stop "+
 			"this cluster and run `streambus restore`. Otherwise give this cluster another prefix", ErrRefused, found.ID, own.ID)
 	}
-	used, err := Survey(ctx, c.Store, listed, c.Now(), force, "")
+	used, err := Survey(ctx, c.Store, listed, c.Clock.Stamp(), force, "")
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 		return meta.AllocateProducerIDs(max(used.ProducerID, i.NextProducerID) + LostProducerIDs)
 	}
 	// The commit comes last, so that every new object is younger than the claim. The former owner relies on that.
-	claim := NewClaim(state, listed, c.Now())
+	claim := NewClaim(state, listed, c.Clock.Stamp())
 	if err := claim.Write(ctx, c.Store, image, c.Settings(), continues); err != nil {
 		return err
 	}

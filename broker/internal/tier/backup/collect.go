@@ -45,10 +45,10 @@ func (c *Controller) expireBackups(ctx context.Context) (*Backup, error) {
 	if _, err := readCluster(ctx, c.Store); errors.Is(err, format.ErrVersion) {
 		return nil, err
 	}
-	if claimedSince(state, listed, c.Now(), c.Grace) || claimedSince(state, listed, c.Steady(), c.Grace) {
+	if claimedSince(state, listed, c.Clock, c.Grace) {
 		return nil, nil
 	}
-	doomed, id, ok := expire(state, listed, c.Steady(), c.Settings().Remote().BackupRetention)
+	doomed, id, ok := expire(state, listed, c.Clock, c.Settings().Remote().BackupRetention)
 	var horizon *Backup
 	if ok {
 		if horizon, err = Read(ctx, c.Store, id); err != nil {

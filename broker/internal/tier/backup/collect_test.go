@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock/clocktest"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
@@ -43,7 +44,7 @@ func newCollection(t *testing.T) *collection {
 	c := &collection{t: t, image: new(meta.Image), names: map[string]string{}, afterDelete: map[string]func(){}}
 	c.now, c.steady = time.Unix(1e9, 0), time.Unix(1e9, 0)
 	c.controller = &Controller{Store: c, Metadata: c, Settings: config.NewLive(settings).View, Grace: time.Hour,
-		Now: func() time.Time { return c.now }, Steady: func() time.Time { return c.steady }, Logger: slog.New(slog.DiscardHandler)}
+		Clock: clocktest.Jumped(func() time.Time { return c.now }, func() time.Time { return c.steady }), Logger: slog.New(slog.DiscardHandler)}
 	c.must(c.Decide(t.Context(), meta.EnableRemoteStorage))
 	c.createTopic(livePartition)
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
@@ -30,8 +31,7 @@ type Controller struct {
 	Store    bucket.Store // must set deadlines: see Retrying
 	Metadata Metadata
 	Settings func() *config.View
-	Now      func() time.Time // dates the backups
-	Steady   func() time.Time // must not jump ahead, or backups would expire early
+	Clock    clock.Clock
 	Logger   *slog.Logger
 	Parallel int // as in Verifier
 	// Repair may be nil. It passes defects on to their partitions' leaders.
@@ -151,7 +151,7 @@ func (c *Controller) Backup(ctx context.Context) (image *meta.Image, err error) 
 			return nil, err
 		}
 	}
-	attempt, now := next(state, listed, randomLink()), c.Now()
+	attempt, now := next(state, listed, randomLink()), c.Clock.Stamp()
 	// The image is the one at the commit. A later one could be newer than a successor's next backup (K3).
 	if image, err = c.replace(ctx, state, attempt); err != nil {
 		return nil, err
@@ -206,9 +206,9 @@ func (c *Controller) confirmAbsence(ctx context.Context, state meta.Backup) erro
 	case !errors.Is(err, bucket.ErrNotFound):
 		return err
 	case c.absentSince.IsZero():
-		c.absentSince = c.Steady()
+		c.absentSince = c.Clock.Stamp()
 	}
-	if c.Steady().Sub(c.absentSince) < time.Duration(c.AbsentIntervals)*c.Settings().Remote().BackupInterval {
+	if c.Clock.Age(c.absentSince) < time.Duration(c.AbsentIntervals)*c.Settings().Remote().BackupInterval {
 		return errors.New("the bucket lacks this cluster's backups: check that it is mounted, and is the right one")
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
@@ -46,9 +47,9 @@ func superseded(b meta.Backup, listed []format.BackupID) bool {
 }
 
 // claimedSince reports whether the cluster has taken over the bucket within some time before now.
-func claimedSince(b meta.Backup, listed []format.BackupID, now time.Time, within time.Duration) bool {
+func claimedSince(b meta.Backup, listed []format.BackupID, c clock.Clock, within time.Duration) bool {
 	return slices.ContainsFunc(listed, func(id format.BackupID) bool {
-		return id.Number == b.First && now.Sub(id.At()).Abs() < within
+		return id.Number == b.First && min(c.Stamp().Sub(id.At()).Abs(), c.Age(id.At()).Abs()) < within
 	})
 }
 
@@ -75,11 +76,11 @@ func claimed(b meta.Backup, listed []format.BackupID, random uint32, now time.Ti
 //
 // The horizon is the last backup that is older than the retention time. It stays, so that every moment of that time has a
 // backup before it. A backup from the future, written with a wrong clock, does not hold it back.
-func expire(b meta.Backup, listed []format.BackupID, now time.Time, retention time.Duration) (
+func expire(b meta.Backup, listed []format.BackupID, c clock.Clock, retention time.Duration) (
 	doomed []format.BackupID, horizon format.BackupID, ok bool) {
 	at := -1
 	for n, id := range listed {
-		if age := now.Sub(id.At()); age >= retention {
+		if age := c.Age(id.At()); age >= retention {
 			at = n
 		} else if age >= 0 {
 			break

@@ -15,6 +15,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -428,7 +429,7 @@ func (j *job) Decide(_ context.Context, decide func(*meta.Image) ([]meta.Change,
 func (j *job) controller() *backup.Controller {
 	now := func() time.Time { return j.now }
 	return &backup.Controller{Store: j, Metadata: j, Settings: func() *config.View { return j.settings },
-		Now: now, Steady: now, Logger: slog.New(slog.DiscardHandler)}
+		Clock: clock.Func(now), Logger: slog.New(slog.DiscardHandler)}
 }
 
 func (j *job) backup() error {

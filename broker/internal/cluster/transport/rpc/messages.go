@@ -48,6 +48,7 @@ type Greeting struct {
 	Member      string    `json:"Member,omitzero"`      // the address that it calls, if a broker of its cluster is registered there
 	Generation  int32     `json:"Generation,omitzero"`  // meta.Image.Generation; older brokers omit it
 	Steady      time.Time `json:"Steady,omitzero"`      // the time by which it expires data; older brokers omit it
+	Agreed      time.Time `json:"Agreed,omitzero"`      // the majority's time, if it knows that; older brokers omit it
 
 	ClockSkew time.Duration `json:"-"` // how far Now is ahead of the receiver's clock; the receiver computes it
 }

@@ -42,6 +42,7 @@ var (
 		Node: 2, Directory: meta.UUID{1}, Address: "b2:9093", Cluster: meta.UUID{3}, Leader: "b1:9093", Index: 42,
 		ServerDirectories: []meta.UUID{{1}, {4}}, Now: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), QuorumGeneration: 5, HadLeader: true,
 		Incarnation: meta.UUID{2}, Brokers: 3, Member: "b3:9093", Generation: 2, Steady: time.Date(2026, 1, 1, 3, 4, 5, 6, time.UTC),
+		Agreed: time.Date(2026, 1, 3, 3, 4, 5, 6, time.UTC),
 	}
 	caller = Caller{
 		Principal: "User:alice", Client: "app", Host: "127.0.0.1", Listener: "CLIENTS", Mechanism: "SCRAM-SHA-256",
