@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -57,7 +58,8 @@ func openFenced(fence disk.Fenced) (queue, error) {
 }
 
 // commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another
-// goroutine. The owner keeps the files open (U8).
+// goroutine. The owner keeps the files open (U8). It is locked to its thread from the first request until drain returns
+// (U10), so the goroutine that calls Write must also call Wait.
 //
 // The ring only does the common case. An operation that did not run, and a write that was short, are repeated whole by
 // a system call. An error is never retried (U6).
@@ -65,6 +67,7 @@ type commitQueue struct {
 	q         queue
 	onFailure func(error)
 	off       bool // the ring has failed (U7)
+	locked    bool // the owner is locked to its thread
 
 	ops      []operation // since the last drain; the index is the tag
 	unsent   int         // pushed, and not taken by the kernel yet
@@ -202,6 +205,10 @@ func (c *commitQueue) push(op operation, r request) {
 	if c.unsent+c.inFlight == commitEntries {
 		c.drain()
 	}
+	if !c.locked {
+		c.locked = true
+		runtime.LockOSThread()
+	}
 	op.res, r.tag = notRun, uint64(len(c.ops))
 	c.ops = append(c.ops, op)
 	switch {
@@ -232,20 +239,15 @@ func (c *commitQueue) drain() {
 		if c.inFlight -= n; n > 0 {
 			continue
 		}
-		if err := c.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
+		if err := c.q.waitFor(c.inFlight); err != nil { // the kernel may still use the buffers, so poll until it has completed
 			c.fail(fmt.Errorf("wait: %w", err))
 			time.Sleep(time.Millisecond)
 		}
 	}
-}
-
-// wait waits for completions. A light load has one operation, and the poller spares it a thread. With several, the poller
-// would wake the owner for each, and only when a CPU has nothing else to run.
-func (c *commitQueue) wait() error {
-	if len(c.ops) == 1 {
-		return c.q.wait()
+	if c.locked {
+		c.locked = false
+		runtime.UnlockOSThread()
 	}
-	return c.q.waitFor(c.inFlight)
 }
 
 // fail stops using the ring. Nothing is submitted again, so requests that the kernel has not taken never run.

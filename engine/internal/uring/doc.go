@@ -46,6 +46,8 @@
 //	U8  A descriptor is used only while its file is held; Close of the file waits for that.
 //	U9  A ring that writes holds the fence of the directory's lock, so that the next process waits for the writes that a
 //	    killed one has left in flight (disk.D5).
+//	U10 A thread with requests in flight runs no other goroutine. The kernel delivers a completion through the thread that
+//	    submitted the request, so a system call that blocks that thread would hide it.
 //
 // Lock order: FS.mu, then file.mu. No lock is held across I/O, except FS.mu across the non-blocking submission.
 package uring

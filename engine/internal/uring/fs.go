@@ -82,6 +82,7 @@ type FS struct {
 	off       bool     // nothing more is submitted: closed or failed
 	err       error    // why the ring failed
 	lone      bool     // a caller is in readAlone
+	locked    bool     // the reaper has resubmitted a request, and keeps its thread until the ring is empty (U10)
 	onFailure func(error)
 	fence     disk.Fenced    // the latest lock; may be nil
 	reaper    sync.WaitGroup // also counts calls of onFailure
@@ -186,6 +187,8 @@ func (s *FS) ReadBatch(ops []disk.ReadOp) {
 	if len(ops) == 1 && s.readAlone(&ops[0]) {
 		return
 	}
+	runtime.LockOSThread() // U10
+	defer runtime.UnlockOSThread()
 	j := jobs.Get().(*job)
 	s.mu.Lock()
 	j.left = 1 // this function's own count, so that the job cannot finish before everything is submitted
@@ -230,6 +233,8 @@ func (s *FS) readAlone(op *disk.ReadOp) bool {
 // then unknown, and no sync may be retried (disk.D3).
 func (s *FS) SyncBatch(files []disk.File) error {
 	errs := make([]error, len(files))
+	runtime.LockOSThread() // U10
+	defer runtime.UnlockOSThread()
 	j := jobs.Get().(*job)
 	s.mu.Lock()
 	j.left = 1
@@ -426,6 +431,7 @@ func (s *FS) complete(list []completion) {
 		}
 		how := t.complete(c.res)
 		if how == stepAgain {
+			s.lockReaper(true)
 			s.push(s.slots.renew(c.tag))
 		} else {
 			s.finish(c.tag, how)
@@ -435,7 +441,21 @@ func (s *FS) complete(list []completion) {
 	if full {
 		s.slotFree.Broadcast()
 	}
+	if s.slots.live() == 0 {
+		s.lockReaper(false)
+	}
 	s.stopIfIdle()
+}
+
+// lockReaper locks the reaper to its thread, or unlocks it. Only the reaper calls it.
+func (s *FS) lockReaper(locked bool) {
+	switch {
+	case locked && !s.locked:
+		runtime.LockOSThread()
+	case !locked && s.locked:
+		runtime.UnlockOSThread()
+	}
+	s.locked = locked
 }
 
 // Create implements disk.FS.
