@@ -25,7 +25,7 @@ type counts struct {
 	segmentWrites bare.Histogram // how long each write of a segment took
 }
 
-// counted wraps inner to count operations, and preserves its batch interfaces.
+// counted wraps inner to count operations, and preserves its batch interfaces, its queue and direct I/O.
 func counted(inner disk.FS, c *counts) disk.FS {
 	fs := countingFS{inner, c}
 	if r, ok := inner.(disk.BatchReader); ok {
@@ -41,6 +41,59 @@ type countingFS struct {
 
 func (f countingFS) Create(name string) (disk.File, error) { return f.wrap(f.FS.Create(name))(name) }
 func (f countingFS) Open(name string) (disk.File, error)   { return f.wrap(f.FS.Open(name))(name) }
+
+func (f countingFS) OpenDirect(name string) (disk.File, error) {
+	return f.wrap(disk.OpenDirect(f.FS, name))(name)
+}
+
+func (f countingFS) NewQueue() disk.Queue { return &countingQueue{Queue: disk.NewQueue(f.FS), c: f.c} }
+
+// countingQueue counts the committer's operations, which bypass the methods of countingFile.
+type countingQueue struct {
+	disk.Queue
+	c      *counts
+	writes []countedWrite
+	syncs  []disk.SyncOp
+	began  time.Time // of the last durable write in flight
+}
+
+// countedWrite is an operation whose File is unwrapped while the inner queue has it.
+type countedWrite struct {
+	op   *disk.WriteOp
+	file disk.File
+}
+
+func (q *countingQueue) Write(op *disk.WriteOp) {
+	f := op.File.(countingFile)
+	f.countWrite(op.Len())
+	if op.Durable {
+		q.c.syncs.Add(1)
+		q.began = time.Now()
+	}
+	q.writes, op.File = append(q.writes, countedWrite{op, op.File}), f.File
+	q.Queue.Write(op)
+}
+
+func (q *countingQueue) Wait() {
+	q.Queue.Wait()
+	for _, w := range q.writes {
+		w.op.File = w.file
+	}
+	if !q.began.IsZero() {
+		q.c.note(&q.c.commitSyncs, q.began)
+	}
+	q.writes, q.began = q.writes[:0], time.Time{}
+}
+
+func (q *countingQueue) Sync(ops []disk.SyncOp) error {
+	q.syncs = append(q.syncs[:0], ops...)
+	for i := range ops {
+		q.syncs[i].File = ops[i].File.(countingFile).File
+	}
+	q.c.syncs.Add(int64(len(ops)))
+	defer q.c.note(&q.c.commitSyncs, time.Now())
+	return q.Queue.Sync(q.syncs)
+}
 
 func (f countingFS) wrap(inner disk.File, err error) func(name string) (disk.File, error) {
 	return func(name string) (disk.File, error) {
@@ -115,11 +168,7 @@ func (f countingFile) WriteVec(bufs [][]byte, off int64) error {
 	for _, b := range bufs {
 		n += int64(len(b))
 	}
-	f.c.writes.Add(1)
-	f.c.writeBytes.Add(n)
-	if f.commit {
-		f.c.commitBytes.Add(n)
-	}
+	f.countWrite(n)
 	if f.commit {
 		return f.File.WriteVec(bufs, off)
 	}
@@ -128,6 +177,16 @@ func (f countingFile) WriteVec(bufs [][]byte, off int64) error {
 	f.c.note(&f.c.segmentWrites, begin)
 	return err
 }
+
+func (f countingFile) countWrite(n int64) {
+	f.c.writes.Add(1)
+	f.c.writeBytes.Add(n)
+	if f.commit {
+		f.c.commitBytes.Add(n)
+	}
+}
+
+func (f countingFile) Reserve(size int64) (bool, error) { return disk.Reserve(f.File, size) }
 
 func (f countingFile) WriteBack(off, n int64) error { return disk.WriteBack(f.File, off, n) }
 
