@@ -80,7 +80,9 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	if x != nil {
 		x.trust.Load().guard(o.server, o.calls.Dialer)
 	}
-	o.followers = replication.New(o.followerOptions(store, live, b.memory.Replication))
+	followers := o.followerOptions(store, live, b.memory.Replication)
+	followers.Plug = b.engine.Plug
+	o.followers = replication.New(followers)
 	waits := o.cluster.Lifecycle.Waiting
 	b.health.waits.Store(&waits)
 	b.health.cluster.Store(o.cluster)

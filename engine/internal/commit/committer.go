@@ -75,6 +75,7 @@ type Committer struct {
 	queue   []Entry
 	queued  int64 // bytes admitted and not yet flushed
 	waiting waiters
+	plugs   plugs
 	closing bool
 	markDue bool
 	delay   delay // of the next group
@@ -391,6 +392,9 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	defer c.mu.Unlock()
 	for len(c.queue) == 0 && !c.markDue && !c.closing && c.err == nil {
 		c.work.Wait()
+	}
+	if len(c.queue) > 0 {
+		c.awaitPlugs()
 	}
 	if c.err != nil || len(c.queue) == 0 {
 		c.markDue = false

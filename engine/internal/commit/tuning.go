@@ -43,6 +43,9 @@ const (
 // HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
 const HeavyGroup = minBudget / 2
 
+// maxPlugTime is how long a group waits for requests that are being queued (plug.go). Validating 1 MiB takes less.
+const maxPlugTime = time.Millisecond
+
 // markDelay is how long the last frame may go without a mark. A mark lets recovery distinguish corruption of that frame
 // from a torn write (C2). The next frame overwrites it, so writing one after every frame would be wasted work.
 const markDelay = 20 * time.Millisecond

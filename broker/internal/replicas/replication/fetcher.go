@@ -219,6 +219,9 @@ func (f *fetcher) handleResponse(response *wire.FetchResponse, buf *buffer) erro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer f.startRealignments()
+	if plug := f.manager.o.Plug; plug != nil {
+		defer plug().Unplug()
+	}
 	return f.core.HandleResponse(time.Now(), response, buf)
 }
 

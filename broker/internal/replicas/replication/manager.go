@@ -12,9 +12,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 )
 
-// Options configure a Manager. All are required.
+// Options configure a Manager. All but Plug are required.
 type Options struct {
 	Settings
 	Dialer       *transport.Dialer
@@ -22,6 +23,7 @@ type Options struct {
 	BrokerEpoch  func() int64                        // this broker's current broker epoch
 	Disconnected func(broker int32, err error)       // a connection to a leader broke or could not be established
 	Connected    func(broker int32)                  // a connection to a leader was established
+	Plug         func() engine.Plug                  // makes the batches of a response share one flush
 
 	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.
 	BufferBytes int64

@@ -45,7 +45,7 @@ type FetchTarget struct {
 // follows the metadata until Close.
 func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Cluster) (*Manager, error) {
 	c := newCatalog(true)
-	k := newManager(c, s, live, log)
+	k := newManager(c, e, s, live, log)
 	k.backend = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices, reported: m.Reported}
 	k.forward = m.Create
 	k.Configs.askOffsets = m.AskOffsets

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/engine"
 )
 
 // Manager creates, grows and deletes topics. It is safe for concurrent use.
@@ -16,6 +17,7 @@ type Manager struct {
 	*Catalog          // lookups
 	Configs  *Configs // of topics, brokers and groups
 
+	engine     *engine.Engine
 	store      *meta.Store
 	live       *config.Live
 	notices    *notices
@@ -40,11 +42,11 @@ type backend interface {
 }
 
 // newManager applies the dynamic settings in the metadata. The caller sets the backend.
-func newManager(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *Manager {
+func newManager(c *Catalog, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger) *Manager {
 	n := &notices{log: log, tiered: live.View().Remote().Enabled}
 	k := &Manager{
 		Catalog: c, Configs: &Configs{catalog: c, store: s, live: live, notices: n, log: log},
-		store: s, live: live, notices: n, names: nameLocks{held: map[string]chan struct{}{}},
+		engine: e, store: s, live: live, notices: n, names: nameLocks{held: map[string]chan struct{}{}},
 	}
 	k.Configs.setLive()
 	return k
@@ -52,6 +54,9 @@ func newManager(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) 
 
 // Live returns the broker's current settings, for packages that watch them.
 func (m *Manager) Live() *config.Live { return m.live }
+
+// Plug makes the appends to all partitions until Unplug share one flush (engine.Engine.Plug).
+func (m *Manager) Plug() engine.Plug { return m.engine.Plug() }
 
 // Store returns the metadata store.
 func (m *Manager) Store() *meta.Store { return m.store }

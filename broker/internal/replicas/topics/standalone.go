@@ -26,7 +26,7 @@ type standaloneBackend struct {
 // Open returns the Manager of a standalone broker. It loads the dynamic settings into live, completes deletions and
 // creations that a crash interrupted, and opens all partitions. From then on only the Manager may set live.
 func Open(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger) (*Manager, error) {
-	k := newManager(newCatalog(false), s, live, log)
+	k := newManager(newCatalog(false), e, s, live, log)
 	a := &standaloneBackend{catalog: k.Catalog, engine: e, store: s, live: live, notices: k.notices, log: log}
 	k.backend = a
 	if err := a.load(ctx); err != nil {

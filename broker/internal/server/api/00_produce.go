@@ -333,6 +333,9 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 		return nil, err
 	}
 	defer admission.release()
+	if len(p.acks) > 1 && req.Acks != 0 {
+		defer r.s.Topics.Plug().Unplug()
+	}
 	n := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]

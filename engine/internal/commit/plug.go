@@ -1,0 +1,70 @@
+package commit
+
+import "time"
+
+// A request's batches are queued one at a time. A group that started with the first would make the request wait for two
+// flushes. So the caller plugs the queue meanwhile, as in the kernel's block layer.
+//
+// A group waits only for the plugs that exist when it could start, so overlapping requests cannot starve it. It waits at
+// most maxPlugTime, and only once for each plug, because the holder may be blocked, even on that group.
+
+// Plug delays the next group until Unplug.
+type Plug struct {
+	c     *Committer
+	round uint64
+}
+
+// plugs counts the plugs that a group may wait for. Committer.mu guards it.
+type plugs struct {
+	round   uint64 // advances whenever a group waits
+	fresh   int    // of this round
+	awaited int    // of the previous round, while the group waits
+}
+
+// Plug asks that the entries which the caller queues before Unplug join one group.
+func (c *Committer) Plug() Plug {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.plugs.fresh++
+	return Plug{c, c.plugs.round}
+}
+
+// Unplug must be called once.
+func (p Plug) Unplug() {
+	c := p.c
+	c.mu.Lock()
+	x, wake := &c.plugs, false
+	switch {
+	case p.round == x.round:
+		x.fresh--
+	case p.round+1 == x.round && x.awaited > 0:
+		x.awaited--
+		wake = x.awaited == 0
+	}
+	c.mu.Unlock()
+	if wake {
+		c.work.Signal()
+	}
+}
+
+// awaitPlugs waits for the requests that are being queued. A large group does not, since the disk would only idle. The
+// caller holds mu.
+func (c *Committer) awaitPlugs() {
+	x := &c.plugs
+	if x.fresh == 0 || c.queued >= HeavyGroup {
+		return
+	}
+	round := x.round + 1
+	*x = plugs{round: round, awaited: x.fresh}
+	defer time.AfterFunc(maxPlugTime, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if x.round == round {
+			x.awaited = 0
+			c.work.Signal()
+		}
+	}).Stop()
+	for x.awaited > 0 {
+		c.work.Wait()
+	}
+}
