@@ -26,7 +26,8 @@ type counting struct{ syncs, commitWrites, segmentWrites atomic.Int64 }
 
 func (c *counting) fs(inner disk.FS) disk.FS {
 	return disk.Inject(inner, func(op disk.Op, name string) error {
-		commitFile := strings.Contains(name, "/"+logdir.CommitDir+"/")
+		// The first file, by the names of its two handles. The second gets its zeros in the background.
+		commitFile := strings.HasSuffix(name, "00.commit") || strings.HasSuffix(name, "/1.spare")
 		switch {
 		case op == "sync":
 			c.syncs.Add(1)
@@ -40,7 +41,7 @@ func (c *counting) fs(inner disk.FS) disk.FS {
 }
 
 // AwaitFiles waits until the engine in dir has prepared the given number of commit-log files. It prepares them in the
-// background, with their own writes and syncs.
+// background, with their own syncs.
 func AwaitFiles(t *testing.T, fs disk.FS, dir string, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {

@@ -421,7 +421,7 @@ func TestRefusedDirectFrame(t *testing.T) {
 	var logged strings.Builder
 	mem := disk.NewMem()
 	o := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
-		if op == "write" && path.Ext(name) == ".commit" && armed.CompareAndSwap(true, false) {
+		if op == "write" && strings.HasSuffix(name, "00.commit") && armed.CompareAndSwap(true, false) { // the first file
 			return syscall.EINVAL
 		}
 		return nil

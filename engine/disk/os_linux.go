@@ -33,6 +33,18 @@ func InMemory(name string) bool {
 	return unix.Statfs(name, &st) == nil && (uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC)
 }
 
+// Written returns how many of a file's first size bytes precede its first hole or space that is only reserved; size if
+// that is unknown. It evicts the file's clean pages, which would count as written.
+func Written(f File, size int64) int64 {
+	if fd, ok := f.Descriptor(); ok {
+		_ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED)
+		if hole, err := unix.Seek(int(fd), 0, unix.SEEK_HOLE); err == nil {
+			return min(hole, size)
+		}
+	}
+	return size
+}
+
 // Prefetch starts loading a range into the page cache without waiting. The next read reports any error.
 func Prefetch(f File, off, n int64) {
 	if fd, ok := f.Descriptor(); ok {

@@ -84,6 +84,9 @@ func (o *osFile) Sync() error { return o.f.Sync() }
 // Reserve implements Reserver. It never reserves, so callers write zeros where they need a guarantee.
 func (o *osFile) Reserve(int64) (reserved bool, err error) { return false, nil }
 
+// Written returns size, because no space is only reserved.
+func Written(_ File, size int64) int64 { return size }
+
 // Links returns the number of a file's hard links. known is false for a file without a descriptor.
 func Links(f File) (n int, known bool) {
 	var st unix.Stat_t

@@ -94,6 +94,9 @@ func (f *faulty) inject(c *victim.Call, do func() error) error {
 	}
 	f.mu.Lock()
 	k := kind(c.Name)
+	if isFill(c) { // no acknowledgement depends on it
+		k = "zeros"
+	}
 	if f.hit == "" {
 		f.hit = k
 	}

@@ -90,7 +90,7 @@ func (c groupCut) write(fs disk.FS, dir string, model *ledger) error {
 		case call.Op == "close":
 		case off.Load():
 			return errPowerCut
-		case !doomed.Load():
+		case !doomed.Load(), isFill(call):
 		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" &&
 			groupSizes[path.Base(path.Dir(call.Name))] > placedFrom):
 			n := writes.Add(1)

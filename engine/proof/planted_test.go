@@ -37,6 +37,9 @@ type plantedBug struct {
 
 func isCommit(name string) bool { return path.Ext(name) == ".commit" }
 
+// isFill reports whether a call writes zeros to the prepared commit-log file. A frame or a mark begins with its magic.
+func isFill(c *victim.Call) bool { return c.Op == "write" && isCommit(c.Name) && c.Bufs[0][0] == 0 }
+
 func isPlaced(c *victim.Call) bool { return c.Direct && path.Ext(c.Name) == ".log" }
 
 // sometimes applies bug to one in n of the matching operations.

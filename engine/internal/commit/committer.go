@@ -61,7 +61,7 @@ type Options struct {
 	Target Target
 }
 
-// Committer performs group commit for one disk. One goroutine writes and flushes, and a second prepares files. An
+// Committer performs group commit for one disk. One goroutine writes and flushes, and two others prepare files. An
 // unlogged Committer serves logs that acknowledge without a flush: it has only the first goroutine, which writes
 // segments and never syncs.
 //
@@ -199,6 +199,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 	c.newest.Store(uint32(c.cur.sequence + 1))
 	c.wg.Go(c.run)
 	c.supplied.Go(func() { s.run(c.fail) })
+	c.supplied.Go(func() { s.runFill(c.fail) })
 	return c, nil
 }
 
@@ -414,7 +415,8 @@ func (c *Committer) commit(group []Entry) error {
 	var size int64
 	for confirmed := false; !confirmed; syncs = nil {
 		size = frameSize(group)
-		if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
+		full := c.at+LSN(size) > c.cur.end()-disk.PageSize // the last page is reserved for the rotation mark
+		if full || c.skipsUnwritten(size) {
 			// The next file must hold the group even if nothing is placed (C8). A second rotation could wait forever,
 			// because no checkpoint frees the current file before a later one has a frame.
 			if err := c.rotate(c.groups.taken); err != nil {
@@ -429,8 +431,9 @@ func (c *Committer) commit(group []Entry) error {
 		}
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
-	c.files.reached.Store(wholeFile * c.cur.position(c.at) / c.cur.size)
-	c.files.loaded.Store(c.groups.taken >= HeavyGroup)
+	if c.groups.taken >= HeavyGroup {
+		c.files.noteHeavyGroup()
+	}
 	c.fitGroups()
 	c.askForCheckpoint(group, size)
 	c.markLater()
@@ -478,11 +481,17 @@ func (c *Committer) rotate(frameBytes int64) error {
 	if !c.files.hasNext() {
 		c.o.Target.Full() // freeing a file may require a checkpoint
 	}
-	next, err := c.files.next(fileFor(frameBytes))
+	next, err := c.files.next(fileFor(frameBytes), c.cur.position(c.at))
 	if err != nil {
 		return err
 	}
-	if err = c.writeMark(true); err == nil {
+	if next.unsynced { // so that no frame's durability depends on extents that the zeros have changed
+		err = next.Sync()
+	}
+	if err == nil {
+		err = c.writeMark(true)
+	}
+	if err == nil {
 		err = c.cur.Sync()
 	}
 	if err == nil {
@@ -491,6 +500,7 @@ func (c *Committer) rotate(frameBytes int64) error {
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}
+	c.sinceFull += int64(next.start - c.at) // the rest of the file is freed only by a checkpoint too
 	c.cur, c.at, c.curSince = next, next.start, time.Now()
 	c.newest.Store(uint32(next.sequence + 1))
 	return nil

@@ -20,10 +20,7 @@ func fileName(dir string, sequence uint64) string {
 	return path.Join(dir, fmt.Sprintf("%020d%s", sequence, fileSuffix))
 }
 
-// zeros fills new files, one chunk at a time. It is never modified.
-var zeros [256 << 10]byte
-
-// emptyFile is a newly created file. fill turns it into a spare.
+// emptyFile is a newly created file. finish turns it into a spare.
 type emptyFile struct {
 	disk.File
 	name     string
@@ -47,15 +44,15 @@ func beginSpare(fs disk.FS, name string, size int64) (*emptyFile, error) {
 	return &emptyFile{f, name, size, reserved}, nil
 }
 
-// fill writes the zeros, then syncs and closes the file. A written file syncs more than twice as fast as a preallocated
-// one, because no metadata changes with the data.
-//
-// A non-nil stopEarly means that the disk is in use. Each chunk is then written back before the next, because a single
-// sync of hundreds of MiB would delay a group's flush by up to 50 ms. stopEarly paces the chunks, and may end the fill: reserved space
-// reads as zeros too, and only the first flush of a frame there is slower. Without a reservation every byte is written,
-// so that a full disk cannot fail a frame later (E5).
-func (b *emptyFile) fill(fs disk.FS, stopEarly func(filled int64) bool) error {
-	err := b.writeZeros(stopEarly)
+// finish gives the file its size, then syncs and closes it. Reserved space stays unwritten if the disk is in use
+// (fill.go). Without a reservation every byte is written, so that a full disk cannot fail a frame later (E5).
+func (b *emptyFile) finish(fs disk.FS, inUse bool) (_ spareFile, err error) {
+	f := spareFile{name: b.name, size: b.size}
+	if inUse && b.reserved {
+		err = b.Truncate(b.size)
+	} else {
+		f.written, err = b.size, b.writeZeros(inUse)
+	}
 	if err == nil {
 		err = b.Sync()
 	}
@@ -64,27 +61,20 @@ func (b *emptyFile) fill(fs disk.FS, stopEarly func(filled int64) bool) error {
 	}
 	if err != nil {
 		_ = fs.Remove(b.name) // a partial spare is useless; if this fails too, Open removes it
+		return spareFile{}, err
 	}
-	return err
+	return f, nil
 }
 
-func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
-	for off := int64(0); off < b.size; off += int64(len(zeros)) {
-		if stopEarly != nil && stopEarly(off) && b.reserved {
-			return b.Truncate(b.size)
-		}
-		n := min(int64(len(zeros)), b.size-off)
-		if err := b.WriteVec([][]byte{zeros[:n]}, off); err != nil {
-			return err
-		}
-		if stopEarly == nil {
-			continue
-		}
-		if err := disk.WriteBack(b.File, off, n); err != nil {
-			return err
+func (b *emptyFile) writeZeros(inUse bool) (err error) {
+	for off := int64(0); off < b.size && err == nil; off += fillChunk {
+		if chunk := zeros[:min(fillChunk, b.size-off)]; inUse {
+			err = writeThrough(b.File, chunk, off)
+		} else {
+			err = b.WriteVec([][]byte{chunk}, off)
 		}
 	}
-	return nil
+	return err
 }
 
 // takeSpare durably gives a spare a new header and the name of its sequence. It returns the file's current name even on
@@ -130,7 +120,12 @@ type file struct {
 	direct disk.File // the same file, opened for direct I/O; may be nil
 	name   string
 	named  bool // disk.Named works for this file, so deletion can be detected
+
+	written  int64 // see spareFile; frames do not advance it
+	unsynced bool  // zeros were written after the header's sync
 }
+
+func (f *file) asSpare() spareFile { return spareFile{f.name, f.size, f.written} }
 
 // Close closes both handles.
 func (f *file) Close() error {

@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -9,86 +10,229 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// filling is a commit log with files of four chunks. The test advances the log while the second file is being filled.
+const (
+	fileChunks    = 4
+	framesPerFile = 31 // of filling.frames
+)
+
+// filling is a commit log whose files have fileChunks chunks. A chunk of zeros is written only when the test allows it.
 // It runs in a synctest bubble.
 type filling struct {
-	t   *testing.T
-	r   *recorder
-	put []string
-
-	second  string        // spare name of the second file
-	hold    int           // the chunk whose write blocks
-	unblock chan struct{} // closed to unblock it
+	t      *testing.T
+	r      *recorder
+	put    []string
+	permit chan error // receives the result of each chunk
 
 	mu     sync.Mutex
-	chunks int    // chunk writes started on the second file
-	filled bool   // the fill has ended
 	before func() // called before every disk mutation
 }
 
-func newFilling(t *testing.T, fsys disk.FS, hold int) *filling {
+// gated is a disk on which the direct writes of zeros wait for a permit.
+type gated struct {
+	disk.FS
+	permit chan error
+}
+
+type gatedFile struct {
+	disk.File
+	permit chan error
+}
+
+func (d gated) OpenDirect(name string) (disk.File, error) {
+	f, err := disk.OpenDirect(d.FS, name)
+	return gatedFile{f, d.permit}, err
+}
+
+func (f gatedFile) WriteVec(bufs [][]byte, off int64) error {
+	if &bufs[0][0] == &zeros[0] {
+		if err := <-f.permit; err != nil {
+			return err
+		}
+	}
+	return f.File.WriteVec(bufs, off)
+}
+
+// newFilling returns when the first chunk of the second file waits. The first file is written.
+func newFilling(t *testing.T, fsys disk.FS) *filling {
 	t.Helper()
-	f := &filling{t: t, r: newRecorder(), second: path.Join(testDir, "2"+spareSuffix), hold: hold, unblock: make(chan struct{})}
+	f := &filling{t: t, r: newRecorder(), permit: make(chan error)}
 	c, err := Start(Options{
-		FS: disk.Inject(fsys, f.rule), Dir: testDir, FileBytes: 4 * int64(len(zeros)), Files: 3, GroupBytes: 8 << 10,
-		QueueBytes: 1 << 20, Target: f.r,
+		FS: gated{disk.Inject(fsys, f.rule), f.permit}, Dir: testDir, FileBytes: fileChunks * fillChunk, Files: 3,
+		GroupBytes: 8 << 10, QueueBytes: 1 << 20, Direct: true, Target: f.r,
 	}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.r.c = c
-	synctest.Wait() // until the second file's fill blocks
+	synctest.Wait()
 	return f
 }
 
-func (f *filling) rule(op disk.Op, name string) error {
+func (f *filling) rule(op disk.Op, _ string) error {
 	f.mu.Lock()
-	wait, before := false, f.before
-	if name == f.second && !f.filled {
-		switch op {
-		case "write":
-			f.chunks++
-			wait = f.chunks == f.hold
-		case "sync":
-			f.filled = true
-		}
-	}
+	before := f.before
 	f.mu.Unlock()
 	if before != nil && slices.Contains([]disk.Op{"create", "allocate", "write", "truncate", "sync", "rename", "syncdir"}, op) {
 		before()
 	}
-	if wait {
-		<-f.unblock
-	}
 	return nil
 }
 
-// frames commits n frames of 8 pages, one at a time. A file holds 31.
+// frames commits n frames of 8 pages, one at a time. A rotation may wait for the chunk in flight, and gets it.
 func (f *filling) frames(n int) {
 	f.t.Helper()
 	for range n {
 		e := appendEntry(1, batch.Offset(len(f.put)), 30_000)
 		f.put = append(f.put, describe(e))
 		put(f.t, f.r.c, e)
-		if err := f.r.waitFor(len(f.put)); err != nil {
-			f.t.Fatal(err)
+		if synctest.Wait(); f.r.c.files.awaited.Load() {
+			f.chunks(1)
+		}
+		if got := f.r.numFlushed(); got != len(f.put) {
+			f.t.Fatalf("%d of %d frames are flushed", got, len(f.put))
 		}
 	}
 }
 
-// release unblocks the fill and returns the number of chunks it wrote.
-func (f *filling) release() int {
-	close(f.unblock)
-	synctest.Wait()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.chunks
+// chunks allows up to n chunks, and returns how many were written.
+func (f *filling) chunks(n int) (written int) {
+	for ; written < n; written++ {
+		select {
+		case f.permit <- nil:
+			synctest.Wait()
+		default:
+			return written
+		}
+	}
+	return written
+}
+
+// wantFile checks that the committer is in its n-th file.
+func (f *filling) wantFile(n uint32) {
+	f.t.Helper()
+	if got := f.r.c.File(); got != n {
+		f.t.Fatalf("after %d frames the log is in file %d, want %d", len(f.put), got, n)
+	}
+}
+
+func (f *filling) close() error {
+	close(f.permit)
+	return f.r.c.Close()
+}
+
+// closeAndReplay checks that the log has every frame.
+func (f *filling) closeAndReplay(fsys disk.FS) {
+	f.t.Helper()
+	if err := f.close(); err != nil {
+		f.t.Error(err)
+	}
+	if got, _, err := replay(fsys, 0, false); err != nil || !slices.Equal(got, f.put) {
+		f.t.Errorf("replayed %d of %d entries: %v", len(got), len(f.put), err)
+	}
+}
+
+// A burst takes a file that has one chunk written. The log leaves it when it has used that chunk and the next file is
+// complete, and finishes it when it is recycled.
+func TestUnwrittenFileIsLeftAndFinished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := newDisk(t)
+		f := newFilling(t, mem)
+		f.frames(framesPerFile + 1)
+		f.wantFile(2)
+		f.chunks(fileChunks - 1)
+		f.frames(15) // into the third chunk
+		f.wantFile(2)
+		f.chunks(1)
+		f.frames(1)
+		f.wantFile(3)
+		if got, _, err := replay(mem, 0, false); err != nil || !slices.Equal(got, f.put) {
+			t.Fatalf("replayed %d of %d entries: %v", len(got), len(f.put), err)
+		}
+
+		f.r.c.Recycle(&Checkpoint{LSN: f.r.c.Durable(), File: f.r.c.File()})
+		written := 0
+		for n := uint32(4); n <= 6; n++ { // a lap through all files
+			synctest.Wait()
+			written += f.chunks(100)
+			f.frames(framesPerFile - 1)
+			f.wantFile(n - 1)
+			f.frames(1)
+			f.wantFile(n)
+			f.r.c.Recycle(&Checkpoint{LSN: f.r.c.Durable(), File: f.r.c.File()})
+		}
+		if written != 2 {
+			t.Errorf("%d chunks were written to recycled files, want the last 2 of the second file", written)
+		}
+		if err := f.close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestHeavyLoadPausesTheFillAndUsesEveryFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := newDisk(t)
+		f := newFilling(t, mem)
+		f.frames(framesPerFile + 1)
+		f.r.c.files.noteHeavyGroup()
+		if got := f.chunks(100); got != 1 {
+			t.Errorf("%d chunks after a heavy group, want the one in flight", got)
+		}
+		time.Sleep(fillPause)
+		synctest.Wait()
+		if got := f.chunks(100); got != fileChunks-1 {
+			t.Errorf("%d chunks after the pause, want %d", got, fileChunks-1)
+		}
+		f.r.c.files.noteHeavyGroup()
+		f.frames(15)
+		f.wantFile(2)
+		time.Sleep(fillPause)
+		f.frames(1)
+		f.wantFile(3)
+		f.closeAndReplay(mem)
+	})
+}
+
+func TestFillWaitsForALightLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := supply{o: Options{Pacer: pace.New(nil, nil)}}
+		for _, load := range []int64{maxFillLoad / 2, 2 * maxFillLoad, 0} {
+			for range 300 {
+				s.o.Pacer.Appended(load / 100)
+				time.Sleep(10 * time.Millisecond)
+			}
+			if s.busy() != (load > maxFillLoad) {
+				t.Errorf("at %d bytes per second, the fill pauses: %t", load, s.busy())
+			}
+		}
+	})
+}
+
+// A chunk that finds no space is repeated later, and any other error is final.
+func TestErrorsOfAFill(t *testing.T) {
+	for cause, want := range map[error]error{syscall.ENOSPC: nil, syscall.EINVAL: nil, syscall.EIO: syscall.EIO} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFilling(t, newDisk(t))
+			f.permit <- cause
+			time.Sleep(retryDelay)
+			synctest.Wait()
+			f.chunks(100)
+			if complete := f.r.c.files.hasWritten(0); complete != (want == nil) {
+				t.Errorf("after %v the file is complete: %t", cause, complete)
+			}
+			if err := f.close(); !errors.Is(err, want) {
+				t.Errorf("after %v, Close returned %v", cause, err)
+			}
+		})
+	}
 }
 
 // thin is a disk without fallocate.
@@ -100,102 +244,86 @@ func (thinFile) Allocate(int64) error { return nil }
 
 func (thinFile) Reserve(int64) (bool, error) { return false, nil }
 
+func (thinFile) WriteBack(_, n int64) error {
+	if n > fillChunk {
+		return fmt.Errorf("%d bytes are written back at once", n)
+	}
+	return nil
+}
+
 func (d thin) Create(name string) (disk.File, error) {
 	f, err := d.FS.Create(name)
 	return thinFile{f}, err
 }
 
-// The next file is filled completely while the log is slow. Once the log is ahead, the rest is only reserved, if the
-// disk supports that. In both cases the file reads as zeros, its frames can be written on a full disk (E5), and replay
-// finds them.
-func TestFilesAreFilledNoFasterThanTheLog(t *testing.T) {
-	for _, c := range []struct {
-		hold, frames int // frames to commit while chunk number hold is blocked
-		thin         bool
-		want         int
-	}{
-		{hold: 1, frames: 0, want: 4},
-		{hold: 1, frames: 1, want: 4},
-		{hold: 1, frames: 9, want: 4},  // 292 KiB committed, 256 KiB filled: not far enough ahead
-		{hold: 1, frames: 10, want: 1}, // 324 KiB: more than a sixteenth of a file ahead
-		{hold: 2, frames: 10, want: 4},
-		{hold: 2, frames: 20, want: 2},
-		{hold: 4, frames: 31, want: 4},
-		{hold: 1, frames: 31, want: 1},
-		{hold: 1, frames: 31, want: 4, thin: true},
-	} {
-		t.Run(fmt.Sprintf("%d frames in chunk %d, thin %t", c.frames, c.hold, c.thin), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				mem := newDisk(t)
-				var below disk.FS = mem
-				if c.thin {
-					below = thin{mem}
-				}
-				var faults disk.Failpoints
-				f := newFilling(t, faults.Over(below), c.hold)
-				f.frames(c.frames)
-				if got := f.release(); got != c.want {
-					t.Errorf("wrote %d chunks of zeros, want %d", got, c.want)
-				}
-				onlyZeros(t, mem, fileName(testDir, 1))
-				faults.Set(disk.Fault{Full: true})
-				f.frames(62 - c.frames) // both files, to the end
-				if err := f.r.c.Close(); err != nil {
-					t.Error(err)
-				}
-				if got, _, err := replay(mem, 0, false); err != nil || !slices.Equal(got, f.put) {
-					t.Errorf("replayed %d of %d entries: %v", len(got), len(f.put), err)
-				}
-			})
+func (d thin) OpenDirect(name string) (disk.File, error) { return disk.OpenDirect(d.FS, name) }
+
+// The frames of a prepared file can be written on a full disk (E5), whether its space is reserved or written.
+func TestPreparedFileNeedsNoSpace(t *testing.T) {
+	for _, reserves := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := newDisk(t)
+			var below disk.FS = mem
+			if !reserves {
+				below = thin{mem}
+			}
+			var faults disk.Failpoints
+			f := newFilling(t, faults.Over(below))
+			faults.Set(disk.Fault{Full: true})
+			f.frames(2 * framesPerFile)
+			f.closeAndReplay(mem)
 		})
 	}
 }
 
-// onlyZeros checks that a prepared file holds only zeros after its header.
-func onlyZeros(t *testing.T, fsys disk.FS, name string) {
-	t.Helper()
-	b, err := disk.ReadFile(fsys, name, 1<<30)
-	if err != nil || len(b) != 4*len(zeros) {
-		t.Fatalf("%d bytes, %v", len(b), err)
-	}
-	if i := slices.IndexFunc(b[disk.PageSize:], func(x byte) bool { return x != 0 }); i >= 0 {
-		t.Errorf("byte %d is not zero", disk.PageSize+i)
-	}
-}
-
-// On a real disk, a partly filled file has its full length and all of its blocks.
-func TestUnfilledSpaceIsReserved(t *testing.T) {
-	name, size := path.Join(t.TempDir(), "1.spare"), 4*int64(len(zeros))
-	b, err := beginSpare(disk.OS{}, name, size)
+// On a real disk, an unwritten file has its full length and all of its blocks, and a restart finds where its zeros end.
+func TestRestartFindsUnwrittenSpace(t *testing.T) {
+	o := Options{FS: disk.OS{}, Dir: t.TempDir(), FileBytes: fileChunks * fillChunk, Files: 2}
+	name := path.Join(o.Dir, "1"+spareSuffix)
+	b, err := beginSpare(o.FS, name, o.FileBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !b.reserved {
+	if !b.reserved || disk.InMemory(name) {
 		_ = b.Close()
-		t.Skip("the file system does not support preallocation")
+		t.Skip("the file system has no unwritten extents")
 	}
-	if err := b.fill(disk.OS{}, func(filled int64) bool { return filled > 0 }); err != nil {
+	if err := b.WriteVec([][]byte{zeros}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.finish(o.FS, true); err != nil {
 		t.Fatal(err)
 	}
 	st, err := os.Stat(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if allocated := st.Sys().(*syscall.Stat_t).Blocks * 512; st.Size() != size || allocated < size {
-		t.Errorf("size %d with %d bytes allocated, want %d", st.Size(), allocated, size)
+	if allocated := st.Sys().(*syscall.Stat_t).Blocks * 512; st.Size() != o.FileBytes || allocated < o.FileBytes {
+		t.Errorf("size %d with %d bytes allocated, want %d", st.Size(), allocated, o.FileBytes)
+	}
+	if _, err := os.ReadFile(name); err != nil { // as recovery does
+		t.Fatal(err)
+	}
+	s, err := openSupply(o, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []spareFile{{name, o.FileBytes, fillChunk}}; !slices.Equal(s.spare, want) {
+		t.Errorf("the spares are %v, want %v", s.spare, want)
 	}
 }
 
-// TestPowerCutInAReservedFile cuts the power before random disk operations while a mostly reserved file is created,
-// activated and written. Replay must return every flushed entry, and only entries that were enqueued.
-func TestPowerCutInAReservedFile(t *testing.T) {
+// TestPowerCutWhileFilesAreFilled cuts the power before random disk operations while files are created, filled, taken
+// half filled and left early. Replay must return every flushed entry, and only entries that were enqueued.
+func TestPowerCutWhileFilesAreFilled(t *testing.T) {
 	rng := newRand(t)
 	cuts, rounds := 0, testenv.Size(5, 20)
 	for range rounds {
 		synctest.Test(t, func(t *testing.T) {
 			mem := newDisk(t)
-			f := newFilling(t, mem, 1)
-			f.frames(10 + rng.IntN(20))
+			f := newFilling(t, mem)
+			first, second := rng.IntN(fileChunks-1), 1+rng.IntN(framesPerFile-7)
+			f.frames(framesPerFile - 1)
 			var (
 				mu     sync.Mutex
 				checks []func() error
@@ -211,11 +339,12 @@ func TestPowerCutInAReservedFile(t *testing.T) {
 				checks = append(checks, func() error { return checkReplay(left, flushed, f.put) })
 			}
 			f.mu.Unlock()
-			if got := f.release(); got != 1 {
-				t.Fatalf("wrote %d chunks of zeros, want 1", got)
-			}
-			f.frames(50 - len(f.put))
-			if err := f.r.c.Close(); err != nil {
+			f.chunks(first)
+			f.frames(1 + second)
+			f.chunks(fileChunks)
+			f.frames(framesPerFile - second)
+			f.wantFile(3)
+			if err := f.close(); err != nil {
 				t.Fatal(err)
 			}
 			for _, check := range checks {

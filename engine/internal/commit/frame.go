@@ -9,7 +9,7 @@
 //
 // # Files
 //
-// Files are named DIR/commit/%020d.commit by sequence number. Each is zero-filled once (or partly preallocated), and is
+// Files are named DIR/commit/%020d.commit by sequence number. Each is preallocated and zero-filled once (fill.go), and is
 // recycled by renaming it to a later sequence once a checkpoint covers it. Files may differ in size (growth.go).
 // The first page is the file header:
 //
@@ -74,6 +74,7 @@
 //	C7  By C1, only the last frame can place batches that are not durable, and only if no mark follows it.
 //	C8  A frame is written concurrently with the batches that it places. If one of those writes is refused, the frame
 //	    counts as torn, and is overwritten by one that holds these batches, or by the mark that leads to it.
+//	C9  Zeros are written only to the prepared file, and are synced before the committer uses it.
 package commit
 
 import (

@@ -95,11 +95,11 @@ func (s *supply) sizes() (smallest, ready int64) {
 }
 
 // enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has room. It
-// returns false if no file is prepared.
+// returns false if no file is prepared, or zeros are being written to it.
 func (s *supply) enlargeReady(size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ready == nil {
+	if s.ready == nil || s.filling {
 		return false
 	}
 	if size = s.o.sizeFor(size); s.ready.size < size {

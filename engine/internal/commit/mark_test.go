@@ -54,7 +54,7 @@ func newStepWriter(t testing.TB, stale bool) *stepWriter {
 func (s *stepWriter) open(sequence uint64, start LSN, stale bool) {
 	s.t.Helper()
 	spare := fmt.Sprintf("%s/%d.spare", testDir, sequence)
-	if err := createSpare(s.fs, spare, stepFileBytes, false); err != nil {
+	if err := createSpare(s.fs, spare, stepFileBytes); err != nil {
 		s.t.Fatal(err)
 	}
 	if stale {
@@ -336,50 +336,10 @@ func FuzzMark(f *testing.F) {
 }
 
 // createSpare creates and fills a spare.
-func createSpare(fs disk.FS, name string, size int64, background bool) error {
+func createSpare(fs disk.FS, name string, size int64) error {
 	b, err := beginSpare(fs, name, size)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = b.finish(fs, false)
 	}
-	var stopEarly func(int64) bool
-	if background {
-		stopEarly = func(int64) bool { return false }
-	}
-	return b.fill(fs, stopEarly)
-}
-
-// writeBackFS counts the chunks that are written back before the next is written.
-type writeBackFS struct {
-	disk.FS
-	chunks *int
-}
-
-type writeBackFile struct {
-	disk.File
-	chunks *int
-}
-
-func (b writeBackFS) Create(name string) (disk.File, error) {
-	f, err := b.FS.Create(name)
-	return writeBackFile{f, b.chunks}, err
-}
-
-func (f writeBackFile) WriteBack(off, n int64) error {
-	if off != int64(*f.chunks)*int64(len(zeros)) {
-		return fmt.Errorf("chunk %d at %d", *f.chunks, off)
-	}
-	*f.chunks++
-	return nil
-}
-
-// A background fill writes back chunk by chunk, so that a concurrent flush waits for one chunk at most. A foreground
-// fill does not.
-func TestBackgroundFillWritesBackInChunks(t *testing.T) {
-	const size = 1 << 20
-	for background, want := range map[bool]int{true: size / len(zeros), false: 0} {
-		chunks := 0
-		if err := createSpare(writeBackFS{disk.NewMem(), &chunks}, "1.spare", size, background); err != nil || chunks != want {
-			t.Errorf("background %v: %d chunks, want %d; %v", background, chunks, want, err)
-		}
-	}
+	return err
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/lock"
-	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // supply prepares commit-log files ahead of need and recycles old ones.
@@ -36,12 +35,13 @@ type supply struct {
 	names      int         // the highest spare number used so far
 	backingOff bool        // preparation is paused for lack of disk space or file descriptors
 	retry      *time.Timer // ends the backoff
+	filling    bool        // zeros are being written to ready (fill.go)
+	busyUntil  time.Time   // before which none are
 	done       bool
+	stopped    chan struct{} // closed when done is set
 	err        error
 
-	reached atomic.Int64 // the part of its current file that the committer has used; written by the commit goroutine
-	loaded  atomic.Bool  // its latest group was heavy
-	awaited atomic.Bool  // the committer waits for the next file
+	awaited atomic.Bool // the committer waits for the next file
 }
 
 // retryDelay is how long the supply backs off after resource exhaustion, unless a file is recycled sooner.
@@ -49,8 +49,9 @@ const retryDelay = time.Second
 
 // spareFile is a file of zeros or old frames.
 type spareFile struct {
-	name string
-	size int64
+	name    string
+	size    int64
+	written int64 // the bytes after it may be only reserved (fill.go)
 }
 
 type usedFile struct {
@@ -61,7 +62,7 @@ type usedFile struct {
 
 // openSupply turns every file in the directory into a spare. A checkpoint must cover all of them.
 func openSupply(o Options, at LSN) (*supply, error) {
-	s := &supply{o: o, size: o.sizeFor(0), base: LSN(disk.PageUp(int64(at)))}
+	s := &supply{o: o, size: o.sizeFor(0), base: LSN(disk.PageUp(int64(at))), stopped: make(chan struct{})}
 	s.cond.L = &s.mu
 	l, err := list(o.FS, o.Dir)
 	if err != nil {
@@ -123,6 +124,7 @@ func (s *supply) adopt(name string) error {
 		return err
 	}
 	size, err := f.Size()
+	written := disk.Written(f, size) &^ (disk.PageSize - 1)
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
@@ -132,7 +134,7 @@ func (s *supply) adopt(name string) error {
 	if size != s.o.sizeFor(size) || len(s.spare) >= s.o.Files {
 		return s.o.FS.Remove(name)
 	}
-	s.spare, s.size = append(s.spare, spareFile{name, size}), max(s.size, size)
+	s.spare, s.size = append(s.spare, spareFile{name, size, written}), max(s.size, size)
 	return nil
 }
 
@@ -147,7 +149,7 @@ func (s *supply) first() (*file, error) {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
-	s.used = append(s.used, &usedFile{spareFile{f.name, f.size}, f.sequence, f.end()})
+	s.used = append(s.used, &usedFile{f.asSpare(), f.sequence, f.end()})
 	return f, nil
 }
 
@@ -183,6 +185,7 @@ func (s *supply) prepare(background bool) (*file, error) {
 		}
 		return nil, err
 	}
+	f.written = max(spare.written, disk.PageSize) // the header
 	s.seq, s.base = h.sequence+1, h.end()
 	return f, nil
 }
@@ -201,10 +204,10 @@ func (s *supply) asSpare(f spareFile, size int64, background bool) (spareFile, e
 	if err := s.o.FS.Rename(f.name, name); err != nil {
 		return f, err
 	}
-	return spareFile{name, f.size}, s.o.FS.SyncDir(s.o.Dir)
+	return spareFile{name, f.size, f.written}, s.o.FS.SyncDir(s.o.Dir)
 }
 
-// newSpare fills the reserved file, or a new one of the given size if there is none.
+// newSpare finishes the reserved file, or a new one of the given size if there is none.
 func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	b := s.reserved
 	if b == nil {
@@ -214,35 +217,8 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 		}
 	}
 	s.reserved = nil
-	var stopEarly func(int64) bool
-	if background {
-		stopEarly = func(filled int64) bool {
-			if s.outpaced(filled, b.size) {
-				return true
-			}
-			if s.o.Pacer != nil {
-				s.o.Pacer.Wait(pace.ZeroFill, int64(len(zeros)), nil)
-			}
-			return false
-		}
-	}
-	if err := b.fill(s.o.FS, stopEarly); err != nil {
-		return spareFile{}, err
-	}
-	return spareFile{b.name, b.size}, nil
+	return b.finish(s.o.FS, background)
 }
-
-// outpaced reports whether the disk is too busy to fill the next file, or the log uses up its file faster than the next
-// one is filled. The log would then have to wait for the remaining zeros, as would stop. A burst of a sixteenth of a
-// file is ignored.
-func (s *supply) outpaced(filled, size int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.done || s.loaded.Load() || s.awaited.Load() || s.reached.Load() > wholeFile*filled/size+wholeFile/16
-}
-
-// wholeFile is the unit of supply.reached.
-const wholeFile = 1 << 10
 
 // isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
 func isShortage(err error) bool {
@@ -263,7 +239,7 @@ func (s *supply) run(fail func(error)) {
 			s.err = err
 		} else {
 			s.ready = f
-			s.used = append(s.used, &usedFile{spareFile{f.name, f.size}, f.sequence, f.end()})
+			s.used = append(s.used, &usedFile{f.asSpare(), f.sequence, f.end()})
 		}
 		s.mu.Unlock()
 		s.cond.Broadcast()
@@ -310,38 +286,42 @@ func (s *supply) hasNext() bool {
 	return s.ready != nil
 }
 
-// next takes the prepared file, waiting for one of at least minBytes.
-func (s *supply) next(minBytes int64) (*file, error) {
+// next takes the prepared file, waiting for one of at least minBytes. The committer has written its current file up to
+// position written.
+func (s *supply) next(minBytes, written int64) (*file, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.awaited.Store(true)
 	defer s.awaited.Store(false)
-	for s.err == nil && !s.done && (s.ready == nil || s.ready.size < minBytes) {
-		if s.ready != nil {
+	usable := func() bool { return s.ready != nil && !s.filling && s.ready.size >= minBytes }
+	for s.err == nil && !s.done && !usable() {
+		if s.ready != nil && !s.filling {
 			s.required = minBytes
 			s.withdrawReady()
 		}
 		s.cond.Wait()
 	}
 	s.required = 0
-	if s.ready == nil || s.ready.size < minBytes {
-		if s.err != nil {
-			return nil, s.err
-		}
+	switch {
+	case s.err != nil:
+		return nil, s.err
+	case !usable():
 		return nil, ErrClosed
 	}
+	current := s.used[len(s.used)-2]
+	current.written = max(current.written, written)
 	f := s.ready
-	s.ready = nil
-	s.reached.Store(0)
+	s.ready, s.used[len(s.used)-1].written = nil, f.written
 	s.cond.Broadcast()
 	return f, nil
 }
 
-// withdrawReady turns the prepared file into a spare again, which prepare enlarges. The caller holds mu.
+// withdrawReady turns the prepared file into a spare again, which prepare enlarges. The caller holds mu, and no zeros
+// are being written.
 func (s *supply) withdrawReady() {
 	f := s.ready
-	_ = f.Close() // its header is synced, and nothing else was written
-	s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, spareFile{f.name, f.size})
+	_ = f.Close() // its header is synced, and takeSpare syncs any zeros
+	s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, f.asSpare())
 	s.seq, s.base = f.sequence, f.start
 	s.cond.Broadcast()
 }
@@ -360,10 +340,13 @@ func (s *supply) recycle(at LSN, named uint32) {
 	s.cond.Broadcast()
 }
 
-// stop ends the goroutine and wakes all waiters.
+// stop ends the goroutines and wakes all waiters.
 func (s *supply) stop() {
 	s.mu.Lock()
-	s.done = true
+	if !s.done {
+		s.done = true
+		close(s.stopped)
+	}
 	if s.retry != nil {
 		s.retry.Stop()
 	}
@@ -371,7 +354,7 @@ func (s *supply) stop() {
 	s.cond.Broadcast()
 }
 
-// close releases the files that were prepared or reserved but not taken. Call it after run has returned.
+// close releases the files that were prepared or reserved but not taken. Call it after run and runFill have returned.
 func (s *supply) close() (err error) {
 	if s.ready != nil {
 		err = s.ready.Close()

@@ -62,6 +62,15 @@ var CheapFlush = 500 * time.Microsecond
 
 const flushProbes = 3
 
+// Zeros (fill.go).
+const (
+	fillChunk = 256 << 10
+	// A fill pauses for fillPause after a heavy group, and while more than maxFillLoad bytes are appended per second. Such
+	// a load needs the disk, and writes the files faster than the fill would.
+	fillPause   = time.Second
+	maxFillLoad = 16 << 20
+)
+
 // File sizes (growth.go).
 const (
 	growthFactor = 4

@@ -13,7 +13,7 @@ var rates = [Tasks]struct {
 	Seal:       {floor: 64 << 20, ofLoad: 1.5},
 	Delete:     {floor: 128 << 20, ofLoad: 1.25},
 	Upload:     {floor: 512 << 20, ofLoad: 6},   // reads each byte three times
-	ZeroFill:   {floor: 16 << 20},               // ends early if the commit log is faster
+	ZeroFill:   {floor: 16 << 20},               // pauses under heavy load
 	Compaction: {floor: 64 << 20, shared: true}, // the engine sets a limit for these two
 	Scrub:      {floor: 16 << 20},
 	Digest:     {floor: 128 << 20},

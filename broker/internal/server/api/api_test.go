@@ -63,7 +63,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitSecondCommitFile(t, fs)
+	awaitSecondCommitFile(e, commitFileBytes)
 	f := &fixture{}
 	var logs strings.Builder // outside the fixture, because timers hold the logger after the test
 	log := slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -130,14 +130,12 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 
 // awaitSecondCommitFile waits for the file that the engine fills in the background. On a disk in memory, a test that
 // measures the heap would count it. Once something is appended, the fill is paced.
-func awaitSecondCommitFile(t testing.TB, fs disk.FS) {
+func awaitSecondCommitFile(e *engine.Engine, size int64) {
 	for {
-		entries, err := fs.ReadDir("/d/commit")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(entries) == 2 && strings.HasSuffix(entries[0].Name, ".commit") && strings.HasSuffix(entries[1].Name, ".commit") {
-			return
+		for _, b := range e.Stats().Background {
+			if b.Task == "zero_fill" && b.Bytes >= size {
+				return
+			}
 		}
 		time.Sleep(100 * time.Microsecond)
 	}

@@ -1,0 +1,141 @@
+package commit
+
+import (
+	"time"
+	"unsafe"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/pace"
+)
+
+// Reserved space reads as zeros, but the first write to it changes the file's extents, so its flush also commits the
+// file system's journal: three round trips instead of one. A new file is usable at once. While it is the prepared one,
+// and the load allows, a goroutine writes its zeros. The committer leaves the unwritten part of its own file as soon as
+// the prepared file is complete, so no zeros are ever written to a file that holds live frames (C9).
+
+// zeros is one chunk of a fill, aligned for direct I/O. It is never modified.
+var zeros = func() []byte {
+	lead := -uintptr(unsafe.Pointer(&zeroPages)) % disk.PageSize
+	return zeroPages[lead:][:fillChunk]
+}()
+
+var zeroPages [fillChunk + disk.PageSize]byte
+
+// runFill writes the zeros of each prepared file, until stop.
+func (s *supply) runFill(fail func(error)) {
+	for s.awaitUnwritten() && s.pace() {
+		f := s.claimReady()
+		if f == nil {
+			continue
+		}
+		written, err := f.writeChunk()
+		s.mu.Lock()
+		f.written, f.unsynced, s.filling = written, true, false
+		if isShortage(err) {
+			s.busyUntil, err = time.Now().Add(retryDelay), nil
+		} else if err != nil {
+			s.err = err
+		}
+		s.mu.Unlock()
+		s.cond.Broadcast()
+		if err != nil {
+			fail(err)
+			return
+		}
+	}
+}
+
+// awaitUnwritten waits until the prepared file needs zeros and the load allows them; false when the supply is stopped.
+func (s *supply) awaitUnwritten() bool {
+	for {
+		s.mu.Lock()
+		for !s.done && !s.fillable() {
+			s.cond.Wait()
+		}
+		done := s.done
+		s.mu.Unlock()
+		if done || !s.busy() {
+			return !done
+		}
+		select {
+		case <-time.After(fillPause):
+		case <-s.stopped:
+		}
+	}
+}
+
+// fillable reports whether a file is prepared, has unwritten space, and is not being taken. The caller holds mu.
+func (s *supply) fillable() bool {
+	return s.ready != nil && s.ready.written < s.ready.size && !s.awaited.Load()
+}
+
+// pace waits for the next chunk's turn; false when the engine or the supply is stopped.
+func (s *supply) pace() bool {
+	return s.o.Pacer == nil || s.o.Pacer.Wait(pace.ZeroFill, fillChunk, s.stopped)
+}
+
+// claimReady returns the prepared file for one chunk, or nil if it needs none. The committer cannot take it meanwhile.
+func (s *supply) claimReady() *file {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.done || !s.fillable() {
+		return nil
+	}
+	s.filling = true
+	return s.ready
+}
+
+// writeChunk writes the next zeros, waits until the disk has them, and returns how much of the file is written then.
+func (f *file) writeChunk() (written int64, err error) {
+	end := min(f.written-f.written%fillChunk+fillChunk, f.size)
+	chunk := zeros[:end-f.written]
+	if f.direct != nil {
+		err = f.direct.WriteVec([][]byte{chunk}, f.written)
+	}
+	if f.direct == nil || disk.DirectRefused(err) {
+		err = writeThrough(f.File, chunk, f.written)
+	}
+	if err != nil {
+		return f.written, err
+	}
+	return end, nil
+}
+
+// writeThrough writes b and waits for its write-back, because one sync of a whole file would delay a group by 50 ms.
+func writeThrough(f disk.File, b []byte, off int64) error {
+	if err := f.WriteVec([][]byte{b}, off); err != nil {
+		return err
+	}
+	return disk.WriteBack(f, off, int64(len(b)))
+}
+
+// noteHeavyGroup pauses the fill, because the disk is the bottleneck.
+func (s *supply) noteHeavyGroup() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busyUntil = time.Now().Add(fillPause)
+}
+
+// busy reports whether the load is too heavy for a fill.
+func (s *supply) busy() bool {
+	if s.o.Pacer != nil && s.o.Pacer.Load() > maxFillLoad {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.busyUntil)
+}
+
+// hasWritten reports whether a completely written file of at least minBytes is prepared.
+func (s *supply) hasWritten(minBytes int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ready != nil && s.ready.written == s.ready.size && s.ready.size >= minBytes
+}
+
+// skipsUnwritten reports whether a frame goes to the next file although it fits the current one. A file's first frame
+// never does, so a group rotates at most once. Under heavy load none does, because the log needs all of its space.
+func (c *Committer) skipsUnwritten(frameBytes int64) bool {
+	return c.at > c.cur.start && c.cur.position(c.at)+frameBytes > c.cur.written &&
+		c.files.hasWritten(fileFor(c.groups.taken)) && !c.files.busy()
+}
