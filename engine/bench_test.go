@@ -171,13 +171,13 @@ func (c *writeCase) others(b *testing.B, e *engine.Engine, l *load) (out []varia
 	return out
 }
 
-// settle writes until all commit-log files exist. They are recycled from then on, so no round pays for zero-filling
-// one.
+// settle writes until all commit-log files have their full size and are written. They are recycled from then on, so no
+// round pays for a new one. Its batches are too small to bypass the commit log.
 func settle(b *testing.B, e *engine.Engine) {
 	b.Helper()
 	const name = "settle"
-	l := newLoad(openLogs(b, e, name, 1, engine.LogOptions{}), 4, 8, 64, 1024)
-	mustRun(b)(l.fill(4 * zeroFileBytes))
+	l := newLoad(openLogs(b, e, name, 1, engine.LogOptions{}), 4, 128, 7, 1024)
+	mustRun(b)(l.fill(5 * zeroFileBytes))
 	if err := e.Drop(name + "-0"); err != nil {
 		b.Fatal(err)
 	}
