@@ -220,10 +220,13 @@ func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
 }
 
 // keepsDeletes returns a function that reports whether another copy may still need a batch's tombstones or marker. It
-// looks at the ISR each time: a replica that is added during a long round starts over after each removal.
+// looks at the replicas each time: a replica that is added during a long round starts over after each removal.
 func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
 	replica, notUploaded := &x.l.replica, x.l.notUploaded()
-	return func(b batch.Batch) bool { return replica.replicated && !replica.fullISR.Load() || notUploaded(b) }
+	return func(b batch.Batch) bool {
+		record, _ := ReplicaOf(x.l).Erased()
+		return replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load())) || notUploaded(b)
+	}
 }
 
 // mapKeys adds the keys of [plan.Start, plan.End) to the cleaner's offset map.

@@ -6,7 +6,7 @@ import (
 )
 
 // A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
-// and transaction markers that the replica still needs (Replica.SetFullISR). Other replicas may have removed them
+// and transaction markers that the replica still needs (Replica.SetReplicatedEnd). Other replicas may have removed them
 // before the new replica existed. A leader tells that by its Erased record, but one of a release before format 5 has none.
 // Checkpoints therefore record the leader epoch in which the initial sync began.
 

@@ -64,7 +64,7 @@ type replicaState struct {
 	fence      atomic.Int32 // a batch.Epoch: older leaders may not append; stored under the log's lock
 	leads      atomic.Bool  // retention applies here
 	follows    atomic.Bool  // the last batch came from a leader
-	fullISR    atomic.Bool  // every replica has all committed records
+	everywhere atomic.Int64 // see SetReplicatedEnd
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
 
@@ -92,10 +92,19 @@ func (r Replica) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(in
 // and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
 func (r Replica) SetLeader(on bool) { r.l.replica.leads.Store(on) }
 
-// SetFullISR sets whether all replicas are in sync; initially they are not. While one is out of sync, compaction keeps
-// all tombstones and transaction markers, because a replica that missed them would resurrect a deleted key or never end
-// a transaction. The call may lag by less than LogOptions.DeleteRetention.
-func (r Replica) SetFullISR(on bool) { r.l.replica.fullISR.Store(on) }
+// SetReplicatedEnd sets the offset below which every replica has the log; initially 0. Compaction keeps the tombstones and
+// transaction markers from there on, because a replica that missed them would resurrect a deleted key or never end a
+// transaction. It only stores a number. A decrease may lag by less than LogOptions.DeleteRetention.
+func (r Replica) SetReplicatedEnd(end batch.Offset) { r.l.replica.everywhere.Store(int64(end)) }
+
+// SetFullISR is SetReplicatedEnd with all committed records, or with none.
+func (r Replica) SetFullISR(on bool) {
+	if on {
+		r.SetReplicatedEnd(math.MaxInt64)
+	} else {
+		r.SetReplicatedEnd(0)
+	}
+}
 
 // Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
 func (r Replica) Cleaned() batch.Offset {

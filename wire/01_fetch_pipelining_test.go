@@ -59,14 +59,16 @@ func TestErasedTag(t *testing.T) {
 	const version = 17
 	want := Erased{Compacted: 4, Deletes: 3, Producers: 2, Removals: 1}
 	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
-		{Tags: &FetchResponseTags{Erased: &want}},
+		{Tags: &FetchResponseTags{Erased: &want, Replicated: 5}},
 	}}}}, version)
 	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
-	if tags := "\x01\x92\x4e\x20" + zeros + "\x04" + zeros + "\x03" + zeros + "\x02" + zeros + "\x01"; !bytes.Contains(response, []byte(tags)) {
+	const tags = "\x02\x92\x4e\x20" + zeros + "\x04" + zeros + "\x03" + zeros + "\x02" + zeros + "\x01" + "\x93\x4e\x08" + zeros + "\x05"
+	if !bytes.Contains(response, []byte(tags)) {
 		t.Errorf("the response % x lacks % x", response, tags)
 	}
 	var resp FetchResponse
-	if err := resp.Decode(version, response); err != nil || *resp.Topics[0].Partitions[0].Tags.Erased != want {
+	if err := resp.Decode(version, response); err != nil || *resp.Topics[0].Partitions[0].Tags.Erased != want ||
+		resp.Topics[0].Partitions[0].Tags.Replicated != 5 {
 		t.Errorf("%+v, %v", resp, err)
 	}
 	if err := (&kmsg.FetchResponse{Version: version}).ReadFrom(response); err != nil {

@@ -61,6 +61,9 @@ const tagProducers = 10001
 // tagErased is the tag of FetchResponseTags.Erased, another StreamBus extension.
 const tagErased = 10002
 
+// tagReplicated is the tag of FetchResponseTags.Replicated, another StreamBus extension.
+const tagReplicated = 10003
+
 // FetchRequestForgottenTopic lists partitions to remove from the fetch session.
 type FetchRequestForgottenTopic struct {
 	Name       []byte // 7 to 12; a view

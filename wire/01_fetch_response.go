@@ -73,6 +73,8 @@ type FetchResponseTags struct {
 	// tagProducers; the leader's producer state below LogStartOffset, opaque; empty is not sent
 	Producers string
 	Erased    *Erased // tagErased; sent with the records of a log that may be compacted
+	// tagReplicated; the offset below which every replica has a log that may be compacted; zero is not sent
+	Replicated int64
 }
 
 // Erased tells a follower what compaction has removed from its leader's log. The offsets are exclusive.
@@ -317,6 +319,10 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 		dst = append(prim.AppendUvarint(dst, tagErased), 4*8)
 		dst = prim.AppendInt64(prim.AppendInt64(dst, e.Compacted), e.Deletes)
 		dst = prim.AppendInt64(prim.AppendInt64(dst, e.Producers), e.Removals)
+	}
+	if t.Replicated != 0 {
+		dst[at]++
+		dst = prim.AppendInt64(append(prim.AppendUvarint(dst, tagReplicated), 8), t.Replicated)
 	}
 	return dst
 }

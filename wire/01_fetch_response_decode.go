@@ -113,7 +113,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
 		outer := rd.Enter(size)
-		if tag > 2 && (tag < tagPipelining || tag > tagErased) || !p.readTag(tag, size, rd) {
+		if tag > 2 && (tag < tagPipelining || tag > tagReplicated) || !p.readTag(tag, size, rd) {
 			rd.Span(size)
 		}
 		rd.Leave(outer)
@@ -134,6 +134,9 @@ func (p *FetchResponsePartition) readTag(tag uint32, size int, rd *prim.Reader) 
 		return true
 	case tagPipelining:
 		p.Tags.Covers = OffsetRange{From: rd.Int64(), Next: rd.Int64()}
+		return true
+	case tagReplicated:
+		p.Tags.Replicated = rd.Int64()
 		return true
 	case tagProducers:
 		if !rd.Charge(size) {

@@ -180,6 +180,7 @@ var extensionFields = map[string]bool{
 	"WriteTxnMarkersRequest.Number":     true,
 	"FetchRequestPartition.WindowBytes": true,
 	"FetchResponseTags.Covers":          true,
+	"FetchResponseTags.Replicated":      true,
 	"FetchResponseTags.Producers":       true,
 	"FetchResponseTags.Erased":          true,
 

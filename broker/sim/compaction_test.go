@@ -156,8 +156,9 @@ func (r *replica) compact() {
 	clients := w.clientsOf(l)
 	kept, gone, err := memlog.Compact(w.batches(l), memlog.Round{
 		Cleaned: l.cleaned, End: l.entries[active].base, High: r.HighWatermark(), NowMs: w.now.Milliseconds(),
-		DeleteRetentionMs: deleteRetentionMs, KeepDeletes: len(r.role.ISR) < len(r.role.Replicas),
-		Expired: func(id batch.ProducerID) bool { return w.now-clients[id].wrote > producerExpiry },
+		DeleteRetentionMs: deleteRetentionMs, KeepDeletes: true,
+		Removable: func(next batch.Offset) bool { return l.erased.MayRemove(next, r.core.DeletesEnd()) },
+		Expired:   func(id batch.ProducerID) bool { return w.now-clients[id].wrote > producerExpiry },
 	})
 	if err != nil {
 		w.failf("V48: broker %d cannot compact partition %d: %v", r.p.n.id, r.at.Index, err)
@@ -171,7 +172,39 @@ func (r *replica) compact() {
 	w.cover(deletesRemoved, gone.Deletes > 0)
 	w.cover(producerForgotten, gone.Producers > 0)
 	r.checkRetention(before)
+	r.checkReceived(gone.Deletes)
 	w.oracles[r.at].hasCompacted(r.p.n, l)
+}
+
+func (t *oracle) noteFlushed(n *node, end batch.Offset) {
+	if t.flushed == nil {
+		t.flushed = map[*node]batch.Offset{}
+	}
+	t.flushed[n] = max(t.flushed[n], end)
+}
+
+// checkReceived checks the second part of V49 for a round that has removed tombstones or markers up to end.
+func (r *replica) checkReceived(end batch.Offset) {
+	w := r.p.w
+	if end == 0 || len(r.role.ISR) == len(r.role.Replicas) {
+		return
+	}
+	w.cover(removedOutOfSync, r.role.Leads())
+	w.cover(followerRemoves, r.role.Follows())
+	for _, b := range r.role.Replicas {
+		if r.role.Follows() && !w.established(r.at, b) { // the leader may not have known of it yet; V48 covers it
+			continue
+		}
+		if n := w.nodes[b-1]; n != r.p.n && max(w.oracles[r.at].flushed[n], w.oracles[r.at].start) < end {
+			w.failf("V49: broker %d removes offset %d of partition %d, which broker %d has never received", r.p.n.id, end-1, r.at.Index, b)
+		}
+	}
+}
+
+// established reports whether a broker has a replica of a partition that no reassignment is still adding.
+func (w *world) established(p decisions.Partition, broker int32) bool {
+	t := w.newest.ByID.Get(p.Topic)
+	return t != nil && slices.Contains(t.Replicas[p.Index].Brokers, broker) && !slices.Contains(t.Replicas[p.Index].Adding, broker)
 }
 
 // checkRetention checks V49 for a round, given the batches before it.

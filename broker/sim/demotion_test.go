@@ -14,6 +14,9 @@ import (
 // TestDemotions adds brokers with slow disks that are demoted and promoted at any moment, several at once too.
 func TestDemotions(t *testing.T) { seeds(t, 6, &demotions) }
 
+// TestDemotionsWithCompaction removes tombstones while demoted replicas are out of the ISR.
+func TestDemotionsWithCompaction(t *testing.T) { seeds(t, 12, &demotions, &compaction) }
+
 // setDemotions tells a replica of the demotions in an image, as the reconciler's tick does.
 func (r *replica) setDemotions(i *meta.Image) {
 	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {

@@ -99,7 +99,8 @@
 //	V45  No plan or reassignment lowers the replication factor, and only a drain may use fewer racks.
 //	V46  A cordoned broker gets no new replica.
 //	V48  Every copy of a compacted log says the same: its values and open transactions are those of the uncompacted log.
-//	V49  On each replica, a tombstone or marker outlives the records that it ends by delete.retention.ms.
+//	V49  On each replica, a tombstone or marker outlives the records that it ends by delete.retention.ms. Unless the ISR is
+//	     full, it also stays until every replica has received it.
 //	V50  A member of the ISR accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
 //	V51  to V55 are the autopilot's A1 to A5, checked at the commit of each plan. It moves nothing while it is off, and no
 //	     replica of a broker that has been down for less than the delay.

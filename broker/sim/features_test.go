@@ -31,7 +31,7 @@ var (
 func init() {
 	transactions = feature{name: "transactions", schedules: []schedule{loadBelowMinISR}}
 	compaction = feature{name: "compaction", inject: oneIn(3, (*world).absence),
-		schedules: []schedule{deletesRemoved, producerForgotten, startedOver}}
+		schedules: []schedule{deletesRemoved, removedOutOfSync, followerRemoves, producerForgotten, startedOver}}
 	corruption = feature{name: "corruption", inject: oneIn(2, (*world).corrupt),
 		schedules: []schedule{patched, corruptLeader, leaderUnfit, rebuilt, discarded, operatorRepairs}}
 	forgery = feature{name: "forgery", inject: oneIn(4, (*world).forge), schedules: []schedule{outvoted}}

@@ -276,8 +276,8 @@ func (r *replica) AppendVerified(b batch.Batch, _ partition.Buffer) error {
 	return nil
 }
 
-func (r *replica) UpdateHighWatermark(_ batch.Epoch, high batch.Offset) {
-	r.step(partition.LeaderCommitted{High: high})
+func (r *replica) UpdateHighWatermark(_ batch.Epoch, high, replicated batch.Offset) {
+	r.step(partition.LeaderCommitted{High: high, Replicated: replicated})
 }
 
 func (r *replica) UpdateLogStart(_ batch.Epoch, at batch.Offset) {

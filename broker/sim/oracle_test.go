@@ -23,6 +23,7 @@ type oracle struct {
 	deleted       batch.Offset // the highest acknowledged DeleteRecords offset
 	values        map[logPosition]uint64
 	leaders       map[batch.Epoch]*process // the process that appended in each epoch
+	flushed       map[*node]batch.Offset   // the most that each broker has ever had
 	acked         int
 	ackedLocally  []entry        // acknowledged with acks=1 since the last leader change
 	leaderChanges []leaderChange // one per leader change

@@ -54,6 +54,8 @@ const (
 	appendsAbandoned schedule = "a demoted leader transfers its leadership with appends in progress"
 
 	deletesRemoved      schedule = "compaction removes a tombstone or a marker"
+	removedOutOfSync    schedule = "a leader removes a tombstone or a marker while a replica is out of the ISR"
+	followerRemoves     schedule = "a follower removes a tombstone or a marker while a replica is out of the ISR"
 	producerForgotten   schedule = "compaction removes the last batch of an expired producer"
 	startedOver         schedule = "a replica resumes below a removed tombstone or marker, and starts over"
 	eligibleStartedOver schedule = "an eligible leader replica starts over"

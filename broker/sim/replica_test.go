@@ -100,6 +100,7 @@ func (r *replica) compacted() bool { return r.p.w.workloadOf(r.at) == keyedRecor
 func (r *replica) Role() *partition.Role                { return &r.role }
 func (r *replica) History() partition.History           { return r.log }
 func (r *replica) HighWatermark() batch.Offset          { return r.core.HighWatermark() }
+func (r *replica) Replicated() batch.Offset             { return r.core.Replicated() }
 func (r *replica) ProducerSnapshot(batch.Offset) []byte { return nil }
 
 func (r *replica) Erased() (engine.Erased, bool) { return r.log.erased, r.compacted() }
@@ -125,6 +126,7 @@ func (r *replica) setRole(role partition.Role) {
 			r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
+	r.p.w.oracles[r.at].noteFlushed(r.p.n, r.log.flushed) // a restart may have found more than was flushed
 	if slices.Contains(role.ISR, role.Self) {
 		r.log.erased = r.log.erased.Complete(r.log.end)
 		if r.compacted() && !slices.Contains(r.role.ISR, role.Self) {
@@ -338,6 +340,7 @@ func (r *replica) flush() {
 
 func (r *replica) wrote(end batch.Offset) {
 	r.log.flushed = end
+	r.p.w.oracles[r.at].noteFlushed(r.p.n, end)
 	r.step(partition.Flushed{End: end})
 }
 

@@ -241,6 +241,15 @@ var plantedDemotion = []bug{
 	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " || c.demotions.Awaited", ""}}},
 }
 
+const replicated = "broker/internal/replicas/partition/replicated.go"
+
+// plantedTombstones are bugs that show when a compacted log has a demoted replica.
+var plantedTombstones = []bug{
+	{"a tombstone is removed before a demoted replica has it", []edit{{replicated, "end = min(end, f.end)", "_ = f"}}},
+	{"a replica that has not fetched keeps no tombstone", []edit{{replicated, "			return 0\n", ""}}},
+	{"a follower removes every committed tombstone", []edit{{replicated, "return c.leaderReplicated", "return c.leaderHigh"}}},
+}
+
 const (
 	erasedRecord = "engine/internal/erased/erased.go"
 	cleaner      = "engine/internal/compact/clean.go"
@@ -372,6 +381,7 @@ var simulations = []plan{
 	{simulation("broker/sim", "TestDamageModel"), plantedReads},
 	{simulation("broker/sim", "TestLayoutChanges"), plantedLayout},
 	{simulation("broker/sim", "TestDemotions"), plantedDemotion},
+	{simulation("broker/sim", "TestDemotionsWithCompaction"), plantedTombstones},
 	{simulation("broker/sim", "TestCompaction"), plantedCompaction},
 	{simulation("broker/sim", "TestProducers"), plantedProducers},
 	{simulation("broker/sim", "TestAutopilot"), plantedAutopilot},

@@ -50,7 +50,7 @@ var topics = slices.Concat(
 	),
 	guardsOf("broker/internal/replicas/partition/partition.go",
 		guard{"every replica applies retention", "TestOnlyTheLeaderAppliesRetention", always("now.Leads()")},
-		guard{"the ISR always counts as full for compaction", "TestTombstonesWaitForAllReplicas", always("now.fullISR()")},
+		guard{"the ISR always counts as full for compaction", "TestTombstonesWaitForAllReplicas", replace("p.core.DeletesEnd()", "maxOffset")},
 	),
 	guardsOf("broker/internal/server/api/20_delete_topics.go",
 		guard{"delete.topic.enable is ignored", "broker/tests/protocol.TestDeletionGuard", never("refusesDeletion(r)")},

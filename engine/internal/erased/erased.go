@@ -76,6 +76,12 @@ func (r Record) Complete(end batch.Offset) Record {
 // Short reports whether a log that ends at end is known to lack committed records (X3).
 func (r Record) Short(end batch.Offset) bool { return end < max(r.Compacted, r.Deletes, r.Required) }
 
+// MayRemove reports whether the tombstones or the marker of a batch that ends at next may be removed, if every copy has
+// reached replicated. While a copy is still below Deletes, any removal would make it start over (X2).
+func (r Record) MayRemove(next, replicated batch.Offset) bool {
+	return max(next, r.Deletes) <= replicated
+}
+
 // Step is what a copy must do before it receives its leader's next batches.
 type Step uint8
 

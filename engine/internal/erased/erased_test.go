@@ -10,6 +10,21 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
+// No removal that MayRemove allows makes a copy start over, whether it has passed the earlier ones or is in its first sync.
+func TestMayRemove(t *testing.T) {
+	leader := Record{}.Raise(Offsets{Compacted: 9, Deletes: 5})
+	copying := Record{}.Inherit(leader.Offsets, Source{Removals: leader.Removals})
+	for next := batch.Offset(1); next < 10; next++ {
+		for end := batch.Offset(1); end < 10; end++ {
+			after := leader.Raise(Offsets{Deletes: next})
+			continues := copying.Resume(after.Offsets, Source{Removals: after.Removals}, 0, end) != StartOver
+			if got := leader.MayRemove(next, end); got != continues {
+				t.Errorf("a tombstone below %d may be removed: %t; a copy that ends at %d would continue: %t", next, got, end, continues)
+			}
+		}
+	}
+}
+
 func TestResume(t *testing.T) {
 	leader, from := Offsets{Compacted: 90, Deletes: 50, Producers: 70}, Source{Epoch: 3, Removals: 2}
 	copying := Record{}.Inherit(leader, from)

@@ -18,8 +18,9 @@ type Round struct {
 	High              batch.Offset // the high watermark
 	NowMs             int64
 	DeleteRetentionMs int64
-	KeepDeletes       bool                        // a replica is out of sync
-	Expired           func(batch.ProducerID) bool // it has been idle for long; one with an open transaction stays anyway
+	KeepDeletes       bool                         // a replica is out of sync
+	Removable         func(next batch.Offset) bool // nil, or the batches that KeepDeletes does not apply to
+	Expired           func(batch.ProducerID) bool  // it has been idle for long; one with an open transaction stays anyway
 }
 
 // Compact returns what a round leaves of a log, and what it has erased. The next round starts at Compacted. Errors:
@@ -39,7 +40,7 @@ func Compact(log []batch.Batch, r Round) (kept []batch.Batch, gone erased.Offset
 				return tracked(id) && state.Producers.Needs(id, last, r.High)
 			},
 			Tracked:     tracked,
-			KeepDeletes: func(batch.Batch) bool { return r.KeepDeletes },
+			KeepDeletes: func(b batch.Batch) bool { return r.KeepDeletes && (r.Removable == nil || !r.Removable(b.NextOffset())) },
 		})
 	}
 	for i, more := 0, true; i < len(log) && more && err == nil; i++ {

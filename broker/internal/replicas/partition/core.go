@@ -24,6 +24,8 @@ type Core struct {
 	high           batch.Offset // high watermark
 	leaderHigh     batch.Offset // on a follower, the leader's high watermark
 
+	leaderReplicated batch.Offset // on a follower, the last Replicated of its leader in this role
+
 	followers     map[int32]*followerState
 	proposed      []int32 // the ISR proposal in flight, or nil
 	maybeInISR    []int32 // replicas that a proposal with unknown outcome may have added to the ISR
@@ -121,8 +123,8 @@ type Fetched struct {
 // controlled shutdown.
 type EligibleFunc func(broker int32, brokerEpoch int64) bool
 
-// LeaderCommitted gives a follower its leader's high watermark.
-type LeaderCommitted struct{ High batch.Offset }
+// LeaderCommitted gives a follower its leader's high watermark and Core.Replicated.
+type LeaderCommitted struct{ High, Replicated batch.Offset }
 
 // Truncated reports that the log was truncated to End because it diverged from the leader's.
 type Truncated struct{ End batch.Offset }
@@ -208,7 +210,7 @@ func (c *Core) Step(e Event) Effects {
 			fx.ProposeISR = c.maybeShrinkISR(e.Now)
 		}
 	case LeaderCommitted:
-		c.leaderHigh = max(c.leaderHigh, e.High)
+		c.leaderHigh, c.leaderReplicated = max(c.leaderHigh, e.High), e.Replicated
 	case Truncated:
 		c.end, c.flushed, c.high = e.End, e.End, min(c.high, e.End)
 		return fx
@@ -273,6 +275,7 @@ func (c *Core) setRole(e RoleChanged) (resigned bool) {
 		}
 	}
 	c.role, c.hasRole, c.proposed, c.now = e.Role, true, nil, e.Now
+	c.leaderReplicated = 0 // the role may have another replica
 	// Keep the offsets: the leader does not resend its high watermark, and the log may have been truncated since the
 	// shell read e.End.
 	if same {

@@ -200,7 +200,7 @@ func TestCoreFollower(t *testing.T) {
 	if fx := core.Step(RoleChanged{Role: other, End: 10, Flushed: 10, Now: noon}); !fx.Resign {
 		t.Errorf("%+v", fx)
 	}
-	core.Step(LeaderCommitted{20})
+	core.Step(LeaderCommitted{High: 20})
 	if core.HighWatermark() != 10 {
 		t.Errorf("high watermark %d is above the flushed end", core.HighWatermark())
 	}
@@ -227,7 +227,7 @@ func TestCoreTruncationDuringISRChange(t *testing.T) {
 	core.Step(Truncated{5})
 	role.PartitionEpoch++
 	core.Step(RoleChanged{Role: role, End: 10, Flushed: 10, Now: noon})
-	core.Step(LeaderCommitted{8})
+	core.Step(LeaderCommitted{High: 8})
 	if high := core.HighWatermark(); high != 5 {
 		t.Errorf("high watermark %d, want the flushed end 5", high)
 	}

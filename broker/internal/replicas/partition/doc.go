@@ -6,6 +6,7 @@
 //
 //	core.go          Core: a pure state machine, Step(event) -> effects, without clock, lock or goroutine
 //	demotion.go      which demoted followers the ISR can spare; pure
+//	replicated.go    how far every replica has the log, and so which tombstones compaction may remove
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
 //	position.go      divergence checks between a follower's log and the leader's
 //	receive.go       which of a leader's batches a follower appends; pure
@@ -42,12 +43,15 @@
 //	    so the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
 //	P8  A demotion leaves the ISR at least min ISR members, and at least two. When it has fewer, the demoted follower
 //	    rejoins.
+//	P9  Compaction removes a tombstone or marker only with a full ISR, or after every replica has acknowledged it.
+//	    Either may be outdated by a replica that was just added, which engine.Erased protects.
 //
 // # Locks
 //
 // Partition.mu guards the core and the waiters. Its holder does no I/O, no blocking channel operation, and no call into
-// the engine except Replica.SetHighWatermark, which only stores a number. Waiters are notified after it is released, on
-// the goroutine that delivered the event. That is often an engine goroutine, so a Waiter must not block either.
+// the engine except Replica.SetHighWatermark and SetReplicatedEnd, which only store a number. Waiters are notified after
+// it is released, on the goroutine that delivered the event. That is often an engine goroutine, so a Waiter must not block
+// either.
 //
 // verifications.mu is held across appends of transactional records and markers, and is taken before all other locks of
 // an append.

@@ -87,10 +87,10 @@ func (f Follower) reportEnd() {
 	f.core.Step(Appended{end})
 }
 
-// UpdateHighWatermark records the leader's high watermark.
-func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high batch.Offset) {
+// UpdateHighWatermark records the leader's high watermark and Core.Replicated.
+func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset) {
 	if f.Role().CheckFollows(epoch) == nil {
-		f.step(LeaderCommitted{high}, nil)
+		f.step(LeaderCommitted{high, replicated}, nil)
 	}
 }
 

@@ -46,7 +46,7 @@ func TestAppendMirroredLosesLeadership(t *testing.T) {
 				}
 				if err == nil {
 					p.SetRole(Role{Leader: 1, Epoch: 6, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
-					Follower{p}.UpdateHighWatermark(6, 100) // covers the next leader's records at the same offsets
+					Follower{p}.UpdateHighWatermark(6, 100, 0) // covers the next leader's records at the same offsets
 					err = w.wait(t)
 				}
 				if !errors.Is(err, ErrNotLeader) {

@@ -98,7 +98,6 @@ func (p *Partition) SetRole(r Role) {
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
 	engine.ReplicaOf(p.log).SetLeader(now.Leads())
-	engine.ReplicaOf(p.log).SetFullISR(now.fullISR())
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)
 	}
@@ -112,6 +111,10 @@ func (p *Partition) step(e Event, err error) {
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
 	if fx.Committed != batch.NoOffset && p.peers != nil {
 		engine.ReplicaOf(p.log).SetHighWatermark(fx.Committed)
+	}
+	switch e.(type) {
+	case RoleChanged, Fetched, Tick, LeaderCommitted:
+		engine.ReplicaOf(p.log).SetReplicatedEnd(p.core.DeletesEnd())
 	}
 	switch e.(type) {
 	case RoleChanged, Deposed:

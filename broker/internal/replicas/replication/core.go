@@ -59,7 +59,7 @@ type Replica interface {
 	Blank() bool
 
 	Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error
-	UpdateHighWatermark(epoch batch.Epoch, high batch.Offset)
+	UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset)
 	UpdateLogStart(epoch batch.Epoch, at batch.Offset)
 	// AwaitFlush reports whether the log is still being flushed up to end. If so, the shell must call
 	// Core.AcknowledgeFlushed when that is done.

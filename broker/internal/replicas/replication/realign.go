@@ -57,7 +57,7 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 				return err
 			}
 			c.received.Add(uint64(len(batches)))
-			r.UpdateHighWatermark(epoch, high)
+			r.UpdateHighWatermark(epoch, high, 0)
 			return nil
 		}
 	case in.ErrorCode != wire.CodeOffsetOutOfRange:

@@ -74,7 +74,7 @@ func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in 
 		return
 	}
 	if in.HighWatermark >= 0 {
-		r.UpdateHighWatermark(epoch, batch.Offset(in.HighWatermark))
+		r.UpdateHighWatermark(epoch, batch.Offset(in.HighWatermark), batch.Offset(in.Tags.Replicated))
 		start := batch.Offset(in.LogStartOffset)
 		r.UpdateLogStart(epoch, start)
 		if start > r.start && len(in.Records) == 0 { // report the new log start offset soon: DeleteRecords waits for it

@@ -16,6 +16,7 @@ type Source interface {
 	Err() error
 	History() partition.History
 	HighWatermark() batch.Offset
+	Replicated() batch.Offset
 	ProducerSnapshot(below batch.Offset) []byte
 	Erased() (engine.Erased, bool)
 }
@@ -272,6 +273,9 @@ func (s *Session[P]) add(out *wire.FetchResponse, c *sessionPartition[P], size i
 	c.highWatermark, c.start = highWatermarkIn(c.p, c.epoch), c.p.History().StartOffset()
 	p := s.appendPartition(out, c.fetched)
 	p.HighWatermark, p.LogStartOffset, p.RecordsSize = int64(c.highWatermark), int64(c.start), size
+	if _, compacted := c.p.Erased(); compacted {
+		p.Tags.Replicated = int64(c.p.Replicated())
+	}
 	return p.Tags
 }
 
