@@ -16,7 +16,8 @@ func (h *health) demotionProblems() (all []problem.Problem) {
 	if c == nil || m == nil {
 		return nil
 	}
-	const effect = "it keeps replicating, but leads and is in an ISR only where it cannot be spared, so commits have one copy less"
+	const effect = "it keeps replicating, but leads and is in an ISR only where it cannot be spared, so commits have one copy less; " +
+		"they still wait for it where it is the second replica or the second rack"
 	switch id := c.Peers.Node; m.Store().Image().Demotion(id) {
 	case meta.AutomaticDemotion:
 		all = append(all, problem.Problem{Code: problem.Demoted, CaughtUp: h.caughtUp(m),

@@ -21,7 +21,8 @@ func TestDemotionsWithCompaction(t *testing.T) { seeds(t, 12, &demotions, &compa
 func (r *replica) setDemotions(i *meta.Image) {
 	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {
 		demoted := i.DemotedBrokers()
-		r.step(partition.Demotions{Brokers: demoted, Awaited: decisions.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
+		r.racks = decisions.DemotionRacks(i)
+		r.step(partition.Demotions{Brokers: demoted, Racks: r.racks, Awaited: decisions.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
 	}
 }
 
@@ -64,10 +65,22 @@ func (w *world) restoreBrokers() {
 // checkDemotionFloor checks V58 for an ISR proposal.
 func (r *replica) checkDemotionFloor(isr []int32) {
 	for _, b := range r.role.ISR {
-		if !slices.Contains(isr, b) && r.core.RemovalReason(b) == partition.Demoted && len(isr) < max(r.role.MinISR, 2) {
+		if !slices.Contains(isr, b) && r.core.RemovalReason(b) == partition.Demoted &&
+			(len(isr) < max(r.role.MinISR, 2) || isSecondRack(r.racks, b, isr)) {
 			r.p.w.failf("V58: broker %d proposes ISR %v for partition %d, without demoted broker %d", r.p.n.id, isr, r.at.Index, b)
 		}
 	}
+}
+
+// isSecondRack reports whether all the other brokers are in one rack, and a broker is in another.
+func isSecondRack(racks map[int32]string, broker int32, brokers []int32) bool {
+	others := map[string]bool{}
+	for _, b := range brokers {
+		if b != broker {
+			others[racks[b]] = true
+		}
+	}
+	return len(others) == 1 && !others[racks[broker]]
 }
 
 func (w *world) coverDemotion(i *meta.Image, was, at meta.Replicas) {
@@ -95,8 +108,9 @@ func (w *world) demoteUnderLoad() {
 	spared := func() string {
 		w.setDemotion(slow, meta.ManualDemotion)
 		for index, at := range partitions() {
+			needed := len(at.Brokers) <= 2 || isSecondRack(decisions.DemotionRacks(w.newest), slow.id, at.Brokers)
 			if at.Leader == slow.id && len(at.ISR) > 1 || len(at.Adding)+len(at.Removing) > 0 ||
-				slices.Contains(at.Brokers, slow.id) && slices.Contains(at.ISR, slow.id) != (len(at.Brokers) <= 2) {
+				slices.Contains(at.Brokers, slow.id) && slices.Contains(at.ISR, slow.id) != needed {
 				return fmt.Sprintf("partition %d: %+v", index, at)
 			}
 		}
@@ -123,7 +137,8 @@ func (w *world) demoteUnderLoad() {
 			return spared()
 		})
 	}
-	failed := w.nodes[partitions()[0].ISR[w.rng.IntN(2)]-1]
+	others := slices.DeleteFunc(slices.Clone(partitions()[0].ISR), func(b int32) bool { return b == slow.id })
+	failed := w.nodes[others[w.rng.IntN(2)]-1]
 	failed.p.stop("killed beside a demoted broker")
 	w.expect(30*time.Second, "V59: the demoted broker rejoins", func() string {
 		if at := partitions()[0]; !slices.Contains(at.ISR, slow.id) {

@@ -102,6 +102,9 @@ func drawLimits(rng *rand.Rand, focus ...*feature) limits {
 	} else if l.has(&adminOperations) || l.has(&compaction) || (l.has(&lostTails) && rng.IntN(2) == 0) {
 		l.brokers++
 	}
+	if l.has(&demotions) && l.racks == 0 {
+		l.racks = rng.IntN(4)
+	}
 	if l.has(&corruption) && rng.IntN(3) == 0 {
 		l.replicas = 2
 	}

@@ -32,8 +32,9 @@ type replica struct {
 	committed []waiter // appends with acks=all
 	local     []waiter // appends with acks=1
 	exposed   batch.Offset
-	epochHigh batch.Offset // the last high watermark in this leader epoch
-	proposed  []int32      // the brokers in the ISR changes proposed in this partition epoch
+	epochHigh batch.Offset     // the last high watermark in this leader epoch
+	proposed  []int32          // the brokers in the ISR changes proposed in this partition epoch
+	racks     map[int32]string // of its last partition.Demotions
 	guards    map[batch.ProducerID][]*guard
 }
 

@@ -236,6 +236,7 @@ var plantedDemotion = []bug{
 		"case c.demoted(b) || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
 	{"a demotion leaves one copy", []edit{{demotion, "max(c.role.effectiveMinISR(), minCopies)", "c.role.effectiveMinISR()"}}},
+	{"a demotion leaves one rack", []edit{{demotion, "len(racks) >= minRacks", "len(racks) >= 1"}}},
 	{"a demoted leader transfers without its acknowledged records", []edit{{core, " && c.high >= c.transferEnd", ""}}},
 	{"a demoted follower never rejoins", []edit{{core, "if c.spares(broker, c.role.ISR) {", "if c.demoted(broker) {"}}},
 	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " || c.demotions.Awaited", ""}}},

@@ -11,8 +11,9 @@ func demoteCommand(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use: "demote ID...", Short: "Keep slow brokers from leading and from delaying commits", Args: cobra.MinimumNArgs(1),
 		Long: `Keep slow brokers from leading and from delaying commits, until ` + "`streambus cluster promote ID...`" + `. A demoted broker
-transfers its leadership, and leaves each ISR that keeps min.insync.replicas and at least two replicas without it. An
-acknowledgement then means one copy less. The broker keeps replicating, and rejoins an ISR as soon as that needs it.
+transfers its leadership, and leaves each ISR that keeps min.insync.replicas and at least two replicas without it, unless
+the others are all in one other rack. An acknowledgement then means one copy less. The broker keeps replicating, and
+rejoins an ISR as soon as that needs it.
 
 The controller demotes a broker with a slow disk by itself, unless autopilot.mode is off. Use this command for other
 causes, such as a slow network.`,

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,31 +15,39 @@ import (
 // on when, or whether, a leader learns of a demotion.
 type Demotions struct {
 	Brokers []int32
-	Awaited bool // a reassignment needs them in the ISR to complete
+	Awaited bool             // a reassignment needs them in the ISR to complete
+	Racks   map[int32]string // of all brokers; immutable
 }
 
 func (Demotions) event() {}
 
-// minCopies is the smallest ISR that a demotion leaves, whatever the min ISR.
-const minCopies = 2
+const (
+	minCopies = 2 // the smallest ISR that a demotion leaves, whatever the min ISR
+	minRacks  = 2 // likewise, of its racks: committed records then survive the loss of any one
+)
 
 // demoted reports whether a follower is demoted.
 func (c *Core) demoted(broker int32) bool {
 	return broker != c.role.Self && slices.Contains(c.demotions.Brokers, broker)
 }
 
-// spares reports whether a follower is demoted, and an ISR has enough other members that can store records (P8).
+// spares reports whether a follower is demoted, and an ISR has enough other members that can store records, in enough
+// racks (P8). A member without a rack may be in any other member's..
 func (c *Core) spares(broker int32, isr []int32) bool {
 	if !c.demoted(broker) || c.demotions.Awaited {
 		return false
 	}
-	others := 0
+	others, sameRack, racks := 0, false, make([]string, 0, 8)
 	for _, b := range isr {
 		if f := c.followers[b]; b != broker && (f == nil || !f.full) {
-			others++
+			rack := c.demotions.Racks[b]
+			others, sameRack = others+1, sameRack || rack == c.demotions.Racks[broker]
+			if rack != "" && !slices.Contains(racks, rack) {
+				racks = append(racks, rack)
+			}
 		}
 	}
-	return others >= max(c.role.effectiveMinISR(), minCopies)
+	return others >= max(c.role.effectiveMinISR(), minCopies) && (sameRack || len(racks) >= minRacks)
 }
 
 // withoutDemoted removes the followers that an ISR can spare.
@@ -83,7 +92,8 @@ func (f *followerState) measureLag(now milestone) {
 // SetDemotions applies the demotions in the metadata. A leader acts on them at its next Tick.
 func (p *Partition) SetDemotions(d Demotions) {
 	p.mu.Lock()
-	same := d.Awaited == p.core.demotions.Awaited && slices.Equal(d.Brokers, p.core.demotions.Brokers)
+	same := d.Awaited == p.core.demotions.Awaited && slices.Equal(d.Brokers, p.core.demotions.Brokers) &&
+		maps.Equal(d.Racks, p.core.demotions.Racks)
 	p.mu.Unlock()
 	if !same {
 		p.step(d, nil)

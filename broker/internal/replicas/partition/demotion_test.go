@@ -19,6 +19,9 @@ func demotedLeader(minISR int, isr []int32, d Demotions) *Core {
 // TestDemotedISR checks P8.
 func TestDemotedISR(t *testing.T) {
 	type ids = []int32
+	third := func(racks ...string) Demotions {
+		return Demotions{Brokers: ids{3}, Racks: map[int32]string{1: racks[0], 2: racks[1], 3: racks[2]}}
+	}
 	for _, x := range []struct {
 		name      string
 		minISR    int
@@ -36,6 +39,13 @@ func TestDemotedISR(t *testing.T) {
 		{"it returns as the second copy", 1, ids{1}, Demotions{Brokers: ids{3}}, 2, ids{1, 3}},
 		{"a full follower leaves instead", 2, ids{1, 2, 3}, Demotions{Brokers: ids{3}}, 2, ids{1, 3}},
 		{"it returns beside a full follower", 2, ids{1, 2}, Demotions{Brokers: ids{3}}, 2, ids{1, 2, 3}},
+		{"it is the second rack", 2, ids{1, 2, 3}, third("a", "a", "b"), 0, nil},
+		{"it returns as the second rack", 2, ids{1, 2}, third("a", "a", "b"), 0, ids{1, 2, 3}},
+		{"its rack has another replica", 2, ids{1, 2, 3}, third("a", "b", "b"), 0, ids{1, 2}},
+		{"two racks remain", 2, ids{1, 2, 3}, third("a", "b", "c"), 0, ids{1, 2}},
+		{"there is only one rack", 2, ids{1, 2, 3}, third("a", "a", "a"), 0, ids{1, 2}},
+		{"another replica's rack is unknown", 2, ids{1, 2, 3}, third("a", "", "b"), 0, nil},
+		{"its own rack is unknown", 2, ids{1, 2, 3}, third("a", "a", ""), 0, nil},
 		{"it returns for a reassignment", 2, ids{1, 2}, Demotions{Brokers: ids{3}, Awaited: true}, 0, ids{1, 2, 3}},
 	} {
 		c := demotedLeader(x.minISR, x.isr, x.demotions)

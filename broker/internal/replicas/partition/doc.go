@@ -41,8 +41,8 @@
 //	P7  Followers may read what the leader is still flushing, and may acknowledge it first. The high watermark still
 //	    waits for the leader's flush. A leader that loses such records never leads in that epoch again (decisions, C4),
 //	    so the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
-//	P8  A demotion leaves the ISR at least min ISR members, and at least two. When it has fewer, the demoted follower
-//	    rejoins.
+//	P8  A demotion leaves the ISR at least min ISR members, at least two, and two racks if it had them. When it
+//	    has fewer, the demoted follower rejoins.
 //	P9  Compaction removes a tombstone or marker only with a full ISR, or after every replica has acknowledged it.
 //	    Either may be outdated by a replica that was just added, which engine.Erased protects.
 //

@@ -104,13 +104,14 @@ func (r *reconciler) behind() bool { return !r.catalog.progress.reached(r.store.
 
 // tick lets the local leaders check for lagging followers, and logs stalls. Only run calls it.
 func (r *reconciler) tick(now time.Time) {
-	eligible, demoted, stalls := r.store.Image().EligibleForISR, r.store.Image().DemotedBrokers(), &r.stalls
+	i := r.store.Image()
+	eligible, demoted, racks, stalls := i.EligibleForISR, i.DemotedBrokers(), decisions.DemotionRacks(i), &r.stalls
 	for t := range r.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
 			if s.p == nil {
 				continue
 			}
-			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Awaited: decisions.AwaitsDemoted(t.Replicas[n], demoted)})
+			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Racks: racks, Awaited: decisions.AwaitsDemoted(t.Replicas[n], demoted)})
 			lead := partition.Leader{Partition: s.p}
 			if s.p.Role().Leads() {
 				lead.Tick(now, eligible)
