@@ -15,6 +15,7 @@
 // Session and Core make every decision. They have no clock, socket or goroutine, so the simulator (broker/sim) runs them:
 //
 //	session.go       Session: the leader's side of one connection
+//	priority.go      which partitions a Session sends first
 //	core.go          Core: the follower's state of each partition, and what the next fetch names
 //	lane.go          which connection a replica uses, and how it changes to the other
 //	response.go      what a response appends, and the backoff after an error

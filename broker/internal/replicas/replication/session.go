@@ -48,10 +48,12 @@ const MaxWaitingFetches = maxInFlight - 1
 // A Session has no clock, socket or goroutine, and is not safe for concurrent use.
 type Session[P Source] struct {
 	node       int32
+	follower   int32
 	host       Host[P]
 	partitions map[P]*sessionPartition[P]
 	behind     []*sessionPartition[P] // partitions whose high watermark the follower may not have yet
 	refusals   []refusal[P]           // not sent yet
+	ready      []ranked[P]            // the buffer of takeReady
 	fills      uint64                 // calls of Fill
 	closed     bool
 }
@@ -94,6 +96,7 @@ func NewSession[P Source](node int32, host Host[P]) *Session[P] {
 // acknowledgements wait for them. If it returns true, a waiting fetch must call Fill now, to send refusals: producers
 // are blocked until the follower gets them.
 func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFunc) (refused bool) {
+	s.follower = req.ReplicaID
 	for i := range req.ForgottenTopics {
 		for _, index := range req.ForgottenTopics[i].Partitions {
 			if p, err := s.host.Lookup(req.ForgottenTopics[i].TopicID, index); err == nil {
@@ -198,17 +201,22 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 		bytes += s.refuse(out, r)
 	}
 	s.refusals = nil
-	for _, p := range s.host.TakeReady(maxResponsePartitions) {
-		switch c := s.partitions[p]; {
-		case c == nil: // no longer fetched
+	neededBytes := 0
+	for _, x := range s.takeReady() {
+		switch c := x.sessionPartition; {
+		case c.forgotten: // it was ready twice
 		case c.progress.Paused():
 			s.pause(c)
-		case bytes > 0 && bytes >= maxBytes: // always send one batch, or the follower could never get past it
+		case bytes > 0 && bytes >= maxBytes, x.yields(neededBytes): // always send one batch, or the follower could never get past it
 			s.await(c, c.progress.Next()) // in the next response
 		default:
-			bytes += s.send(out, records, c, min(c.maxBytes, maxBytes-bytes))
+			size := s.send(out, records, c, min(c.maxBytes, maxBytes-bytes))
+			if bytes += size; x.rank == needed {
+				neededBytes += size
+			}
 		}
 	}
+	clear(s.ready)
 	if len(out.Topics) > 0 {
 		s.AddHighWatermarks(out)
 	}
