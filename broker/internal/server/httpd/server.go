@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"strings"
 	"sync"
 	"time"
 
@@ -173,9 +175,22 @@ func ready(w http.ResponseWriter, r Readiness) {
 
 func metrics(o Options, g prometheus.Gatherer) http.Handler {
 	return promhttp.HandlerFor(g, promhttp.HandlerOpts{
-		ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelError), ErrorHandling: promhttp.ContinueOnError,
+		ErrorLog: scrapeLog{o.Logger}, ErrorHandling: promhttp.ContinueOnError,
 		MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout, EnableOpenMetrics: true,
 	})
+}
+
+// scrapeLog is a promhttp.Logger. After a scrape is abandoned or has timed out, each remaining metric family fails to be
+// written, which is no fault of the broker.
+type scrapeLog struct{ log *slog.Logger }
+
+func (l scrapeLog) Println(args ...any) {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && (errors.Is(err, context.Canceled) || errors.Is(err, http.ErrHandlerTimeout)) {
+			return
+		}
+	}
+	l.log.Error(strings.TrimSpace(fmt.Sprintln(args...)))
 }
 
 // limitListener caps the number of open connections (H2).
