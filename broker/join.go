@@ -187,7 +187,28 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 // throttled. It is called often and the list may name thousands of replicas, so it scans the list instead of parsing
 // it.
 func throttleRate(v *config.View, t *meta.Topic, node, partition int32) int64 {
-	rate := v.Long("follower.replication.throttled.rate")
+	return listedRate(v.Long(throttledRateKey), t, node, partition)
+}
+
+const throttledRateKey = "follower.replication.throttled.rate"
+
+// copyRate returns verify.Options.CopyRate. A throttle is often set only on the broker that receives a replica. If that has
+// no dynamic one, this broker's counts.
+func copyRate(live *config.Live) func(*meta.Image, int32, decisions.Partition) int64 {
+	return func(i *meta.Image, node int32, p decisions.Partition) int64 {
+		rate, err := strconv.ParseInt(strings.TrimSpace(i.BrokerSettings[node][throttledRateKey]), 10, 64)
+		if err != nil {
+			rate = live.View().Long(throttledRateKey)
+		}
+		if rate = listedRate(rate, i.ByID.Get(p.Topic), node, p.Index); rate >= 0 {
+			return rate
+		}
+		return electionPolicy(live).MoveRate(i, node, p)
+	}
+}
+
+// listedRate is throttleRate, given the follower's rate.
+func listedRate(rate int64, t *meta.Topic, node, partition int32) int64 {
 	if t == nil || rate == math.MaxInt64 {
 		return -1
 	}

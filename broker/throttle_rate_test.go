@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 )
@@ -41,5 +42,25 @@ func TestThrottleRate(t *testing.T) {
 	// it is called for thousands of partitions every second
 	if n := testing.AllocsPerRun(10, func() { throttleRate(slow, many, 1, 7999) }); n > 5 {
 		t.Errorf("a list of thousands is read for each partition, with %v allocations", n)
+	}
+}
+
+// A broker verifies a move at the throttle that was set on the receiver alone, and otherwise at autopilot.rate.
+func TestCopyRate(t *testing.T) {
+	c, err := config.Load(config.Sources{DataDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes := meta.NewTopic(meta.UUID{1}, "t", map[string]string{"follower.replication.throttled.replicas": "0:2"}, meta.Placement{
+		Replicas: meta.Replicas{Brokers: []int32{2, 3, 1}, ISR: []int32{1, 2, 3}, Adding: []int32{2, 3}, Removing: []int32{1}, Leader: 1}})
+	i, err := new(meta.Image).With(1, append(changes, meta.SetLevel(meta.AutopilotVersion, 1),
+		meta.SetBrokerSettings(2, map[string]string{throttledRateKey: "1000"}))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[int32]int64{2: 1000, 3: c.Long("autopilot.rate")} {
+		if got := copyRate(config.NewLive(c))(i, node, decisions.Partition{Topic: meta.UUID{1}}); got != want {
+			t.Errorf("broker %d copies at %d, want %d", node, got, want)
+		}
 	}
 }

@@ -26,7 +26,8 @@ func (b *Broker) startVerifier() {
 		interval = config.Millis(ms)
 	}
 	v := verify.New(verify.Options{Node: m.node(), Topics: b.topics, Cluster: m.cluster.Lifecycle, Peers: m.cluster.Peers,
-		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Logger: b.o.Logger})
+		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Logger: b.o.Logger,
+		CopyRate: copyRate(b.topics.Live())})
 	m.verifier.Store(v)
 	b.health.verifier.Store(v)
 	b.tasks.run(v.Run)

@@ -42,8 +42,8 @@ type Shared struct {
 	Settings
 	LogChange func(message, partition, reason string, args ...any) // statelog.Logger.Change
 
-	throttle throttle
-	moves    throttle      // for MoveRate
+	throttle Throttle
+	moves    Throttle      // for MoveRate
 	received atomic.Uint64 // bytes of record batches
 }
 

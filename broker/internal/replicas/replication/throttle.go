@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// throttle limits the replication of partitions outside the ISR, across all leaders. It counts its debt in bytes, so
-// that a new rate also applies to earlier traffic.
-type throttle struct {
+// Throttle limits the replication of partitions outside the ISR, across all leaders, or their verification. It counts its
+// debt in bytes, so that a new rate also applies to earlier traffic. It is safe for concurrent use.
+type Throttle struct {
 	mu   sync.Mutex
 	debt float64 // bytes received ahead of the rate, as of at
 	at   time.Time
@@ -19,9 +19,9 @@ type throttle struct {
 // burst is how far replication may run ahead of its rate.
 const burst = 100 * time.Millisecond
 
-// charge counts received bytes and returns how long their partition must wait. rate is in bytes per second; 0 counts as
+// Charge counts received bytes and returns how long their partition must wait. rate is in bytes per second; 0 counts as
 // 1.
-func (t *throttle) charge(now time.Time, bytes int, rate int64) time.Duration {
+func (t *Throttle) Charge(now time.Time, bytes int, rate int64) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.debt = max(t.debt-now.Sub(t.at).Seconds()*float64(t.rate), 0) + float64(bytes)
@@ -45,7 +45,7 @@ func (c *Core) rate(r *replica) int64 {
 }
 
 // throttleOf returns a replica's rate, and the throttle that it shares with the others of that rate.
-func (c *Core) throttleOf(r *replica) (int64, *throttle) {
+func (c *Core) throttleOf(r *replica) (int64, *Throttle) {
 	if c.inSync(r) {
 		return -1, nil
 	}
@@ -94,7 +94,7 @@ func (c *Core) applyThrottle(now time.Time, r *replica, bytes int) {
 	if rate < 0 {
 		return
 	}
-	if wait := t.charge(now, bytes, rate); wait > 0 {
+	if wait := t.Charge(now, bytes, rate); wait > 0 {
 		r.delayedUntil, r.rate = now.Add(wait), rate
 	}
 }

@@ -12,21 +12,21 @@ import (
 )
 
 func TestThrottle(t *testing.T) {
-	var th throttle
+	var th Throttle
 	now := time.Now()
-	if wait := th.charge(now, 50, 1000); wait != 0 {
+	if wait := th.Charge(now, 50, 1000); wait != 0 {
 		t.Errorf("50 bytes at 1000 B/s: %v", wait)
 	}
-	if wait := th.charge(now, 1050, 1000); wait != time.Second {
+	if wait := th.Charge(now, 1050, 1000); wait != time.Second {
 		t.Errorf("1100 bytes: %v", wait)
 	}
-	if wait := th.charge(now.Add(time.Hour), 10, 1000); wait != 0 {
+	if wait := th.Charge(now.Add(time.Hour), 10, 1000); wait != 0 {
 		t.Errorf("debt remains after an idle hour: %v", wait)
 	}
-	if wait := th.charge(now.Add(time.Hour), 1_000_000, 1); wait < time.Hour {
+	if wait := th.Charge(now.Add(time.Hour), 1_000_000, 1); wait < time.Hour {
 		t.Errorf("a million bytes at 1 B/s: %v", wait)
 	}
-	if wait := th.charge(now.Add(time.Hour), 0, 1_000_000); wait > time.Second {
+	if wait := th.Charge(now.Add(time.Hour), 0, 1_000_000); wait > time.Second {
 		t.Errorf("the debt is still charged at the old rate: %v", wait)
 	}
 }

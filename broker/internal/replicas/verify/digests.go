@@ -18,9 +18,6 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// stepBytes is about how much of a plain log one step covers.
-const stepBytes = 64 << 20
-
 // A replica waits up to catchUpTimeout for the leader's role and high watermark, which an idle fetch delays.
 const (
 	catchUpTimeout  = time.Second
@@ -30,7 +27,7 @@ const (
 func nameOf(t *meta.Topic, partition int32) string { return fmt.Sprintf("%s-%d", t.Name, partition) }
 
 // boundsOf describes a leader's log.
-func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition) Bounds {
+func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
 	term, _ := partition.Leader{Partition: p}.Leadership()
 	b := Bounds{Settled: term.Settled(), Compact: t.Compacted(), Start: p.Start()}
 	b.Unstable = !slices.ContainsFunc(p.Role().ISR, func(id int32) bool {
@@ -174,5 +171,6 @@ func (v *Verifier) compute(ctx context.Context, log *engine.Log, r rpc.DigestReq
 	return view.Digest(ctx, engine.DigestOptions{MaxKeys: v.o.MaxKeys, Awaited: r.Awaited, Read: func(n int) {
 		v.readBytes.Add(int64(n))
 		read(n)
+		pace(ctx, &v.moves, n, func() int64 { return v.rate(decisions.Partition{Topic: r.Topic, Index: r.Index}, r.Awaited) })
 	}})
 }

@@ -19,6 +19,7 @@
 //	  evidence.go      whether the records of an old copy exist elsewhere
 //	verifier.go      Verifier: the shell, which runs the comparisons
 //	digests.go       asking replicas for digests, and computing the local ones
+//	throttle.go      the rate of the comparison that a reassignment waits for
 //	outvoted.go      carrying out the remedies
 //	inquiries.go     asking the leaders about the old copies
 //	report.go        results for the admin client, the controller and the metrics

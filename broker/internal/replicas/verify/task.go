@@ -99,11 +99,16 @@ func (t *task) update(now time.Time, at meta.Replicas, m members, suspect bool) 
 		t.differs = t.differs && (t.majority == nil || !contains(t.majority, m.ids()))
 	}
 	t.at, t.members = at, m
-	if len(at.Removing) == 0 || !contains(at.ISR, without(at.Brokers, at.Removing)) {
+	if !awaitsComparison(at) {
 		t.reassigning = time.Time{}
 	} else if t.reassigning.IsZero() {
 		t.reassigning, t.retry, t.backoff = now, now, 0
 	}
+}
+
+// awaitsComparison reports whether a reassignment removes replicas, and has all those that stay in sync.
+func awaitsComparison(at meta.Replicas) bool {
+	return len(at.Removing) > 0 && contains(at.ISR, without(at.Brokers, at.Removing))
 }
 
 func (t *task) abandon() {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
 
@@ -24,6 +25,9 @@ type Options struct {
 	Interval time.Duration // between a partition's comparisons in the background; 0: none
 	MaxKeys  int           // see engine.DigestOptions; two digests may run at once
 	Logger   *slog.Logger
+
+	// CopyRate returns the bytes per second at which a broker copies a replica that it is given; negative: unlimited.
+	CopyRate func(i *meta.Image, broker int32, p decisions.Partition) int64
 }
 
 // Cluster makes a remedy's requests to the controller. Each returns when the local metadata has the change.
@@ -52,6 +56,7 @@ type Verifier struct {
 	remedyWake          signal
 	vouchWake           signal
 	readBytes           atomic.Int64
+	moves               replication.Throttle // of the local reads for all reassignments
 
 	mu   sync.Mutex
 	core *Core
@@ -159,7 +164,8 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 	topic, p := v.local(r.Term.Partition)
 	failures := 2 // the replica is offline, or has yet to take its role
 	if p != nil && p.Epoch() == r.Term.Epoch && !settling(p) {
-		request, more := r.Next(boundsOf(v.o.Topics.Store().Image(), topic, p), rand.Uint64())
+		size := stepBytes(v.rate(r.Term.Partition, r.awaited))
+		request, more := r.Next(boundsOf(v.o.Topics.Store().Image(), topic, p, size), rand.Uint64())
 		if !more {
 			v.finish(ctx, r, topic)
 			return
