@@ -32,7 +32,12 @@ func (h *health) demotionProblems() (all []problem.Problem) {
 			"broker %d yet, because that keeps losing it; check whether its network can carry a leader's traffic. "+
 			"`streambus cluster elect` overrides this", id)})
 	}
-	if slow, obstacle := c.Controller.SlowBroker(); slow != nil {
+	if slow, obstacle := c.Controller.SlowBroker(); slow != nil && slow.CPU {
+		all = append(all, problem.Problem{Code: "slow_broker", Message: fmt.Sprintf("the controller finds broker %d short of CPU: "+
+			"a flush takes %v there, and %v on the others, because the process waits to be scheduled; raise its CPU limit, or move "+
+			"load off it or its machine. It is not demoted, because %s",
+			slow.Broker, slow.Latency.Round(time.Millisecond), slow.Others.Round(10*time.Microsecond), obstacle)})
+	} else if slow != nil {
 		all = append(all, problem.Problem{Code: "slow_broker", Message: fmt.Sprintf("the controller finds the disk of broker %d slow: "+
 			"a flush takes %v there, and %v on the others; `streambus cluster demote %[1]d` keeps it from delaying commits. "+
 			"That does not happen by itself, because %[4]s",

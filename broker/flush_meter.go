@@ -9,11 +9,17 @@ import (
 )
 
 // meterFlushes returns lifecycle.Options.Flushes for an engine.
-func meterFlushes(e *engine.Engine) func() rpc.Flushes {
-	m := flushMeter{at: time.Now()}
+func meterFlushes(e *engine.Engine, tasks *periodicTasks) func() rpc.Flushes {
+	m, cpu, probe := flushMeter{at: time.Now()}, cpuMeter{}, newSchedulingProbe()
+	tasks.run(probe.run)
 	return func() rpc.Flushes {
 		flushes, bytes := e.Commits()
-		return m.sample(flushes, bytes, e.Flushing(), time.Now())
+		f := m.sample(flushes, bytes, e.Flushing(), time.Now())
+		delays, measured := probe.sample(time.Now(), f.Latency > 0)
+		if !measured { // the first flushes after a long idle time
+			f.Latency = 0
+		}
+		return cpu.subtract(f, delays)
 	}
 }
 
@@ -32,5 +38,27 @@ func (m *flushMeter) sample(flushes timing.Snapshot, bytes uint64, pending time.
 		f.Latency = pending
 	}
 	*m = flushMeter{flushes, bytes, now}
+	return f
+}
+
+// flushWakeups is how often a flush may have to wait for a CPU: to start, and after its write and its sync, each of which
+// passes through the kernel's and the runtime's scheduler.
+const flushWakeups = 5
+
+// cpuMeter takes scheduling delay out of the flush latency.
+type cpuMeter struct {
+	delays   timing.Snapshot
+	previous time.Duration // the wait of the previous period, in which a flush may have begun
+}
+
+// subtract ends a period, given the totals of a schedulingProbe. It errs towards the CPU, which demotes no broker.
+func (m *cpuMeter) subtract(f rpc.Flushes, delays timing.Snapshot) rpc.Flushes {
+	recent := delays.Minus(&m.delays)
+	wait := min(flushWakeups*recent.WeightedMean(), recent.Sum)
+	if f.Latency > 0 { // and so it stays
+		f.CPUWait = min(max(wait, m.previous), f.Latency-1)
+		f.Latency -= f.CPUWait
+	}
+	*m = cpuMeter{delays, wait}
 	return f
 }

@@ -44,7 +44,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
 	membership.Capacity, membership.Disk, membership.Audit = b.capacity, b.describeDisk, b.auditAutopilot
-	membership.Flushes = meterFlushes(b.engine)
+	membership.Flushes = meterFlushes(b.engine, &b.tasks)
 	membership.Health = func() cluster.Health {
 		h := cluster.Health{Exhausted: len(b.engine.Shortages()) > 0, Overflow: b.ownOverflow(store)}
 		if r := b.repairer.Load(); r != nil {

@@ -31,8 +31,12 @@ func (c *Controller) SlowBroker() (slow *decisions.Finding, obstacle string) {
 // updateDemotions demotes a slow broker, and promotes one that has recovered.
 func (c *Controller) updateDemotions(ctx context.Context) {
 	v, before := c.decideDemotions(c.o.Store.Image())
-	if v.Slow != nil && !v.Demotes() && (before.Slow == nil || before.Slow.Broker != v.Slow.Broker) {
-		c.o.Logger.Warn("broker has a slow disk, but is not demoted", append(findingArgs(v.Slow), "reason", v.Obstacle)...)
+	if v.Slow != nil && !v.Demotes() && (before.Slow == nil || before.Slow.Broker != v.Slow.Broker || before.Slow.CPU != v.Slow.CPU) {
+		message := "broker has a slow disk, but is not demoted"
+		if v.Slow.CPU {
+			message = "broker's flushes wait for a CPU, so it is not demoted; check its CPU limit and its machine's load"
+		}
+		c.o.Logger.Warn(message, append(findingArgs(v.Slow), "reason", v.Obstacle)...)
 	}
 	if !v.Demotes() && len(v.Promote) == 0 {
 		return

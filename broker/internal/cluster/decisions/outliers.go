@@ -12,9 +12,13 @@ import (
 // Flushes is what a broker's disk has done since its previous report.
 type Flushes struct {
 	Period  time.Duration
-	Latency time.Duration // of a flush, weighted by time; 0: there was none
+	Latency time.Duration // of a flush, weighted by time, without CPUWait; 0: there was none
 	Bytes   int64
+	CPUWait time.Duration // the part of a flush in which the process waited for a CPU; an older release counts it as Latency
 }
+
+// total returns how long a commit waits for a flush.
+func (f Flushes) total() time.Duration { return f.Latency + f.CPUWait }
 
 // A flush is slow if it exceeds both slowLatency and slowFactor times that of the other brokers.
 const (
@@ -27,7 +31,7 @@ const (
 	busyFactor = 2
 
 	minWitnesses = 2 // other brokers with recent flushes; one alone may be the outlier
-	slowWeight   = 4 // a slow period cancels this many normal ones of a demoted broker
+	slowWeight   = 4 // a slow period cancels this many normal ones, so a disk counts as slow if more than a fifth of its periods are
 	maxRelapses  = 6
 )
 
@@ -50,12 +54,15 @@ type diskRecord struct {
 	last   Flushes // the last report with a flush
 	lastAt time.Time
 
+	long    time.Duration // the last latency above slowLatency, whatever the others' was
+	longFor time.Duration // evidence that those are frequent
+
 	demoted   bool          // as of the last image
 	slowFor   time.Duration // evidence for a demotion
-	reportFor time.Duration // evidence for a report, which includes the periods with a Finding.Doubt
+	reportFor time.Duration // evidence for a report, from the periods with a Finding.Doubt
 	normalFor time.Duration // evidence for a promotion
-	finding   Finding       // of the last slow period, without its Doubt
-	doubt     string        // the last Finding.Doubt
+	certain   Finding       // of the last slow period without a Doubt
+	doubted   Finding       // of the last one with a Doubt
 	slowAt    time.Time
 
 	relapses int
@@ -67,6 +74,7 @@ type Finding struct {
 	Broker          int32
 	Latency, Others time.Duration
 	Doubt           string // if not empty, why the measurement does not justify a demotion
+	CPU             bool   // the flushes wait for a CPU, and not for the disk
 }
 
 // record returns a broker's record. It is reset when the image shows a demotion or a promotion, automatic or not.
@@ -102,51 +110,75 @@ func (o *Outliers) Observe(i *meta.Image, id int32, f Flushes, now time.Time) {
 	if f.Latency > 0 {
 		d.last, d.lastAt = f, now
 	}
-	latency, rate, witnesses := o.others(id, f.Latency/slowFactor, now)
-	switch slow := f.Latency > max(slowLatency, slowFactor*latency); {
-	case d.demoted && slow:
+	most := (demoteAfter + 1) * o.Session
+	if f.Latency > slowLatency {
+		d.long, d.longFor = f.Latency, min(d.longFor+period, most)
+	} else if f.Latency > 0 {
+		d.longFor = max(d.longFor-period/slowWeight, 0)
+	}
+	others := o.others(id, f.total()/slowFactor, now)
+	limit := max(slowLatency, slowFactor*others.latency)
+	switch {
+	case d.demoted && f.Latency > limit:
 		d.normalFor = max(d.normalFor-slowWeight*period, 0)
 	case d.demoted: // also if it is idle: the demotion then costs a copy, and speeds up nothing
 		d.normalFor += period
 	case f.Latency == 0:
-	case !slow:
-		d.slowFor, d.reportFor = max(d.slowFor-period, 0), max(d.reportFor-period, 0)
-	case witnesses > 0:
-		most := (demoteAfter + 1) * o.Session
-		d.finding, d.slowAt, d.reportFor = Finding{Broker: id, Latency: f.Latency, Others: latency}, now, min(d.reportFor+period, most)
-		if witnesses < minWitnesses {
-			d.doubt = "only one other broker writes, and the comparison needs two"
-		} else if f.rate() > max(busyRate, busyFactor*rate) {
-			d.doubt = "it writes more than twice as much as any fast broker, and may just be overloaded"
-		} else {
-			d.slowFor = min(d.slowFor+period, most)
+	case f.total() <= limit:
+		d.slowFor, d.reportFor = max(d.slowFor-period/slowWeight, 0), max(d.reportFor-period/slowWeight, 0)
+	case others.n > 0:
+		d.slowAt = now
+		found := Finding{Broker: id, Latency: f.total(), Others: others.latency, CPU: f.Latency <= limit}
+		switch {
+		case found.CPU:
+			found.Doubt = "a demotion would only move its load to another broker"
+			d.slowFor = max(d.slowFor-period, 0) // what the broker's estimate has missed in other periods
+		case others.n < minWitnesses:
+			found.Doubt = "only one other broker writes, and the comparison needs two"
+		case f.rate() > max(busyRate, busyFactor*others.rate):
+			found.Doubt = "it writes more than twice as much as any fast broker, and may just be overloaded"
+		case 2*others.oftenSlow >= others.n:
+			found.Doubt = "other brokers are often slow too"
+		default:
+			d.certain, d.slowFor = found, min(d.slowFor+period, most)
+			return
 		}
+		d.doubted, d.reportFor = found, min(d.reportFor+period, most)
 	}
 }
 
 // rate returns the bytes per second.
 func (f Flushes) rate() float64 { return float64(f.Bytes) / f.Period.Seconds() }
 
-// others describes the other brokers that have flushed recently: their median latency, the highest rate of those whose
-// latency is at most fast, and their number. Of two middle latencies it takes the higher. The median rate would not do,
-// because a few brokers may share a busy partition.
-func (o *Outliers) others(id int32, fast time.Duration, now time.Time) (latency time.Duration, rate float64, n int) {
+// witnesses describes the other brokers that have flushed recently.
+type witnesses struct {
+	n         int
+	latency   time.Duration // their median; of two middle ones, the higher
+	rate      float64       // the highest of the fast ones; not the median, because a few brokers may share a busy partition
+	oftenSlow int           // those that are often not fast: disks that take turns at being slow have no outlier
+}
+
+// others returns the witnesses of a broker. Those are fast whose latency is at most fast.
+func (o *Outliers) others(id int32, fast time.Duration, now time.Time) (w witnesses) {
 	var latencies []time.Duration
 	for other, d := range o.disks {
 		age := now.Sub(d.lastAt)
 		if other == id || age > demoteAfter*o.Session {
 			continue
 		}
-		latencies = append(latencies, d.last.Latency)
-		if age <= o.Session && d.last.Latency <= fast { // an older rate has dropped to 0 since
-			rate = max(rate, d.last.rate())
+		latencies = append(latencies, d.last.total())
+		if d.long > fast && 2*d.longFor >= demoteAfter*o.Session {
+			w.oftenSlow++
+		}
+		if age <= o.Session && d.last.total() <= fast { // an older rate has dropped to 0 since
+			w.rate = max(w.rate, d.last.rate())
 		}
 	}
-	if n = len(latencies); n == 0 {
-		return 0, 0, 0
+	if w.n = len(latencies); w.n > 0 {
+		slices.Sort(latencies)
+		w.latency = latencies[w.n/2]
 	}
-	slices.Sort(latencies)
-	return latencies[n/2], rate, n
+	return w
 }
 
 // Verdict is what Outliers has decided.
@@ -200,9 +232,9 @@ func (o *Outliers) slowest(i *meta.Image, now time.Time) *Finding {
 		switch d, enough := o.record(i, id, now), demoteAfter*o.Session; {
 		case now.Sub(d.slowAt) >= enough || i.Registered[id].Fenced:
 		case d.slowFor >= enough:
-			certain = append(certain, d.finding)
+			certain = append(certain, d.certain)
 		case d.reportFor >= enough:
-			doubted = append(doubted, Finding{id, d.finding.Latency, d.finding.Others, d.doubt})
+			doubted = append(doubted, d.doubted)
 		}
 	}
 	for _, all := range [][]Finding{certain, doubted} {

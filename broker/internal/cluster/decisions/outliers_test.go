@@ -15,6 +15,7 @@ type disks struct {
 	mode     AutopilotMode
 	now      time.Time
 	verdict  Verdict
+	cpuWait  load // the milliseconds that a flush also waits for a CPU; may be nil
 }
 
 func newDisks(t *testing.T, brokers int) *disks {
@@ -37,13 +38,26 @@ func slowDisk(slow int32) load {
 	}
 }
 
+// inPeriods is the load of a disk that, if it is slow at all, is slow for 4 s of every 10.
+func inPeriods(slow bool, second int) (ms, mb int) {
+	if slow && (second-1)%10 < 4 {
+		return 400, 10
+	}
+	return 2, 10
+}
+
 // run returns the second in which a demotion first changes, or 0 if none does within the limit.
 func (d *disks) run(limit int, l load) int {
 	for second := 1; second <= limit; second++ {
 		d.now = d.now.Add(time.Second)
 		for id := int32(1); d.image.Registered[id] != nil; id++ {
 			if ms, mb := l(id, second); !d.image.Registered[id].Fenced {
-				d.outliers.Observe(d.image, id, Flushes{time.Second, time.Duration(ms) * time.Millisecond, int64(mb) << 20}, d.now)
+				f := Flushes{Period: time.Second, Latency: time.Duration(ms) * time.Millisecond, Bytes: int64(mb) << 20}
+				if d.cpuWait != nil {
+					ms, _ = d.cpuWait(id, second)
+					f.CPUWait = time.Duration(ms) * time.Millisecond
+				}
+				d.outliers.Observe(d.image, id, f, d.now)
 			}
 		}
 		d.verdict = d.outliers.Decide(d.policy, d.image, d.now)
@@ -79,12 +93,15 @@ func TestOutliersDemote(t *testing.T) {
 		want int // the second of the demotion
 	}{
 		{"a slow disk", slowDisk(3), 15},
-		{"a slow disk with a quick second now and then", third(every(5, 2, 400), 2, 10), 23},
+		{"a slow disk with a quick second now and then", third(every(5, 2, 400), 2, 10), 19},
 		{"a slow disk that is idle most of the time", third(every(4, 400, 0), 2, 10), 60},
-		{"a long flush now and then", third(every(3, 2900, 2), 2, 10), 0},
+		{"a long flush now and then", third(every(6, 2900, 2), 2, 10), 0},
+		{"a disk that is slow for 4 s of every 10", func(b int32, s int) (int, int) { return inPeriods(b == 3, s) }, 53},
+		{"all disks take turns at that", func(b int32, s int) (int, int) { return inPeriods(true, s+3*int(b)) }, 0},
 		{"an idle broker", third(always(0, 0), 2, 10), 0},
 		{"idle witnesses", third(always(400, 0), 0, 0), 0},
 		{"all disks are slow", third(always(400, 10), 100, 10), 0},
+		{"all disks are slow, and one is much slower", third(always(600, 10), 100, 10), 15},
 		{"a slower disk that is still fast", third(always(45, 10), 1, 10), 0},
 		{"a broker that writes much more", third(always(400, 21), 2, 10), 0},
 		{"two slow disks of three", func(b int32, _ int) (int, int) { return 2 + 400*int(b/2), 10 }, 0},
@@ -126,6 +143,22 @@ func TestOutliersReportInDoubt(t *testing.T) {
 	}), "overloaded")
 	if got := d.run(600, slowDisk(3)); got != 15 {
 		t.Errorf("under an even load, the demotion comes in second %d", got)
+	}
+}
+
+// A broker that waits for a CPU is reported as that, even if its estimate sometimes leaves the wait to the disk.
+func TestOutliersNameTheCPU(t *testing.T) {
+	d := newDisks(t, 3)
+	d.cpuWait = func(b int32, _ int) (int, int) { return 200 * int(b/3), 0 }
+	second := d.run(600, func(b int32, s int) (int, int) { return inPeriods(b == 3, s) })
+	if v := d.verdict; second != 0 || v.Slow == nil || v.Slow.Broker != 3 || !v.Slow.CPU || v.Demotes() {
+		t.Fatalf("the verdict is %+v in second %d, want a report of broker 3's CPU", v, second)
+	}
+	if got := d.run(600, slowDisk(3)); got != 15 || d.verdict.Slow.CPU {
+		t.Errorf("with a slow disk too, the demotion comes in second %d, for %+v", got, d.verdict.Slow)
+	}
+	if got := d.run(600, slowDisk(0)); got != 60 {
+		t.Errorf("the promotion comes %d s after the disk has recovered, want 60", got)
 	}
 }
 

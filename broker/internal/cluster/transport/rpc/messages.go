@@ -108,6 +108,7 @@ type Flushes struct {
 	Period  time.Duration `json:"Period"`
 	Latency time.Duration `json:"Latency"`
 	Bytes   int64         `json:"Bytes"`
+	CPUWait time.Duration `json:"CPUWait,omitzero"`
 }
 
 // MaxCorrupt bounds BrokerState.Corrupt.

@@ -69,7 +69,7 @@ var samples = map[int8][2]any{
 	CallRegister:       {FromBroker(broker), index},
 	CallState: {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true,
 		Unreachable: []int32{3}, Overflow: 5, Corrupt: []Partition{{Topic: meta.UUID{1}, Index: 4}},
-		Flushes: &Flushes{Period: 1e9, Latency: 4e8, Bytes: 4096}}, BrokerStatus{Fenced: true}},
+		Flushes: &Flushes{Period: 1e9, Latency: 4e8, Bytes: 4096, CPUWait: 1e8}}, BrokerStatus{Fenced: true}},
 	CallAlterISR:    {AlterISR{Node: 2, Epoch: 17, All: []Proposal{FromProposal(proposal)}}, AlterISRResult{[]bool{true}}},
 	CallForward:     {EncodeForward(caller, []byte("request")), EncodeForwardResult(42, []byte("response"))},
 	CallProducerIDs: {Empty{}, ProducerIDBlock{First: 1000, End: 2000}},
