@@ -126,6 +126,7 @@ type Options struct {
 	Dir       string        // the test's data directory; empty skips the disk checks
 	NeedSpace int64         // required free bytes in Dir; default 1 GiB
 	NeedWrite int64         // required flushed write throughput in bytes/s; 0 accepts any
+	Limits    bool          // also measure the throughput and IOPS of the volume of Dir
 	Brokers   []string      // host:port of each broker to probe
 	DialTLS   Dial          // nil for plaintext
 	Bandwidth bool          // also measure the bandwidth to each broker
@@ -171,7 +172,7 @@ func Run(ctx context.Context, o Options) []Result {
 	all = append(all, s.clockSource(), s.hugePages(), s.swap(), uring(), openFiles(), lockedMemory(), s.maps())
 	if o.Dir != "" {
 		all = append(all, s.fileSystem(o.Dir)...)
-		all = append(all, disk(ctx, o.Dir, o.NeedSpace, o.NeedWrite)...)
+		all = append(all, disk(ctx, o.Dir, o.NeedSpace, o.NeedWrite, o.Limits)...)
 	}
 	if anyRemote(o.Brokers) {
 		all = append(all, clockSynced())

@@ -154,20 +154,20 @@ func TestFileSystem(t *testing.T) {
 
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
-	all := disk(context.Background(), dir, 1, 1)
+	all := disk(context.Background(), dir, 1, 1, false)
 	if len(all) != 3 || !all[0].Passed || !all[1].Passed || all[1].Required != ">= 1 B/s" || !strings.Contains(all[2].Current, "median") {
 		t.Errorf("%+v", all)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the probe left files behind: %v %v", left, err)
 	}
-	all = disk(context.Background(), dir, 1<<60, 1<<50)
+	all = disk(context.Background(), dir, 1<<60, 1<<50, false)
 	expect(t, all[0], false, Stop, "iB")
 	expect(t, all[1], false, Stop, "/s")
-	expect(t, disk(context.Background(), filepath.Join(dir, "missing"), 1, 0)[0], false, Stop, "no such file")
+	expect(t, disk(context.Background(), filepath.Join(dir, "missing"), 1, 0, false)[0], false, Stop, "no such file")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := probe(ctx, dir, 1<<30); !errors.Is(err, context.Canceled) {
+	if _, err := probe(ctx, dir, 1<<30, false); !errors.Is(err, context.Canceled) {
 		t.Errorf("an interrupted probe: %v", err)
 	}
 }

@@ -46,8 +46,8 @@ func diskSpace(dir string, need int64) (space Result, free int64) {
 	return space, free
 }
 
-// disk checks free space, flush latency and write throughput.
-func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result {
+// disk checks free space, flush latency and write throughput, and with limits, measures those of the volume.
+func disk(ctx context.Context, dir string, needSpace, needWrite int64, limits bool) []Result {
 	space, free := diskSpace(dir, needSpace)
 	all := []Result{space}
 	if free < 0 {
@@ -59,7 +59,7 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result 
 	if needWrite > 0 {
 		write.Required, write.Severity = ">= "+Bytes(needWrite)+"/s", Stop
 	}
-	p, err := probe(ctx, dir, free-reservedSpace)
+	p, err := probe(ctx, dir, free-reservedSpace, limits)
 	if err != nil {
 		flush.Current, flush.Severity, flush.Do = err.Error(), Stop,
 			"the directory is not writable: choose another --dir or fix its permissions"
@@ -80,7 +80,7 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result 
 		}
 		all = append(all, write)
 	}
-	return append(all, flush)
+	return append(append(all, flush), p.volume...)
 }
 
 // probeResult holds the probe's measurements. flushes is sorted.
@@ -88,11 +88,12 @@ type probeResult struct {
 	flushes []time.Duration
 	bytes   int64
 	took    time.Duration
+	volume  []Result
 }
 
-// probe writes to a temporary file for about twice probeTime. It writes about min(probeMaxBytes, available) bytes at
-// most.
-func probe(ctx context.Context, dir string, available int64) (m probeResult, err error) {
+// probe writes to a temporary file for about twice probeTime, and as long again with limits. The file grows to about
+// min(probeMaxBytes, available) bytes at most.
+func probe(ctx context.Context, dir string, available int64, limits bool) (m probeResult, err error) {
 	f, err := os.CreateTemp(dir, ".preflight-*")
 	if err != nil {
 		return m, err
@@ -102,9 +103,7 @@ func probe(ctx context.Context, dir string, available int64) (m probeResult, err
 		return m, fmt.Errorf("not enough space for the probe: %w", unix.ENOSPC)
 	}
 	block := make([]byte, probeBlock)
-	for i := range block {
-		block[i] = byte(i * 131) // some disks elide zeros
-	}
+	fillBlock(block)
 	var at int64
 	put := func(n int) error {
 		_, err := f.WriteAt(block[:n], at)
@@ -132,7 +131,17 @@ func probe(ctx context.Context, dir string, available int64) (m probeResult, err
 		m.bytes += probeBlocksPerFlush * probeBlock
 		m.took = time.Since(begin)
 	}
+	if limits {
+		m.volume = volume(ctx, f.Name(), at)
+	}
 	return m, nil
+}
+
+// fillBlock writes a pattern, because some disks elide zeros.
+func fillBlock(b []byte) {
+	for i := range b {
+		b[i] = byte(i * 131)
+	}
 }
 
 // fileSystem checks the type and mount options of the file system that holds dir.

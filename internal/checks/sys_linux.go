@@ -36,6 +36,11 @@ func freeSpace(dir string) (int64, error) {
 // flushData flushes a file's data with fdatasync, as the commit log does.
 func flushData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
+// openDirect opens a file for durable writes that bypass the page cache.
+func openDirect(name string) (*os.File, error) {
+	return os.OpenFile(name, os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
+}
+
 // clockState reports whether the system clock is synchronized. known is false if the kernel does not say.
 func clockState() (synced, known bool) {
 	var t unix.Timex

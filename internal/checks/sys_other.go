@@ -22,4 +22,6 @@ func freeSpace(dir string) (int64, error) {
 
 func flushData(f *os.File) error { return f.Sync() }
 
+func openDirect(string) (*os.File, error) { return nil, unix.ENOSYS }
+
 func clockState() (synced, known bool) { return true, false }

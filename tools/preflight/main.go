@@ -33,7 +33,9 @@ Local checks (one second):
 
 Flags:
   --dir DIR               the test's data directory (default: the current one). Checks the file system, mount options
-                          and free space, and writes and flushes up to 256 MiB for two seconds
+                          and free space, and writes a file of up to 256 MiB for four seconds. Prints the volume's
+                          throughput and IOPS as the broker's settings disk.throughput.bytes.per.second and
+                          disk.iops. Measure an idle volume; if it has burst credits, use its baseline instead
   --need-space SIZE       required free space, such as 20GiB (default 1GiB)
   --need-write RATE       required flushed write throughput, such as 200MB/s (default: any)
   --brokers HOST:PORT,..  time 20 ApiVersions round trips to each broker; alias: --bootstrap-server
@@ -106,7 +108,7 @@ func parse(args []string, notes io.Writer) (o checks.Options, asJSON bool, err e
 	if err := f.Parse(args); err != nil {
 		return o, asJSON, err
 	}
-	o.Checklist = true
+	o.Checklist, o.Limits = true, true
 	switch {
 	case f.NArg() > 0:
 		return o, asJSON, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
