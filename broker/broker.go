@@ -229,6 +229,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	live.Watch(func(v *config.View) {
 		b.logLevel.set(v.Value("log.level"), b.o.Logger)
 		b.engine.SetCleaner(cleanerOptions(v, b.memory))
+		b.engine.SetDiskLimits(diskLimits(v))
 	})
 	if l, clustered := c.InterBrokerListener(); clustered {
 		if store, err = b.openMember(ctx, l, live); err != nil {

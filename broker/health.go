@@ -151,6 +151,7 @@ func (h *health) problems() (all []problem.Problem) {
 	if e := h.engine.Load(); e != nil {
 		all = append(all, setAsideProblems(e.Copies(), time.Now())...)
 		all = append(all, retentionProblems(e.Clock().Jump(), e.Shortages())...)
+		all = append(all, diskLimitProblems(e.DiskStatus())...)
 	}
 	all = append(all, h.demotionProblems()...)
 	return append(all, h.backups.Load().problems()...)

@@ -28,8 +28,9 @@ type Options struct {
 	CommitInitialBytes int64
 	// a log's portion of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
 	WriteOnceBytes int64
-	QueueBytes     int64 // maximum queued for the committer, beyond which Append blocks; default 64 MiB
-	CacheBytes     int64 // memory for the newest small batches of all logs; default 64 MiB; -1 = none
+	Disk           DiskLimits // default: estimated; see also SetDiskLimits
+	QueueBytes     int64      // maximum queued for the committer, beyond which Append blocks; default 64 MiB
+	CacheBytes     int64      // memory for the newest small batches of all logs; default 64 MiB; -1 = none
 	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	LargeCacheBytes     int64
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
@@ -111,6 +112,8 @@ func (o *Options) validate() error {
 		return fmt.Errorf("engine: %d commit-log files: at least 2 are needed", o.CommitFiles)
 	case o.WatermarkInterval < 0:
 		return fmt.Errorf("engine: negative high watermark checkpoint interval (%v)", o.WatermarkInterval)
+	case o.Disk.BytesPerSecond < 0 || o.Disk.IOPS < 0:
+		return fmt.Errorf("engine: negative disk limit (%d bytes per second, %d IOPS)", o.Disk.BytesPerSecond, o.Disk.IOPS)
 	case o.GroupBytes < 0 || o.QueueBytes < 0:
 		return fmt.Errorf("engine: negative limit (group %d, queue %d bytes)", o.GroupBytes, o.QueueBytes)
 	}

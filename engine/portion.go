@@ -29,6 +29,16 @@ func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 	}
 }
 
+// placedBytes returns the size of the current group's placed portions.
+func (t *publisher) placedBytes() (n int64) {
+	for i := range t.portions {
+		if t.portions[i].placed {
+			n += t.portions[i].bytes
+		}
+	}
+	return n
+}
+
 // split divides a group into portions.
 func (t *publisher) split(group []commit.Entry) {
 	t.bytes = 0

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/tail"
@@ -17,10 +15,7 @@ type publisher struct {
 	run      []pending     // scratch
 	held     []*tail.Chunk // pinned until the current group is flushed
 
-	bytes     int64     // of the current group's batches
-	placed    int       // its placed portions
-	began     time.Time // when its writes began
-	breakEven breakEven
+	bytes int64 // of the current group's batches
 }
 
 var _ commit.Target = (*publisher)(nil)
@@ -61,11 +56,7 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return err
 	}
-	if !t.unlogged && t.bytes >= commit.HeavyGroup {
-		now := time.Now()
-		t.breakEven.observe(t.bytes, t.placed, now.Sub(t.began), now)
-	}
-	t.e.pacer.Appended(t.bytes)
+	t.e.pacer.AppendedPartlyPlaced(t.bytes, t.placedBytes())
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
 	if !t.unlogged {

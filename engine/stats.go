@@ -61,7 +61,7 @@ type Decisions struct {
 	CommitFileBytes int64  // the size of the smallest commit-log file
 	WriteOnceBytes  int64  // the smallest portion that the last group would have placed
 	DelayedGroups   uint64 // group commits that waited for more batches, since Open
-	WriteTwiceLimit int64  // the load in bytes per second above which groups are spaced; 0: none is known
+	WriteTwiceLimit int64  // the load in bytes per second that the disk can write twice; 0: none is known
 	LinkedSyncs     bool   // each direct write is followed by its own sync; otherwise a group's syncs start together
 }
 
@@ -76,6 +76,7 @@ type Stats struct {
 	DirectBytes, BufferedOnceBytes int64 // of Logged.Bytes: written to segments only, by direct I/O and through the page cache
 
 	Decisions  Decisions
+	Disk       DiskStatus
 	Background [pace.Tasks]Background
 
 	SmallCacheUsed, LargeCacheUsed int64 // bytes of memory that the tail caches hold
@@ -132,9 +133,10 @@ func (e *Engine) Stats() Stats {
 		ReserveBytes: e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
 		Failed: e.Err() != nil, SmallCacheUsed: e.cache.Used(), LargeCacheUsed: e.large.Used(),
 		CachedReads: e.count.cachedReads.Load(), FileReads: e.count.fileReads.Load(),
+		Disk: e.DiskStatus(),
 		Decisions: Decisions{
 			GroupLimitBytes: logged.GroupLimit, CommitFileBytes: logged.FileBytes, WriteOnceBytes: max(e.count.placedFrom.Load(), 0),
-			DelayedGroups: logged.Delayed, WriteTwiceLimit: logged.TwiceLimit, LinkedSyncs: logged.LinkedSyncs,
+			DelayedGroups: logged.Delayed, WriteTwiceLimit: e.committer.Disk().TwiceLimit(), LinkedSyncs: logged.LinkedSyncs,
 		},
 	}
 	s.ClockJump = e.Clock().Jump()

@@ -22,30 +22,8 @@ const (
 	spaceCheckInterval = 100 * time.Millisecond
 )
 
-// Placing (place.go). The divisors apply to Options.WriteOnceBytes.
-const (
-	continuedDivisor   = 5 // gives the smallest portion that is placed right after a placed one
-	leastPlacedDivisor = 8 // gives the smallest threshold under heavy load
-	leastBatchDivisor  = 4 // gives the smallest mean size of placed batches, up to leastBatchBytes
-	leastBatchBytes    = 8 << 10
-)
-
 // Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
 const minPlacedPortions, maxPlacedPortions = 16, 512
-
-// The break-even size (breakeven.go).
-const (
-	averaged = 16 // groups
-	// A group has few syncs if it has at least this many bytes for each. That also caps a measurement, so that one stall
-	// of the disk is soon forgotten.
-	bytesPerSync = 1 << 20
-	// secondWrite is what writing a byte again costs, relative to perByte. That includes some of it already, because
-	// checkpoints compete with the groups for the disk.
-	secondWrite = 0.75
-	// forgetAfter is the time in which the estimate halves. Only placed portions yield measurements, so without that,
-	// one slow moment would stop placing for good.
-	forgetAfter = 2 * time.Second
-)
 
 // leastStagedEarly keeps tiny batches from taking a page each, however small Options.WriteOnceBytes is.
 const leastStagedEarly = disk.PageSize / 4

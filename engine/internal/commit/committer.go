@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/diskmodel"
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
@@ -57,6 +58,11 @@ type Options struct {
 	// Claim, which may be nil, grants the disk space of an optional file. release is called once it is allocated.
 	Claim func(size int64) (release func(), ok bool)
 
+	// WriteOnceBytes is the size from which Target places a portion under any load, if Placing is set. DiskChanged, which
+	// may be nil, is called with each new status of the disk model.
+	WriteOnceBytes int64
+	DiskChanged    func(old, now diskmodel.Status)
+
 	Pacer  *pace.Pacer // for zero-filling files; nil: full speed
 	Target Target
 }
@@ -101,9 +107,11 @@ type Committer struct {
 	out       *writer
 	unmarked  bool // no mark follows the last frame
 	groups    grouper
-	capacity  capacity
+	model     *diskmodel.Model // nil if unlogged
+	portions  int              // see NotePlaced
 
-	cheapFlushes atomic.Bool // see flushcost.go
+	limits       atomic.Pointer[diskmodel.Limits] // see SetLimits
+	cheapFlushes atomic.Bool                      // see flushcost.go
 
 	files    *supply
 	wg       sync.WaitGroup
@@ -117,9 +125,9 @@ type counters struct {
 	since                  atomic.Int64 // start of the group in flight, in nanoseconds after processStart; 0 if idle
 
 	// What the adaptive rules have decided.
-	groupLimit, twiceLimit atomic.Int64
-	delayed                atomic.Uint64
-	spaced                 atomic.Bool
+	groupLimit atomic.Int64
+	delayed    atomic.Uint64
+	disk       atomic.Pointer[diskmodel.Status]
 }
 
 // Counts holds a Committer's totals since it started, and its current backlog.
@@ -133,7 +141,6 @@ type Counts struct {
 	GroupLimit  int64  // the current size of a full group
 	FileBytes   int64  // see Committer.FileBytes
 	Delayed     uint64 // groups that waited for more entries (spacing.go)
-	TwiceLimit  int64  // the load in bytes per second above which groups are spaced; 0: none is known
 	LinkedSyncs bool   // see Committer.SyncEachWrite
 }
 
@@ -149,7 +156,7 @@ func (c *Committer) Counts() Counts {
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
 		Flush: c.count.flush.Snapshot(), Queued: c.Queued(), GroupLimit: c.count.groupLimit.Load(), FileBytes: c.FileBytes(),
-		Delayed: c.count.delayed.Load(), TwiceLimit: c.count.twiceLimit.Load(), LinkedSyncs: c.cheapFlushes.Load(),
+		Delayed: c.count.delayed.Load(), LinkedSyncs: c.cheapFlushes.Load(),
 	}
 	if c.logged() {
 		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
@@ -180,6 +187,9 @@ var processStart = time.Now()
 func Start(o Options, at LSN) (*Committer, error) {
 	c := &Committer{o: o, at: at, curSince: time.Now(), groups: newGrouper(int64(o.GroupBytes))}
 	c.work.L, c.space.L = &c.mu, &c.mu
+	if c.model = diskmodel.New(-1); o.Placing {
+		c.model = diskmodel.New(o.WriteOnceBytes)
+	}
 	c.durable.Store(uint64(at))
 	s, err := openSupply(o, at)
 	if err != nil {
@@ -400,6 +410,9 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	if c.err != nil || len(c.queue) == 0 {
 		c.markDue = false
 		return nil, c.err == nil && c.unmarked
+	}
+	if c.logged() {
+		c.groups.follow(c.model, time.Now)
 	}
 	c.spare, c.queue = c.groups.take(c.spare[:0], c.queue)
 	return c.spare, true

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/engine/internal/diskmodel"
 )
 
 // queueLimit returns the queue size limit for a new batch of n bytes. Parts of the queue are reserved for smaller batches.
@@ -26,6 +28,10 @@ type grouper struct {
 	bulk     int   // groups since the last light log
 	cramped  bool  // the last group was limited by maxBytes, and left a backlog
 
+	plan    *diskmodel.Model // nil while it has no plan
+	turns   int              // how many of the logs that it writes once the next group may take
+	granted time.Time        // when turns was set
+
 	last     map[uint64]int64 // each log's bytes in its latest group, while the load is heavy
 	index    map[uint64]int   // scratch: of each log's backlog
 	backlogs []backlog        // scratch: in the order of their oldest entries
@@ -41,6 +47,7 @@ type backlog struct {
 	load    int64 // bytes, plus those in its latest group: a busy log has little queued just after its turn
 	quota   int64 // bytes that the next group takes at most
 	taken   int64
+	held    bool // it is not the log's turn in the plan
 }
 
 // tiny reports whether the log has only tiny batches, which pile up behind a long group.
@@ -67,6 +74,14 @@ func groupBytes(group []Entry) (all, placed int64) {
 // limit returns the size of a full group.
 func (g *grouper) limit() int64 { return min(g.budget, g.maxBytes) }
 
+// follow applies the disk model's plan to the next group.
+func (g *grouper) follow(m *diskmodel.Model, clock func() time.Time) {
+	if g.plan = nil; m.Interval() > 0 {
+		now := clock()
+		g.plan, g.turns, g.granted = m, m.Turns(now.Sub(g.granted)), now
+	}
+}
+
 // take moves a group from the queue to dst: at least the oldest entry, and each log's entries in order.
 //
 // If the queue does not fit, the logs take turns, oldest first, each with all that it has queued. A small group then
@@ -76,7 +91,7 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 	for i := 0; i < len(queue) && g.taken < smallGroup; i++ {
 		g.taken += sizeInFrame(&queue[i])
 	}
-	if g.taken < min(smallGroup, g.limit()) { // not worth a search
+	if g.plan == nil && g.taken < min(smallGroup, g.limit()) { // not worth a search
 		g.endBulk()
 		clear(g.last)
 		dst = append(dst, queue...)
@@ -84,6 +99,7 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 		return dst, queue[:0]
 	}
 	g.count(queue)
+	g.hold()
 	first := sizeInFrame(&queue[0])
 	room := g.limit() - frameHeader
 	overtaken := g.overtake(min(room/16, g.maxBytes-frameHeader-first))
@@ -103,7 +119,7 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 			g.last[b.log] = b.taken
 		}
 	}
-	g.cramped = len(rest) > 0 && g.budget > g.maxBytes
+	g.cramped = len(rest) > 0 && g.budget > g.maxBytes && (g.plan == nil || g.turns >= 0)
 	clear(queue[len(rest):])
 	return dst, rest
 }
@@ -134,6 +150,16 @@ func (g *grouper) count(queue []Entry) {
 	}
 }
 
+// hold marks the logs that the plan writes once, beyond the oldest that have their turns.
+func (g *grouper) hold() {
+	for i := 0; g.plan != nil && i < len(g.backlogs); i++ {
+		if b := &g.backlogs[i]; g.plan.Once(b.log) {
+			b.held = g.turns <= 0
+			g.turns--
+		}
+	}
+}
+
 // endBulk notes that a light log is being written. The budget follows the shorter target at once, because each group
 // that it took to adapt would delay that log.
 func (g *grouper) endBulk() {
@@ -149,7 +175,7 @@ func (g *grouper) overtake(room int64) (used int64) {
 	heaviest := slices.MaxFunc(g.backlogs, func(a, b backlog) int { return cmp.Compare(a.load, b.load) }).load
 	g.light = g.light[:0]
 	for i := range g.backlogs {
-		if b := &g.backlogs[i]; b.tiny() || b.load <= heaviest/8 {
+		if b := &g.backlogs[i]; !b.held && (b.tiny() || b.load <= heaviest/8) {
 			g.light = append(g.light, b)
 		}
 	}
@@ -166,7 +192,7 @@ func (g *grouper) overtake(room int64) (used int64) {
 func (g *grouper) takeTurns(room int64) {
 	for i, least := 0, room/4; i < len(g.backlogs); i++ {
 		b := &g.backlogs[i]
-		if b.quota > 0 {
+		if b.quota > 0 || b.held {
 			continue
 		}
 		if b.bytes > room && room < least {

@@ -1,9 +1,10 @@
 package commit
 
 import (
-	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/engine/internal/diskmodel"
 )
 
 // A group normally starts as soon as the previous one is published. In two cases the committer waits for a larger one.
@@ -11,11 +12,12 @@ import (
 // delay says how long the next group waits: until a time, or until the queue is large enough. The zero delay is none.
 type delay struct {
 	until   time.Time
-	entries int // 0: any number of entries is too few
+	entries int
+	bytes   int64 // 0: any number of bytes is too few
 }
 
 func (d *delay) over(entries int, bytes int64) bool {
-	return d.entries > 0 && entries >= d.entries || bytes >= minBudget
+	return entries >= d.entries || d.bytes > 0 && bytes >= d.bytes
 }
 
 // overlapDelay spaces the flushes of a fast disk while requests overlap, because every flush wakes several threads in
@@ -29,93 +31,78 @@ func overlapDelay(group, queue []Entry, began time.Time, took time.Duration) del
 		!slices.ContainsFunc(group, func(e Entry) bool { return e.Log == queue[0].Log }) {
 		return delay{}
 	}
-	return delay{began.Add(min(overlapInterval, overlapFlushes*took)), len(group) + len(queue)}
+	return delay{began.Add(min(overlapInterval, overlapFlushes*took)), len(group) + len(queue), minBudget}
 }
 
-// capacity learns the load above which the disk cannot write every byte twice. Beyond it a queue would stand for good,
-// because portions are placed only while a queue makes them large. Groups are then spaced by placingInterval instead,
-// which makes the portions large enough at a fraction of that latency. It is pure.
-type capacity struct {
-	began, ended         time.Time // of the current window, and of its last group
-	bytes, twice, queued int64     // in the window: all, not placed, and in heavy groups
-	congested            uint8     // a bit for each of the last windows
-
-	limit  int64         // bytes per second; 0: unknown
-	spaced int           // windows since the load exceeded the limit; 0: it does not
-	hold   time.Duration // how long a limit is applied before it is learned again
-	left   time.Duration // of that
-	tested time.Time     // when the last limit expired
+// plannedDelay spaces the groups by the interval of the disk model's plan. Logs that await their turns keep the queue
+// long, so its bytes say nothing. As in overlapDelay, producers that send only after an acknowledgement end the wait. A
+// heavy group shows that the disk is behind, and must not idle.
+func plannedDelay(interval time.Duration, group, queue []Entry, g diskmodel.Group) delay {
+	if g.Bytes >= HeavyGroup {
+		return delay{}
+	}
+	return delay{until: g.Began.Add(interval), entries: len(group) + len(queue)}
 }
 
-// observe takes a group's bytes, those that it placed, and the times between which it was written.
-func (c *capacity) observe(bytes, placed int64, began, now time.Time) {
-	if began.Sub(c.ended) > capacityWindow { // the load has paused
-		c.began, c.bytes, c.twice, c.queued, c.congested, c.spaced = began, 0, 0, 0, 0, 0
+// nextDelay returns the delay that follows a group.
+func nextDelay(m *diskmodel.Model, group, queue []Entry, g diskmodel.Group) delay {
+	if interval := m.Interval(); interval > 0 {
+		return plannedDelay(interval, group, queue, g)
 	}
-	c.ended, c.bytes, c.twice = now, c.bytes+bytes, c.twice+bytes-placed
-	if bytes >= HeavyGroup {
-		c.queued += bytes
-	}
-	if took := now.Sub(c.began); took >= capacityWindow {
-		if c.spaced > 0 {
-			c.endSpaced(took, now)
-		} else {
-			c.endUnspaced(took, now)
+	return overlapDelay(group, queue, g.Began, g.Ended.Sub(g.Began))
+}
+
+// tally adds a group's batches to the model, and returns their totals.
+func tally(m *diskmodel.Model, group []Entry, portions int, began, ended time.Time) diskmodel.Group {
+	g := diskmodel.Group{Began: began, Ended: ended, Portions: portions}
+	for i := range group {
+		n := len(group[i].Batch)
+		m.Add(group[i].Log, n)
+		if g.Bytes += int64(n); group[i].Placed {
+			g.Placed += int64(n)
 		}
-		c.began, c.bytes, c.twice, c.queued = now, 0, 0, 0
-	}
-}
-
-func (c *capacity) load(took time.Duration) int64 { return int64(float64(c.bytes) / took.Seconds()) }
-
-// endUnspaced learns a limit from a queue that recurs although much is written twice. One stall is too short for that.
-func (c *capacity) endUnspaced(took time.Duration, now time.Time) {
-	if c.congested <<= 1; 3*c.queued >= c.bytes && 4*c.twice >= c.bytes && c.bytes > 0 {
-		c.congested |= 1
-	}
-	if bits.OnesCount8(c.congested) >= congestedWindows {
-		if now.Sub(c.tested) > minHold { // otherwise the last limit was right
-			c.hold = 0
+		if m.Large(n) {
+			g.Large += int64(n)
 		}
-		c.hold = min(max(holdGrowth*c.hold, minHold), maxHold)
-		c.limit, c.left, c.congested = c.load(took)*3/4, c.hold, 0
 	}
-	if c.limit > 0 && c.load(took) >= c.limit {
-		c.spaced = 1
-	}
+	return g
 }
 
-// endSpaced stops the spacing when it is no longer needed or does not help. If it fails from the start, the producers
-// are waiting for their acknowledgements or the portions stay small, and the limit does not apply to this load.
-func (c *capacity) endSpaced(took time.Duration, now time.Time) {
-	c.left -= took
-	switch helps := c.load(took) >= c.limit && 2*c.twice <= c.bytes; {
-	case c.left <= 0:
-		c.limit, c.spaced, c.tested = 0, 0, now
-	case helps:
-		c.spaced++
-	case c.spaced == 1:
-		c.limit, c.spaced = 0, 0
-	default:
-		c.spaced = 0
+// Model returns the model of the disk. Only the commit goroutine may use it.
+func (c *Committer) Model() *diskmodel.Model { return c.model }
+
+// NotePlaced tells the model how many portions of the current group are placed. Only the commit goroutine may call it.
+func (c *Committer) NotePlaced(portions int) { c.portions = portions }
+
+// SetLimits configures the model of the disk. Any goroutine may call it.
+func (c *Committer) SetLimits(l diskmodel.Limits) { c.limits.Store(&l) }
+
+// Disk returns the status of the model. Any goroutine may call it.
+func (c *Committer) Disk() (s diskmodel.Status) {
+	if last := c.count.disk.Load(); last != nil {
+		s = last.AsOf(time.Now())
 	}
+	if l := c.limits.Load(); l != nil {
+		s = s.With(*l)
+	}
+	return s
 }
 
-// Spaced reports whether groups are spaced so that their portions can be placed. Any goroutine may call it.
-func (c *Committer) Spaced() bool { return c.count.spaced.Load() }
-
-// planDelay decides the delay of the next group. It is called between a group's flush and its acknowledgement.
+// planDelay updates the model, and decides the delay of the next group. It is called between a group's flush and its
+// acknowledgement.
 func (c *Committer) planDelay(group []Entry, began time.Time, took time.Duration) {
-	if c.o.Placing {
-		bytes, placed := groupBytes(group)
-		c.capacity.observe(bytes, placed, began, began.Add(took))
-		c.count.spaced.Store(c.capacity.spaced > 0)
-		c.count.twiceLimit.Store(c.capacity.limit)
-	}
+	g := tally(c.model, group, c.portions, began, began.Add(took))
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.delay = overlapDelay(group, c.queue, began, took); c.capacity.spaced > 0 {
-		c.delay = delay{until: began.Add(placingInterval)}
+	g.Queued, c.delay = c.queued-g.Bytes, nextDelay(c.model, group, c.queue, g)
+	c.mu.Unlock()
+	if l := c.limits.Load(); l != nil {
+		c.model.Configure(*l)
+	}
+	if c.model.Observe(g) {
+		s := c.model.Status()
+		if old := c.count.disk.Swap(&s); old != nil && c.o.DiskChanged != nil {
+			c.o.DiskChanged(*old, s)
+		}
 	}
 }
 

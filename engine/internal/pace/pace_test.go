@@ -119,3 +119,13 @@ func TestWaitsEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestWriteBackIgnoresPlacedBytes(t *testing.T) {
+	p := New(func(Task) bool { return false }, nil)
+	p.AppendedPartlyPlaced(1e9, 9e8)
+	s := &p.schedule
+	writeBack, seal := s.rate(WriteBack, s.appended, false)/rates[WriteBack].ofLoad, s.rate(Seal, s.appended, false)/rates[Seal].ofLoad
+	if share := writeBack / seal; share < 0.099 || share > 0.101 {
+		t.Errorf("write-back follows %.3f of the load, want a tenth", share)
+	}
+}

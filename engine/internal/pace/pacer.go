@@ -63,10 +63,14 @@ func New(urgent func(Task) bool, stopped <-chan struct{}) *Pacer {
 }
 
 // Appended adds bytes that clients have appended to the load.
-func (p *Pacer) Appended(bytes int64) {
+func (p *Pacer) Appended(bytes int64) { p.AppendedPartlyPlaced(bytes, 0) }
+
+// AppendedPartlyPlaced is Appended for bytes of which some are in their segments on disk already, and need no write-back.
+func (p *Pacer) AppendedPartlyPlaced(bytes, placed int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.schedule.note(bytes, time.Since(p.began))
+	p.schedule.placed += float64(placed) / loadWindow.Seconds()
 }
 
 // Load returns the recent rate of appends, in bytes per second.

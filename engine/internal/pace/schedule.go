@@ -8,6 +8,7 @@ import (
 // schedule decides when each task may do its next piece. It is pure: times are durations since the engine's start.
 type schedule struct {
 	load     float64       // bytes appended per second, as of appended; a moving average
+	placed   float64       // the part of load that needs no write-back
 	appended time.Duration // when the last append was noted
 	tasks    [Tasks]struct {
 		limit   int64         // bytes per second, as configured; 0: the rate follows the load
@@ -18,12 +19,16 @@ type schedule struct {
 
 // note adds appended bytes to the load.
 func (s *schedule) note(bytes int64, now time.Duration) {
-	s.load, s.appended = s.loadAt(now)+float64(bytes)/loadWindow.Seconds(), now
+	left := s.left(now)
+	s.load, s.placed, s.appended = left*s.load+float64(bytes)/loadWindow.Seconds(), left*s.placed, now
 }
 
-func (s *schedule) loadAt(now time.Duration) float64 {
-	return s.load * math.Exp(-float64(now-s.appended)/float64(loadWindow))
+// left returns how much of the moving averages remains.
+func (s *schedule) left(now time.Duration) float64 {
+	return math.Exp(-float64(now-s.appended) / float64(loadWindow))
 }
+
+func (s *schedule) loadAt(now time.Duration) float64 { return s.load * s.left(now) }
 
 // rate returns a task's bytes per second. It is infinite if no client would gain from waiting, or the task is urgent.
 func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
@@ -33,7 +38,11 @@ func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
 	case urgent, s.load == 0, now-s.appended >= idleAfter:
 		return math.Inf(1)
 	}
-	return max(rates[t].floor, rates[t].ofLoad*s.loadAt(now), float64(s.tasks[t].backlog)/backlogTime.Seconds())
+	load := s.load
+	if t == WriteBack {
+		load -= s.placed
+	}
+	return max(rates[t].floor, rates[t].ofLoad*load*s.left(now), float64(s.tasks[t].backlog)/backlogTime.Seconds())
 }
 
 // turn returns how many of n bytes one goroutine may wait for before the others of its task get their turn. Under a low

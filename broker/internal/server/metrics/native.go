@@ -195,6 +195,8 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_written_once_bytes_total", float64(s.BufferedOnceBytes), "buffered")
 	e.num("streambus_written_once_threshold_bytes", float64(s.Decisions.WriteOnceBytes))
 	e.num("streambus_written_twice_limit_bytes_per_second", float64(s.Decisions.WriteTwiceLimit))
+	e.num("streambus_commit_interval_seconds", s.Disk.Interval.Seconds())
+	e.num("streambus_disk_needed_bytes_per_second", float64(s.Disk.NeededBytesPerSecond))
 	e.num("streambus_commit_group_limit_bytes", float64(s.Decisions.GroupLimitBytes))
 	e.num("streambus_commit_delays_total", float64(s.Decisions.DelayedGroups))
 	e.num("streambus_commit_file_bytes", float64(s.Decisions.CommitFileBytes))

@@ -15,28 +15,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-func TestBreakEvenFollowsTheCostOfASync(t *testing.T) {
-	const group, perByte = 4 << 20, 2 * time.Nanosecond
-	var b breakEven
-	now := time.Unix(0, 0)
-	if b.observe(group, 20, time.Second, now); b.bytes != 0 {
-		t.Error("it estimates without the cost of a byte")
-	}
-	b.observe(group, 0, group*perByte, now)
-	for _, perPortion := range []time.Duration{50 * time.Microsecond, 8 * time.Millisecond, 0, 300 * time.Microsecond} {
-		for range 10 * averaged {
-			b.observe(group, 20, group*perByte+20*perPortion, now)
-		}
-		want := min(float64(perPortion/perByte)/secondWrite, bytesPerSync)
-		if got, ok := b.estimate(now); !ok || float64(got) < want*0.99-100 || float64(got) > want*1.01+100 {
-			t.Errorf("at %v for each portion it is %d bytes, want %.0f", perPortion, got, want)
-		}
-	}
-	if got, _ := b.estimate(now.Add(time.Minute)); got != 0 {
-		t.Errorf("a minute later it is still %d bytes", got)
-	}
-}
-
 // stockLoad queues rounds of 16 KB batches for 64 logs on a disk whose commit log takes 10 ms for a sync, and whose
 // segments take perPortion to open. It returns each log's acknowledged bytes. After an error it stops early.
 func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descriptors int) (e *Engine, acked [][]byte) {

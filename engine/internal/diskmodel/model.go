@@ -1,0 +1,215 @@
+// Package diskmodel decides from a disk's throughput and IOPS which batches are written once, and how often.
+//
+// A batch that goes through the commit log costs its bytes twice, and shares one operation with its whole group. A placed
+// portion costs its bytes once, and an operation of its own. While the disk can write the load twice, only large portions
+// are placed and nothing waits. Above that, the model makes a plan (plan.go): the busiest logs are written once, and take
+// turns at the rate that the IOPS allow. Their portions grow while they wait, but the disk has no queue.
+//
+// The limits are configured, or else estimated (estimate.go). The package is pure: it has no clock, lock or I/O.
+package diskmodel
+
+import (
+	"math"
+	"time"
+)
+
+// Limits is what a disk sustains. 0 means unknown.
+type Limits struct {
+	Throughput int64 // bytes per second
+	IOPS       int64
+}
+
+// Group describes a flushed group commit.
+type Group struct {
+	Began, Ended time.Time
+	Bytes        int64 // of its batches
+	Large        int64 // of Bytes: in batches that are placed under any load (Model.Large)
+	Placed       int64 // of Bytes
+	Portions     int   // that were placed
+	Queued       int64 // bytes that wait for later groups
+}
+
+// Status is what the model knew at the end of its last window.
+type Status struct {
+	At        time.Time
+	Limits         // configured or estimated
+	Estimated bool // Throughput is
+
+	Interval time.Duration // between groups; 0: there is no plan
+	Load     int64         // bytes per second that are appended
+	Needed   int64         // the throughput at which that load would not wait; 0 unless the disk has been the limit for a while
+}
+
+// AsOf returns the status at a later time, by which the load may have ended.
+func (s Status) AsOf(now time.Time) Status {
+	if now.Sub(s.At) > noticeAfter {
+		s.Interval, s.Load, s.Needed = 0, 0, 0
+	}
+	return s
+}
+
+// With returns the status with limits that were configured since.
+func (s Status) With(l Limits) Status {
+	if l.Throughput > 0 || !s.Estimated {
+		s.Throughput, s.Estimated = l.Throughput, false
+	}
+	if l.IOPS > 0 || s.Throughput == 0 {
+		s.IOPS = l.IOPS
+	}
+	return s
+}
+
+// TwiceLimit returns the load in bytes per second that the disk can write twice, or 0 if that is unknown.
+func (l Limits) TwiceLimit() int64 { return int64(planAbove * float64(l.Throughput) / 2) }
+
+// Model belongs to one goroutine.
+type Model struct {
+	writeOnce  int64 // see New
+	configured Limits
+
+	began, ended time.Time     // of the current window, and of its last group
+	queued       int64         // when the window began
+	fastest      time.Duration // of all groups
+	window       usage
+	history      history
+	estimate     estimate
+	syncCost     syncCost
+
+	recent, lasting demand // moving averages over loadTime and shareTime
+	plan            plan
+	limited         time.Duration // rises while the disk is the limit and falls otherwise, between 0 and noticeAfter
+	status          Status
+}
+
+// demand is a load in bytes per second, and the part of it that is written twice unless there is a plan.
+type demand struct{ load, small float64 }
+
+func (d demand) throughput() float64 { return d.load + d.small }
+
+func (d *demand) follow(sample demand, took, over time.Duration) {
+	weight := 1 - decay(took, over)
+	d.load += weight * (sample.load - d.load)
+	d.small += weight * (sample.small - d.small)
+}
+
+func decay(took, over time.Duration) float64 { return math.Exp(-took.Seconds() / over.Seconds()) }
+
+// New returns a model in which portions of writeOnce bytes are always placed. If that is negative, none ever is.
+func New(writeOnce int64) *Model {
+	return &Model{writeOnce: writeOnce, fastest: time.Hour, plan: plan{logs: map[uint64]*logLoad{}}}
+}
+
+// Configure states the limits. They apply from the next window on.
+func (m *Model) Configure(l Limits) { m.configured = l }
+
+// Status returns the result of the last window.
+func (m *Model) Status() Status { return m.status }
+
+// Large reports whether a batch of n bytes is placed under any load.
+func (m *Model) Large(n int) bool { return m.writeOnce >= 0 && int64(n) >= m.writeOnce }
+
+// LeastBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in the
+// seal's draft.
+func LeastBatch(writeOnce int64) int64 { return min(writeOnce/leastBatchDivisor, leastBatchBytes) }
+
+// Threshold is the smallest portion that is placed. Switching between the two ways costs extra I/O on the segment's last
+// page, so after a placed portion a smaller one will do.
+type Threshold struct{ Begin, Continued int64 }
+
+// Thresholds returns the threshold for a group of the given size, and the one for the logs that the plan writes once.
+func (m *Model) Thresholds(groupBytes int64, now time.Time) (others, once Threshold) {
+	others = Threshold{m.writeOnce, m.writeOnce / continuedDivisor}
+	if even, ok := m.breakEven(now); ok && groupBytes >= HeavyGroup {
+		least := min(max(even, m.writeOnce/heavyDivisor), m.writeOnce)
+		others = Threshold{least, least / 2}
+	}
+	return others, Threshold{m.writeOnce / plannedDivisor, m.writeOnce / plannedDivisor}
+}
+
+// breakEven returns the size from which a portion's operation takes the disk less time than its second write.
+func (m *Model) breakEven(now time.Time) (bytes int64, ok bool) {
+	if c := m.configured; c.Throughput > 0 && c.IOPS > 0 {
+		return c.Throughput / c.IOPS, true
+	}
+	return m.syncCost.bytes(now)
+}
+
+// limits completes the configured limits with the estimated ones.
+func (m *Model) limits(now time.Time) Limits {
+	l := m.configured
+	if l.Throughput == 0 {
+		l.Throughput = int64(m.estimate.throughput)
+	}
+	if l.IOPS == 0 && l.Throughput > 0 {
+		opBytes, _ := m.syncCost.bytes(now)
+		if opBytes < seekBytes {
+			opBytes = assumedOpBytes
+		}
+		l.IOPS = max(l.Throughput/opBytes, 1)
+	}
+	return l
+}
+
+// Observe accounts for a group, whose batches were passed to Add. It reports whether a window has ended, and so whether
+// the plan and the status are new.
+func (m *Model) Observe(g Group) bool {
+	if g.Bytes >= HeavyGroup {
+		m.syncCost.observe(g)
+	}
+	if g.Began.Sub(m.ended) > noticeAfter { // the load has paused
+		m.began, m.queued, m.window, m.history, m.limited = g.Began, 0, usage{}, history{}, 0
+		m.recent, m.lasting, m.status.Needed = demand{}, demand{}, 0
+		m.plan.end()
+	}
+	m.ended = g.Ended
+	m.window.add(usageOf(g, m.showsQueue(g)))
+	if m.window.took = g.Ended.Sub(m.began); m.window.took < window {
+		return false
+	}
+	m.endWindow(g.Queued-m.queued, g.Ended)
+	m.began, m.queued, m.window = g.Ended, g.Queued, usage{}
+	return true
+}
+
+// showsQueue reports whether a group is large or slow because it waited for the disk. A plan makes groups slower too.
+func (m *Model) showsQueue(g Group) bool {
+	took := g.Ended.Sub(g.Began)
+	m.fastest = min(m.fastest, took)
+	return g.Bytes >= HeavyGroup || m.plan.interval == 0 && g.Bytes >= slowGroupBytes && took >= max(slowGroup, slowFactor*m.fastest)
+}
+
+// endWindow takes the growth of the queue too, because the load is what arrives, not what the plan lets through.
+func (m *Model) endWindow(growth int64, now time.Time) {
+	w := m.window
+	sample := demand{load: w.rate(max(w.bytes+growth, 0))}
+	if w.bytes > 0 {
+		sample.small = sample.load * float64(w.bytes-w.large) / float64(w.bytes)
+	}
+	m.recent.follow(sample, w.took, loadTime)
+	m.lasting.follow(sample, w.took, shareTime)
+
+	m.history.push(w)
+	if m.configured.Throughput == 0 {
+		m.estimate.update(&m.history, m.plan.over)
+	}
+	l := m.limits(now)
+	m.plan.update(l, m.recent, m.writeOnce, w.took)
+
+	s := Status{At: now, Limits: l, Estimated: m.configured.Throughput == 0 && l.Throughput > 0,
+		Interval: m.plan.interval, Load: int64(m.lasting.load)}
+	if _, n := m.history.congested(); m.plan.over || n >= congestedWindows {
+		m.limited = min(m.limited+w.took, noticeAfter)
+	} else {
+		m.limited = max(m.limited-w.took, 0)
+	}
+	if m.limited == noticeAfter || m.limited > 0 && m.status.Needed > 0 {
+		s.Needed = max(int64(m.lasting.throughput()/plannedShare), 1)
+		switch {
+		case m.plan.over: // the average may lag behind the load that has started the plan
+			s.Needed = max(s.Needed, l.Throughput+l.Throughput/20)
+		case m.limited < noticeAfter: // the load has fallen, and the notice is about to end
+			s.Load, s.Needed = m.status.Load, m.status.Needed
+		}
+	}
+	m.status = s
+}

@@ -1,0 +1,129 @@
+package diskmodel
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// plan says which logs are written once while the disk cannot write the load twice.
+type plan struct {
+	over     bool          // the load is above that limit
+	interval time.Duration // between groups; 0: no log is written once
+	turns    float64       // portions per second, for all of those logs together
+
+	tracking bool // the load is near enough to the limit for logs to be worth keeping
+	logs     map[uint64]*logLoad
+	order    []*logLoad // scratch
+}
+
+// logLoad holds sums that decay over shareTime.
+type logLoad struct {
+	id             uint64
+	bytes, batches float64
+	once           bool
+}
+
+// rank prefers the logs that save the most bytes with each operation. It favours those that are written once already,
+// because a switch costs I/O.
+func (l *logLoad) rank() float64 {
+	if l.once {
+		return 2 * l.bytes
+	}
+	return l.bytes
+}
+
+// Add accounts for a flushed batch of n bytes.
+func (m *Model) Add(log uint64, n int) {
+	if m.plan.tracking {
+		m.plan.add(log, n)
+	}
+}
+
+func (p *plan) add(log uint64, n int) {
+	l := p.logs[log]
+	if l == nil {
+		l = &logLoad{id: log}
+		p.logs[log] = l
+	}
+	l.bytes += float64(n)
+	l.batches++
+}
+
+// Interval returns the time between the starts of groups, or 0 if there is no plan.
+func (m *Model) Interval() time.Duration { return m.plan.interval }
+
+// Once reports whether the plan writes a log once.
+func (m *Model) Once(log uint64) bool {
+	if m.plan.interval == 0 {
+		return false
+	}
+	l := m.plan.logs[log]
+	return l != nil && l.once
+}
+
+// Turns returns how many of those logs a group may take, at least one, given the time since the previous group began.
+func (m *Model) Turns(since time.Duration) int {
+	return max(int(math.Round(m.plan.turns*min(since, longestCycle).Seconds())), 1)
+}
+
+func (p *plan) end() {
+	p.over, p.tracking, p.interval = false, false, 0
+	clear(p.logs)
+}
+
+// update makes the plan for the next window.
+func (p *plan) update(l Limits, d demand, writeOnce int64, took time.Duration) {
+	throughput := float64(l.Throughput)
+	if throughput == 0 || d.throughput() < trackAbove*throughput {
+		p.end()
+		return
+	}
+	p.tracking, p.interval = writeOnce >= 0, 0
+	p.over = d.throughput() > planAbove*throughput || p.over && d.throughput() > plannedShare*throughput
+	total, keep := 0.0, decay(took, shareTime)
+	for id, x := range p.logs {
+		x.bytes, x.batches, x.once = keep*x.bytes, keep*x.batches, x.once && p.over
+		if x.batches < forgottenBatches {
+			delete(p.logs, id)
+			continue
+		}
+		total += x.bytes
+		p.order = append(p.order, x)
+	}
+	if p.over && total > 0 {
+		slices.SortFunc(p.order, func(a, b *logLoad) int { return cmp.Or(cmp.Compare(b.rank(), a.rank()), cmp.Compare(a.id, b.id)) })
+		p.choose(l, d, writeOnce, d.load/total)
+	}
+	clear(p.order)
+	p.order = p.order[:0]
+}
+
+// choose marks logs, the busiest first, until the others can be written twice or the IOPS are used up. perSecond turns a
+// log's sums into rates.
+func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
+	throughput, iops := float64(l.Throughput), float64(l.IOPS)
+	longest := min(groupOps/(groupShare*iops), longestInterval.Seconds())
+	p.turns = max(opsShare*iops-groupOps/longest, leastTurnsShare*iops)
+
+	var chosen, least, wanted float64 // logs, and their portions per second at the longest and at the shortest wait
+	twice, light := d.small, d.load/float64(len(p.order))/lightDivisor
+	for _, x := range p.order {
+		rate, batches, batch := x.bytes*perSecond, x.batches*perSecond, x.bytes/x.batches
+		room := plannedShare * throughput
+		if x.once {
+			room -= settledShare * throughput
+		}
+		placeable := batch >= float64(LeastBatch(writeOnce)) && max(batch, rate*longest) >= float64(writeOnce/plannedDivisor)
+		needs := min(batches, 1/longestCycle.Seconds())
+		x.once = placeable && batch < float64(writeOnce) && rate >= light && least+needs <= p.turns &&
+			d.load+twice+min(wanted, p.turns)*portionOverhead > room
+		if x.once {
+			chosen, least, wanted, twice = chosen+1, least+needs, wanted+min(batches, 1/longest), twice-rate
+		}
+	}
+	if chosen > 0 {
+		p.interval = max(time.Duration(min((chosen+groupOps)/(opsShare*iops), longest)*float64(time.Second)), 1)
+	}
+}

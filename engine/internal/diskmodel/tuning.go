@@ -1,0 +1,103 @@
+package diskmodel
+
+import "time"
+
+// HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
+const HeavyGroup = 2 << 20
+
+// The load (model.go).
+const (
+	// The model decides once in each window.
+	window = 125 * time.Millisecond
+	// loadTime is the time constant of the load that the plan follows. A shorter burst is absorbed by the commit log.
+	loadTime = 200 * time.Millisecond
+	// shareTime is that of each log's share, and of the load that is reported.
+	shareTime = 2 * time.Second
+	// noticeAfter is how long the disk must be the limit before that is reported, and how long the report outlasts it.
+	noticeAfter = 5 * time.Second
+)
+
+// Thresholds. The divisors apply to the configured size from which portions are placed.
+const (
+	continuedDivisor  = 5  // gives the smallest portion that is placed right after a placed one
+	heavyDivisor      = 8  // gives the smallest threshold of a heavy group
+	plannedDivisor    = 32 // gives the threshold of the logs that the plan writes once
+	leastBatchDivisor = 4  // gives the smallest mean size of placed batches, up to leastBatchBytes
+	leastBatchBytes   = 8 << 10
+)
+
+// The plan (plan.go). Shares are of the disk's limits; the rest is left to checkpoints, reads and bursts.
+const (
+	trackAbove   = 0.5 // of the throughput: each log's load is tracked
+	planAbove    = 0.9 // a plan begins
+	plannedShare = 0.8 // what a plan aims to use, and below which it ends
+	settledShare = 0.1 // must be spare before a log returns to the commit log
+
+	opsShare        = 0.85 // of the IOPS: what a plan uses
+	groupShare      = 0.15 // what the groups themselves use, at the longest interval
+	leastTurnsShare = 0.25 // what portions get even on a disk that seeks
+
+	// groupOps is what a group costs besides its portions: the frame, and a commit of the file system's journal.
+	groupOps = 4.0
+	// portionOverhead is what a placed portion writes besides its batches: two partial pages, and on ext4 a page of the
+	// journal or two.
+	portionOverhead = 12 << 10
+
+	// longestInterval bounds the wait of the logs that are not written once, and longestCycle that of the others.
+	longestInterval = 20 * time.Millisecond
+	longestCycle    = 500 * time.Millisecond
+
+	// A log with less than the mean load divided by lightDivisor saves too little to wait for its turn.
+	lightDivisor = 8
+	// A log is forgotten when its decayed count of batches falls below forgottenBatches.
+	forgottenBatches = 0.1
+)
+
+// The throughput of a disk without configured limits (estimate.go).
+const (
+	// A group that is not heavy shows a queue if it has slowGroupBytes, and takes slowGroup and slowFactor times the
+	// disk's latency.
+	slowGroupBytes = 512 << 10
+	slowGroup      = 6 * time.Millisecond
+	slowFactor     = 4
+	// It is estimated when congestedWindows of the last historyWindows had a queue. One stall is too short for that.
+	historyWindows   = 16
+	congestedWindows = 10
+	// The first estimate needs at least one byte in twiceDivisor to be written twice. It is what the disk wrote, and at
+	// least firstShare of what the load wanted, because a congested disk also idles between its groups.
+	twiceDivisor = 8
+	firstShare   = 0.75
+	// backoff is the least that remains of the estimate when the queue returns under a plan. Its first onsetWindows do not
+	// count, because the disk is still behind, and each log's switch costs I/O.
+	backoff      = 0.85
+	onsetWindows = 8
+
+	// A test is due after the hold if groups are written fasterFactor times as fast as the estimate, and otherwise after
+	// rarely times the hold. confirmingWindows with a queue end it.
+	minHold           = 15 * time.Second
+	maxHold           = 24 * time.Hour
+	holdGrowth        = 16
+	fasterFactor      = 3
+	rarely            = 240
+	confirmingWindows = 2
+
+	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
+	// IOPS. Their bursts make syncs seem several times as costly as they are, so the measured cost replaces it only from
+	// seekBytes on, as on a disk that seeks.
+	assumedOpBytes = 40 << 10
+	seekBytes      = 384 << 10
+)
+
+// The cost of a sync (estimate.go).
+const (
+	averaged = 16 // groups
+	// A group has few syncs if it has at least this many bytes for each. That also caps a measurement, so that one stall
+	// of the disk is soon forgotten.
+	bytesPerSync = 1 << 20
+	// secondWrite is what writing a byte again costs, relative to perByte. That includes some of it already, because
+	// checkpoints compete with the groups for the disk.
+	secondWrite = 0.75
+	// forgetAfter is the time in which the cost halves. Only placed portions yield measurements, so without that, one
+	// slow moment would stop placing for good.
+	forgetAfter = 2 * time.Second
+)
