@@ -129,8 +129,11 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 # BENCHTIME is the duration of one side of a round and COUNT the number of interleaved rounds; results are medians.
 # On a busy machine, prefer many short rounds. BENCH=regexp selects benchmarks. RECORD=1 saves the output in
 # bench/results; the latest output of each suite is always in RESULTS.
-RESULTS ?= bin/benchmarks
-KEPT := $(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record)
+# VOLUME=cloud, or limits such as VOLUME=1000MB/s,16000,1ms, runs a suite on a model of a network volume (bench/volume),
+# of VOLUME_SIZE with VOLUME_FS. Its results stay apart from those of the machine's own disk.
+RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
+ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
+KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
 
 ##@ Benchmarks
 .PHONY: benchmark
@@ -146,7 +149,8 @@ benchmark: ## the storage, protocol, client, load and peers suites and a report,
 .PHONY: benchmark-storage
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
-benchmark-storage: ## the storage engine beside the bare device, with a summary table, about 4 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: export FILL ?= 0
+benchmark-storage: ## the storage engine beside bare programs, with summary tables, about 5 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
 	$(KEPT) -name storage -brief -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
 		-bench '$(or $(value BENCH),^BenchmarkStorage_)' -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
@@ -217,7 +221,7 @@ benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/insta
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 35 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s OTHER=path/streambus RECORD=1
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 35 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s OTHER=path/streambus VOLUME=cloud RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
 	sh bench/peers/install.sh
 	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)

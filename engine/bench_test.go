@@ -81,7 +81,8 @@ func BenchmarkStorage_Write(b *testing.B) {
 		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 10 << 10, baselines: []baseline{bareGroup}},
 	}
 	for _, way := range backEnds() {
-		cases = append(cases, writeCase{writers: 64, inFlight: 5, partitions: 64, records: 1, way: way, baselines: []baseline{bareGroup}})
+		cases = append(cases, writeCase{writers: 64, inFlight: 5, partitions: 64, records: 1, way: way, baselines: []baseline{bareGroup}},
+			writeCase{writers: 8, inFlight: 5, partitions: 8, records: 64, way: way, baselines: []baseline{bareGroup}})
 	}
 	for _, c := range cases {
 		c.baselines = append(c.baselines, device)

@@ -59,6 +59,9 @@ func describe(ctx context.Context, dir string) *configuration {
 	m := mountOf(read("/proc/self/mountinfo"), dir)
 	c.set("filesystem", m.describe())
 	c.set("disk", m.disk())
+	if v := os.Getenv("STREAMBUS_BENCH_VOLUME"); v != "" { // set by bench/volume
+		c.set("volume", v)
+	}
 	c.set("go", runtime.Version())
 	c.set("load", line("/proc/loadavg"))
 	if !bare.Filling() {

@@ -1,0 +1,74 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/internal/checks"
+)
+
+const (
+	// cloud is the default volume of the large clouds.
+	cloud = "125MB/s,3000,1ms"
+	// burst is how much unused capacity a volume saves up.
+	burst = 20 * time.Millisecond
+	// opBytes is the most that counts as one operation.
+	opBytes = 256 << 10
+
+	minSize = 512 << 20 // XFS needs 300 MiB
+)
+
+// limits delays each request by a fixed latency, after two token buckets. It is pure.
+type limits struct {
+	throughput, iops int64
+	latency          time.Duration
+
+	bytesAt, opsAt time.Time // when each bucket is empty again
+}
+
+func parseLimits(text string) (l limits, err error) {
+	if text == "cloud" {
+		text = cloud
+	}
+	if f := strings.Split(text, ","); len(f) == 3 {
+		l.throughput, _ = checks.ParseBytes(f[0]) // an error leaves 0
+		l.iops, _ = strconv.ParseInt(f[1], 10, 64)
+		l.latency, err = time.ParseDuration(f[2])
+	}
+	if err != nil || l.throughput < 1e6 || l.iops <= 0 || l.latency < 0 {
+		return l, fmt.Errorf("-limits %s: want cloud, or a throughput of at least 1MB/s, IOPS and a latency, such as %s", text, cloud)
+	}
+	return l, nil
+}
+
+func parseSize(text string) (int64, error) {
+	size, err := checks.ParseBytes(text)
+	if err != nil || size < minSize {
+		return 0, fmt.Errorf("-size %s: want at least %s, such as 8GiB", text, checks.Bytes(minSize))
+	}
+	return size &^ (1<<20 - 1), nil
+}
+
+func (l *limits) String() string {
+	return fmt.Sprintf("model with %g MB/s, %d IOPS and %v of latency", float64(l.throughput)/1e6, l.iops, l.latency)
+}
+
+// due returns when a request completes. Requests complete in order.
+func (l *limits) due(now time.Time, size int) time.Time {
+	start := now
+	take := func(at *time.Time, n, perSecond int64) {
+		if full := now.Add(-burst); at.Before(full) {
+			*at = full
+		}
+		if *at = at.Add(time.Duration(n) * time.Second / time.Duration(perSecond)); at.After(start) {
+			start = *at
+		}
+	}
+	take(&l.bytesAt, int64(size), l.throughput)
+	take(&l.opsAt, int64(size+opBytes-1)/opBytes, l.iops)
+	return start.Add(l.latency)
+}
