@@ -177,7 +177,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
 		CommitInitialBytes: c.Long("commit.log.initial.file.bytes") &^ 4095,
 		TidyInterval:       max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.failpoints.Disk(), Now: b.now,
-		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1),
+		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), ColdReadBytes: b.memory.ColdReads,
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: decisions.MaxClockSkew,

@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// cacheBytes is the engine's default, used if memory allows.
-const cacheBytes = 64 << 20
+// cacheBytes and coldReadBytes are the engine's defaults, used if memory allows.
+const cacheBytes, coldReadBytes = 64 << 20, 128 << 20
 
 // responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
 const responseBytes = 4 << 30
@@ -49,6 +49,7 @@ func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.P
 	wanted := memory.Sizes{
 		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes,
 		Cleaner:     math.MaxInt64, // its setting is dynamic: see cleanerOptions
+		ColdReads:   coldReadBytes,
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"), RemoteCache: remoteCacheBytes(c),
 	}
 	plan := memory.Divide(bound.Bytes, wanted)

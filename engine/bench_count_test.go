@@ -125,6 +125,18 @@ func (f countingBatchFS) ReadBatch(ops []disk.ReadOp) {
 	}
 }
 
+func (f countingBatchFS) StartRead(op *disk.ReadOp, done func()) {
+	file := op.File
+	op.File = file.(countingFile).File
+	disk.StartRead(f.FS, op, func() {
+		op.File = file
+		f.c.reads.Add(1)
+		f.c.coldReads.Add(1)
+		f.c.readBytes.Add(int64(op.N))
+		done()
+	})
+}
+
 // SyncBatch counts one sync for each file, as Sync does.
 func (f countingBatchFS) SyncBatch(files []disk.File) error {
 	inner := make([]disk.File, len(files))

@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// openCaches maps the tail caches outside the Go heap. A page takes memory only when it is first used.
+// openCaches maps the tail caches and the memory for cold reads outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
 	if e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false); err != nil {
 		return err
@@ -17,6 +18,8 @@ func (e *Engine) openCaches() (err error) {
 		e.io.noDirect.set(err) // the engine works without this one
 	}
 	e.large.SetMinimum(minLargeCache)
+	e.reader = cold.New(cold.Options{FS: e.o.FS, Bytes: int(max(e.o.ColdReadBytes, 0)), Direct: e.o.IO != "buffered",
+		Busy: e.noteCachesUsed})
 	return nil
 }
 
@@ -33,7 +36,7 @@ func (e *Engine) trimCaches() {
 				return
 			}
 			small, large := e.cache.Trim(disk.ReleasePages), e.large.Trim(disk.ReleasePages)
-			if inUse = small || large; !inUse || period%prunePeriods == 0 {
+			if inUse = e.reader.Trim() || small || large; !inUse || period%prunePeriods == 0 {
 				e.pruneExtents()
 			}
 		}
@@ -62,6 +65,7 @@ func (e *Engine) noteCachesUsed() {
 func (e *Engine) closeCaches() {
 	e.cache.Close()
 	e.large.Close()
+	e.reader.Close()
 }
 
 func newCache(bytes, chunkBytes int64, large bool) (*tail.Cache, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -265,7 +266,9 @@ const scanAhead = 1 << 20
 // batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
 // the call.
 func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
-	size := p.seg.Size() // constant, since the segment is sealed
+	size := p.seg.Size()              // constant, since the segment is sealed
+	in := p.scan(p.sums(), cold.Keep) // a round reads twice
+	defer in.close()
 	for pos, need := int64(0), int64(0); pos < size; {
 		if need > size-pos {
 			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
@@ -274,9 +277,10 @@ func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batc
 		if err := limit(int(n)); err != nil {
 			return err
 		}
-		c.buf = slices.Grow(c.buf[:0], int(n))[:n]
-		if err := p.readAt(c.buf, pos); err != nil {
-			return err
+		var err error
+		if c.buf, err = in.appendTo(c.buf[:0], pos, pos+n); err != nil {
+			p.quarantineError(err)
+			return asCorrupt(err)
 		}
 		used, more, err := eachBatch(c.buf, f)
 		if err != nil || !more {

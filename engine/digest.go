@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/digest"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -123,10 +124,12 @@ func (v *View) Digest(ctx context.Context, o DigestOptions) (Digest, error) {
 
 // scan calls f with the batches of a part that overlap the range, and returns the buffer for reuse.
 func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf []byte, f func(batch.Batch) error) ([]byte, error) {
+	in := part.p.scan(part.sums, cold.Bypass)
+	defer in.close()
 	for pos := part.from; pos < part.size; {
 		before := len(buf)
 		var err error
-		if buf, err = v.read(part, buf, pos); err != nil {
+		if buf, err = v.read(part, in, buf, pos); err != nil {
 			return buf, err
 		}
 		n := len(buf) - before
@@ -156,8 +159,8 @@ func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf [
 
 // read appends the next bytes of a part. Corrupt records that were deleted may share a unit of the checksums with the
 // first records of the range, which then have only their CRCs.
-func (v *View) read(part *viewPart, buf []byte, pos int64) ([]byte, error) {
-	buf, err := part.sums.AppendUncached(buf, pos, (pos/digestStep+1)*digestStep)
+func (v *View) read(part *viewPart, in scan, buf []byte, pos int64) ([]byte, error) {
+	buf, err := in.appendTo(buf, pos, min(pos+digestStep, part.size))
 	if d, ok := errors.AsType[*segment.Corruption](err); ok && d.Next <= v.r.From && d.After() <= pos && pos < d.Resume {
 		rest := make([]byte, d.Resume-pos)
 		err = part.p.seg.ReadAt(rest, pos)

@@ -29,7 +29,7 @@
 //
 // The checkpoint goroutine writes pending batches, syncs the segments written since the last checkpoint, writes the
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
-// scrub, write dirty pages back (writeback.go), and read ahead. One pacer (internal/pace) spreads their I/O over time.
+// scrub, and write dirty pages back (writeback.go). One pacer (internal/pace) spreads their I/O over time.
 //
 // A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its
 // segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
@@ -43,8 +43,9 @@
 // first incomplete batch.
 //
 // The newest batches are cached in memory (internal/tail): small ones so that tail reads need no system call, and those
-// that bypassed the page cache so that they need no disk read. Group commits, cold reads and checkpoints use io_uring
-// if it is available (Options.IO), but nothing requires it.
+// that bypassed the page cache so that they need no disk read. What no cache has is read into the engine's own memory,
+// many ranges at once (readcold.go, internal/cold). Group commits, cold reads and checkpoints use io_uring if it is
+// available (Options.IO), but nothing requires it.
 //
 // FORMAT.md describes the files in a data directory.
 //
@@ -94,7 +95,7 @@
 //	    (transactions.go), even after a start from the segments alone.
 //	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
 //	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
-//	    The same holds for cached bytes that Span.Lend has approved.
+//	    Bytes in memory are valid until Release, and afterwards only if Span.Lend has approved them.
 //
 // # Lock order
 //

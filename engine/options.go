@@ -33,6 +33,7 @@ type Options struct {
 	CacheBytes     int64      // memory for the newest small batches of all logs; default 64 MiB; -1 = none
 	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	LargeCacheBytes     int64
+	ColdReadBytes       int64            // memory for reads from the disk and read-ahead; default 128 MiB; -1 = none
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
 	MaxClockJump        time.Duration    // the largest jump of Now, or downtime, that retention follows at once; default 1 h
 	TidyInterval        time.Duration    // between retention checks; default 30 s
@@ -73,6 +74,7 @@ func (o *Options) defaults() {
 	setDefault(&o.ReserveBytes, 64<<20)
 	setDefault(&o.CacheBytes, 64<<20)
 	setDefault(&o.LargeCacheBytes, 1<<30)
+	setDefault(&o.ColdReadBytes, 128<<20)
 	setDefault(&o.ScrubInterval, 24*time.Hour)
 	setDefault(&o.CleanerBytes, 128<<20)
 	setDefault(&o.CleanBytesPerSecond, 64<<20)

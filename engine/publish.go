@@ -59,6 +59,7 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	t.e.pacer.AppendedPartlyPlaced(t.bytes, t.placedBytes())
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
+	t.e.reader.Appended(t.bytes)
 	if !t.unlogged {
 		for i := range t.portions {
 			if s := &t.portions[i]; s.placed {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -22,6 +23,9 @@ type Span struct {
 	size int
 	next batch.Offset
 	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
+
+	cold  bool         // the disk was read for it
+	loads *cold.Cursor // owns the memory of hot; nil if a cache does
 }
 
 var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
@@ -59,6 +63,9 @@ func (s Span) Size() int { return s.size }
 // offset gap that starts there.
 func (s Span) Next() batch.Offset { return s.next }
 
+// Cold reports whether the bytes came from the disk, and not from a cache. See Log.Prefetch.
+func (s Span) Cold() bool { return s.cold }
+
 // File returns the descriptor and the position of the span's first byte, for sendfile. If the bytes are only in memory
 // or the disk has no descriptors, ok is false and the caller must use Buffers or AppendTo. The descriptor is valid
 // until Release and must not be closed or seeked.
@@ -71,6 +78,7 @@ func (s Span) File() (fd uintptr, pos int64, ok bool) {
 }
 
 // Buffers returns the span's bytes if they are in memory, and nil otherwise. They are read only, and valid until Release.
+// A batch may continue in the next buffer.
 func (s Span) Buffers() [][]byte {
 	if s.hot == nil {
 		return nil
@@ -109,17 +117,27 @@ func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
 			return f(h, int(size))
 		}))
 	}
-	for _, buf := range s.Buffers() { // each holds whole batches
-		for len(buf) > 0 {
-			b, err := batch.First(buf)
+	var h [batch.HeaderSize]byte
+	have, skip := 0, 0 // bytes of the next header; bytes before it
+	for _, buf := range s.Buffers() {
+		for skip < len(buf) {
+			n := copy(h[have:], buf[skip:])
+			if have, skip = have+n, skip+n; have < len(h) {
+				break
+			}
+			size, err := batch.SizeOf(h[:])
 			if err != nil {
 				return fmt.Errorf("%w: %w", ErrCorrupt, err)
 			}
-			if !f(b[:batch.HeaderSize], len(b)) {
+			if !f(h[:], int(size)) {
 				return nil
 			}
-			buf = buf[len(b):]
+			have, skip = 0, skip+int(size)-len(h)
 		}
+		skip -= len(buf)
+	}
+	if have > 0 || skip > 0 {
+		return fmt.Errorf("%w: %w", ErrCorrupt, batch.ErrShort)
 	}
 	return nil
 }
@@ -129,6 +147,10 @@ func (s *Span) Release() {
 	if s.hot != nil {
 		releaseHot(s.hot)
 		s.hot = nil
+	}
+	if s.loads != nil {
+		s.loads.Close()
+		s.loads = nil
 	}
 	if s.seg != nil {
 		_ = s.seg.Release() // closing a read-only file loses nothing
@@ -143,7 +165,7 @@ func (s *Span) Release() {
 // Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
 func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
 	s, err := l.read(from, end, maxBytes)
-	if s.hot != nil {
+	if s.hot != nil && !s.cold {
 		l.e.count.cachedReads.Add(1)
 	} else if s.size > 0 {
 		l.e.count.fileReads.Add(1)
@@ -165,14 +187,10 @@ func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
 	if ok {
 		return s, nil
 	}
-	l.e.readAhead.claim(l, from)
 	s, err := r.file()
 	if err == nil && r.hasPending(&s) && l.writeOut() == nil {
 		s.Release()
 		return r.file()
-	}
-	if s.next < end {
-		l.e.readAhead.expect(l, &s, maxBytes)
 	}
 	return s, err
 }
@@ -183,6 +201,7 @@ type readOp struct {
 	from, end batch.Offset
 	maxBytes  int
 	sums      segment.Sums // of the segment in the Span that recent has returned
+	segment   batch.Offset // the base of the segment in the Span that file has returned
 }
 
 // file serves the read from the segments.
@@ -192,6 +211,7 @@ func (r *readOp) file() (Span, error) {
 		if err != nil || w.seg == nil {
 			return Span{next: max(r.from, w.end)}, err
 		}
+		r.segment = w.seg.Base
 		span, err := w.span(at, r.maxBytes)
 		if err != nil && w.segment.quarantineError(err) {
 			continue // the batches before the corruption can be served
@@ -213,20 +233,25 @@ func (r *readOp) hasPending(s *Span) bool {
 		return r.from < l.core.Written && l.core.Written < min(r.end, l.core.Flushed)
 	}
 	i, ok := l.recent.Find(s.next)
-	if !ok || s.seg == nil {
+	if !ok {
 		return false
 	}
 	b := l.recent.Get(i)
-	return b.Next <= min(r.end, l.core.Flushed) && b.Segment == s.seg.Base && s.size+int(b.Size) <= r.maxBytes
+	return b.Next <= min(r.end, l.core.Flushed) && b.Segment == r.segment && s.size+int(b.Size) <= r.maxBytes
 }
 
-// verifiedRecent is recent, but ok is false for bytes in a segment that fail their check. file then finds out why.
+// verifiedRecent is recent, but ok is false for bytes in a segment that have left the page cache or fail their check.
+// file then reads them, or finds out why.
 func (r *readOp) verifiedRecent() (s Span, ok, behind bool) {
-	if s, ok, behind = r.recent(); ok && s.seg != nil && r.sums.CheckCold(s.pos, s.pos+int64(s.size)) != nil {
+	if s, ok, behind = r.recent(); !ok || s.seg == nil {
+		return s, ok, behind
+	}
+	end := s.pos + int64(s.size)
+	if _, _, paged := s.File(); paged && s.hot == nil && !r.sums.Cached(s.pos, end) || r.sums.CheckCold(s.pos, end) != nil {
 		s.Release()
 		return Span{}, false, false
 	}
-	return s, ok, behind
+	return s, true, behind
 }
 
 // recent serves the read from the newest batches, without I/O. ok is false if from is not among them. behind reports
@@ -374,11 +399,22 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 
 // span finds the wanted batches. It passes the window's segment reference to the span, or releases it.
 func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
-	defer func() {
-		if s.size == 0 {
-			_ = w.seg.Release() // read-only
-		}
-	}()
+	r := w.coldRead(from, maxBytes)
+	if r.cursor != nil {
+		s = r.span()
+	}
+	if s.size == 0 {
+		s, err = w.spanInFile(from, maxBytes)
+		s.cold = r.cursor != nil
+	}
+	if s.seg == nil {
+		_ = w.seg.Release() // read-only
+	}
+	return s, err
+}
+
+// spanInFile finds and verifies the wanted batches through the page cache.
+func (w *window) spanInFile(from batch.Offset, maxBytes int) (s Span, err error) {
 	err = w.sums.CheckCold(w.floor, w.floor+1) // before Find brings unverified pages into the page cache
 	beside := w.beside(err, from, from+1)
 	if err != nil && !beside {

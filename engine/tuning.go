@@ -69,14 +69,6 @@ const minLargeCache = 128 << 20
 // sendfile is cheaper than copying above this size.
 const hotBytes = 32 << 10
 
-// Read-ahead (readahead.go).
-const (
-	minReadAhead = 128 << 10 // a smaller read is not worth waking the goroutine
-	maxReadAhead = 8 << 20   // for one reader
-	maxNextReads = 64
-
-	// A reader, the goroutine that reads ahead and the consumer can occupy three cores. With fewer than spareCores,
-	// requests are dropped until nothing has been appended for yieldTime.
-	spareCores = 4
-	yieldTime  = 100 * time.Millisecond
-)
+// readAheadBytes is the most that is read ahead for one reader (readcold.go). Beyond one request each, all readers share
+// it: that much keeps a disk busy.
+const readAheadBytes = 8 << 20

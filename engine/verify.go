@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/seal"
@@ -141,6 +142,8 @@ func (v verifier) batches(p *logSegment) error {
 	v.l.mu.Lock()
 	size, sums := p.seg.Size(), p.seg.Sums()
 	v.l.mu.Unlock()
+	in := p.scan(sums, cold.Bypass)
+	defer in.close()
 	for pos := int64(0); pos < size; {
 		step := min(verifyStep, size-pos)
 		if v.limit != nil {
@@ -148,7 +151,7 @@ func (v verifier) batches(p *logSegment) error {
 				return err
 			}
 		}
-		err := sums.Check(pos, pos+step)
+		err := in.check(pos, pos+step)
 		pos += step
 		if d := (*segment.Corruption)(nil); errors.As(err, &d) {
 			p.quarantine(p.corruptionOf(d))

@@ -112,6 +112,25 @@ type BatchReader interface {
 	ReadBatch(ops []ReadOp)
 }
 
+// ReadStarter is an FS that can have many reads in flight without a thread for each.
+type ReadStarter interface {
+	// StartRead starts a read, and calls done from another goroutine when it has set N and Err. done may start reads. It
+	// delays the other completions while it runs.
+	StartRead(op *ReadOp, done func())
+}
+
+// StartRead calls ReadStarter.StartRead if fs supports it, and reads on a new goroutine otherwise.
+func StartRead(fs FS, op *ReadOp, done func()) {
+	if s, ok := fs.(ReadStarter); ok {
+		s.StartRead(op, done)
+		return
+	}
+	go func() {
+		op.N, op.Err = op.File.ReadAt(op.P, op.Off)
+		done()
+	}()
+}
+
 // ReadFull fills p from off, or returns io.ErrUnexpectedEOF if the file ends first.
 func ReadFull(f File, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)

@@ -46,6 +46,8 @@ func Written(f File, size int64) int64 {
 }
 
 // Prefetch starts loading a range into the page cache without waiting. The next read reports any error.
+//
+// Deprecated: the engine reads ahead into its own memory.
 func Prefetch(f File, off, n int64) {
 	if fd, ok := f.Descriptor(); ok {
 		_ = unix.Fadvise(int(fd), off, n, unix.FADV_WILLNEED)

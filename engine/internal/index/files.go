@@ -241,6 +241,18 @@ func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 	return next, ok && err == nil, err
 }
 
+// Ceiling is Heap.Ceiling. If entries are corrupt or unreadable, it returns a later intact one, or none.
+func (x *Files) Ceiling(offset batch.Offset, pos int64) (e Entry, ok bool) {
+	err := disk.Guard(func() {
+		i := sort.Search(x.offsets.n, func(i int) bool { return x.last(i) >= offset && x.pos(i) >= pos })
+		if ok = i < x.offsets.n && x.offsets.intact(i); ok {
+			e = Entry{x.last(i), x.pos(i)}
+		}
+	})
+	_, err = x.checked(e.Pos, err)
+	return e, ok && err == nil
+}
+
 func (x *Files) floorOffset(offset batch.Offset) int64 {
 	return x.floor(func(i int) bool { return x.last(i) > offset })
 }

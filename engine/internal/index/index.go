@@ -56,6 +56,12 @@ type Point struct {
 	NewestLast batch.Offset
 }
 
+// Entry says that the batch at Pos ends at offset Last.
+type Entry struct {
+	Last batch.Offset
+	Pos  int64
+}
+
 // Tracker decides which batches to index, as Kafka does. It must see every batch of a segment from byte 0 on.
 type Tracker struct {
 	interval   int64
@@ -158,6 +164,16 @@ func (x *Heap) FloorTime(ms int64) (int64, error) {
 		return 0, nil
 	}
 	return int64(x.chunks[i-1].entries[0].pos), nil
+}
+
+// Ceiling returns the first entry that is at or above both offset and pos; ok is false if there is none.
+func (x *Heap) Ceiling(offset batch.Offset, pos int64) (e Entry, ok bool) {
+	at := func(i int) Entry { return Entry{x.base + batch.Offset(x.at(i).last), int64(x.at(i).pos)} }
+	i := sort.Search(x.n, func(i int) bool { return at(i).Last >= offset && at(i).Pos >= pos })
+	if i == x.n {
+		return e, false
+	}
+	return at(i), true
 }
 
 // floor is the position of the entry before the i-th.

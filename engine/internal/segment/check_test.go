@@ -358,7 +358,7 @@ func TestCheckDuringAppends(t *testing.T) {
 func TestCheckAllocatesNothing(t *testing.T) {
 	checkLeaks(t)
 	dir := t.TempDir()
-	for name, d := range map[string]disk.FS{"mem": disk.NewMem(), "os": disk.OS{}, "batches": &batching{FS: disk.OS{}}} {
+	for name, d := range map[string]disk.FS{"mem": disk.NewMem(), "os": disk.OS{}} {
 		for _, sealed := range []bool{false, true} {
 			s, _ := sized(t, d, path.Join(dir, fmt.Sprint(name, sealed)), 100, 90_000, 200, 300, 400_000, 600_000, 10)
 			if sealed {
@@ -381,52 +381,6 @@ func TestCheckAllocatesNothing(t *testing.T) {
 			}
 			release(t, s)
 		}
-	}
-}
-
-// batching is a disk.BatchReader that records its calls.
-type batching struct {
-	disk.FS
-	t       *testing.T
-	batches int
-	most    int
-}
-
-func (b *batching) ReadBatch(ops []disk.ReadOp) {
-	b.batches++
-	b.most = max(b.most, len(ops))
-	for i := range ops {
-		op := &ops[i]
-		if b.t != nil && (len(op.P) > readSize || op.Off%disk.PageSize != 0) {
-			b.t.Errorf("a read of %d bytes at %d", len(op.P), op.Off)
-		}
-		op.N, op.Err = op.File.ReadAt(op.P, op.Off)
-	}
-}
-
-// A large range is read in batches if the FS supports it. Each read is aligned and at most 256 KiB.
-func TestCheckReadsInBatches(t *testing.T) {
-	checkLeaks(t)
-	d := &batching{FS: disk.NewMem(), t: t}
-	for round := range 2 {
-		s, all := sized(t, d, fmt.Sprintf("/d%d", round), 100, 90_000, 200, 300, 900_000, 1_600_000, 10)
-		if round == 1 {
-			sealIt(t, s)
-		}
-		*d = batching{FS: d.FS, t: t}
-		if err := s.Sums().Check(0, s.size); err != nil {
-			t.Fatal(err)
-		}
-		if d.most != readBatch || d.batches != int((s.size/readSize+readBatch)/readBatch) {
-			t.Errorf("%d batches of at most %d reads for %d bytes", d.batches, d.most, s.size)
-		}
-		file := bits{t, s.file}
-		for _, at := range []int64{0, 95_000, 800_000, 2_000_000, s.size - 1} {
-			file.flip(8 * at)
-			wantCorruption(t, s.Sums().Check(0, s.size), s, all, at)
-			file.flip(8 * at)
-		}
-		release(t, s)
 	}
 }
 

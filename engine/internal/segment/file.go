@@ -87,6 +87,26 @@ func (s *lookup) FloorTime(ms int64) int64 {
 	return s.floor(s.heap.FloorTime(ms))
 }
 
+// CeilingOffset is the position of an indexed batch at or after the one that holds offset, or else the size.
+func (s *Segment) CeilingOffset(offset batch.Offset) int64 { return s.ceilingOrSize(offset, 0) }
+
+// CeilingPosition is the position of an indexed batch that begins at or after pos, or else the size.
+func (s *Segment) CeilingPosition(pos int64) int64 { return s.ceilingOrSize(s.Base, pos) }
+
+func (s *Segment) ceilingOrSize(offset batch.Offset, pos int64) int64 {
+	if e, ok := s.ceiling(offset, pos); ok {
+		return e.Pos
+	}
+	return s.size
+}
+
+func (s *lookup) ceiling(offset batch.Offset, pos int64) (e index.Entry, ok bool) {
+	if x := s.mapped.Load(); x != nil {
+		return x.Ceiling(offset, pos)
+	}
+	return s.heap.Ceiling(offset, pos)
+}
+
 // floor counts a failed lookup and falls back to byte 0, which is always a valid floor.
 func (s *lookup) floor(pos int64, err error) int64 {
 	if err != nil {

@@ -46,21 +46,7 @@ func (x Sums) Patch(d *Corruption) (*Patch, error) {
 
 // Accepts reports whether consecutive batches, from First on, are what the segment held.
 func (p *Patch) Accepts(batches []byte) bool {
-	if int64(len(batches)) < p.Size {
-		return false
-	}
-	x := &p.x
-	if x.table == nil {
-		var w walker
-		w.begin(x, p.u)
-		return w.feed(batches[:p.Size]) == nil && w.finish(p.end) == nil
-	}
-	for u := p.u; u < p.end; u++ {
-		if !x.table.Matches(int64(u), batches[x.at(u)-p.from:x.at(u+1)-p.from]) {
-			return false
-		}
-	}
-	return true
+	return int64(len(batches)) >= p.Size && p.x.matches(batches[p.x.at(p.u)-p.from:p.Size], p.u, p.end)
 }
 
 // Apply durably writes batches that the Patch accepts. Nothing else may write to the segment meanwhile. size is the

@@ -10,7 +10,8 @@
 //	         checksum (internal/seal), and opening reads only the first and last 4 KiB.
 //
 // A Segment's own reads do not verify the data. Whatever serves it, or derives something durable from it, reads through
-// Sums.ReadAt or calls CheckCold first. Wrong, unreadable and missing bytes are all a Corruption, which a Patch repairs:
+// Sums.ReadAt, calls CheckCold first, or verifies its own copy (extent.go). Wrong, unreadable and missing bytes are
+// all a Corruption, which a Patch repairs:
 //
 //	l.mu.Lock()
 //	x := s.Sums()
@@ -204,7 +205,7 @@ func (s *Segment) Released() bool { return s.refs.Load() == 0 }
 func (s *Segment) Append(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
 	if at := len(s.prefixes.groups); s.add(h, size) {
-		s.trust.set(at, len(s.prefixes.groups), trustFor) // the whole group comes from memory
+		s.trust.set(at, len(s.prefixes.groups)) // the whole group comes from memory
 	}
 }
 

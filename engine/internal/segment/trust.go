@@ -10,9 +10,6 @@ import (
 // for longer: the page may have been evicted, and reloaded from the disk by any program.
 const trustFor = 100 * time.Millisecond
 
-// trustAheadFor is trustFor for units that were verified ahead of a reader, which must have time to come for them.
-const trustAheadFor = time.Second
-
 // trust remembers the units that were written or verified last. It is safe for concurrent use. A forgotten unit costs a
 // redundant check, while a wrong one serves unverified data, so it forgets when in doubt.
 type trust struct {
@@ -30,14 +27,14 @@ type trustedRuns [8]struct {
 
 var trustEpoch = time.Now()
 
-// lasting returns the runs that have more than margin left.
-func (t *trust) lasting(margin time.Duration) trustedRuns {
+// current returns the runs that have not expired.
+func (t *trust) current() trustedRuns {
 	now := time.Since(trustEpoch)
 	t.mu.Lock()
 	runs := t.runs
 	t.mu.Unlock()
 	for i := range runs {
-		if left := runs[i].until - now; left <= margin || left > trustAheadFor {
+		if left := runs[i].until - now; left <= 0 || left > trustFor {
 			runs[i].end = runs[i].u
 		}
 	}
@@ -53,28 +50,28 @@ func (runs *trustedRuns) has(u int) bool {
 	return false
 }
 
-// set trusts units [u, end) for a time. It extends a run that they continue, if that expires only a little earlier.
-func (t *trust) set(u, end int, ttl time.Duration) {
+// set trusts units [u, end). It extends a run that they continue, if that expires only a little earlier.
+func (t *trust) set(u, end int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.setLocked(u, end, ttl)
+	t.setLocked(u, end)
 }
 
 // setLast is set for units that were the last of a segment of that size. A direct write may have extended the last one
 // since, with bytes that no one has verified.
-func (t *trust) setLast(u, end int, ttl time.Duration, size int64) {
+func (t *trust) setLast(u, end int, size int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.direct > size {
 		end--
 	}
-	t.setLocked(u, end, ttl)
+	t.setLocked(u, end)
 }
 
-func (t *trust) setLocked(u, end int, ttl time.Duration) {
-	until := time.Since(trustEpoch) + ttl
+func (t *trust) setLocked(u, end int) {
+	until := time.Since(trustEpoch) + trustFor
 	r := &t.runs[t.newest]
-	if lost := until - r.until; int(r.end) != u || r.u == r.end || lost < 0 || lost >= ttl/4 {
+	if lost := until - r.until; int(r.end) != u || r.u == r.end || lost < 0 || lost >= trustFor/4 {
 		t.newest = (t.newest + 1) % len(t.runs)
 		r = &t.runs[t.newest]
 		r.u, r.until = int32(u), until

@@ -9,28 +9,6 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-func TestTrustAheadLastsLonger(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var x trust
-		x.set(0, 1, trustAheadFor)
-		x.set(1, 2, trustFor) // must not inherit the longer time
-		x.set(2, 3, trustAheadFor)
-		want := func(margin time.Duration, want [3]bool) {
-			t.Helper()
-			runs := x.lasting(margin)
-			if got := [3]bool{runs.has(0), runs.has(1), runs.has(2)}; got != want {
-				t.Errorf("trusted: %v, want %v", got, want)
-			}
-		}
-		want(0, [3]bool{true, true, true})
-		want(trustFor, [3]bool{true, false, true})
-		time.Sleep(trustFor)
-		want(0, [3]bool{true, false, true})
-		time.Sleep(trustAheadFor - trustFor)
-		want(0, [3]bool{})
-	})
-}
-
 // alwaysCached is a file whose pages the kernel has read ahead.
 type alwaysCached struct{ disk.File }
 
@@ -53,7 +31,9 @@ func TestCheckDoesNotTrustALaterDirectWrite(t *testing.T) {
 		}
 		bits{t, s.file}.flip(8 * (at + 500))
 		s.AppendDirect(added, int64(len(added)))
-		earlier.CheckAhead(0, at)
+		if err := earlier.Check(0, at); err != nil {
+			t.Fatal(err)
+		}
 		wantCorruption(t, s.Sums().CheckCold(at, s.Size()), s, append(all, placed{added, at}), at+500)
 	})
 }

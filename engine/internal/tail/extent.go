@@ -40,6 +40,12 @@ func (xs *Extents) Prune() {
 	}
 }
 
+// Holds reports whether the cache still has the batch that holds offset.
+func (xs Extents) Holds(offset batch.Offset) bool {
+	i := sort.Search(len(xs), func(i int) bool { return xs[i].Next > offset })
+	return i < len(xs) && xs[i].Base <= offset && !xs[i].evicted()
+}
+
 // Pinned is batches that stay in memory until Release. The zero value is empty.
 type Pinned struct {
 	Bufs   [][]byte // whole batches, read only

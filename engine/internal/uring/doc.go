@@ -7,6 +7,7 @@
 //	f.OnFailure(func(err error) { log.Warn("io_uring failed; falling back to system calls", "err", err) })
 //	q := f.NewQueue()            // disk.Queuer
 //	f.ReadBatch(ops)             // disk.BatchReader
+//	f.StartRead(op, done)        // disk.ReadStarter
 //	err = f.SyncBatch(files)     // fdatasync of many files at once
 //
 // NewQueue gives the committer its own ring for direct writes and their syncs. All other operations pass through to the
@@ -21,6 +22,7 @@
 //
 //	fs.go     FS, ReadBatch, SyncBatch, Close, failure; tested on an in-memory ring, without the tag
 //	commit.go the committer's queue, which submits and reaps by itself
+//	stream.go StartRead: a ring whose one thread submits, reaps and runs the callbacks
 //	file.go   the files of FS
 //	slots.go  the slot table and the handling of completions; pure
 //	ring.go   the kernel's ring behind the queue interface; the only file that uses giouring

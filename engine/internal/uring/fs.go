@@ -87,11 +87,13 @@ type FS struct {
 	fence     disk.Fenced    // the latest lock; may be nil
 	reaper    sync.WaitGroup // also counts calls of onFailure
 	timeout   time.Duration
+	stream    *stream // nil until StartRead needs it
 }
 
 var (
 	_ disk.FS          = (*FS)(nil)
 	_ disk.BatchReader = (*FS)(nil)
+	_ disk.ReadStarter = (*FS)(nil)
 	_ disk.Mapper      = (*FS)(nil)
 )
 
@@ -174,7 +176,12 @@ func (s *FS) Close() error {
 	s.off = true
 	s.stopIfIdle()
 	s.slotFree.Broadcast()
+	stream := s.stream
 	s.mu.Unlock()
+	if stream != nil {
+		stream.stop()
+		<-stream.exited
+	}
 	s.reaper.Wait()
 	return s.Err()
 }

@@ -62,10 +62,11 @@ func TestLimit(t *testing.T) {
 
 // The budgets never exceed the limit in total, and none exceeds its wanted size.
 func TestDivide(t *testing.T) {
-	w := Sizes{Requests: 512 << 20, Decompression: 32 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Cleaner: 128 << 20}
+	w := Sizes{Requests: 512 << 20, Decompression: 32 << 20, Cache: 64 << 20, LargeCache: 64 << 20, ColdReads: 32 << 20,
+		Cleaner: 128 << 20}
 	for _, limit := range []int64{1 << 20, 64 << 20, 256 << 20, 1 << 30, 16 << 30} {
 		p := Divide(limit, w)
-		if p.Requests+p.Cache+p.LargeCache+p.Heap > limit || p.Decompression+p.Cleaner > p.Heap {
+		if p.Requests+p.Cache+p.LargeCache+p.ColdReads+p.Heap > limit || p.Decompression+p.Cleaner > p.Heap {
 			t.Errorf("%d MiB are divided into %+v", limit>>20, p)
 		}
 		if p.Requests > w.Requests || p.Decompression > w.Decompression || p.Cache > w.Cache || p.Cleaner > w.Cleaner || p.Requests <= 0 {

@@ -12,6 +12,7 @@ type Sizes struct {
 
 	Replication int64 // fetch responses that a follower has not written yet
 	LargeCache  int64 // the newest large batches
+	ColdReads   int64 // reads from the disk, and read-ahead
 	RemoteCache int64 // downloads from tiered storage, in the heap
 }
 
@@ -46,9 +47,10 @@ func Divide(limit int64, w Sizes) Plan {
 
 		Replication: min(w.Replication, limit/16),
 		LargeCache:  min(w.LargeCache, limit/16),
+		ColdReads:   min(w.ColdReads, limit/32),
 		RemoteCache: min(w.RemoteCache, limit/8),
 	}}
-	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache) / 5 * 4
+	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache - p.ColdReads) / 5 * 4
 	p.Connections = int(min(max(limit/bytesPerConnection, 1), math.MaxInt32))
 	return p
 }

@@ -38,6 +38,14 @@ type Records[P Source] interface {
 	Read(p P, epoch batch.Epoch, from batch.Offset, maxBytes int) (size int, next batch.Offset, err error)
 }
 
+// Prefetcher is Records that may have to read from a disk.
+type Prefetcher[P Source] interface {
+	// Cold reports whether the last Read has done so.
+	Cold() bool
+	// Prefetch is engine.Log.Prefetch for a Read that follows.
+	Prefetch(p P, from batch.Offset, maxBytes int) (bytes int)
+}
+
 // MaxWaitingFetches is how many of a follower's fetches may wait for records. The follower sends one more when it has a
 // new position to report, and the leader then completes the oldest.
 const MaxWaitingFetches = maxInFlight - 1
@@ -201,8 +209,9 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 		bytes += s.refuse(out, r)
 	}
 	s.refusals = nil
-	neededBytes := 0
-	for _, x := range s.takeReady() {
+	neededBytes, ready := 0, s.takeReady()
+	disk, _ := records.(Prefetcher[P])
+	for i, x := range ready {
 		switch c := x.sessionPartition; {
 		case c.forgotten: // it was ready twice
 		case c.progress.Paused():
@@ -214,11 +223,24 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 			if bytes += size; x.rank == needed {
 				neededBytes += size
 			}
+			if disk != nil && disk.Cold() {
+				prefetch(disk, ready[i+1:], maxBytes-bytes, neededBytes)
+				disk = nil
+			}
 		}
 	}
 	clear(s.ready)
 	if len(out.Topics) > 0 {
 		s.AddHighWatermarks(out)
+	}
+}
+
+// prefetch starts the disk reads for the partitions that fit the rest of a response.
+func prefetch[P Source](disk Prefetcher[P], ready []ranked[P], left, neededBytes int) {
+	for _, x := range ready {
+		if left > 0 && !x.forgotten && !x.progress.Paused() && !x.yields(neededBytes) {
+			left -= disk.Prefetch(x.p, x.progress.Next(), min(x.maxBytes, left))
+		}
 	}
 }
 

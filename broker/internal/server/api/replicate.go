@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +66,10 @@ type replicaFetch struct {
 	resp     wire.FetchResponse
 	cuts     []wire.Cut
 	spans    []engine.Span
+	cold     bool // the last span came from the disk
 }
+
+var _ replication.Prefetcher[*partition.Partition] = (*replicaFetch)(nil)
 
 // replicate serves a follower's fetch.
 func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
@@ -176,8 +180,16 @@ func (x *replicaFetch) addHighWatermarks() {
 // Read implements replication.Records.
 func (x *replicaFetch) Read(p *partition.Partition, epoch batch.Epoch, from batch.Offset, maxBytes int) (int, batch.Offset, error) {
 	span, err := partition.Leader{Partition: p}.ReadForFollower(epoch, from, maxBytes)
-	if err == nil && span.Size() > 0 {
+	if x.cold = span.Cold(); err == nil && span.Size() > 0 {
 		x.spans = append(x.spans, span)
 	}
 	return span.Size(), span.Next(), err
+}
+
+// Cold implements replication.Prefetcher.
+func (x *replicaFetch) Cold() bool { return x.cold }
+
+// Prefetch implements replication.Prefetcher.
+func (x *replicaFetch) Prefetch(p *partition.Partition, from batch.Offset, maxBytes int) int {
+	return p.Log().Prefetch(from, math.MaxInt64, maxBytes)
 }

@@ -1,0 +1,228 @@
+package uring
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/lock"
+)
+
+// streamEntries is the size of the stream's ring. One entry is for waking its thread.
+const streamEntries = 64
+
+// stream does the reads of StartRead. It has a ring and a thread of its own, which submits, waits and runs the callbacks.
+// A callback that starts the next read therefore wakes no other thread, and one system call submits all that are due.
+type stream struct {
+	q         queue
+	onFailure func(error)
+	pipe      [2]int // a byte in it ends the thread's wait
+	exited    chan struct{}
+
+	mu      lock.Mutex
+	pending []streamRead
+	asleep  bool // the thread will not look at pending before its next completion
+	off     bool // it accepts no more reads: closed or failed
+
+	// Owned by the thread.
+	slots    [streamEntries]streamRead // by tag; the references that U1 requires. 0 is the read of the pipe
+	inFlight int
+	failed   bool
+	signal   [8]byte
+}
+
+type streamRead struct {
+	op   *disk.ReadOp // nil: a free slot
+	file *file        // held (U8); nil for the pipe
+	done func()
+}
+
+// StartRead implements disk.ReadStarter.
+func (s *FS) StartRead(op *disk.ReadOp, done func()) {
+	op.N, op.Err = 0, nil
+	r := streamRead{op: op, done: done}
+	if f, ok := op.File.(*file); ok && len(op.P) > 0 && len(op.P) <= maxRead && op.Off >= 0 && f.hold() {
+		r.file = f
+		if x := s.openStream(); x != nil && x.add(r) {
+			return
+		}
+	}
+	r.finish()
+}
+
+// openStream returns the stream, which it starts on first use; nil if there is none.
+func (s *FS) openStream() *stream {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stream != nil || s.off {
+		return s.stream
+	}
+	q, err := openQueue(streamEntries)
+	if err == nil {
+		s.stream, err = newStream(q, s.failStream)
+	}
+	if err != nil && !disk.IsResourceExhausted(err) { // a shortage may pass
+		s.fail(err)
+	}
+	return s.stream
+}
+
+func (s *FS) failStream(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fail(err)
+}
+
+// newStream takes over an empty queue of streamEntries.
+func newStream(q queue, onFailure func(error)) (*stream, error) {
+	x := &stream{q: q, onFailure: onFailure, exited: make(chan struct{})}
+	q.stop() // leaves the poller, which every completion would wake
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := syscall.Pipe(x.pipe[:]); err != nil {
+		q.exit()
+		return nil, err
+	}
+	syscall.CloseOnExec(x.pipe[0])
+	syscall.CloseOnExec(x.pipe[1])
+	go x.run()
+	return x, nil
+}
+
+// add queues a read, unless the stream is off.
+func (x *stream) add(r streamRead) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.off {
+		return false
+	}
+	if x.pending = append(x.pending, r); x.asleep {
+		x.asleep = false
+		_, _ = syscall.Write(x.pipe[1], []byte{0}) // the pipe is never full, so this neither blocks nor fails
+	}
+	return true
+}
+
+// stop refuses further reads, and ends the read of the pipe. The thread exits when the others have completed.
+func (x *stream) stop() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !x.off {
+		x.off = true
+		_ = syscall.Close(x.pipe[1]) // nothing is lost with it
+	}
+}
+
+func (x *stream) run() {
+	runtime.LockOSThread() // the kernel delivers completions through the thread that has submitted
+	defer runtime.UnlockOSThread()
+	defer close(x.exited)
+	var all [streamEntries]completion
+	for x.submit(); x.inFlight > 0; x.submit() {
+		if err := x.q.waitFor(1); err != nil { // the kernel may still use the buffers, so poll until it has completed
+			x.fail(fmt.Errorf("wait: %w", err))
+			time.Sleep(time.Millisecond)
+		}
+		x.mu.Lock()
+		x.asleep = false
+		x.mu.Unlock()
+		for _, c := range all[:x.q.reap(all[:])] {
+			x.complete(c.tag, c.res)
+		}
+	}
+	x.q.exit()
+	_ = syscall.Close(x.pipe[0]) // read-only
+}
+
+// submit submits the pending reads that fit the ring. What a failed ring has not taken goes to system calls (U7).
+func (x *stream) submit() {
+	var buf [streamEntries]uint64
+	for {
+		tags, sent := x.take(buf[:0]), 0
+		if !x.failed {
+			for _, tag := range tags {
+				x.q.push(x.request(tag)) // there is an entry for each slot (U3)
+			}
+			var err error
+			if sent, err = submitAll(x.q, len(tags)); err != nil {
+				x.fail(err)
+			}
+		}
+		if sent == len(tags) {
+			return
+		}
+		for _, tag := range tags[sent:] {
+			x.complete(tag, -int32(syscall.ECANCELED))
+		}
+	}
+}
+
+// take moves pending reads into free slots, and appends their tags.
+func (x *stream) take(tags []uint64) []uint64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.slots[0].op == nil && !x.off {
+		x.slots[0], tags = streamRead{op: &disk.ReadOp{P: x.signal[:]}}, append(tags, 0)
+	}
+	n := 0
+	for tag := 1; tag < streamEntries && n < len(x.pending); tag++ {
+		if x.slots[tag].op == nil {
+			x.slots[tag], tags = x.pending[n], append(tags, uint64(tag))
+			n++
+		}
+	}
+	x.pending = slices.Delete(x.pending, 0, n)
+	x.asleep = true
+	x.inFlight += len(tags)
+	return tags
+}
+
+func (x *stream) request(tag uint64) request {
+	r := &x.slots[tag]
+	if r.file == nil {
+		return request{fd: x.pipe[0], buf: r.op.P, tag: tag}
+	}
+	return request{fd: r.file.fd, buf: r.op.P, off: r.op.Off, tag: tag}
+}
+
+// complete frees a slot, whose read has returned res.
+func (x *stream) complete(tag uint64, res int32) {
+	r := x.slots[tag]
+	x.slots[tag] = streamRead{}
+	x.inFlight--
+	switch errno := syscall.Errno(-res); {
+	case tag != 0:
+		r.op.N = int(max(res, 0))
+		r.finish()
+	case res < 0 && errno != syscall.EINTR && errno != syscall.EAGAIN:
+		x.fail(fmt.Errorf("read of a pipe: %w", errno))
+	}
+}
+
+func (x *stream) fail(err error) {
+	if !x.failed {
+		x.failed = true
+		x.stop()
+		x.onFailure(err)
+	}
+}
+
+// finish calls done, after a system call for what the ring has not read (U6).
+func (r streamRead) finish() {
+	if r.file != nil {
+		r.file.release()
+	}
+	op := r.op
+	if op.N > 0 && op.N == len(op.P) {
+		r.done()
+		return
+	}
+	go func() {
+		n, err := plain(op.File).ReadAt(op.P[op.N:], op.Off+int64(op.N))
+		op.N, op.Err = op.N+n, err
+		r.done()
+	}()
+}
