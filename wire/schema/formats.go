@@ -94,7 +94,7 @@ func parseProto(text string, references []Reference) (protoFormat, error) {
 }
 
 func (f protoFormat) asReference() format { return protoFormat{f.AsImport()} }
-func (f protoFormat) normal(w io.Writer)  { _, _ = w.Write(f.Canonical()) } // w is a hash
+func (f protoFormat) normal(w io.Writer)  { _, _ = w.Write(f.Normal()) } // w is a hash
 
 func (f protoFormat) reads(c *compat.Check, writer format) []Reason {
 	return f.Reads(c, writer.(protoFormat).File)

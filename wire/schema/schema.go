@@ -73,9 +73,10 @@ type Reference struct {
 }
 
 // Fingerprint is equal for two schemas that differ only in spelling: whitespace, comments, the order of JSON keys, the
-// notation of numbers, the qualification of names, attributes that Apache Avro drops, or Protobuf text versus descriptor.
-// It covers defaults, docs, options and the order of fields and messages. Of references, it covers only the Avro types
-// that the schema uses, as if they were inlined. It can change between releases: never store it.
+// notation of numbers, the qualification of names, attributes that Apache Avro drops, Protobuf text versus descriptor, or
+// the order and grouping of Protobuf's reservations. It covers defaults, docs, options and the order of fields and
+// messages. Of references, it covers only the Avro types that the schema uses, as if they were inlined. It can change
+// between releases: never store it.
 type Fingerprint [sha256.Size]byte
 
 // Schema is a parsed schema. It is immutable and safe for concurrent use.
@@ -155,7 +156,7 @@ func ParseStored(t Type, text string, references ...Reference) (*Schema, error) 
 	s.format.normal(h)
 	h.Write([]byte(t))
 	h.Sum(s.fingerprint[:0])
-	if s.literal = s.fingerprint; t != Protobuf {
+	if s.literal = s.fingerprint; t != Protobuf || strings.Contains(s.text, "reserved") { // otherwise the forms are equal
 		s.literal = sha256.Sum256(append(s.format.Canonical(), t...))
 	}
 	return s, nil
@@ -216,8 +217,8 @@ func (s *Schema) Size() int { return s.size }
 // Fingerprint returns the value that defines the equality of schemas.
 func (s *Schema) Fingerprint() Fingerprint { return s.fingerprint }
 
-// LiteralFingerprint is a finer Fingerprint, to choose among equal schemas. It also covers the notation of numbers and
-// the attributes that Apache Avro drops, and it covers no references.
+// LiteralFingerprint is a finer Fingerprint, to choose among equal schemas. It also covers the notation of numbers,
+// the attributes that Apache Avro drops and the form of reservations, and it covers no references.
 func (s *Schema) LiteralFingerprint() Fingerprint { return s.literal }
 
 // Validate returns why Parse refuses a schema that ParseStored has returned, or nil.

@@ -57,6 +57,15 @@ func TestFingerprint(t *testing.T) {
 			{`{"type": "int", "logicalType": "date"}`}, {`"int"`}, {`["int", "null"]`}, {`["null", "int"]`},
 		},
 		Protobuf: {
+			{message(`reserved 9, 4;`), message(`reserved 4; reserved 9;`), message(`reserved 9 to 9, 4;`)},
+			{message(`reserved 4 to 9;`), message(`reserved 9, 5 to 8; reserved 4;`)},
+			{message(`reserved 4 to 6, 8 to 9;`)},
+			{message(`reserved 4 to max;`), message(`reserved 5 to 536870911, 4;`)},
+			{message(`message N { reserved "b", "a"; }`), message(`message N { reserved "a"; reserved "b"; }`)},
+			{message(`message N { reserved "a"; }`)},
+			{message(`enum E { Z = 0; reserved 2 to max, -1, 1; reserved "B", "A"; }`),
+				message(`enum E { Z = 0; reserved "A"; reserved -1; reserved "B"; reserved 1 to max; }`)},
+			{message(`enum E { Z = 0; reserved 1, 3; }`)}, {message(`enum E { Z = 0; reserved 1 to 3; }`)},
 			{message(`int32 a_b = 1; M m = 2;`), "// note\n" + message(`.p.M m = 2; int32 a_b = 1 [json_name = "aB"];`)},
 			{message(`int32 a_b = 1 [json_name = "x"]; M m = 2;`)},
 			{message(`int32 a_b = 1 [deprecated = true]; M m = 2;`)},
@@ -90,6 +99,14 @@ func TestFingerprint(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// Versions that were registered as different schemas keep their IDs: the literal fingerprint tells them apart.
+func TestLiteralFingerprintCoversFormOfReservations(t *testing.T) {
+	literal := func(body string) Fingerprint { return mustParse(t, Protobuf, message(body)).LiteralFingerprint() }
+	if literal(`reserved 9, 4;`) == literal(`reserved 4, 9;`) || literal(`reserved 9, 4;`) != literal(`reserved 9; reserved 4;`) {
+		t.Error("the literal fingerprint must cover the order of reserved numbers, but not their statements")
 	}
 }
 

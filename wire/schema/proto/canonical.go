@@ -11,8 +11,16 @@ import (
 
 // Canonical returns bytes that are the same for a file's text and for the descriptors that compilers make of it. The
 // order of imports and fields does not count; that of messages does, because records name them by position.
-func (f *File) Canonical() []byte {
+func (f *File) Canonical() []byte { return f.canonical(false) }
+
+// Normal is like Canonical, but the order and grouping of reserved numbers and names do not count either.
+func (f *File) Normal() []byte { return f.canonical(true) }
+
+func (f *File) canonical(merge bool) []byte {
 	d, _ := f.resolved() // it succeeded when the file was parsed
+	if merge {
+		mergeReserved(d.MessageType, d.EnumType)
+	}
 	for _, i := range d.PublicDependency {
 		d.Dependency[i] += " public"
 	}
