@@ -2,6 +2,9 @@ module github.com/streambus/streambus
 
 go 1.26.0
 
+// Java and OpenSSL accept certificates with a negative serial number, and distributions ship such a root.
+godebug x509negativeserial=1
+
 // Downloaded clients live there; ./... must not walk them.
 ignore ./bin
 
@@ -18,7 +21,6 @@ require (
 	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/klauspost/compress v1.20.3
 	github.com/minio/minio-go/v7 v7.4.1
-	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.0
 	github.com/pawelgaczynski/giouring v0.0.0-20230826085535-69588b89acb9
 	github.com/pierrec/lz4/v4 v4.1.33
 	github.com/prometheus/client_golang v1.25.0

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
 )
 
 // firstMessage returns what a client sends first to authenticate. The host only enters a signature; nothing dials it.
@@ -77,6 +79,33 @@ func TestOAuthClientCredentials(t *testing.T) {
 		if _, err := firstMessage(t, append(lines, useOAuth)...); !errors.Is(err, ErrNoCredentials) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+// An identity provider may take a secret in only one form. After the first token, the client sends no other.
+func TestOAuthSecretEncodings(t *testing.T) {
+	const secret = "a+b/c=-secret"
+	for name, accepts := range map[string]func(r *http.Request, basic string) bool{
+		"unencoded": func(_ *http.Request, basic string) bool { return basic == secret },
+		"encoded":   func(_ *http.Request, basic string) bool { return basic == url.QueryEscape(secret) },
+		"body":      func(r *http.Request, _ string) bool { return r.FormValue("client_secret") == secret },
+	} {
+		var rejected atomic.Int32
+		provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if _, basic, _ := r.BasicAuth(); !accepts(r, basic) {
+				rejected.Add(1)
+				w.WriteHeader(http.StatusUnauthorized)
+			}
+			fmt.Fprint(w, `{"access_token": "token"}`)
+		}))
+		fetch := fetchToken(clientcredentials.Config{TokenURL: provider.URL, ClientID: "app", ClientSecret: secret}, provider.Client())
+		_, first := fetch(t.Context())
+		rejected.Store(0)
+		if _, second := fetch(t.Context()); first != nil || second != nil || rejected.Load() > 0 {
+			t.Errorf("%s: %v, then %v after %d rejections", name, first, second, rejected.Load())
+		}
+		provider.Close()
 	}
 }
 

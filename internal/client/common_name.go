@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// CommonNameDialer dials with TLS, and verifies certificates as Java does: one without subjectAltName may name the host
-// in its common name. crypto/tls has no option for that, so verifyServer replaces its verification.
+// CommonNameDialer dials with TLS, and verifies certificates as Java does: one without a DNS name in subjectAltName may
+// name the host in its common name. crypto/tls has no option for that, so verifyServer replaces its verification.
 func CommonNameDialer(base *tls.Config, timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conf := base.Clone()
@@ -34,7 +34,7 @@ func CommonNameDialer(base *tls.Config, timeout time.Duration) func(ctx context.
 // unless host is empty.
 func verifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) error {
 	leaf := *chain[0]
-	if !hasSAN(&leaf) {
+	if !hasSAN(&leaf, host) {
 		// The chain is verified as if the common name were a subjectAltName, so wildcards work as usual.
 		if ip := net.ParseIP(leaf.Subject.CommonName); ip != nil {
 			leaf.IPAddresses = []net.IP{ip}
@@ -52,10 +52,18 @@ func verifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) 
 
 // HostAdvice says what to do about a certificate that does not name the host.
 func HostAdvice(e x509.HostnameError) string {
-	if e.Certificate != nil && !hasSAN(e.Certificate) {
-		return fmt.Sprintf("the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q", e.Certificate.Subject.CommonName)
+	if e.Certificate != nil && !hasSAN(e.Certificate, e.Host) {
+		lacks := "subjectAltName"
+		if len(e.Certificate.IPAddresses) > 0 {
+			lacks = "DNS name in its subjectAltName"
+		}
+		return fmt.Sprintf("the certificate has no %s: --tls-allow-cn accepts its common name, %q", lacks, e.Certificate.Subject.CommonName)
 	}
 	return "connect by a name in the certificate, or set the expected name with --tls-server-name"
 }
 
-func hasSAN(c *x509.Certificate) bool { return len(c.DNSNames)+len(c.IPAddresses) > 0 }
+// hasSAN reports whether a certificate has a subjectAltName that takes precedence over its common name. For a host name,
+// addresses do not.
+func hasSAN(c *x509.Certificate, host string) bool {
+	return len(c.DNSNames) > 0 || len(c.IPAddresses) > 0 && net.ParseIP(host) != nil
+}

@@ -23,7 +23,8 @@ import (
 // oauth configures OAUTHBEARER from the properties of Kafka's Java client, of librdkafka or of Strimzi's OAuth library.
 func (p *Properties) oauth(l login) (s Security, err error) {
 	const endpointProperty = "sasl.oauthbearer.token.endpoint.url"
-	for _, name := range []string{"sasl.oauthbearer.method", "sasl.login.callback.handler.class", "sasl.oauthbearer.jwt.retriever.class"} {
+	for _, name := range []string{"sasl.oauthbearer.method", "sasl.login.callback.handler.class", "sasl.oauthbearer.jwt.retriever.class",
+		"sasl.oauthbearer.grant.type"} {
 		p.Take(name) // the table admits only the values that select what follows
 	}
 	extensions, err := p.extensions(l)
@@ -105,18 +106,61 @@ func (p *Properties) tokenSource(l login, endpoint *url.URL) (*tokenSource, erro
 	// As in both clients, the brokers' trust store does not apply to the identity provider.
 	l.take("ssl.truststore.type", "oauth.ssl.truststore.type")
 	secret := keystore.Secrets{Store: l.take("ssl.truststore.password", "oauth.ssl.truststore.password")}
-	if path := cmp.Or(l.take("ssl.truststore.location", "oauth.ssl.truststore.location"), p.Take("https.ca.location")); path != "" {
-		b := keystore.Bundle{Legacy: true}
+	if path := l.take("ssl.truststore.location", "oauth.ssl.truststore.location"); path != "" {
+		b := keystore.Bundle{Client: true, SkipInvalid: true}
 		if err := b.Read(keystore.Source{Path: path}, secret, true); err != nil {
 			return nil, fmt.Errorf("%s: the trust store for the token endpoint: %w", p.Path, err)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: poolOf(b.Certs)}
+		if len(b.Skipped) > 0 {
+			p.omit("sasl.jaas.config", b.Skipped[0]+" of its trust store")
+		}
+	} else if b, name, err := p.readSources(secret, true, "it to a PEM file", "https.ca.location", "https.ca.pem"); err != nil {
+		return nil, err
+	} else if name != "" {
+		transport.TLSClientConfig = &tls.Config{RootCAs: poolOf(b.Certs)}
 	}
 	client := &http.Client{Transport: transport, Timeout: credentialsTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }} // keeps the secret here
-	return newTokenSource(endpoint.Host, time.Now, func(ctx context.Context) (*oauth2.Token, error) {
-		return c.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
-	}), nil
+	return newTokenSource(endpoint.Host, time.Now, fetchToken(c, client)), nil
+}
+
+// fetchToken returns a function that requests a token. Kafka's clients send the ID and the secret in Basic authentication
+// as they are, but RFC 6749 encodes them first. If that differs, it tries both, and then keeps the form that was accepted.
+func fetchToken(c clientcredentials.Config, client *http.Client) func(context.Context) (*oauth2.Token, error) {
+	type form struct {
+		config *clientcredentials.Config
+		client *http.Client
+	}
+	forms := []form{{&c, client}} // the library also tries the request's body
+	if both := c.ClientID + c.ClientSecret; url.QueryEscape(both) != both {
+		config, unencoded := c, *client
+		config.AuthStyle, unencoded.Transport = oauth2.AuthStyleInHeader, basicAuth{client.Transport, c.ClientID, c.ClientSecret}
+		forms = []form{{&config, &unencoded}, forms[0]}
+	}
+	return func(ctx context.Context) (t *oauth2.Token, err error) {
+		for _, f := range forms {
+			if t, err = f.config.Token(context.WithValue(ctx, oauth2.HTTPClient, f.client)); err == nil {
+				forms = []form{f}
+			}
+			if _, rejected := errors.AsType[*oauth2.RetrieveError](err); !rejected {
+				break
+			}
+		}
+		return t, err
+	}
+}
+
+// basicAuth replaces the credentials of each request.
+type basicAuth struct {
+	next       http.RoundTripper
+	id, secret string
+}
+
+func (b basicAuth) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.SetBasicAuth(b.id, b.secret)
+	return b.next.RoundTrip(r)
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -48,7 +49,9 @@ type Properties struct {
 
 type line struct {
 	Outcome
-	value string
+	value   string
+	unset   bool   // the value is empty, which selects the default
+	without string // the part of an applied property that has no effect
 }
 
 // ReadProperties reads a file. The error lists the properties that the table refuses.
@@ -69,17 +72,31 @@ func ReadProperties(path string) (*Properties, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	p := NewProperties(path, properties.Parse(b))
+	p.tolerateStrayLines()
 	return p, p.Err()
+}
+
+// tolerateStrayLines reports the lines that are no properties instead of refusing them, because Java ignores them. A file
+// without any known property stays refused: it must be the wrong file.
+func (p *Properties) tolerateStrayLines() {
+	for _, l := range p.lines {
+		if l.Name == "" && len(p.byName) > 0 {
+			l.Status, l.Reason = NoEffect, "it "+l.Reason
+		}
+	}
 }
 
 // keyForm is the form of a property's name. Other text in its place may be the rest of a wrapped secret.
 var keyForm = regexp.MustCompile(`^[a-z][a-zA-Z0-9_-]{0,40}(\.[a-zA-Z0-9_-]{1,40}){1,12}$`)
 
+// environmentForm begins a security property that is spelled like an environment variable or a Python argument.
+var environmentForm = regexp.MustCompile(`^(?:(?i:security|ssl|sasl)_|(?:SECURITY|SSL|SASL)\.)`)
+
 // NewProperties checks entries against the table. As in Java, the last entry for a property counts.
 func NewProperties(path string, entries []properties.Entry) *Properties {
 	p := &Properties{Path: path, byName: map[string]*line{}}
 	for _, e := range entries {
-		l := &line{Outcome{Line: e.Line, Name: e.Key, Status: NoEffect}, e.Value}
+		l := &line{Outcome: Outcome{Line: e.Line, Name: e.Key, Status: NoEffect}, value: e.Value}
 		p.lines = append(p.lines, l)
 		d := lookup(e.Key)
 		if d == nil {
@@ -102,7 +119,10 @@ func NewProperties(path string, entries []properties.Entry) *Properties {
 
 func (l *line) classify(d *definition) {
 	l.Reason = cmp.Or(d.noEffect, "this command does not use it")
-	if d.refused != "" {
+	// An empty security.protocol must not mean PLAINTEXT, and an empty algorithm turns off the check of host names.
+	if l.value == "" && d.names[0] != "security.protocol" && d.names[0] != "ssl.endpoint.identification.algorithm" {
+		l.unset, l.Reason = true, "it is empty"
+	} else if d.refused != "" {
 		l.Status, l.Reason = Refused, d.refused
 	} else if d.check != nil {
 		var err error
@@ -119,10 +139,13 @@ func (l *line) classify(d *definition) {
 func (l *line) classifyUnknown(e properties.Entry) {
 	l.Unknown, l.Reason = true, "it is not a known property"
 	switch prefix, _, _ := strings.Cut(e.Key, "."); {
+	case environmentForm.MatchString(e.Key):
+		l.Name, l.Status = environmentForm.FindString(e.Key)+"…", Refused
+		l.Reason = "is not a property: write its name in lower case, with dots"
 	case !keyForm.MatchString(e.Key) || e.Bare:
 		l.Name, l.Status = "", Refused
 		l.Reason = `is not a property; to continue a value on the next line, end its line with a \`
-	case prefix == "security" || prefix == "ssl" || prefix == "sasl":
+	case e.Value != "" && (prefix == "security" || prefix == "ssl" || prefix == "sasl"):
 		l.Status, l.Reason = Refused, "is not a supported security property: check its spelling, or remove it"
 	}
 }
@@ -132,7 +155,7 @@ func (p *Properties) Has(name string) bool {
 	if d := lookup(name); d == nil || d.names[0] != name {
 		panic("client: " + name + " is not the first name of a property in the table")
 	}
-	return p.byName[name] != nil && p.byName[name].Status != Refused
+	return p.byName[name] != nil && p.byName[name].Status != Refused && !p.byName[name].unset
 }
 
 // Take returns a property's value in Java's spelling, and marks it as applied. It returns "" if the file lacks it.
@@ -144,10 +167,21 @@ func (p *Properties) Take(name string) string {
 	return p.byName[name].value
 }
 
-// TakeInt is Take for a property that the table checks to be a number. It returns 0 if the file lacks it.
+// TakeInt is Take for a property that the table checks to be a number. It rounds a fraction up, and returns 0 if the file
+// lacks the property.
 func (p *Properties) TakeInt(name string) int {
-	n, _ := strconv.Atoi(p.Take(name))
+	f, _ := strconv.ParseFloat(p.Take(name), 64)
+	n := int(math.Ceil(f))
+	if float64(n) != f {
+		p.Qualify(name, fmt.Sprintf("as %d, the next whole number", n))
+	}
 	return n
+}
+
+// omit records that a part of an applied property has no effect.
+func (p *Properties) omit(name, part string) {
+	p.Qualify(name, "without "+part)
+	p.byName[name].without = part
 }
 
 // Qualify records how the effect of an applied property differs from its value.
@@ -169,7 +203,7 @@ func (p *Properties) set(name string, s Status, reason string) {
 // ignoreGroup records why the properties of a group have no effect, except for those that were applied.
 func (p *Properties) ignoreGroup(g Group, why string) {
 	for name, l := range p.byName {
-		if d := lookup(name); d.group == g && d.noEffect == "" && l.Status == NoEffect {
+		if d := lookup(name); d.group == g && d.noEffect == "" && l.Status == NoEffect && !l.unset {
 			l.Reason = why
 		}
 	}
@@ -215,8 +249,10 @@ func (p *Properties) Err() error {
 func (p *Properties) Unused() string {
 	var names []string
 	for _, l := range p.lines {
-		if l.Status == NoEffect && !slices.Contains(names, l.Name) {
-			names = append(names, l.Name)
+		if name := cmp.Or(l.Name, fmt.Sprint("line ", l.Line)); l.Status == NoEffect && !slices.Contains(names, name) {
+			names = append(names, name)
+		} else if l.without != "" {
+			names = append(names, l.without+" in "+name)
 		}
 	}
 	if names == nil {

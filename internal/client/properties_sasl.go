@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // loginModules are the JAAS login modules, without their package, that Java accepts for each mechanism.
@@ -43,7 +44,8 @@ func (p *Properties) Credentials(flags Credentials) (s Security, err error) {
 	if err != nil {
 		return s, err
 	}
-	options := "username, password"
+	p.Take("sasl.client.callback.handler.class") // the table admits only the defaults
+	p.Take("sasl.login.class")
 	switch {
 	case byPassword:
 		s, err = p.password(l, flags)
@@ -51,17 +53,33 @@ func (p *Properties) Credentials(flags Credentials) (s Security, err error) {
 		err = fmt.Errorf("%s takes no user or password", mechanism)
 	case mechanism == OAuthBearer:
 		s, err = p.oauth(l)
-		options = "clientId, clientSecret, scope, extension_NAME, ssl.truststore.location, ssl.truststore.password"
 	default:
-		p.Take("sasl.client.callback.handler.class")
-		s, options = Security{Mechanism: MSKIAM, custom: mskIAM(l.take("awsProfileName"))}, "awsProfileName"
+		s = Security{Mechanism: MSKIAM, custom: mskIAM(l.take("awsProfileName"))}
 	}
-	if err == nil && len(l.options) > 0 { // the name is not shown, because a misplaced quote makes it part of a secret
-		err = p.refuse("sasl.jaas.config", "has an option that is not supported; %s takes %s", mechanism, options)
+	if err == nil && len(l.options) > 0 {
+		err = p.leftOptions(l, mechanism)
 	}
 	p.ignoreGroup(SASL, mechanism+" does not use it")
 	s.Source = p.Path
 	return s, err
+}
+
+// identityOptions begin the JAAS options with which Java would authenticate as another principal, or by another method.
+var identityOptions = []string{"tokenauth", "awsRole", "oauth.username", "oauth.refresh.token", "oauth.access.token",
+	"oauth.client.assertion", "ssl.keystore.", "oauth.ssl.keystore."}
+
+// leftOptions reports the JAAS options that the mechanism has not taken. Java ignores those that it does not know. Their
+// names are not shown, because a misplaced quote makes a name part of a secret.
+func (p *Properties) leftOptions(l login, mechanism string) error {
+	for _, prefix := range identityOptions {
+		for name, value := range l.options {
+			if strings.HasPrefix(name, prefix) && value != "" && !strings.EqualFold(value, "false") {
+				return p.refuse("sasl.jaas.config", "options that begin with %s are not supported", prefix)
+			}
+		}
+	}
+	p.omit("sasl.jaas.config", fmt.Sprintf("the options that %s does not use (%d)", mechanism, len(l.options)))
+	return nil
 }
 
 // login returns the JAAS configuration, which is empty if the file has none.
@@ -105,5 +123,9 @@ func (s Security) CredentialsAdvice() string {
 	if s.Mechanism == MSKIAM {
 		return "check the AWS credentials, and that their IAM policy allows kafka-cluster:Connect"
 	}
-	return "check sasl.mechanism and the credentials in " + s.Source
+	advice := "check sasl.mechanism and the credentials in " + s.Source
+	if both := s.User + s.Password; utf8.RuneCountInString(both) != len(both) {
+		advice += `; they are not ASCII, and Java reads a UTF-8 file as Latin-1: to send what Java sends, write each byte as \u00XX`
+	}
+	return advice
 }

@@ -82,17 +82,22 @@ func TestRefusals(t *testing.T) {
 		"enable.ssl.certificate.verification=false":           "must be true",
 		"sasl.login.callback.handler.class=com.example.Vault": "whose behaviour is built in",
 		usePlain: "needs username and password",
-		usePlain + plainLogin + "\npassword=\"a-secret\";\nrest.a-secret": ":5: this line: is not a property",
-		usePlain + plainLogin + `username="u" password="a-secret"`:        "with the semicolon",
-		usePlain + plainLogin + `username=u password=b a-secret=c;`:       "has an option that is not supported",
-		usePlain + oauthLogin + ";":                                       "needs the login module PlainLoginModule",
-		useOAuth + "sasl.oauthbearer.token.endpoint.url=a-secret":         "needs the https:// URL",
-		useOAuth + oauthLogin + `extension_auth="a-secret";`:              "a SASL extension needs",
-		ssl + "ssl.enabled.protocols=TLSv1.1":                             "must include TLSv1.2",
-		ssl + "ssl.truststore.location=testdata/none":                     "testdata/none cannot be read",
-		ssl + "ssl.truststore.location=testdata/truststore.p12":           "set ssl.truststore.password",
-		ssl + "ssl.keystore.location=testdata/keystore.jks":               "set ssl.keystore.password",
-		ssl + "ssl.key.location=testdata/alice.key":                       "found a private key",
+		usePlain + plainLogin + "\npassword=\"a-secret\";\nrest.a-secret":      `with a \ at the end of each continued line`,
+		usePlain + plainLogin + `username="u" password="a-secret"`:             "with the semicolon",
+		useSCRAM + scramLogin + `username=u password=a-secret tokenauth=true;`: "begin with tokenauth are not supported",
+		"not a-secret file":                                       ":1: this line: is not a property",
+		"acks=1\nsecurity_protocol=SSL":                           ":2: security_…: is not a property",
+		"security.protocol=":                                      "security.protocol: must be one of",
+		"enable.ssl.certificate.verification=0":                   "must be true",
+		"sasl.oauthbearer.assertion.file=f":                       "JWT assertions are not supported",
+		usePlain + oauthLogin + ";":                               "needs the login module PlainLoginModule",
+		useOAuth + "sasl.oauthbearer.token.endpoint.url=a-secret": "needs the https:// URL",
+		useOAuth + oauthLogin + `extension_auth="a-secret";`:      "a SASL extension needs",
+		ssl + "ssl.enabled.protocols=TLSv1.1":                     "must include TLSv1.2",
+		ssl + "ssl.truststore.location=testdata/none":             "testdata/none cannot be read",
+		ssl + "ssl.truststore.location=testdata/truststore.p12":   "set ssl.truststore.password",
+		ssl + "ssl.keystore.location=testdata/keystore.jks":       "set ssl.keystore.password",
+		ssl + "ssl.key.location=testdata/alice.key":               "found a private key",
 
 		ssl + "ssl.key.location=testdata/pbes1.key\nssl.key.password=a-secret":                    "cannot be decrypted",
 		ssl + "ssl.truststore.location=testdata/truststore.jks\nssl.truststore.password=a-secret": "cannot be decrypted",
@@ -100,6 +105,21 @@ func TestRefusals(t *testing.T) {
 	} {
 		if _, _, err := secure(t, Credentials{}, file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", file, err, want)
+		}
+	}
+}
+
+// What has no effect is reported, and what may be part of a secret only by its position.
+func TestOmissionsAreReported(t *testing.T) {
+	p, s, err := secure(t, Credentials{}, "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "[a-secret]", "batch.size=",
+		plainLogin+`username=u password=ü a-secret=c;`, "ssl.ca.location=testdata/bundle.pem", "linger.ms=0.5")
+	if linger := p.TakeInt("linger.ms"); err != nil || linger != 1 || p.Has("batch.size") {
+		t.Fatal(linger, err)
+	}
+	for _, want := range []string{": line 3, batch.size, the options that PLAIN does not use (1) in sasl.jaas.config, a certificate that cannot be parsed",
+		"as 1, the next whole number", "Java reads a UTF-8 file as Latin-1"} {
+		if got := fmt.Sprint(p.Unused(), p.Outcomes(), s.CredentialsAdvice()); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
 		}
 	}
 }
@@ -179,6 +199,10 @@ func TestStores(t *testing.T) {
 	port := mutualTLS(t)
 	const ca, cert = "ssl.ca.location=testdata/ca.pem", "ssl.certificate.location=testdata/alice.pem"
 	const keyPassword = "ssl.key.password=key-secret"
+	roots := t.TempDir()
+	if ca, err := filepath.Abs("testdata/ca.pem"); err != nil || os.Symlink(ca, filepath.Join(roots, "0123abcd.1")) != nil {
+		t.Fatal("cannot link to the CA", err)
+	}
 	for name, lines := range map[string][]string{
 		"JKS": {"ssl.truststore.location=testdata/truststore.jks", "ssl.keystore.location=testdata/keystore.jks",
 			"ssl.keystore.password=store-secret", keyPassword},
@@ -188,7 +212,7 @@ func TestStores(t *testing.T) {
 			"ssl.keystore.location=testdata/keystore.p12", "ssl.keystore.password=store-secret", "ssl.protocol=TLSv1.2"},
 		"inline": {"ssl.truststore.certificates=" + inline(t, "ca.pem"), "ssl.keystore.key=" + inline(t, "pbes1.key"),
 			"ssl.keystore.certificate.chain=" + inline(t, "alice.pem"), keyPassword},
-		"directory":   {"ssl.ca.location=testdata", cert, "ssl.key.pem=" + inline(t, "alice.key")},
+		"directory":   {"ssl.ca.location=" + roots, cert, "ssl.key.pem=" + inline(t, "alice.key")},
 		"AES":         {ca, cert, "ssl.key.location=testdata/aes.key", keyPassword},
 		"triple DES":  {ca, cert, "ssl.key.location=testdata/des3.key", keyPassword},
 		"traditional": {ca, cert, "ssl.key.location=testdata/traditional.key", keyPassword},

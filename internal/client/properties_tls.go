@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/streambus/streambus/internal/keystore"
@@ -66,10 +68,10 @@ func (p *Properties) limitVersions(c *tls.Config) error {
 // readSources collects the content of the files and inline PEM that the properties name. last is the last property that
 // has a value, or "" if none does.
 func (p *Properties) readSources(secret keystore.Secrets, trust bool, passwords string, names ...string) (b keystore.Bundle, last string, err error) {
-	b.Legacy = true
+	b.Client, b.SkipInvalid = true, true
 	for _, name := range names {
 		value := p.Take(name)
-		if value == "" || name == "ssl.ca.location" && value == "probe" { // librdkafka's word for the system's CAs
+		if value == "" || strings.HasSuffix(name, ".ca.location") && value == "probe" { // librdkafka's word for the system's CAs
 			continue
 		}
 		last = name
@@ -77,22 +79,35 @@ func (p *Properties) readSources(secret keystore.Secrets, trust bool, passwords 
 		if strings.HasSuffix(name, ".location") && !strings.Contains(value, "-----") { // errors would quote PEM as a path
 			sources = filesAt(value, trust)
 		}
+		before := len(b.Skipped)
 		for _, source := range sources {
-			if err := b.Read(source, secret, trust); errors.Is(err, keystore.ErrNoPassword) {
+			switch err := b.Read(source, secret, trust); {
+			case err == nil:
+			case source.Path != "" && source.Path != value: // OpenSSL opens only the files of a directory that it needs
+				b.Skipped = append(b.Skipped, "a file that cannot be used ("+source.Path+")")
+			case errors.Is(err, keystore.ErrNoPassword):
 				return b, last, p.refuse(name, "%v: set %s", err, passwords)
-			} else if err != nil {
+			default:
 				return b, last, p.refuse(name, "%v", err)
 			}
+		}
+		if skipped := b.Skipped[before:]; len(skipped) == 1 {
+			p.omit(name, skipped[0])
+		} else if len(skipped) > 1 {
+			p.omit(name, fmt.Sprintf("%s and %d more", skipped[0], len(skipped)-1))
 		}
 	}
 	return b, last, nil
 }
 
+// certificateFile matches the names of certificates in a directory. OpenSSL numbers those whose subjects have one hash.
+var certificateFile = regexp.MustCompile(`\.(pem|crt|[0-9])$`)
+
 // filesAt returns the file at a path. For trusted certificates, the path may be a directory, as for OpenSSL.
 func filesAt(path string, trust bool) (list []keystore.Source) {
 	entries, _ := os.ReadDir(path) // reading the path as a file reports any error
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); trust && (ext == ".pem" || ext == ".crt" || ext == ".0") {
+		if trust && certificateFile.MatchString(e.Name()) {
 			list = append(list, keystore.Source{Path: filepath.Join(path, e.Name())})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // Group is the part of a client that a property configures.
@@ -56,8 +57,8 @@ func each(d definition, names string) (list []definition) {
 }
 
 var (
-	boolean   = oneOf("true", "false")
-	storeType = oneOf("JKS", "PKCS12", "PEM")
+	boolean   = oneOf("true", "false", "t=true", "1=true", "f=false", "0=false") // the synonyms are librdkafka's
+	storeType = oneOf("JKS", "PKCS12", "PEM", "JCEKS=JCEKS")                     // the reader says how to convert JCEKS
 )
 
 var table = slices.Concat(
@@ -68,7 +69,7 @@ var table = slices.Concat(
 	setting(TLS, "ssl.truststore.type", storeType),
 	setting(TLS, "ssl.keystore.type", storeType),
 	setting(TLS, "ssl.endpoint.identification.algorithm", oneOf("https", "none", "=none")),
-	setting(TLS, "ssl.protocol", oneOf("TLSv1.3", "TLSv1.2", "TLS")),
+	setting(TLS, "ssl.protocol", oneOf("TLSv1.3", "TLSv1.2", "TLS", "SSL=TLS", "Default=TLS")),
 	setting(TLS, "enable.ssl.certificate.verification", only("true",
 		"name the CA in ssl.ca.location; ssl.endpoint.identification.algorithm=none skips only the host name")),
 	each(definition{group: TLS}, `ssl.enabled.protocols ssl.truststore.location ssl.truststore.password ssl.truststore.certificates
@@ -80,14 +81,29 @@ var table = slices.Concat(
 		ssl.trustmanager.algorithm ssl.secure.random.implementation ssl.ca.certificate.stores security.providers`),
 	each(definition{group: TLS, refused: "revocation lists are not supported: remove it to connect without that check"},
 		"ssl.crl.location"),
+	setting(TLS, "ssl.engine.factory.class", javaClass("DefaultSslEngineFactory")),
+	each(definition{group: TLS, refused: "OpenSSL engines are not supported: name the key's file in ssl.key.location"},
+		"ssl.engine.location ssl.engine.id"),
 
 	setting(SASL, "sasl.mechanism sasl.mechanisms", oneOf(append(slices.Clone(Mechanisms), MSKIAM, kerberos+"="+kerberos)...)),
-	setting(SASL, "sasl.oauthbearer.method", oneOf("oidc")),
+	setting(SASL, "sasl.oauthbearer.method", oneOf("oidc", "default")),
+	setting(SASL, "sasl.oauthbearer.grant.type", oneOf("client_credentials")),
+	setting(SASL, "sasl.oauthbearer.metadata.authentication.type", oneOf("none")),
+	setting(SASL, "enable.sasl.oauthbearer.unsecure.jwt", only("false", "unsigned tokens are not supported")),
+	setting(SASL, "sasl.login.class", javaClass("DefaultLogin", "OAuthBearerRefreshingLogin")),
 	setting(SASL, "sasl.login.callback.handler.class", javaClass("OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler")),
-	setting(SASL, "sasl.client.callback.handler.class", javaClass("IAMClientCallbackHandler")),
+	setting(SASL, "sasl.client.callback.handler.class",
+		javaClass("IAMClientCallbackHandler", "SaslClientCallbackHandler", "OAuthBearerSaslClientCallbackHandler")),
 	setting(SASL, "sasl.oauthbearer.jwt.retriever.class", javaClass("ClientCredentialsJwtRetriever", "DefaultJwtRetriever", "FileJwtRetriever")),
 	each(definition{group: SASL}, `sasl.jaas.config sasl.oauthbearer.token.endpoint.url sasl.oauthbearer.scope
-		sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret`),
+		sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret https.ca.pem`),
+	each(definition{group: SASL, refused: "JWT assertions are not supported: use a client secret, or the file: URL of a token"},
+		`sasl.oauthbearer.assertion.file sasl.oauthbearer.assertion.private.key.file sasl.oauthbearer.assertion.private.key.pem`),
+	each(definition{group: SASL, noEffect: "the client creates no JWTs"},
+		`sasl.oauthbearer.assertion.algorithm sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.iss
+		sasl.oauthbearer.assertion.claim.sub sasl.oauthbearer.assertion.claim.exp.seconds sasl.oauthbearer.assertion.claim.nbf.seconds
+		sasl.oauthbearer.assertion.claim.jti.include sasl.oauthbearer.assertion.private.key.passphrase
+		sasl.oauthbearer.assertion.template.file sasl.oauthbearer.assertion.jwt.template.file sasl.oauthbearer.config`),
 	each(definition{group: SASL, literal: true}, `sasl.username sasl.password sasl.oauthbearer.client.id
 		sasl.oauthbearer.client.secret sasl.oauthbearer.extensions https.ca.location`),
 	each(definition{group: SASL, noEffect: "the client has its own schedule for requesting tokens"},
@@ -97,17 +113,23 @@ var table = slices.Concat(
 	each(definition{group: SASL, noEffect: "the client finds the encoding that the identity provider accepts"},
 		"sasl.oauthbearer.header.urlencode"),
 	each(definition{group: SASL, noEffect: "only the broker inspects the token"},
-		"sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name"),
+		`sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name sasl.oauthbearer.jwt.validator.class
+		sasl.oauthbearer.expected.audience sasl.oauthbearer.expected.issuer sasl.oauthbearer.allow.unverified.audience
+		sasl.oauthbearer.allow.unverified.issuer sasl.oauthbearer.clock.skew.seconds sasl.oauthbearer.jwks.endpoint.url
+		sasl.oauthbearer.jwks.endpoint.refresh.ms sasl.oauthbearer.jwks.endpoint.retry.backoff.ms
+		sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`),
 	each(definition{group: SASL, noEffect: "Kerberos is not supported"},
 		`sasl.kerberos.service.name sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin
-		sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor`),
+		sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor sasl.kerberos.principal sasl.kerberos.keytab`),
 	each(definition{noEffect: "it is a setting of brokers"},
-		"ssl.client.auth sasl.enabled.mechanisms sasl.mechanism.inter.broker.protocol security.inter.broker.protocol"),
+		`ssl.client.auth ssl.principal.mapping.rules ssl.allow.dn.changes ssl.allow.san.changes sasl.enabled.mechanisms
+		sasl.mechanism.inter.broker.protocol sasl.mechanism.controller.protocol sasl.server.callback.handler.class
+		sasl.server.max.receive.size sasl.kerberos.principal.to.local.rules security.inter.broker.protocol`),
 
 	setting(Producer, "acks request.required.acks", oneOf("all", "1", "0", "-1=all")),
 	setting(Producer, "enable.idempotence", boolean),
-	setting(Producer, "compression.type compression.codec", oneOf("none", "gzip", "snappy", "lz4", "zstd")),
-	setting(Producer, "linger.ms queue.buffering.max.ms", number),
+	setting(Producer, "compression.type compression.codec", oneOf("none", "gzip", "snappy", "lz4", "zstd", "inherit=none")),
+	setting(Producer, "linger.ms queue.buffering.max.ms", fraction),
 	setting(Producer, "batch.size", number),
 	setting(Producer, "max.in.flight.requests.per.connection max.in.flight", number),
 	setting(Producer, "delivery.timeout.ms message.timeout.ms", number),
@@ -136,6 +158,7 @@ var table = slices.Concat(
 	each(definition{noEffect: "the --schema-registry flags configure the registry"},
 		"schema.registry.url basic.auth.credentials.source basic.auth.user.info schema.registry.basic.auth.user.info"),
 	each(definition{noEffect: "the client runs no plugins"}, "interceptor.classes metric.reporters plugin.library.paths debug"),
+	each(definition{noEffect: "the client has its own log"}, "log_level"),
 	each(definition{refused: "placeholders are not resolved: write the values into the file"}, "config.providers"),
 )
 
@@ -168,20 +191,35 @@ func oneOf(choices ...string) func(string) (string, error) {
 	}
 }
 
+// only accepts one of the two booleans.
 func only(value, advice string) func(string) (string, error) {
 	return func(v string) (string, error) {
-		if !strings.EqualFold(v, value) {
+		if v, _ := boolean(v); v != value {
 			return v, fmt.Errorf("must be %s: %s", value, advice)
 		}
 		return value, nil
 	}
 }
 
+// number accepts Java's sign, and librdkafka's hexadecimal.
 func number(v string) (string, error) {
-	if _, err := strconv.ParseUint(v, 10, 31); err != nil {
+	digits, base := v, 10
+	if hex, ok := strings.CutPrefix(strings.ToLower(v), "0x"); ok {
+		digits, base = hex, 16
+	}
+	n, err := strconv.ParseInt(digits, base, 32)
+	if err != nil || n < 0 {
 		return v, fmt.Errorf("must be a whole number from 0 to %d", math.MaxInt32)
 	}
-	return v, nil
+	return fmt.Sprint(n), nil
+}
+
+// fraction is number for a property that is a floating-point number in librdkafka.
+func fraction(v string) (string, error) {
+	if f, err := strconv.ParseFloat(v, 64); err == nil && f >= 0 && f <= math.MaxInt32 {
+		return strconv.FormatFloat(f, 'f', -1, 64), nil
+	}
+	return number(v)
 }
 
 // javaClass accepts the classes whose behaviour is built in, in any package.
@@ -202,11 +240,11 @@ func simpleName(class string) string { return class[strings.LastIndexByte(class,
 // brokerList normalizes a list to host:port,host:port. Both clients accept a protocol in front of an address.
 func brokerList(v string) (string, error) {
 	var list []string
-	for _, address := range strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, address := range strings.FieldsFunc(v, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		if _, rest, ok := strings.Cut(address, "://"); ok {
-			address = rest
+			address = strings.TrimSuffix(rest, "/")
 		}
-		if !strings.Contains(address, ":") {
+		if !strings.Contains(address, ":") || strings.HasSuffix(address, "]") {
 			address += ":9092"
 		}
 		host, port, err := net.SplitHostPort(address)

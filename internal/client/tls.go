@@ -123,7 +123,7 @@ func (s Store) read(flag string, trust bool) (b keystore.Bundle, err error) {
 			return b, fmt.Errorf("%s-password-file: %w", flag, err)
 		}
 	}
-	b.Legacy = true
+	b.Client = true
 	switch err := b.Read(keystore.Source{Path: s.Path}, keystore.Secrets{Store: password, Key: password}, trust); {
 	case errors.Is(err, keystore.ErrNoPassword):
 		return b, fmt.Errorf("%s %w: pass %[1]s-password-file", flag, err)

@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/textfile"
-	"software.sslmate.com/src/go-pkcs12"
 )
 
 // Source is a file with keys or certificates, or their text.
@@ -40,15 +39,20 @@ const maxFileBytes = 16 << 20
 
 // Bundle collects the keys and certificates of several sources, in order.
 type Bundle struct {
-	// Legacy accepts JKS, and keys that are encrypted with triple DES or in OpenSSL's traditional format. Clients set it,
-	// because they share their files with other programs.
-	Legacy bool
+	// Client says that a client reads the files, which it shares with other programs. It accepts JKS, several keys in a
+	// store, indented PEM, and keys that are encrypted with triple DES or in OpenSSL's traditional format.
+	Client bool
+	// SkipInvalid adds a certificate that Go cannot parse to Skipped, instead of refusing its file. Bundles of public CAs
+	// contain such certificates.
+	SkipInvalid bool
 
-	Certs  []*x509.Certificate
-	Keys   []crypto.Signer
-	Format string // of the last source: PEM, DER, PKCS12 or JKS
+	Skipped []string // descriptions of the certificates that are left out
+	Certs   []*x509.Certificate
+	Keys    []crypto.Signer
+	Format  string // of the last source: PEM, DER, PKCS12 or JKS
 
-	others []string // descriptions of unusable PEM blocks
+	others     []string // descriptions of unusable PEM blocks
+	iterations int      // of the current source's key derivations
 }
 
 // Read adds a source's contents. If trust is set, only certificates are wanted.
@@ -94,21 +98,16 @@ func withoutPath(err error) error {
 
 // Decode is Read for the content b of a source. The caller prefixes the error with the source.
 func (p *Bundle) Decode(b []byte, s Source, secret Secrets, trust bool) error {
-	p.Format = "PKCS12"
+	p.Format, p.iterations = "PKCS12", 0
 	switch {
 	case len(bytes.TrimSpace(b)) == 0:
 		return errors.New("is empty")
-	case bytes.HasPrefix(b, jksMagic) && p.Legacy:
+	case bytes.HasPrefix(b, jksMagic) && p.Client:
 		return p.jks(b, secret, trust)
 	case bytes.HasPrefix(b, jksMagic), bytes.HasPrefix(b, []byte{0xCE, 0xCE, 0xCE, 0xCE}):
-		return fmt.Errorf("is in Java's weak legacy format JKS or JCEKS; convert it: "+
-			"keytool -importkeystore -srckeystore %s -destkeystore %s.p12 -deststoretype PKCS12", ShellQuote(s.Path), ShellQuote(s.Path))
-	case b[0] == 0x30 && isPKCS12(b) && TooManyIterations(b):
-		return fmt.Errorf("exceeds the limit of %d key derivation iterations", maxIterations)
-	case b[0] == 0x30 && isPKCS12(b) && trust:
-		return p.trustStore(b, s, secret)
+		return fmt.Errorf("is in Java's weak legacy format JKS or JCEKS; convert it: %s", toPKCS12(s))
 	case b[0] == 0x30 && isPKCS12(b):
-		return p.keyStore(b, s, secret)
+		return p.pkcs12(b, s, secret, trust)
 	case b[0] == 0x30:
 		return p.der(b, s, secret)
 	}
@@ -117,50 +116,16 @@ func (p *Bundle) Decode(b []byte, s Source, secret Secrets, trust bool) error {
 	if err != nil {
 		return fmt.Errorf("is neither PEM nor PKCS#12: %w", err)
 	}
-	return p.pem(text, s, secret)
-}
-
-// isPKCS12 reports whether DER data begins like a PFX, with version 3.
-func isPKCS12(b []byte) bool {
-	at := 2
-	if len(b) > 1 && b[1] > 0x80 {
-		at += int(b[1] & 0x7f)
+	if p.Client {
+		text = []byte(unfold(string(text)))
 	}
-	return len(b) > at+3 && bytes.Equal(b[at:at+3], []byte{2, 1, 3})
-}
-
-func (p *Bundle) keyStore(b []byte, s Source, secret Secrets) error {
-	key, leaf, chain, err := pkcs12.DecodeChain(b, secret.Store)
-	if err != nil {
-		if certs, other := pkcs12.DecodeTrustStore(b, secret.Store); other == nil {
-			p.Certs = append(p.Certs, certs...)
-			return nil // no key: the caller reports that after all sources are read
-		}
-		if strings.Contains(err.Error(), "exactly one key bag") { // the library has no error value for it
-			return fmt.Errorf("holds more than one private key; list the aliases with `keytool -list -keystore %[1]s`, and copy "+
-				"the right one to a new store: keytool -importkeystore -srckeystore %[1]s -srcalias ALIAS -destkeystore broker.p12",
-				ShellQuote(s.Path))
-		}
-		return storeError(err, secret)
-	}
-	p.Certs = append(append(p.Certs, leaf), chain...)
-	return p.add(key)
+	return p.pem(text, s, secret, trust)
 }
 
 // ErrNoPassword reports that a password is missing.
 var ErrNoPassword = errors.New("a password is required")
 
 var errStorePassword = errors.New("cannot be decrypted with the given store password")
-
-func storeError(err error, secret Secrets) error {
-	switch {
-	case errors.Is(err, pkcs12.ErrIncorrectPassword) && secret.Store == "":
-		return fmt.Errorf("is encrypted: %w", ErrNoPassword)
-	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return errStorePassword
-	}
-	return fmt.Errorf("is an invalid or unsupported PKCS#12 file: %w", err)
-}
 
 // der parses a single binary certificate or key, as Windows exports it.
 func (p *Bundle) der(b []byte, s Source, secret Secrets) error {
@@ -182,10 +147,9 @@ var unusableBlocks = map[string]string{
 	"CERTIFICATE REQUEST": "a certificate request", "NEW CERTIFICATE REQUEST": "a certificate request",
 	"PUBLIC KEY": "a public key", "RSA PUBLIC KEY": "a public key",
 	"OPENSSH PRIVATE KEY": "an SSH key", "PKCS7": "a PKCS#7 bundle", "X509 CRL": "a revocation list",
-	"TRUSTED CERTIFICATE": "a certificate in OpenSSL's own format",
 }
 
-func (p *Bundle) pem(b []byte, s Source, secret Secrets) error {
+func (p *Bundle) pem(b []byte, s Source, secret Secrets, trust bool) error {
 	found := false
 	for rest := b; ; {
 		var block *pem.Block
@@ -195,13 +159,17 @@ func (p *Bundle) pem(b []byte, s Source, secret Secrets) error {
 		found = true
 		switch {
 		case block.Type == "CERTIFICATE" || block.Type == "X509 CERTIFICATE":
-			c, err := x509.ParseCertificate(block.Bytes)
-			if err != nil {
-				return fmt.Errorf("has an invalid certificate: %w", err)
+			if err := p.addCertificate(block.Bytes); err != nil {
+				return err
 			}
-			p.Certs = append(p.Certs, c)
+		case block.Type == "TRUSTED CERTIFICATE":
+			if err := p.addOpenSSLCertificate(block.Bytes, trust); err != nil {
+				return err
+			}
 		case unusableBlocks[block.Type] != "":
 			p.others = append(p.others, unusableBlocks[block.Type])
+		case strings.HasSuffix(block.Type, "PRIVATE KEY") && trust:
+			p.others = append(p.others, "a private key")
 		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
 			key, err := p.parseKey(block, s, secret.Key)
 			if err != nil {
@@ -251,7 +219,7 @@ func (p *Bundle) Holds() string {
 	}
 	count(len(p.Certs), "a certificate", "certificates")
 	count(len(p.Keys), "a private key", "private keys")
-	others := slices.Compact(slices.Sorted(slices.Values(p.others)))
+	others := slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.others, p.Skipped))))
 	if parts = append(parts, others...); len(parts) == 0 {
 		return "nothing"
 	}

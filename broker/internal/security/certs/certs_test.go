@@ -262,7 +262,7 @@ func FuzzFiles(f *testing.F) {
 	}
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		for _, trust := range []bool{false, true} {
-			_ = (&keystore.Bundle{Legacy: true}).Decode(b, Source{}, Secrets{}, trust)
+			_ = (&keystore.Bundle{Client: true}).Decode(b, Source{}, Secrets{}, trust)
 		}
 	})
 }

@@ -98,6 +98,9 @@ func (id *Identity) trust(f Files) error {
 		}
 	}
 	id.Trusted = p.Certs
+	for _, skipped := range slices.Compact(p.Skipped) {
+		id.Warnings = append(id.Warnings, "the trust store has "+skipped+", which is not trusted")
+	}
 	return nil
 }
 
