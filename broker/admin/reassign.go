@@ -117,6 +117,22 @@ func (c *Client) planBalance(ctx context.Context, how ReassignOptions, topics []
 	return p, nil
 }
 
+// checkTargets requires that the brokers can hold the replicas of these partitions.
+func (p *plan) checkTargets(to []int32, parts []placement.Partition) error {
+	for i, id := range to {
+		isNew := func(part placement.Partition) bool { return !slices.Contains(part.Replicas, id) }
+		switch b := p.broker(id); {
+		case b.Down:
+			return fmt.Errorf("broker %d is unknown or down; `streambus cluster` lists the brokers", id)
+		case slices.Contains(to[:i], id):
+			return fmt.Errorf("broker %d is named twice, but holds at most one replica of a partition", id)
+		case b.Cordoned && slices.ContainsFunc(parts, isNew):
+			return fmt.Errorf("broker %d is cordoned or demoted; `streambus cluster uncordon %[1]d` or `promote %[1]d` lets it take replicas", id)
+		}
+	}
+	return nil
+}
+
 // mergeAssignments appends later reassignments to earlier ones, so that each partition appears once.
 func mergeAssignments(all, later []Assignment) []Assignment {
 	index := map[partitionKey]int{}
@@ -151,16 +167,8 @@ func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string
 			return nil, fmt.Errorf("%s has no partition %d; `streambus topic describe %[1]s` lists its partitions", topic, index)
 		}
 	}
-	for i, id := range to {
-		isNew := func(part placement.Partition) bool { return !slices.Contains(part.Replicas, id) }
-		switch b := p.broker(id); {
-		case b.Down:
-			return nil, fmt.Errorf("broker %d is unknown or down; `streambus cluster` lists the brokers", id)
-		case slices.Contains(to[:i], id):
-			return nil, fmt.Errorf("broker %d is named twice, but holds at most one replica of a partition", id)
-		case b.Cordoned && slices.ContainsFunc(p.parts, isNew):
-			return nil, fmt.Errorf("broker %d is cordoned or demoted; `streambus cluster uncordon %[1]d` or `promote %[1]d` lets it take replicas", id)
-		}
+	if err := p.checkTargets(to, p.parts); err != nil {
+		return nil, err
 	}
 	if len(to) == 0 {
 		return nil, fmt.Errorf("%w: a partition needs at least one broker", ErrOptions)

@@ -45,12 +45,9 @@ does a part of this by itself, after autopilot.delay.ms: it fills new brokers, r
 	return c
 }
 
-const reassignmentFileAdvice = "this command takes a topic and --to, not a reassignment file; Kafka's own tool applies one: " +
-	"kafka-reassign-partitions.sh --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
-
 func reassignCommand(r *remote) *cobra.Command {
 	var how admin.ReassignOptions
-	var to string
+	var to, file string
 	var cancel bool
 	c := &cobra.Command{
 		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"},
@@ -59,13 +56,19 @@ func reassignCommand(r *remote) *cobra.Command {
 			if cancel {
 				return cobra.MaximumNArgs(1)(c, args)
 			}
+			if file != "" {
+				return cobra.MaximumNArgs(0)(c, args)
+			}
 			if to == "" && len(args) == 1 && strings.HasSuffix(args[0], ".json") {
-				return errors.New(reassignmentFileAdvice)
+				return errors.New("name a reassignment file with --reassignment-json-file")
 			}
 			return cobra.ExactArgs(1)(c, args)
 		},
 		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
 leader; with several partitions the brokers take turns. Clients keep working meanwhile.
+
+With --reassignment-json-file instead of a topic, each partition in a file of kafka-reassign-partitions gets the replicas
+that it lists, in that order. Paths in log_dirs have no effect, because a broker has one data directory.
 
 With --cancel, return the named partitions, or all, to the replicas that they had before the reassignment in progress,
 whichever command started it. That command fails, and starts no further batch. Completed reassignments stay. The autopilot
@@ -73,12 +76,19 @@ starts nothing for autopilot.delay.ms afterwards.
 
 The former name of this command, move, still works.`,
 		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB\n" +
-			"  streambus cluster reassign --cancel",
+			"  streambus cluster reassign --reassignment-json-file move.json --dry-run\n  streambus cluster reassign --cancel",
 	}
 	throttle := reassignFlags(c, &how)
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Assignment, error) {
 		if err := throttle(); err != nil {
 			return nil, err
+		}
+		if file != "" {
+			f, err := admin.ReadReassignmentFile(file)
+			if err != nil {
+				return nil, err
+			}
+			return a.ReassignFile(ctx, how, f)
 		}
 		if len(args) == 0 {
 			return a.CancelReassignments(ctx, how, "", nil)
@@ -99,15 +109,11 @@ The former name of this command, move, still works.`,
 		}
 		return a.Reassign(ctx, how, topic, partitions, brokers)
 	})
-	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if strings.Contains(err.Error(), "--reassignment-json-file") {
-			return fmt.Errorf("%w: %s", errUsage, reassignmentFileAdvice)
-		}
-		return c.Root().FlagErrorFunc()(c, err)
-	})
+	c.Flags().StringVar(&file, "reassignment-json-file", "", "apply a `FILE` in the format of kafka-reassign-partitions")
 	c.Flags().StringVar(&to, "to", "", "`ID,...` of the target brokers, as in 2,3,1")
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel the reassignments in progress")
-	for _, other := range []string{"to", "dry-run", "no-wait", "throttle", "max-disk-usage"} {
+	c.MarkFlagsMutuallyExclusive("reassignment-json-file", "to")
+	for _, other := range []string{"to", "reassignment-json-file", "dry-run", "no-wait", "throttle", "max-disk-usage"} {
 		c.MarkFlagsMutuallyExclusive("cancel", other)
 	}
 	return c
