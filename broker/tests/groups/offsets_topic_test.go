@@ -99,3 +99,24 @@ func TestNoCoordinatorWithoutALeader(t *testing.T) {
 		return n[wire.CodeNone] == 2 && n[wire.CodeCoordinatorNotAvailable] == 1
 	})
 }
+
+// Burrow asks for the offsets topic before any group exists. As in Kafka, a request that may auto-create topics creates it.
+func TestMetadataCreatesInternalTopics(t *testing.T) {
+	t.Parallel()
+	b := harness.StartCluster(t).Brokers[1]
+	raw := harness.Dial(t, b.Endpoint)
+	for _, name := range []string{"__consumer_offsets", "__transaction_state"} {
+		ask := func(create bool) wire.MetadataResponseTopic {
+			var resp wire.MetadataResponse
+			raw.Call(12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}, AllowAutoTopicCreation: create}, &resp)
+			return resp.Topics[0]
+		}
+		if got := ask(false); got.ErrorCode != wire.CodeUnknownTopicOrPartition {
+			t.Errorf("%s without auto-creation: %v", name, got.ErrorCode)
+		}
+		testenv.Eventually(t, name+" is created", func() bool {
+			got := ask(true)
+			return got.ErrorCode == wire.CodeNone && got.IsInternal && len(got.Partitions[0].ReplicaNodes) == 3
+		})
+	}
+}

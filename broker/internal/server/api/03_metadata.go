@@ -163,8 +163,15 @@ func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.Metad
 			return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(denied))
 		}
 	}
-	if err == nil && (!mayCreate || !r.s.AutoCreate) || *in.Name == topics.OffsetsTopic || *in.Name == topics.TransactionsTopic {
+	internal := topics.Internal(*in.Name)
+	if (err == nil || internal) && (!mayCreate || !r.s.AutoCreate) {
 		err = noTopic(*in.Name)
+	} else if internal { // monitoring tools ask for it before any client has looked for its coordinator
+		t, err := lazyInternalTopic(r, *in.Name)()
+		if err != nil {
+			return missing(wire.MetadataResponseTopic{Name: in.Name}, wire.CodeLeaderNotAvailable)
+		}
+		return r.s.metadata.describe(t)
 	}
 	if err == nil && r.s.mirrorRebuilds(*in.Name) {
 		err = noTopic(*in.Name)
