@@ -204,8 +204,11 @@ const maxPooled = 10_000
 
 // refuseBatch turns a response partition into an error.
 func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
-	part.BaseOffset, part.LogStartOffset, part.LogAppendTimeMs = -1, -1, -1
+	part.BaseOffset, part.LogAppendTimeMs = -1, -1
 	part.ErrorCode, part.ErrorMessage = produceCode(s, err), message(err)
+	if part.ErrorCode != wire.CodeOutOfOrderSequenceNumber && part.ErrorCode != wire.CodeUnknownProducerID {
+		part.LogStartOffset = -1 // after those two, a producer needs it to tell retention from a loss
+	}
 	if bad := (*admit.Rejection)(nil); errors.As(err, &bad) {
 		part.RecordErrors = make([]wire.ProduceResponseRecordError, 0, len(bad.Records))
 		for _, f := range bad.Records {
@@ -428,6 +431,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if topic.Mirror {
 		return errMirrored
 	}
+	a.part.LogStartOffset = int64(to.LogStart())
 	b, err := validateBatch(part.Records, r.version)
 	if err != nil {
 		return err
@@ -496,7 +500,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		a.retry = &retry{b, &topic.Rules}
 		a.p.failed.Store(true) // it may, and the check reads the log
 	}
-	a.part.BaseOffset, a.part.LogStartOffset = int64(at.Base), int64(to.LogStart())
+	a.part.BaseOffset = int64(at.Base)
 	return nil
 }
 

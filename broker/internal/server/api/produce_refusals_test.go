@@ -39,7 +39,11 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 		f.call(t, 9, &wire.ProduceRequest{Acks: -1,
 			Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
 				Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
-		return resp.Topics[0].Partitions[0].ErrorCode
+		got := resp.Topics[0].Partitions[0]
+		if got.ErrorCode == wire.CodeOutOfOrderSequenceNumber && got.LogStartOffset != 0 {
+			t.Errorf("batch %d: the log start offset is %d, so the producer cannot rule out a loss", sequence, got.LogStartOffset)
+		}
+		return got.ErrorCode
 	}
 	expect := func(sequence batch.Sequence, want wire.ErrorCode) {
 		t.Helper()
