@@ -36,6 +36,17 @@ const (
 
 func (i Importance) String() string { return [...]string{"medium", "high", "low"}[i] }
 
+// Unset says how DescribeConfigs shows a setting that has only its default. Tools wait for Kafka's form after they delete an
+// override.
+type Unset uint8
+
+// The forms.
+const (
+	ShowDefault Unset = iota
+	ShowNull
+	Omit
+)
+
 // Def defines a setting of the broker (Defs), of a topic (TopicDefs) or of a group (GroupDefs).
 type Def struct {
 	Name          string
@@ -49,6 +60,7 @@ type Def struct {
 	Broker        string // the broker setting that supplies a topic's or group's default (Kafka's synonym)
 	NoEffect      string // why the setting is accepted but has no effect; empty if it has one
 	Importance    Importance
+	WhileUnset    Unset
 	Nullable      bool // may be unset
 	PerBroker     bool // with Dynamic: cannot be set cluster-wide
 	PerListener   bool // may be prefixed with listener.name.<name>.

@@ -34,7 +34,7 @@ var clusterDefs = []Def{
 		Doc: "Set it to * or to the data directory to cordon the broker: it keeps its replicas, but gets no new ones, and gives up its quorum vote if another broker can take it. `streambus cluster drain` sets it."},
 	{Name: "default.replication.factor", Kind: Int, Default: "1", Lo: -1, Hi: math.MaxInt16, Dynamic: true,
 		Doc: "The default replication factor of a new topic. On a standalone broker it must be 1."},
-	{Name: "follower.replication.throttled.rate", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64,
+	{Name: "follower.replication.throttled.rate", WhileUnset: Omit, Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64,
 		Dynamic: true, ClusterOnly: true,
 		Doc: "The maximum rate, in bytes per second, at which a broker fetches the out-of-sync replicas listed in follower.replication.throttled.replicas."},
 	{Name: "inter.broker.allowed.hosts", Kind: List, Check: checkAllowedHosts, Dynamic: true, ClusterOnly: true, Own: true,

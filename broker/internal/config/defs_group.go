@@ -100,7 +100,7 @@ var streamsGroupDefs = []Def{
 	{Name: "streams.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32,
 		Broker: "group.streams.assignment.interval.ms", NoEffect: noStreamsGroups,
 		Doc: "The minimum time between two assignments of this streams group."},
-	{Name: "streams.assignor.name", Kind: String, Nullable: true, NoEffect: noStreamsGroups,
+	{Name: "streams.assignor.name", Kind: String, Default: "sticky", NoEffect: noStreamsGroups,
 		Doc: "The task assignor of this streams group."},
 	{Name: "streams.heartbeat.interval.ms", Kind: Int, Lo: 1, Hi: maxInt32,
 		Broker: "group.streams.heartbeat.interval.ms", NoEffect: noStreamsGroups,

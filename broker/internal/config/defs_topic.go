@@ -53,10 +53,16 @@ var TopicDefs = []Def{
 		Doc: "The largest record accepted in a compressed batch, measured after decompression. A larger one fails its batch with INVALID_RECORD. Records that are already stored are not affected."},
 	{Name: "max.message.bytes", Kind: Int, Lo: 0, Hi: maxInt32, Broker: "message.max.bytes",
 		Doc: "The maximum size of a record batch, after compression. Its decompressed size is limited to the same value or 16 MiB, whichever is larger."},
+	{Name: "message.downconversion.enable", Kind: Bool, Default: "true", WhileUnset: Omit, NoEffect: oneFormat,
+		Doc: "Removed in Kafka 4, and described only while it is set: convert batches for consumers that need an older format."},
+	{Name: "message.format.version", Kind: String, Default: "3.0-IV1", WhileUnset: Omit, NoEffect: oneFormat,
+		Doc: "Removed in Kafka 4, and described only while it is set: the format in which batches are stored."},
 	{Name: "message.timestamp.after.max.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.message.timestamp.after.max.ms",
 		Doc: "The broker rejects a record whose timestamp is further in the future than this (INVALID_TIMESTAMP). Ignored with LogAppendTime."},
 	{Name: "message.timestamp.before.max.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.message.timestamp.before.max.ms",
 		Doc: "The broker rejects a record whose timestamp is further in the past than this (INVALID_TIMESTAMP). Ignored with LogAppendTime."},
+	{Name: "message.timestamp.difference.max.ms", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64, WhileUnset: Omit,
+		Doc: "Removed in Kafka 4, and described only while it is set. It then applies in place of message.timestamp.before.max.ms and message.timestamp.after.max.ms, unless the topic sets those too."},
 	{Name: "message.timestamp.type", Kind: String, Check: oneOf("CreateTime", "LogAppendTime"), Broker: "log.message.timestamp.type",
 		Doc: "CreateTime keeps the producer's timestamps. LogAppendTime stamps each batch with the broker's time."},
 	{Name: "min.cleanable.dirty.ratio", Kind: Double, Check: ratio, Broker: "log.cleaner.min.cleanable.ratio",
@@ -109,16 +115,10 @@ const MaxRecordBytes = maxInt32 - 8
 // Reasons why settings have no effect.
 const (
 	oneSide        = "replication is throttled on followers only (follower.replication.throttled.rate)"
+	oneFormat      = "batches are stored and served only in format 2"
 	uploadInterval = "remote.upload.interval.ms decides when records are uploaded"
 	deleteDelay    = "a deleted segment's files are removed after its last reader finishes and a checkpoint is written"
 
 	embeddedController = "every broker has an embedded controller"
 	noStreamsGroups    = "streams groups are not supported"
 )
-
-// Dropped reports whether Kafka 4 has removed a topic setting. Topics migrated from older versions still carry such
-// settings, so the broker accepts them. It neither stores nor shows them, because they would break a later migration to
-// Kafka 4.
-func Dropped(name string) bool {
-	return name == "message.downconversion.enable" || name == "message.format.version" || name == "message.timestamp.difference.max.ms"
-}

@@ -3,6 +3,7 @@ package config
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -103,14 +104,15 @@ func (v *View) DescribeOther(set map[string]string, names []string) []Entry {
 }
 
 func describeDynamic(set map[string]Value, from Origin, names []string) []Entry {
-	out := entries(Defs, names, func(d *Def) Entry {
+	return entries(Defs, names, func(d *Def) Entry {
 		x, ok := set[d.Name]
 		if !ok {
 			return Entry{}
 		}
-		return entryOf(d, []Synonym{d.dynamicSynonym(x, from)}, false)
+		e := entryOf(d, []Synonym{d.dynamicSynonym(x, from)}, false)
+		e.Value = e.Synonyms[0].Value // Kafka shows these as they were typed
+		return e
 	})
-	return slices.DeleteFunc(out, func(e Entry) bool { return e.Def == nil })
 }
 
 // DescribeTopic lists the settings of a topic whose overrides are set.
@@ -160,8 +162,16 @@ func (d *Def) dynamicSynonym(x Value, from Origin) Synonym {
 	return Synonym{d.Name, d.wireValue(x.Raw), from}
 }
 
+// entryOf returns the zero Entry for a setting that is not described.
 func entryOf(d *Def, chain []Synonym, readOnly bool) Entry {
-	e := Entry{Def: d, Value: chain[0].Value, Origin: chain[0].Origin, ReadOnly: readOnly, Synonyms: chain}
+	e := Entry{Def: d, Value: d.canonical(chain[0].Value), Origin: chain[0].Origin, ReadOnly: readOnly, Synonyms: chain}
+	if e.Origin == FromDefault && d.WhileUnset == Omit {
+		return Entry{}
+	}
+	if e.Origin == FromDefault && d.WhileUnset == ShowNull {
+		e.Value, e.Synonyms = nil, nil
+		return e
+	}
 	if last := len(chain) - 1; d.Nullable && d.Default == "" && chain[last].Origin == FromDefault {
 		e.Synonyms = chain[:last] // a null default is not listed
 	}
@@ -172,8 +182,46 @@ func entries(table []Def, names []string, f func(*Def) Entry) []Entry {
 	out := make([]Entry, 0, len(table))
 	for _, d := range sorted(table) {
 		if len(names) == 0 || slices.Contains(names, d.Name) {
-			out = append(out, f(d))
+			if e := f(d); e.Def != nil {
+				out = append(out, e)
+			}
 		}
 	}
 	return out
+}
+
+// canonical spells a value as Kafka describes it.
+func (d *Def) canonical(raw *string) *string {
+	if raw == nil || *raw == "" {
+		return raw
+	}
+	v, problem := d.parse(*raw, "")
+	if problem != "" {
+		return raw
+	}
+	switch d.Kind {
+	case Int, Long, Short:
+		return new(strconv.FormatInt(v.Num, 10))
+	case Bool:
+		return new(strconv.FormatBool(v.On))
+	case List:
+		return new(strings.Join(v.Items, ","))
+	case Double:
+		return new(javaDouble(v.Real))
+	}
+	return raw
+}
+
+// javaDouble formats a finite number as Java's Double.toString does.
+func javaDouble(f float64) string {
+	digits, exponent := strconv.FormatFloat(f, 'f', -1, 64), ""
+	if size := math.Abs(f); size != 0 && (size < 1e-3 || size >= 1e7) {
+		digits, exponent, _ = strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E")
+		n, _ := strconv.Atoi(exponent)
+		exponent = "E" + strconv.Itoa(n)
+	}
+	if !strings.Contains(digits, ".") {
+		digits += ".0"
+	}
+	return digits + exponent
 }

@@ -33,7 +33,7 @@ func readNoEffect() (defs []Def, passed map[string]string) {
 	for _, name := range []string{"follower.replication.throttled.rate", "leader.replication.throttled.rate",
 		"replica.alter.log.dirs.io.max.bytes.per.second"} {
 		// Kafka defines these three separately, because they can only be set dynamically.
-		facts[name] = Def{Name: name, Kind: Long, Default: strconv.FormatInt(maxInt64, 10), Hi: maxInt64, Dynamic: true}
+		facts[name] = Def{Name: name, Kind: Long, Default: strconv.FormatInt(maxInt64, 10), Hi: maxInt64, Dynamic: true, WhileUnset: Omit}
 	}
 	passed = map[string]string{}
 	why, known, refused := "", true, false

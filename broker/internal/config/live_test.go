@@ -72,7 +72,7 @@ func TestLayers(t *testing.T) {
 		[]string{"retention.ms"}); text(got[0]) != "retention.ms=4000@1 "+chain {
 		t.Errorf("%+v", got)
 	}
-	if got := v.DescribeTopic(nil, nil); len(got) != len(TopicDefs) || text(got[len(got)-8]) != chain || *got[len(got)-8].Value != "3000" {
+	if got := v.DescribeTopic(nil, nil); len(got) != len(TopicDefs)-3 || text(got[len(got)-8]) != chain || *got[len(got)-8].Value != "3000" {
 		t.Errorf("%+v", got)
 	}
 	if got := v.DescribeCluster(nil); len(got) != 1 || text(got[0]) != "log.retention.ms=2000@3" {

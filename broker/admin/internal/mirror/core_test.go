@@ -213,7 +213,7 @@ func TestPlanSettingsOfOldKafka(t *testing.T) {
 	}
 	got := fmt.Sprint(planSettings(source.translated(), target, nil))
 	if want := "{map[default.message.timestamp.after.max.ms:" + unlimited +
-		"] [] [] [message.format.version=2.8 remote.storage.enable=true]}"; got != want {
+		"] [] [] [remote.storage.enable=true]}"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

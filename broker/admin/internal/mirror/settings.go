@@ -76,10 +76,12 @@ var otherSpellings = map[[2]string]string{
 // topic has it, and a topic manager would delete it.
 func (s settings) translated() settings {
 	s = maps.Clone(s)
+	delete(s, "message.format.version") // neither has an effect in Kafka 4 or StreamBus
+	delete(s, "message.downconversion.enable")
 	if old, ok := s[timestampDifference]; ok {
 		delete(s, timestampDifference)
 		for _, key := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
-			if v, ok := s[key]; !ok || !v.override && v.value == unlimitedMillis {
+			if v, ok := s[key]; !ok || !v.override && (old.override || v.value == unlimitedMillis) {
 				s[key] = setting{value: old.value}
 			}
 		}

@@ -241,7 +241,7 @@ func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string
 		for _, name := range slices.Sorted(maps.Keys(next)) {
 			changes = append(changes, config.Change{Name: name, Op: config.OpSet, Value: next[name]})
 		}
-		return t.apply(nil, c.notices.withoutRemoved(changes))
+		return t.apply(nil, changes)
 	})
 }
 
@@ -254,7 +254,7 @@ func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[st
 		own := map[string]string{}
 		maps.Copy(own, lists)
 		maps.Copy(own, t.overrides) // an override may have been set since lists was read
-		return t.apply(own, c.notices.withoutRemoved(changes))
+		return t.apply(own, changes)
 	})
 }
 

@@ -571,23 +571,19 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	r.mustSet(Resource{BrokerResource, "1"}, "num.io.threads=16", "num.network.threads=16")
 	r.mustSet(Resource{TopicResource, "a"}, "file.delete.delay.ms=2000", "message.downconversion.enable=false",
 		"unclean.leader.election.enable=true")
-	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable",
+	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable", "message.downconversion.enable",
 		"leader.replication.throttled.rate", "log.cleaner.backoff.ms", "num.io.threads", "num.network.threads"} {
 		if got := strings.Count(r.logs.String(), "setting="+name+" "); got != 1 {
 			t.Errorf("%s is logged %d times", name, got)
 		}
 	}
-	if got := strings.Count(r.logs.String(), "no effect"); got != 7 {
-		t.Errorf("%d settings are logged, want those 7:\n%s", got, r.logs.String())
-	}
-	// one removed, one added
-	if got := strings.Count(r.logs.String(), "Kafka 4 has removed"); got != 2 || len(r.Topic("a").Settings) != len(set) {
-		t.Errorf("%d settings are ignored, want 2; the overrides are %v", got, r.Topic("a").Settings)
+	if got := strings.Count(r.logs.String(), "no effect"); got != 8 {
+		t.Errorf("%d settings are logged, want those 8:\n%s", got, r.logs.String())
 	}
 	r.close()
 	r = open(t, fs)
 	for name, want := range map[string]string{"file.delete.delay.ms": "2000@1", "local.retention.ms": "5@1",
-		"local.retention.bytes": "-2@1", "retention.ms": "-1@1"} {
+		"message.format.version": "3.0-IV1@1", "message.downconversion.enable": "false@1", "local.retention.bytes": "-2@1", "retention.ms": "-1@1"} {
 		if got := r.value(Resource{TopicResource, "a"}, name); got != want {
 			t.Errorf("after a restart, %s is %s, want %s", name, got, want)
 		}
@@ -627,5 +623,22 @@ func TestFailedDurabilityChangeIsReapplied(t *testing.T) {
 	after := open(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)) // loses all unflushed data
 	if p, err := after.Topic("a").Partition(0); err != nil || p.HighWatermark() != 1 {
 		t.Errorf("%v: ends at %d, and a record was acknowledged", err, p.HighWatermark())
+	}
+}
+
+func TestTimestampLimitOfKafka3(t *testing.T) {
+	const both, after = "message.timestamp.difference.max.ms", "message.timestamp.after.max.ms"
+	v := open(t, disk.NewMem()).Live().View()
+	for _, x := range []struct {
+		set           map[string]string
+		before, after int64
+	}{
+		{map[string]string{both: "60000"}, 60000, 60000},
+		{map[string]string{both: "86400000"}, 86400000, 86400000},
+		{map[string]string{both: "60000", after: "5"}, 60000, 5},
+	} {
+		if r := rulesOf(v, x.set); r.BeforeMs != x.before || r.AfterMs != x.after {
+			t.Errorf("%v: the limits are %d ms before and %d ms after", x.set, r.BeforeMs, r.AfterMs)
+		}
 	}
 }

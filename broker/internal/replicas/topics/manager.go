@@ -96,9 +96,7 @@ func (m *Manager) Check(s *Spec) error {
 	if s.Partitions < 1 || s.Partitions > meta.MaxPartitions {
 		return fmt.Errorf("%w: %d; it must be from 1 to %d", ErrPartitions, s.Partitions, meta.MaxPartitions)
 	}
-	s.Settings = maps.Clone(s.Settings)
-	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return m.notices.removed(name) })
-	s.Settings = meta.StoredSettings(s.Settings)
+	s.Settings = meta.StoredSettings(maps.Clone(s.Settings))
 	if fault := cmp.Or(checkSettings(m.live.View(), m.store.Image(), nil, s.Settings),
 		m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)

@@ -101,8 +101,8 @@ func rulesOf(v *config.View, set map[string]string) admit.Rules {
 	r := admit.Rules{
 		RequiresKey: slices.Contains(v.Topic(set, "cleanup.policy").Items, "compact"),
 		AppendTime:  v.Topic(set, "message.timestamp.type").Raw == "LogAppendTime",
-		BeforeMs:    v.Topic(set, "message.timestamp.before.max.ms").Num,
-		AfterMs:     v.Topic(set, "message.timestamp.after.max.ms").Num,
+		BeforeMs:    timestampLimit(v, set, "message.timestamp.before.max.ms"),
+		AfterMs:     timestampLimit(v, set, "message.timestamp.after.max.ms"),
 		Trust:       !v.Topic(set, "compressed.records.check").On,
 		MaxBytes:    int(v.Topic(set, "max.message.bytes").Num),
 	}
@@ -136,4 +136,13 @@ func limit(ms int64) time.Duration {
 		return max(d, time.Millisecond)
 	}
 	return 0
+}
+
+// timestampLimit returns one of the two limits, or Kafka 3's limit for both if the topic sets only that.
+func timestampLimit(v *config.View, set map[string]string, name string) int64 {
+	const both = "message.timestamp.difference.max.ms"
+	if set[name] == "" && set[both] != "" {
+		name = both
+	}
+	return v.Topic(set, name).Num
 }
