@@ -128,7 +128,13 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 		c.writeAndSync(write, r)
 		return
 	}
-	r.durable = op.Durable
+	if r.durable = op.Durable; r.durable && c.inFlight == 0 && !c.off {
+		// A group's only write has nothing to overlap with. The ring would pass it through kernel workers, which adds a
+		// tenth to a fast flush, and more when the CPUs are busy.
+		write.res = c.q.writeNow(r)
+		c.ops = append(c.ops, write)
+		return
+	}
 	c.push(write, r)
 	c.submit()
 }

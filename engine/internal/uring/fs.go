@@ -55,6 +55,8 @@ type queue interface {
 	wait() error
 	// waitFor blocks the thread until there are n completions, and may return early. It ignores deadline and stop.
 	waitFor(n int) error
+	// writeNow does a durable write by a system call, and returns what its completion would.
+	writeNow(r request) (res int32)
 	// allowWorkers raises the kernel's limit of workers for each submitting thread to n, since Linux 5.15.
 	allowWorkers(n int)
 	// hold makes the kernel keep a descriptor's file open until the ring is closed and all its requests have completed.

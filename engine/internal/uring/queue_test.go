@@ -102,6 +102,8 @@ func (q *memQueue) wait() error {
 
 func (q *memQueue) waitFor(int) error { return q.wait() }
 
+func (q *memQueue) writeNow(r request) int32 { return q.result(r) }
+
 func (q *memQueue) allowWorkers(int) {}
 
 func (q *memQueue) hold(int) error { return nil }

@@ -13,6 +13,7 @@ import (
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
+	"golang.org/x/sys/unix"
 )
 
 // Built reports whether the program was built with io_uring.
@@ -146,6 +147,18 @@ func (r *ring) waitFor(n int) error {
 		return err
 	}
 	return nil
+}
+
+func (*ring) writeNow(q request) int32 {
+	n, _, errno := unix.Syscall6(unix.SYS_PWRITEV2, uintptr(q.fd), uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))),
+		uintptr(len(q.vec)), uintptr(q.off), uintptr(q.off>>32), rwfDsync) // a 64-bit kernel ignores the high half
+	switch errno {
+	case 0:
+		return int32(n)
+	case unix.ENOSYS, unix.EPERM: // a seccomp filter
+		return notRun
+	}
+	return -int32(errno)
 }
 
 func (r *ring) reap(c []completion) int {

@@ -39,7 +39,7 @@ func TestThreadWithRequestsRunsNothingElse(t *testing.T) {
 		do          func(*FS, *commitQueue, disk.File)
 	}{
 		"write of a commit": {1, func(_ *FS, q *commitQueue, f disk.File) {
-			q.Write(&disk.WriteOp{File: f, Bufs: [][]byte{{1}}, Durable: true})
+			q.Write(&disk.WriteOp{File: f, Bufs: [][]byte{{1}}})
 			q.Wait()
 		}},
 		"sync of a commit":     {1, func(_ *FS, q *commitQueue, f disk.File) { _ = q.Sync([]disk.SyncOp{{File: f}}) }},
