@@ -17,11 +17,15 @@ func (b *Broker) describeDisk(query rpc.DiskQuery) (d rpc.Disk) {
 	if catalog == nil { // the broker is starting
 		return d
 	}
+	d.Ends = []rpc.ReplicaEnd{}
 	for _, t := range catalog.All() {
 		for n := range t.Partitions {
 			p, _ := t.Local(n)
 			if p == nil {
 				continue
+			}
+			if n < len(t.Replicas) && len(t.Replicas[n].ISR) < len(t.Replicas[n].Brokers) {
+				d.Ends = append(d.Ends, rpc.ReplicaEnd{Topic: t.ID, Index: int32(n), Offset: int64(p.Log().EndOffset())})
 			}
 			size := p.Log().SizeBytes()
 			if d.Other = max(d.Other-placement.Footprint(size), 0); query.Sizes && size > 0 {

@@ -5,7 +5,14 @@ type AlterPartitionReassignmentsRequest struct {
 	TimeoutMs                    int32
 	AllowReplicationFactorChange bool // 1+
 	Topics                       []AlterPartitionReassignmentsRequestTopic
+
+	// Planned is a StreamBus extension. It says that a StreamBus command has chosen the replicas by the cluster's own
+	// placement rules, so the autopilot may change them.
+	Planned bool
 }
+
+// TagPlanned is the tag of AlterPartitionReassignmentsRequest.Planned, whose field is empty.
+const TagPlanned = 10000
 
 // AlterPartitionReassignmentsRequestTopic is one topic of an
 // AlterPartitionReassignmentsRequest.
@@ -35,7 +42,7 @@ func (r *AlterPartitionReassignmentsRequest) visit(v *visitor) {
 		v.boolean(&r.AllowReplicationFactorChange)
 	}
 	array(v, &r.Topics, 3, (*AlterPartitionReassignmentsRequestTopic).visit)
-	v.tags()
+	v.flagTag(TagPlanned, &r.Planned)
 }
 
 func (t *AlterPartitionReassignmentsRequestTopic) visit(v *visitor) {

@@ -184,6 +184,7 @@ var extensionFields = map[string]bool{
 	"FetchResponseTags.Producers":       true,
 	"FetchResponseTags.Erased":          true,
 
+	"AlterPartitionReassignmentsRequest.Planned":         true,
 	"DescribeClusterRequest.ChecksRetries":               true,
 	"DescribeClusterResponse.ChecksRetries":              true,
 	"DescribeShareGroupOffsetsRequestGroup.Details":      true,

@@ -120,10 +120,16 @@ func describeBroker(ctx context.Context, broker kmsg.Requestor, id int32) (r bro
 // brokerValues returns some settings of a broker with their documentation, as far as it discloses them.
 func brokerValues(ctx context.Context, from kmsg.Requestor, id int32,
 	keys ...string) (map[string]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	return namedValues(ctx, from, brokerResource(id).Broker, keys...)
+}
+
+// namedValues is brokerValues for any resource of the broker type.
+func namedValues(ctx context.Context, from kmsg.Requestor, name string,
+	keys ...string) (map[string]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeDocumentation = true
 	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: brokerResource(id).Broker, ConfigNames: keys},
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name, ConfigNames: keys},
 	}
 	resp, err := req.RequestWith(ctx, from)
 	if err != nil {

@@ -38,7 +38,8 @@ type Overview struct {
 	Brokers    []Node   `json:"brokers"`
 	Remarks    []string `json:"remarks"` // warnings with advice, most severe first
 
-	Autopilot Autopilot `json:"autopilot,omitzero"`
+	Autopilot  Autopilot  `json:"autopilot,omitzero"`
+	Placements Placements `json:"placements,omitzero"`
 }
 
 func (o *Overview) controlled() bool {
@@ -70,11 +71,13 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 			groups = describeGroupSupport(ctx, informant, slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return reported.isSilent(n.ID) }))
 		}
 	}
-	settings, err := c.topicValues(ctx, informant, topics, minISR, throttledReplicas)
+	settings, err := c.topicValues(ctx, informant, topics, minISR, throttledReplicas, balanceKey)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the rest is worth showing without that permission
 		return o, err
 	}
-	o.Brokers = nodes
+	if o.Brokers = nodes; o.Autopilot.State != "" {
+		o.Placements = findPlacements(ctx, informant, nodes, settings)
+	}
 	running := o.queryController(ctx, c, informant)
 	o.count(all, running)
 	found := diagnose(&o, all, running, settings)

@@ -30,6 +30,8 @@ type plan struct {
 	parts   []placement.Partition
 	targets map[partitionKey][]int32 // each partition's replicas after the reassignments in progress
 	running map[partitionKey]reassignment
+
+	explicit bool // the caller has named the brokers, which pins the topic
 }
 
 // newPlan takes the snapshot. The leaving brokers must exist, and count as cordoned.

@@ -150,7 +150,7 @@ func mergeAssignments(all, later []Assignment) []Assignment {
 }
 
 // Reassign places the replicas of a topic's partitions on these brokers; no partitions means all. The brokers take turns
-// as preferred leader.
+// as preferred leader. The topic is then pinned until Release.
 func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string, partitions, to []int32) ([]Assignment, error) {
 	p, err := c.newPlan(ctx, how)
 	if err != nil {
@@ -176,7 +176,29 @@ func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string
 	for i := range p.parts {
 		p.Assign(&p.parts[i], placement.WithLeader(to, to[i%len(to)]))
 	}
-	return c.execute(ctx, p)
+	return c.executeExplicit(ctx, p)
+}
+
+// executeExplicit is execute for replicas that the caller has chosen. Only a request pins a topic, so it sends one even for
+// a topic whose replicas are already in place.
+func (c *Client) executeExplicit(ctx context.Context, p *plan) ([]Assignment, error) {
+	p.explicit = true
+	moved, err := c.execute(ctx, p)
+	if err != nil || p.how.DryRun {
+		return moved, err
+	}
+	requested := map[string]bool{}
+	for _, a := range moved {
+		requested[a.Topic] = true
+	}
+	var unchanged []Assignment
+	for _, part := range p.parts {
+		if !requested[part.Topic] {
+			requested[part.Topic] = true
+			unchanged = append(unchanged, Assignment{Topic: part.Topic, Partition: part.Index, Replicas: part.Replicas})
+		}
+	}
+	return moved, c.alterReassignments(ctx, unchanged, true)
 }
 
 // CancelReassignments returns partitions that are being reassigned to their former replicas. An empty topic means all
@@ -200,7 +222,7 @@ func (c *Client) CancelReassignments(ctx context.Context, how ReassignOptions, t
 			requests = append(requests, Assignment{Topic: part.Topic, Partition: part.Index})
 		}
 	}
-	if err := c.alterReassignments(ctx, requests); err != nil {
+	if err := c.alterReassignments(ctx, requests, false); err != nil {
 		return nil, err
 	}
 	if err := c.runMoves(ctx, p, &schedule{active: slices.Clone(undone)}, nil); err != nil {

@@ -99,5 +99,5 @@ func (c *Client) ReassignFile(ctx context.Context, how ReassignOptions, f *Reass
 	if f.namesDirs {
 		how.notify("The paths in log_dirs have no effect: each broker has one data directory.")
 	}
-	return c.execute(ctx, p)
+	return c.executeExplicit(ctx, p)
 }

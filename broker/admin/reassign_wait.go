@@ -10,7 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/internal/text"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -47,7 +47,7 @@ func (c *Client) execute(ctx context.Context, p *plan) (moved []Assignment, err 
 		}
 	}
 	if p.how.NoWait {
-		err = c.alterReassignments(ctx, all)
+		err = c.alterReassignments(ctx, all, p.explicit)
 	} else {
 		err = c.runMoves(ctx, p, &schedule{waiting: planned, active: resumed}, t)
 	}
@@ -157,7 +157,7 @@ func (c *Client) startBatch(ctx context.Context, p *plan, s *schedule) error {
 	}
 	batch := s.next(room)
 	if len(s.active) > 0 || len(s.waiting) == 0 {
-		return c.alterReassignments(ctx, assignmentsOf(batch))
+		return c.alterReassignments(ctx, assignmentsOf(batch), p.explicit)
 	}
 	var errs []error
 	for _, id := range s.waiting[0].receivers {
@@ -169,22 +169,36 @@ func (c *Client) startBatch(ctx context.Context, p *plan, s *schedule) error {
 		errors.Join(errs...), text.Plural(len(s.waiting), "partition"), spaceAdvice)
 }
 
-// alterReassignments starts reassignments, or cancels those without Replicas. It skips topics that were deleted.
-func (c *Client) alterReassignments(ctx context.Context, all []Assignment) error {
+// alterReassignments starts reassignments, or cancels those without Replicas. It skips topics that were deleted. explicit
+// is plan.explicit.
+func (c *Client) alterReassignments(ctx context.Context, all []Assignment, explicit bool) error {
 	var errs []error
 	for some := range slices.Chunk(all, itemsPerRequest) {
-		var req kadm.AlterPartitionAssignmentsReq
+		req, index := kmsg.NewPtrAlterPartitionAssignmentsRequest(), map[string]int{}
+		if req.TimeoutMillis = int32(c.o.Timeout.Milliseconds()); !explicit {
+			req.UnknownTags.Set(wire.TagPlanned, nil)
+		}
 		for _, m := range some {
-			req.Assign(m.Topic, m.Partition, m.Replicas)
+			if _, listed := index[m.Topic]; !listed {
+				index[m.Topic], req.Topics = len(req.Topics), append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
+			}
+			t := &req.Topics[index[m.Topic]]
+			t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Partition, Replicas: m.Replicas})
 		}
+		const what = "reassign partitions"
 		ctx, done := c.withTimeout(ctx)
-		resp, err := c.kadm.AlterPartitionAssignments(ctx, req)
+		resp, err := call[*kmsg.AlterPartitionAssignmentsResponse](ctx, c, what, req)
 		if done(); err != nil {
-			return c.explain("reassign partitions", err)
+			return err
 		}
-		for _, r := range resp.Sorted() {
-			if r.Err != nil && !errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
-				errs = append(errs, c.kadmError(fmt.Sprintf("reassign %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage))
+		if err := c.responseError(what, resp.ErrorCode, resp.ErrorMessage); err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+					errs = append(errs, c.responseError(fmt.Sprintf("reassign %s-%d", t.Topic, p.Partition), p.ErrorCode, p.ErrorMessage))
+				}
 			}
 		}
 	}

@@ -18,6 +18,7 @@ type weaknesses struct {
 	noSpare      nameList // topics whose replication factor is not above their min ISR
 	belowDefault nameList // other topics with fewer replicas than default.replication.factor
 	narrow       nameList // partitions in fewer racks than they could be
+	unlabelled   nameList // brokers without a rack, if others have one
 
 	defaultFactor int // 0 if unknown
 }
@@ -55,6 +56,9 @@ func findWeaknesses(nodes []Node, all []kmsg.MetadataResponseTopic, running map[
 		brokers = append(brokers, placement.Broker{ID: n.ID, Rack: n.Rack, Cordoned: n.Cordoned})
 	}
 	racks := placement.RacksOf(brokers)
+	for _, id := range racks.Unlabelled {
+		w.unlabelled = append(w.unlabelled, fmt.Sprint(id))
+	}
 	for _, t := range all {
 		topic, factor := deref(t.Topic, ""), 0
 		for _, p := range t.Partitions {
@@ -107,7 +111,10 @@ func (w weaknesses) warnings(nodes []Node, full nameList) (out []string) {
 		out = append(out, fmt.Sprintf("%s fewer replicas than %s. `streambus topic alter TOPIC --replication-factor %d` adds more.",
 			w.belowDefault.have("topic"), defaultFactorKey, w.defaultFactor))
 	}
-	if len(w.narrow) > 0 {
+	if len(w.unlabelled) > 0 {
+		out = append(out, fmt.Sprintf("%s no rack, unlike the others, so the autopilot moves nothing for racks. Set broker.rack there, and restart.",
+			w.unlabelled.have("broker")))
+	} else if len(w.narrow) > 0 {
 		out = append(out, fmt.Sprintf("%s several replicas in one rack and none in another, so the loss of a rack costs more than it must. `streambus cluster balance` spreads them.",
 			w.narrow.have("partition")))
 	}

@@ -52,7 +52,7 @@ func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partiti
 		switch id := fmt.Sprint(b.ID); {
 		case b.State == "away":
 			f.fenced = append(f.fenced, id)
-		case b.Copies == 0 && !b.Cordoned && replicas >= len(o.Brokers):
+		case b.Copies == 0 && !b.Cordoned && !slices.Contains(o.Placements.Emptied, b.ID) && replicas >= len(o.Brokers):
 			f.empty = append(f.empty, id)
 		}
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -18,23 +19,25 @@ const (
 	autopilotDelay = 6 * time.Second
 	gib            = int64(1) << 30
 
-	brokerHealed   schedule = "the autopilot replaces a dead broker's replica"
+	brokerHealed   schedule = "the autopilot replaces a replica that is out of sync"
 	moveRedirected schedule = "the autopilot changes a reassignment whose target is dead"
 	rebalanced     schedule = "the autopilot balances"
+	pinnedHealed   schedule = "the autopilot heals a pinned topic"
+	brokerEmptied  schedule = "an administrator empties a broker"
 	rollingQuiet   schedule = "a rolling restart passes"
 )
 
 // fleet is what the autopilot's simulation adds to the world. The sizes are fictional: the logs stay small.
 type fleet struct {
-	mode   decisions.AutopilotMode
-	disks  []int64                 // by broker
-	sizes  []int64                 // by partition
-	served map[int32]time.Duration // when each broker was last unfenced for a while
-	moves  int
+	mode     decisions.AutopilotMode
+	disks    []int64                             // by broker
+	sizes    []int64                             // by partition
+	unsynced map[decisions.Replica]time.Duration // for how long in total each was outside the ISR, or on a demoted broker
+	moves    int
 }
 
 func newFleet(w *world) *fleet {
-	f := &fleet{mode: decisions.AutopilotAll, served: map[int32]time.Duration{}}
+	f := &fleet{mode: decisions.AutopilotAll, unsynced: map[decisions.Replica]time.Duration{}}
 	for range w.nodes {
 		f.disks = append(f.disks, gib*int64(10+w.rng.IntN(25)))
 	}
@@ -51,21 +54,30 @@ func (f *fleet) settings() decisions.AutopilotSettings {
 	return decisions.AutopilotSettings{Mode: f.mode, Delay: autopilotDelay}
 }
 
-// watchBrokers samples which brokers are unfenced. It counts only those that were for a second, which no controller misses.
-func (w *world) watchBrokers(before *meta.Image) {
-	i := w.newest
-	for id, b := range i.Registered {
-		if !b.Fenced && b == before.Registered[id] {
-			w.fleet.served[id] = w.now - time.Second
+// watchReplicas samples which replicas are out of sync.
+func (w *world) watchReplicas() {
+	const interval = 100 * time.Millisecond
+	for t := range w.newest.Topics.Values() {
+		for n, at := range t.Replicas {
+			for _, id := range at.Brokers {
+				if outOfSync(w.newest, at, id) {
+					w.fleet.unsynced[decisions.Replica{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Broker: id}] += interval
+				}
+			}
 		}
 	}
-	w.after(time.Second, nil, func() { w.watchBrokers(i) })
+	w.after(interval, nil, w.watchReplicas)
+}
+
+func outOfSync(i *meta.Image, at meta.Replicas, id int32) bool {
+	return !slices.Contains(at.ISR, id) || i.Demoted(id)
 }
 
 // pilotShell is the shell around decisions.Autopilot, and a part of a process.
 type pilotShell struct {
 	pilot     decisions.Autopilot
 	pilotTerm uint64
+	handover  decisions.Handover
 	piloting  bool // a plan awaits its commit
 }
 
@@ -77,10 +89,19 @@ func (p *process) runAutopilot() {
 	}
 	if state.Term != p.pilotTerm {
 		p.pilot, p.pilotTerm = decisions.Autopilot{}, state.Term
+		for _, other := range w.reachable(p) {
+			p.pilot.Resume(other.handover.At(other.monotonic(), autopilotDelay))
+		}
 	}
 	o := decisions.Observation{Image: p.store.Image(), Now: p.monotonic(), Disks: w.disks(p)}
 	p.reports.SetDisks(o.Disks)
-	if !p.pilot.Observe(p.policy(), o) {
+	due := p.pilot.Observe(p.policy(), o)
+	for _, other := range w.reachable(p) {
+		if other.core.State().Term <= state.Term {
+			other.handover = decisions.Handover{Clocks: p.pilot.Clocks(), Received: other.monotonic()}
+		}
+	}
+	if !due {
 		return
 	}
 	plan := p.pilot.Plan(p.policy(), o)
@@ -97,23 +118,31 @@ func (p *process) runAutopilot() {
 	})
 }
 
-// disks returns the reports of the brokers that the controller can reach.
-func (w *world) disks(controller *process) map[int32]decisions.Disk {
-	all := map[int32]decisions.Disk{}
+// reachable returns the brokers that respond to the controller.
+func (w *world) reachable(controller *process) (all []*process) {
 	for _, n := range w.nodes {
-		if n.p == nil || n.p.paused > w.now || !w.connected(controller.n, n) {
-			continue
+		if n.p != nil && n.p.paused <= w.now && w.connected(controller.n, n) {
+			all = append(all, n.p)
 		}
-		d := decisions.Disk{Total: w.fleet.disks[n.id-1], Sizes: map[decisions.Partition]int64{}}
-		for at := range n.p.replicas {
-			d.Sizes[at], d.Used = w.fleet.sizes[at.Index], d.Used+w.fleet.sizes[at.Index]
-		}
-		all[n.id] = d
 	}
 	return all
 }
 
-// checkMoves checks A1 to A5 for a plan that was made in one image, and is committed in another.
+// disks returns the reports of the reachable brokers.
+func (w *world) disks(controller *process) map[int32]decisions.Disk {
+	all := map[int32]decisions.Disk{}
+	for _, p := range w.reachable(controller) {
+		d := decisions.Disk{Total: w.fleet.disks[p.n.id-1], Sizes: map[decisions.Partition]int64{}, Ends: map[decisions.Partition]int64{}}
+		for at, r := range p.replicas {
+			d.Sizes[at], d.Used = w.fleet.sizes[at.Index], d.Used+w.fleet.sizes[at.Index]
+			d.Ends[at] = int64(r.log.EndOffset())
+		}
+		all[p.n.id] = d
+	}
+	return all
+}
+
+// checkMoves checks A1 to A5 and A7 for a plan that was made in one image, and is committed in another.
 func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, started []decisions.Move) {
 	if len(started) == 0 {
 		return
@@ -140,13 +169,17 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 		from, to := target(was), target(at)
 		w.tracef("the autopilot moves partition %d from %v to %v: %s", m.Index, from, to, m.Reason)
 		leaving := slices.DeleteFunc(slices.Clone(from), func(id int32) bool { return slices.Contains(to, id) })
-		heals, redirects := slices.ContainsFunc(leaving, isDown), len(was.Adding)+len(was.Removing) > 0
+		// The controller samples the clocks, so it may overestimate them a little.
+		overdue := func(id int32) bool {
+			return w.fleet.unsynced[decisions.Replica{Partition: m.Partition, Broker: id}] >= autopilotDelay*3/4
+		}
+		heals := slices.ContainsFunc(leaving, func(id int32) bool { return outOfSync(i, was, id) && overdue(id) })
+		redirects, pinned := len(was.Adding)+len(was.Removing) > 0, decisions.Pinned(i.ByID.Get(m.Topic))
+		refills := slices.ContainsFunc(to, func(id int32) bool { return i.Emptied(id) && !slices.Contains(from, id) })
 		dropped := slices.ContainsFunc(was.Brokers, func(id int32) bool {
 			return !slices.Contains(at.Brokers, id) && !slices.Contains(was.Adding, id)
 		})
-		early := slices.ContainsFunc(leaving, func(id int32) bool {
-			return isDown(id) && i.Index() == w.newest.Index() && w.now-w.fleet.served[id] < autopilotDelay
-		})
+		early := slices.ContainsFunc(leaving, func(id int32) bool { return isDown(id) && !overdue(id) })
 		switch {
 		case len(to) != len(from) || racks.Used(to) < racks.Used(from):
 			w.failf("V51 (A1): %+v follows %+v", at, was)
@@ -154,8 +187,11 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 			w.failf("V52 (A2): %+v follows %+v", at, was)
 		case dropped && slices.ContainsFunc(to, func(id int32) bool { return !slices.Contains(at.ISR, id) }):
 			w.failf("V53 (A3): %+v follows %+v", at, was)
+		case i.Index() < w.newest.Index(): // a deposed controller, whose decision cannot commit
 		case early || redirects && !heals:
-			w.failf("V55 (A5): %+v follows %+v; the brokers last served at %v", at, was, w.fleet.served)
+			w.failf("V55 (A5): %+v follows %+v; the replicas were out of sync for %v", at, was, w.fleet.unsynced)
+		case (pinned || refills) && !heals:
+			w.failf("V64 (A7): %+v follows %+v; pinned: %v, emptied: %v", at, was, pinned, i.EmptiedBrokers())
 		}
 		if len(at.Adding) > 0 && !w.faultsOff && w.chance(4) { // the receiver dies during the move
 			w.after(w.between(0, 10*time.Millisecond), nil, func() { w.lose(w.nodes[at.Adding[0]-1], 2*autopilotDelay) })
@@ -163,6 +199,7 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 		w.fleet.moves++
 		w.cover(brokerHealed, heals)
 		w.cover(moveRedirected, redirects)
+		w.cover(pinnedHealed, pinned)
 		w.cover(rebalanced, !heals)
 	}
 }
@@ -170,7 +207,7 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 // stressAutopilot starts a random condition that outlasts the delay.
 func (w *world) stressAutopilot() {
 	f, long := w.fleet, autopilotDelay+w.between(0, 3*autopilotDelay)
-	switch w.rng.IntN(8) {
+	switch w.rng.IntN(11) {
 	case 0, 1:
 		w.lose(w.nodes[w.rng.IntN(len(w.nodes))], long)
 	case 2: // the quorum survives the loss of up to half of the brokers
@@ -186,7 +223,71 @@ func (w *world) stressAutopilot() {
 		f.mode = []decisions.AutopilotMode{decisions.AutopilotAll, decisions.AutopilotAll, decisions.AutopilotHeal, decisions.AutopilotOff}[w.rng.IntN(4)]
 	case 5:
 		w.sleep(autopilotDelay)
+	case 6: // a crash loop
+		n := w.nodes[w.rng.IntN(len(w.nodes))]
+		for k := range 4 {
+			w.after(time.Duration(k)*autopilotDelay*4/5, nil, func() { w.lose(n, autopilotDelay*3/5) })
+		}
+	case 7:
+		w.emptyBroker(w.nodes[w.rng.IntN(len(w.nodes))].id)
+	case 8, 9:
+		w.release(w.chance(2))
 	}
+}
+
+// assign is an administrator's explicit reassignment of some partitions.
+func (w *world) assign(i *meta.Image, targets map[decisions.Partition][]int32) (changes []meta.Change, err error) {
+	for _, p := range slices.SortedFunc(maps.Keys(targets), decisions.Partition.Compare) {
+		moved, err := w.policy().Reassign(i, i.ByID.Get(p.Topic), p.Index, targets[p])
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, moved...)
+	}
+	return append(decisions.RecordRequest(i, targets, true), changes...), nil
+}
+
+// emptyBroker moves a broker's replicas of the topic away, as Kafka's tools do: without a cordon.
+func (w *world) emptyBroker(id int32) {
+	p, order := w.controller(), w.rng.Perm(len(w.nodes))
+	if p == nil {
+		return
+	}
+	p.command(func(i *meta.Image) ([]meta.Change, error) {
+		t, targets := i.ByID.Get(w.topic), map[decisions.Partition][]int32{}
+		if t == nil {
+			return nil, nil
+		}
+		for n, at := range t.Replicas {
+			to := slices.Clone(target(at))
+			spare := slices.IndexFunc(order, func(x int) bool { return !slices.Contains(to, int32(x+1)) })
+			if k := slices.Index(to, id); k >= 0 && spare >= 0 {
+				to[k] = int32(order[spare] + 1)
+				targets[decisions.Partition{Topic: t.ID, Index: int32(n)}] = to
+			}
+		}
+		w.tracef("admin empties broker %d", id)
+		w.cover(brokerEmptied, len(targets) > 0)
+		return w.assign(i, targets)
+	})
+}
+
+// release unpins the topic, and may release the emptied brokers too.
+func (w *world) release(brokers bool) {
+	p := w.controller()
+	if p == nil {
+		return
+	}
+	p.command(func(i *meta.Image) (changes []meta.Change, _ error) {
+		w.tracef("admin releases the topic; the brokers too: %v", brokers)
+		if t := i.ByID.Get(w.topic); t != nil && decisions.Pinned(t) {
+			changes = append(changes, meta.SetTopicSettings(t.ID, meta.WithoutSetting(t.Settings, decisions.BalanceKey)))
+		}
+		if brokers {
+			changes = append(changes, i.SetEmptied(nil)...)
+		}
+		return changes, nil
+	})
 }
 
 // lose kills a broker, and keeps it down for a while.
@@ -208,6 +309,9 @@ func (w *world) lose(n *node, d time.Duration) {
 // finishAutopilot checks V56 and V57 in a healed cluster.
 func (w *world) finishAutopilot() {
 	w.fleet.mode = decisions.AutopilotAll
+	if w.chance(2) {
+		w.release(w.chance(2))
+	}
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	n.keepDown = true
 	n.p.stop("lost")

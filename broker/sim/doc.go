@@ -103,7 +103,8 @@
 //	     full, it also stays until every replica has received it.
 //	V50  A member of the ISR accepts a producer's next sequence, even with a producer state that was rebuilt from its batches.
 //	V51  to V55 are the autopilot's A1 to A5, checked at the commit of each plan. It moves nothing while it is off, and no
-//	     replica of a broker that has been down for less than the delay.
+//	     replica of a broker that is down before it has been out of sync for the delay.
+//	V64  The autopilot moves a replica of a pinned topic, or to an emptied broker, only to heal a partition (A7).
 //	V58  A demotion leaves an ISR its min ISR, at least two members, and two racks if it had them.
 //	V60  A reassignment completes only after its leader has had the replicas that stay verified.
 //	V61  A comparison finds no difference unless a batch was forged.

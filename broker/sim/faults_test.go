@@ -270,6 +270,9 @@ func (w *world) reassign() {
 			return nil, nil
 		}
 		w.tracef("admin reassigns partition %d to %v", n, to)
+		if w.fleet != nil {
+			return w.assign(i, map[decisions.Partition][]int32{{Topic: t.ID, Index: n}: to})
+		}
 		return w.policy().Reassign(i, t, n, to)
 	})
 }

@@ -48,7 +48,7 @@ func init() {
 	layoutChanges = feature{name: "layout", inject: (*world).changeLayout, finish: (*world).finishLayout, rarely: 2,
 		schedules: []schedule{brokerReplaced}}
 	autopilot = feature{name: "autopilot", inject: (*world).stressAutopilot, finish: (*world).finishAutopilot, rarely: 8,
-		schedules: []schedule{brokerHealed, moveRedirected, rebalanced, rollingQuiet}}
+		schedules: []schedule{brokerHealed, moveRedirected, rebalanced, pinnedHealed, brokerEmptied, rollingQuiet}}
 	demotions = feature{name: "demotions", inject: (*world).changeDemotion, finish: (*world).demoteUnderLoad, rarely: 1,
 		schedules: []schedule{demotedLeaves, demotedRejoins, appendsAbandoned}}
 }

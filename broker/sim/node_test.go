@@ -454,6 +454,7 @@ func (p *process) registration() meta.Broker {
 	}
 	if !p.n.legacy {
 		b.Features[meta.LogElections], b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}, meta.Range{Max: 1}
+		b.Features[meta.TopicDefaults] = meta.Range{Max: 1}
 	}
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}

@@ -73,7 +73,7 @@ func (w *world) begin() {
 	w.bootstrap()
 	if w.limits.has(&autopilot) {
 		w.fleet = newFleet(w)
-		w.watchBrokers(w.newest)
+		w.watchReplicas()
 	}
 	w.clients()
 	if w.txns != nil {

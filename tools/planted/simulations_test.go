@@ -165,7 +165,7 @@ var plantedLayout = []bug{
 	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.HasCordon(b.ID),", ""}}},
 }
 
-// plantedAutopilot break A1 to A6, in that order.
+// plantedAutopilot break A1 to A7, in that order.
 var plantedAutopilot = []bug{
 	{"healing gives up a rack", []edit{{"broker/internal/cluster/placement/goals.go", "case lastInRack && there > 0:", "case lastInRack && false:"}}},
 	{"a partition without a leader is reassigned", []edit{
@@ -173,9 +173,10 @@ var plantedAutopilot = []bug{
 	{"a dead replica is removed before its replacement is in sync", []edit{{reassign, "minus(brokers, original), minus(original, brokers)",
 		"minus(brokers, original), slices.DeleteFunc(minus(original, brokers), func(b int32) bool { return !c.alive(b) })"}}},
 	{"healing starts while half of the brokers are down", []edit{{autopilotCore, "down > 0 && 2*down >= holders", "down > 0 && down >= holders"}}},
-	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "case lasted(since, s.Delay, o.Now):", "case lasted(since, 0, o.Now):"}}},
+	{"a broker that is down counts as dead at once", []edit{{autopilotCore, "if left > 0 {", "if left > 0 && alive(id) {"}}},
 	{"replicas leave a full disk for one that they fill", []edit{{autopilotCore, "b.Total, b.Used, b.Reserve, b.Other = d.Total, d.Used, d.Reserve, d.Other",
 		"if d.Used > d.Total/100*85 {\nb.Total, b.Used = d.Total, d.Used\n}"}}},
+	{"balancing moves a pinned topic", []edit{{autopilotPlan, "case s.pinned && !a.agenda.restore:", "case false:"}}},
 }
 
 // plantedAdmin are bugs that admin operations reveal.

@@ -34,8 +34,8 @@ drain it, stop it, unregister it.
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.LogDir, error) { return a.LogDirs(ctx) })),
 		show("api-versions", "List the Kafka API keys and versions that each broker serves",
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
-		balanceCommand(r), reassignCommand(r), drainCommand(r), cordonCommand(r), uncordonCommand(r), canStopCommand(r),
-		demoteCommand(r), promoteCommand(r), confirmTimeCommand(r),
+		balanceCommand(r), reassignCommand(r), releaseCommand(r), drainCommand(r), cordonCommand(r), uncordonCommand(r),
+		canStopCommand(r), demoteCommand(r), promoteCommand(r), confirmTimeCommand(r),
 		unregisterCommand(r), electCommand(r), verifyReplicasCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
@@ -76,6 +76,9 @@ func printOverview(c *cobra.Command, f format, o admin.Overview) error {
 		fmt.Fprintf(out, "%s being reassigned.\n", text.Plural(o.Moving, "partition"))
 	}
 	if notice := o.Autopilot.Notice(); notice != "" {
+		fmt.Fprintln(out, notice)
+	}
+	for _, notice := range o.Placements.Notices() {
 		fmt.Fprintln(out, notice)
 	}
 	return nil

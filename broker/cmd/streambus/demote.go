@@ -13,7 +13,7 @@ func demoteCommand(r *remote) *cobra.Command {
 		Long: `Keep slow brokers from leading and from delaying commits, until ` + "`streambus cluster promote ID...`" + `. A demoted broker
 transfers its leadership, and leaves each ISR that keeps min.insync.replicas and at least two replicas without it, unless
 the others are all in one other rack. An acknowledgement then means one copy less. The broker keeps replicating, and
-rejoins an ISR as soon as that needs it.
+rejoins an ISR as soon as that needs it. After autopilot.delay.ms, the autopilot replaces its replicas where it can.
 
 The controller demotes a broker with a slow disk by itself, unless autopilot.mode is off. Use this command for other
 causes, such as a slow network.`,

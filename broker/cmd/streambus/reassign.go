@@ -25,7 +25,8 @@ So are partitions with a replica on a broker that is down. If other files take m
 the rest in any case, unless you lower --max-disk-usage.
 
 The command plans again until nothing is left to move; --dry-run and --no-wait cover the first plan only. The autopilot
-does a part of this by itself, after autopilot.delay.ms: it fills new brokers, relieves full disks and spreads over racks.`,
+does a part of this by itself, after autopilot.delay.ms: it fills new brokers, relieves full disks and spreads over racks.
+Unlike the autopilot, the command also moves pinned topics and fills emptied brokers. It pins nothing.`,
 		Example: "  streambus cluster balance --dry-run\n  streambus cluster balance orders payments --throttle 50MB",
 	}
 	throttle := reassignFlags(c, &how)
@@ -65,7 +66,8 @@ func reassignCommand(r *remote) *cobra.Command {
 			return cobra.ExactArgs(1)(c, args)
 		},
 		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
-leader; with several partitions the brokers take turns. Clients keep working meanwhile.
+leader; with several partitions the brokers take turns. Clients keep working meanwhile. This pins the topic: the autopilot
+moves its replicas only to heal it, until ` + "`streambus cluster release`" + `.
 
 With --reassignment-json-file instead of a topic, each partition in a file of kafka-reassign-partitions gets the replicas
 that it lists, in that order. Paths in log_dirs have no effect, because a broker has one data directory.

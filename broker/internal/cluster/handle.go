@@ -72,6 +72,8 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		if c.o.Disk != nil {
 			return controller.Decoded(r.Body, func(q rpc.DiskQuery) (rpc.Message, error) { return c.o.Disk(q), nil })
 		}
+	case rpc.CallHandover:
+		return controller.Decoded(r.Body, func(h rpc.Handover) (rpc.Message, error) { return c.Controller.Handover(h), nil })
 	case rpc.CallAwaitIndex:
 		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)

@@ -5,7 +5,7 @@ package config
 // unsupported feature is rejected.
 var TopicDefs = []Def{
 	{Name: "autopilot.balance", Kind: Bool, Default: "true", Own: true, ClusterOnly: true,
-		Doc: "Let the autopilot move the topic's replicas to balance the cluster. false keeps a manual placement, except that the replicas of a dead broker are still replaced."},
+		Doc: "Let the autopilot move the topic's replicas to balance the cluster. false pins the topic: its replicas then move only to heal it. A client that assigns replicas explicitly makes false the topic's default, until `streambus cluster release`. Set true to allow balancing regardless."},
 	{Name: "cleanup.policy", Kind: List, Check: cleanupPolicy, Broker: "log.cleanup.policy",
 		Doc: "delete removes segments by age and size. compact keeps the last record of each key, and rejects records without a key. List both to combine them, or neither to keep everything."},
 	{Name: "compressed.records.check", Kind: Bool, Default: "true", Own: true,

@@ -19,6 +19,7 @@ type autopilot struct {
 	mu        sync.Mutex
 	status    decisions.Status // the zero value on a broker that is not the controller
 	cancelled time.Time
+	handover  decisions.Handover
 }
 
 // Autopilot returns what the autopilot is doing. The State is empty unless this broker is the controller.
@@ -59,7 +60,10 @@ func (c *Controller) runAutopilot(ctx context.Context) {
 func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval time.Duration) {
 	var core decisions.Autopilot
 	var disks map[int32]decisions.Disk
-	var asked time.Time
+	var asked, shared time.Time
+	for _, h := range c.exchangeClocks(ctx, rpc.Handover{}) {
+		core.Resume(h.Decisions())
+	}
 	observe := func() decisions.Observation {
 		return decisions.Observation{Image: c.o.Store.Image(), Now: time.Now(), Disks: disks, Cancelled: c.autopilot.lastCancelled()}
 	}
@@ -67,7 +71,8 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 		if state := c.peers.Quorum().State(); !state.Leads || state.Term != term {
 			return
 		}
-		if pause = interval; time.Since(asked) >= min(c.o.Policy.Autopilot().Delay/100, 10*time.Second) {
+		period := min(c.o.Policy.Autopilot().Delay/100, 10*time.Second)
+		if pause = interval; time.Since(asked) >= period {
 			disks, asked = c.askDisks(ctx, rpc.DiskQuery{}), time.Now()
 		}
 		if core.Observe(c.policy(), observe()) {
@@ -81,33 +86,72 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 		}
 		c.reports.with(func(r *decisions.Reports, _ time.Time) { r.SetDisks(disks) })
 		c.setAutopilotStatus(core.Status())
+		if time.Since(shared) >= period {
+			c.exchangeClocks(ctx, rpc.FromClocks(term, core.Clocks()))
+			shared = time.Now()
+		}
 	}
+}
+
+// Handover handles rpc.CallHandover. It ignores the clocks of a controller that has been deposed.
+func (c *Controller) Handover(h rpc.Handover) rpc.Handover {
+	q := c.peers.Quorum()
+	if q == nil || c.o.Policy.Autopilot == nil {
+		return rpc.Handover{}
+	}
+	term, delay := q.State().Term, c.o.Policy.Autopilot().Delay
+	c.autopilot.mu.Lock()
+	defer c.autopilot.mu.Unlock()
+	if h.Term == 0 {
+		return rpc.FromClocks(0, c.autopilot.handover.At(time.Now(), delay))
+	}
+	if h.Term >= term {
+		c.autopilot.handover = decisions.Handover{Clocks: h.Decisions(), Received: time.Now()}
+	}
+	return rpc.Handover{}
+}
+
+func (c *Controller) exchangeClocks(ctx context.Context, h rpc.Handover) map[int32]rpc.Handover {
+	return askLive(ctx, c, rpc.CallHandover, h, func() rpc.Handover { return c.Handover(h) })
 }
 
 // askDisks returns the reports of the live brokers that respond in time. A broker of an older release has an empty one,
 // which sets no limit: it is needed only to balance a restored cluster, and to say what the autopilot would do.
 func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int32]decisions.Disk {
+	all := map[int32]decisions.Disk{}
+	for id, d := range askLive(ctx, c, rpc.CallDisk, query, func() rpc.Disk { return c.o.Disk(query) }) {
+		all[id] = d.Decisions()
+	}
+	return all
+}
+
+// askLive makes a call to all live brokers, and returns the responses that arrive in time. own responds for this broker, and
+// the zero value for one whose release lacks the autopilot.
+func askLive[T any, P interface {
+	*T
+	rpc.Message
+}](ctx context.Context, c *Controller, call int8, request rpc.Message, own func() T) map[int32]T {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	all := map[int32]decisions.Disk{}
+	all := map[int32]T{}
 	for id, b := range c.o.Store.Image().Registered {
 		if b.Fenced {
 			continue
 		}
 		wg.Go(func() {
-			var d rpc.Disk
+			var response T
 			if id == c.peers.Node {
-				d = c.o.Disk(query)
+				response = own()
 			} else if b.Has(meta.AutopilotVersion) {
-				if body, err := c.peers.Call(ctx, b, rpc.CallDisk, query); err != nil || rpc.Decode(body, &d) != nil {
+				if body, err := c.peers.Call(ctx, b, call, request); err != nil || rpc.Decode(body, P(&response)) != nil {
 					return
 				}
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all[id] = d.Decisions()
+			all[id] = response
 		})
 	}
 	wg.Wait()

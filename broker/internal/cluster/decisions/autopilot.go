@@ -11,31 +11,33 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
-// Autopilot replaces the replicas of dead brokers, and balances the cluster when one of three triggers has lasted for
-// autopilot.delay.ms: a disk above the limit, a partition in too few racks, or a broker with too few replicas. It also
-// balances a restored cluster, even while it may not act otherwise.
+// Autopilot replaces the replicas that have been out of sync for autopilot.delay.ms (SyncClocks), and balances the cluster
+// when one of three triggers has lasted as long: a disk above the limit, a partition in too few racks, or a broker with too
+// few replicas. It also balances a restored cluster, even while it may not act otherwise.
 //
-// It stores no plan, and nothing in the metadata. The zero value is ready for use, and each term of a controller begins with
-// one, so a new controller waits again. The shell calls Observe periodically, and Plan when that asks for it.
+// It stores no plan. Each term of a controller begins with the zero value and Resume, so only the waits for balancing start
+// again. The shell calls Observe periodically, and Plan when that asks for it.
 //
 //	A1  No move lowers a replication factor or the number of racks. A lost rack is waited for.
 //	A2  A partition without a leader is left alone, and blocks no other.
 //	A3  A replica is removed only by a completed reassignment, under C9.
 //	A4  Nothing starts while half of the brokers that hold replicas are down.
-//	A5  A reassignment in progress is changed only if one of its target brokers has been down for the delay.
+//	A5  A reassignment in progress is changed only to heal it. A replica that it adds counts as out of sync only while its
+//	    broker is down.
 //	A6  Once faults and growth end, moves end.
+//	A7  Only healing moves a replica of a pinned topic, or gives one to an emptied broker (RecordRequest).
 type Autopilot struct {
-	down, full, light onsets    // brokers that are fenced, above the disk limit, and short of replicas
-	narrow            time.Time // since when a partition has been in too few racks
-	outage            time.Time // when half of the brokers were last down
-	disturbed         time.Time // when a broker last restarted, or another's reassignment ran
+	sync        syncTracker
+	full, light onsets    // brokers that are above the disk limit, and short of replicas
+	narrow      time.Time // since when a partition has been in too few racks
+	outage      time.Time // since when half of the brokers have been down
+	disturbed   time.Time // when a broker last restarted, or another's reassignment ran
 
 	// A trigger starts an episode, which lasts beyond it until the plan is empty.
 	relieving, filling map[int32]bool
 	filled             map[int32]int64 // the broker epoch of each broker's last episode of filling
 
-	registered map[int32]*meta.Broker  // at the last observation
-	moves      map[Partition]*progress // the reassignments in progress
+	moves map[Partition]*progress // the reassignments in progress
 
 	agenda    agenda
 	planned   string // the agenda of the last plan; empty if another plan must follow it
@@ -57,6 +59,9 @@ type Observation struct {
 type Disk struct {
 	Total, Used, Reserve, Other int64
 	Sizes                       map[Partition]int64 // of its replicas; only Plan needs them
+
+	// Ends are the log end offsets of its replicas of under-replicated partitions. nil: its release does not report them.
+	Ends map[Partition]int64
 }
 
 // NearlyFull reports whether a disk is above the limit of the placement rules.
@@ -70,7 +75,7 @@ type agenda struct {
 	hold     Status // why nothing starts now; the zero value if anything may
 	waiting  string // for the next condition to last long enough
 
-	dead    []int32
+	overdue map[Replica]bool // the replicas to replace
 	goals   placement.Goals
 	restore bool // the goals are those of a restored cluster
 }
@@ -92,19 +97,20 @@ const maxReplanInterval = 30 * time.Second
 // Observe advances the autopilot's clocks, and reports whether a plan is due. It takes time linear in the partitions.
 func (a *Autopilot) Observe(r Policy, o Observation) (planDue bool) {
 	if a.moves == nil {
-		a.down, a.full, a.light, a.moves = onsets{}, onsets{}, onsets{}, map[Partition]*progress{}
+		a.full, a.light, a.moves = onsets{}, onsets{}, map[Partition]*progress{}
 		a.relieving, a.filling, a.filled = map[int32]bool{}, map[int32]bool{}, map[int32]int64{}
 	}
 	s, brokers := r.Autopilot(), r.brokersWith(o)
 	a.agenda = agenda{}
 	_, a.agenda.disabled = r.MayAct(o.Image)
 	a.trackMoves(o)
-	a.trackBrokers(o, s, brokers)
+	a.trackOutage(o, s, brokers)
+	a.trackReplicas(r, o, s)
 	a.trackTriggers(o, s, brokers)
 	if restoreAwaitsBalance(o.Image, brokers) {
-		a.agenda.restore, a.agenda.waiting, a.agenda.goals = true, "", placement.Goals{Racks: true}
+		a.agenda.restore, a.agenda.waiting, a.agenda.goals = true, "", placement.Goals{Racks: len(liveRacks(brokers).Unlabelled) == 0}
 		if a.agenda.disabled != "" {
-			a.agenda.dead = nil
+			a.agenda.overdue = nil
 		}
 		for _, b := range brokers {
 			a.agenda.goals.Fill = append(a.agenda.goals.Fill, b.ID)
@@ -120,7 +126,7 @@ func (a *Autopilot) Observe(r Policy, o Observation) (planDue bool) {
 	return a.planned != a.fingerprint(brokers) || o.Now.Sub(a.plannedAt) >= min(s.Delay/10, maxReplanInterval)
 }
 
-func (a *Autopilot) hasWork() bool { return len(a.agenda.dead) > 0 || !a.agenda.goals.Empty() }
+func (a *Autopilot) hasWork() bool { return len(a.agenda.overdue) > 0 || !a.agenda.goals.Empty() }
 
 // fingerprint changes with everything but disk usage that could change a plan at once.
 func (a *Autopilot) fingerprint(brokers []placement.Broker) string {
@@ -134,7 +140,7 @@ func (a *Autopilot) fingerprint(brokers []placement.Broker) string {
 	for _, m := range a.moves {
 		copying += len(m.receivers)
 	}
-	return fmt.Sprint(a.agenda.disabled, a.agenda.dead, a.agenda.goals, open, len(a.moves), copying)
+	return fmt.Sprint(a.agenda.disabled, len(a.agenda.overdue), a.agenda.goals, open, len(a.moves), copying)
 }
 
 // brokersWith is Brokers with the disks, by ID.
@@ -148,46 +154,60 @@ func (r Policy) brokersWith(o Observation) []placement.Broker {
 	return all
 }
 
-// trackBrokers finds the dead brokers that have replicas, and applies A4.
-func (a *Autopilot) trackBrokers(o Observation, s AutopilotSettings, brokers []placement.Broker) {
-	i, holders, down, overdue := o.Image, 0, 0, false
-	maps.DeleteFunc(a.down, func(id int32, _ time.Time) bool { return i.Registered[id] == nil })
+// trackOutage applies A4.
+func (a *Autopilot) trackOutage(o Observation, s AutopilotSettings, brokers []placement.Broker) {
+	holders, down := 0, 0
 	for _, b := range brokers {
-		now, before := i.Registered[b.ID], a.registered[b.ID]
-		if before != nil && now != before && now.Epoch == before.Epoch { // it may have been unfenced between two observations
-			delete(a.down, b.ID)
-		}
-		a.down.update(b.ID, now.Fenced, o.Now)
-		if i.ReplicasOn(b.ID) == 0 {
+		if o.Image.ReplicasOn(b.ID) == 0 {
 			continue
 		}
 		if holders++; b.Down {
 			down++
 		}
-		overdue = overdue || lasted(a.down[b.ID], s.Delay, o.Now)
 	}
-	if a.registered = i.Registered; down > 0 && 2*down >= holders {
-		a.outage = o.Now // the last brokers to return get a whole delay, too
+	if down > 0 && 2*down >= holders {
+		a.outage = cmp.Or(a.outage, o.Now)
 		a.agenda.hold = Status{Waiting, fmt.Sprintf("%d of the %d brokers that hold replicas are down, which is too many to replace", down, holders)}
-		if overdue {
-			a.agenda.hold.State = Blocked
+	} else {
+		a.outage = time.Time{}
+	}
+	if lasted(a.outage, s.Delay, o.Now) {
+		a.agenda.hold.State = Blocked
+	}
+}
+
+// trackReplicas finds the replicas to replace.
+func (a *Autopilot) trackReplicas(r Policy, o Observation, s AutopilotSettings) {
+	alive, waits := r.on(o.Image).alive, map[int32]time.Duration{} // the shortest of each broker
+	a.agenda.overdue = map[Replica]bool{}
+	for _, replica := range a.sync.advance(r, o, s.Delay, !a.outage.IsZero()) {
+		id, left := replica.Broker, s.Delay-a.sync.clocks[replica]
+		if left > 0 {
+			waits[id] = min(cmp.Or(waits[id], left), left)
+			continue
+		}
+		a.agenda.overdue[replica] = true
+		if delete(a.filled, id); alive(id) && !o.Image.Demoted(id) { // it could not copy new replicas either
+			a.filled[id] = o.Image.Registered[id].Epoch
 		}
 	}
-	for _, b := range brokers {
-		switch since := latest(a.down[b.ID], a.outage); {
-		case !b.Down:
-		case lasted(since, s.Delay, o.Now):
-			delete(a.filled, b.ID) // it may return in the same epoch
-			if i.ReplicasOn(b.ID) > 0 {
-				a.agenda.dead = append(a.agenda.dead, b.ID)
-			}
-		case i.ReplicasOn(b.ID) > 0:
+	for _, id := range slices.Sorted(maps.Keys(waits)) {
+		if !alive(id) {
 			a.disturbed = o.Now
-			if !since.IsZero() {
-				a.wait("broker %d is down, and counts as dead at %s", b.ID, timestamp(since.Add(s.Delay)))
-			}
 		}
+		a.wait("%s, and its replicas are replaced from %s", r.whyOutOfSync(o.Image, id), timestamp(o.Now.Add(waits[id])))
 	}
+}
+
+// whyOutOfSync says why the clocks of a broker's replicas run.
+func (r Policy) whyOutOfSync(i *meta.Image, id int32) string {
+	switch {
+	case !r.on(i).alive(id):
+		return fmt.Sprintf("broker %d is down", id)
+	case i.Demoted(id):
+		return fmt.Sprintf("broker %d is demoted", id)
+	}
+	return fmt.Sprintf("broker %d is not catching up", id)
 }
 
 // trackTriggers sets the goals of balancing.
@@ -196,7 +216,7 @@ func (a *Autopilot) trackTriggers(o Observation, s AutopilotSettings, brokers []
 	writing := slices.DeleteFunc(slices.Clone(brokers), func(b placement.Broker) bool {
 		return b.Down || o.Image.HasCordon(b.ID) || s.Mode == AutopilotHeal
 	})
-	open := slices.DeleteFunc(slices.Clone(writing), func(b placement.Broker) bool { return b.Cordoned })
+	open := slices.DeleteFunc(slices.Clone(writing), func(b placement.Broker) bool { return b.Cordoned || b.Emptied })
 	keepOnly(writing, a.full, a.relieving)
 	keepOnly(open, a.light, a.filling)
 	replicas := 0
@@ -225,18 +245,21 @@ func (a *Autopilot) trackTriggers(o Observation, s AutopilotSettings, brokers []
 		return false
 	}
 	for _, b := range open {
-		share := o.Image.ReplicasOn(b.ID) * len(open) // equals replicas if it has the mean
 		epoch, filled := a.filled[b.ID]
-		short := 3*share < 2*replicas && replicas-share >= len(open) && (!filled || epoch != o.Image.Registered[b.ID].Epoch)
+		short := shortOfShare(o.Image.ReplicasOn(b.ID), replicas, len(open)) && (!filled || epoch != o.Image.Registered[b.ID].Epoch)
 		a.light.update(b.ID, short || a.filling[b.ID], o.Now)
 		if due(a.light[b.ID], fmt.Sprintf("broker %d has less than its share of the replicas", b.ID)) {
 			a.filling[b.ID], a.agenda.goals.Fill = true, append(a.agenda.goals.Fill, b.ID)
 		}
 	}
-	if len(open) > 0 && anyNarrow(o.Image, brokers) {
-		a.narrow = cmp.Or(a.narrow, o.Now)
-	} else {
+	switch racks := liveRacks(brokers); {
+	case len(open) == 0 || !anyNarrow(o.Image, racks):
 		a.narrow = time.Time{}
+	case len(racks.Unlabelled) > 0:
+		a.narrow = time.Time{}
+		a.wait("broker %d has no broker.rack, so nothing moves for racks", racks.Unlabelled[0])
+	default:
+		a.narrow = cmp.Or(a.narrow, o.Now)
 	}
 	a.agenda.goals.Racks = due(a.narrow, "partitions could use more racks")
 }
@@ -251,10 +274,9 @@ func keepOnly(brokers []placement.Broker, trigger onsets, episodes map[int32]boo
 }
 
 // anyNarrow reports whether a partition that may be balanced could use more of the racks that have a live broker.
-func anyNarrow(i *meta.Image, brokers []placement.Broker) bool {
-	racks := liveRacks(brokers)
+func anyNarrow(i *meta.Image, racks placement.Racks) bool {
 	for t := range i.Topics.Values() {
-		if !pinned(t) && slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return !moving(at) && racks.Narrow(at.Brokers) }) {
+		if !Pinned(t) && slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return !moving(at) && racks.Narrow(at.Brokers) }) {
 			return true
 		}
 	}

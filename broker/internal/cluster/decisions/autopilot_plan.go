@@ -5,16 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
-
-// BalanceKey is the topic setting that keeps a manual placement if it is false. Dead replicas are replaced regardless.
-const BalanceKey = "autopilot.balance"
-
-func pinned(t *meta.Topic) bool { return strings.EqualFold(t.Settings[BalanceKey], "false") }
 
 const (
 	// balanceHeadroom keeps balancing that many percentage points below the disk usage that triggers it. Without that gap,
@@ -45,16 +39,19 @@ type Plan struct {
 func (p Plan) Empty() bool { return len(p.Moves) == 0 && !p.FinishesRestore }
 
 // Commit returns the changes that carry out a plan, and the moves among them. Planning takes time, so it drops the moves
-// of partitions that have changed since, and all of them if a broker has.
+// of partitions that have changed since, or whose topics have been pinned, and all of them if a broker has changed.
 func (p Plan) Commit(r Policy, i *meta.Image) (changes []meta.Change, started []Move) {
 	if ok, _ := r.MayAct(i); p.Empty() || !ok && !p.restore || !maps.Equal(i.Registered, p.image.Registered) {
 		return nil, nil
 	}
+	if !slices.Equal(i.EmptiedBrokers(), p.image.EmptiedBrokers()) {
+		return nil, nil
+	}
 	var admission MoveAdmission
 	for _, m := range p.Moves {
-		t := i.ByID.Get(m.Topic)
-		if t == nil || int(m.Index) >= len(t.Replicas) ||
-			t.Replicas[m.Index].PartitionEpoch != p.image.ByID.Get(m.Topic).Replicas[m.Index].PartitionEpoch {
+		t, planned := i.ByID.Get(m.Topic), p.image.ByID.Get(m.Topic)
+		if t == nil || int(m.Index) >= len(t.Replicas) || Pinned(t) != Pinned(planned) ||
+			t.Replicas[m.Index].PartitionEpoch != planned.Replicas[m.Index].PartitionEpoch {
 			continue
 		}
 		if admission.Admit(r, i, t.Replicas[m.Index].Brokers, m.To) != nil {
@@ -108,7 +105,7 @@ func (a *Autopilot) Plan(r Policy, o Observation) Plan {
 	}
 	d := newDraft(r, o)
 	plan := Plan{image: o.Image, restore: a.agenda.restore}
-	order := a.heal(d)
+	order := a.heal(r, d)
 	if goals := a.agenda.goals; !goals.Empty() {
 		if len(order) > 0 { // redundancy comes first
 			goals = placement.Goals{Relieve: goals.Relieve}
@@ -134,7 +131,7 @@ func newDraft(r Policy, o Observation) *draft {
 	for _, name := range slices.Sorted(o.Image.Topics.Keys()) {
 		t := o.Image.Topics.Get(name)
 		for n, at := range t.Replicas {
-			s := source{Partition: Partition{t.ID, int32(n)}, at: at, target: minus(at.Brokers, at.Removing), pinned: pinned(t)}
+			s := source{Partition: Partition{t.ID, int32(n)}, at: at, target: minus(at.Brokers, at.Removing), pinned: Pinned(t)}
 			part := placement.Partition{Topic: name, Index: s.Index, Before: minus(at.Brokers, at.Adding), Replicas: s.target}
 			for _, id := range at.ISR {
 				disk, reported := o.Disks[id]
@@ -175,12 +172,14 @@ func (d *draft) changes(n int) bool { return !slices.Equal(d.parts[n].Replicas, 
 
 func (d *draft) name(n int) string { return fmt.Sprintf("%s-%d", d.parts[n].Topic, d.parts[n].Index) }
 
-// heal replaces the replicas of dead brokers, and returns the partitions that it has changed, the most endangered first.
-func (a *Autopilot) heal(d *draft) (healed []int) {
-	isDead := func(id int32) bool { return slices.Contains(a.agenda.dead, id) }
+// heal replaces the overdue replicas, and returns the partitions that it has changed, the most endangered first.
+func (a *Autopilot) heal(r Policy, d *draft) (healed []int) {
+	overdue := func(s source) []int32 {
+		return slices.DeleteFunc(slices.Clone(s.target), func(id int32) bool { return !a.agenda.overdue[Replica{s.Partition, id}] })
+	}
 	var affected []int
 	for n, s := range d.sources {
-		if slices.ContainsFunc(s.target, isDead) {
+		if len(overdue(s)) > 0 {
 			affected = append(affected, n)
 		}
 	}
@@ -193,7 +192,9 @@ func (a *Autopilot) heal(d *draft) (healed []int) {
 	p, stuck := d.planner(placement.Options{}), map[string][]string{}
 	for _, n := range affected {
 		s := &d.sources[n]
-		for _, id := range slices.DeleteFunc(slices.Clone(s.target), func(id int32) bool { return !isDead(id) }) {
+		ids := overdue(*s)
+		live := slices.DeleteFunc(slices.Clone(ids), d.down)
+		for _, id := range append(minus(ids, live), live...) { // there may be a broker for only one of them
 			var why string
 			if s.at.Leader == meta.NoBroker {
 				why = "there is no leader to copy from; restart the broker, or see `streambus cluster elect --unclean`"
@@ -202,10 +203,10 @@ func (a *Autopilot) heal(d *draft) (healed []int) {
 			} else if err := d.replace(p, n, id); err != nil {
 				why = err.Error()
 			} else {
-				s.reason = fmt.Sprintf("broker %d is dead", id)
+				s.reason = cmp.Or(s.reason, r.whyOutOfSync(d.Image, id))
 				continue
 			}
-			why = fmt.Sprintf("broker %d is dead, but %s", id, why)
+			why = r.whyOutOfSync(d.Image, id) + ", but " + why
 			stuck[why] = append(stuck[why], d.name(n))
 		}
 		if d.changes(n) {
@@ -216,15 +217,22 @@ func (a *Autopilot) heal(d *draft) (healed []int) {
 	return healed
 }
 
-// replace replaces a partition's replica on a dead broker. A copy on a slow disk is better than none, so a demoted broker
-// takes it if there are too few others.
-func (d *draft) replace(p *placement.Planner, n int, dead int32) error {
+func (d *draft) down(id int32) bool {
+	return slices.ContainsFunc(d.brokers, func(b placement.Broker) bool { return b.ID == id && b.Down })
+}
+
+// replace replaces one replica of a partition, but not by another of its replicas that is out of sync. A copy on a slow disk
+// is better than none, so a demoted broker takes over from one that is down if there are too few others.
+func (d *draft) replace(p *placement.Planner, n int, id int32) error {
 	part := &d.parts[n]
-	spare := slices.DeleteFunc(minus(d.demoted, part.Replicas), d.Image.HasCordon)
-	if needsDemoted(d.Image, len(part.Replicas)) {
-		return p.Replace(part, dead, spare...)
+	var spare []int32
+	if d.down(id) {
+		spare = slices.DeleteFunc(minus(d.demoted, part.Replicas), d.Image.HasCordon)
 	}
-	err := p.Replace(part, dead)
+	if needsDemoted(d.Image, len(part.Replicas)) {
+		return p.Replace(part, id, d.behind(n), spare)
+	}
+	err := p.Replace(part, id, d.behind(n), nil)
 	if err != nil && len(spare) > 0 {
 		return fmt.Errorf("%w; broker %d gets none while it is demoted", err, spare[0])
 	}
@@ -291,10 +299,14 @@ func (a *Autopilot) reasonFor(part placement.Partition, goals placement.Goals) s
 // endEpisodes follows an empty plan. A trigger that outlasts it is an obstacle. If the plan has omitted partitions
 // with a replica outside the ISR, a broker that is still short gets another episode.
 func (a *Autopilot) endEpisodes(d *draft, goals placement.Goals) {
+	var pinned string
+	if slices.ContainsFunc(d.sources, func(s source) bool { return s.pinned }) {
+		pinned = ", or let it move pinned topics with `streambus cluster release`"
+	}
 	for _, id := range goals.Relieve {
 		if delete(a.relieving, id); !a.full[id].IsZero() {
 			a.obstacles = append(a.obstacles, fmt.Sprintf("the disk of broker %d is nearly full, but none of its replicas can move; "+
-				"add disk space or a broker, or shorten the topics' retention", id))
+				"add disk space or a broker, or shorten the topics' retention%s", id, pinned))
 		}
 	}
 	for _, id := range goals.Fill {
@@ -304,7 +316,8 @@ func (a *Autopilot) endEpisodes(d *draft, goals placement.Goals) {
 	}
 	if goals.Racks && !a.agenda.restore {
 		racks, stuck := liveRacks(d.brokers), map[string][]string{}
-		const why = "partitions could use more racks, but those have no room, or a replica is out of sync"
+		const why = "partitions could use more racks, but the brokers there have their share or no room, or a replica is out of sync; " +
+			"check each broker.rack, add a broker to the smallest rack, or run `streambus cluster balance`"
 		for n, s := range d.sources {
 			if !s.pinned && racks.Narrow(s.target) {
 				stuck[why] = append(stuck[why], d.name(n))

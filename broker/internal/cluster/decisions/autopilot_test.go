@@ -28,6 +28,8 @@ type piloted struct {
 	size    int64           // of each replica
 	silent  int32           // a broker that does not report its disk
 	copying bool            // no replica catches up
+	stuck   []int32         // live brokers that stay out of the ISRs
+	lag     int64           // their offsets behind the leaders; negative: they do not report it
 	started []Move
 }
 
@@ -48,7 +50,7 @@ func newPiloted(t *testing.T, racks string) *piloted {
 // join starts or restarts a broker.
 func (c *piloted) join(id int32, rack string) {
 	b := registration(id, byte(c.image.Index()), 0)
-	b.Rack = rack
+	b.Rack, b.Features[meta.TopicDefaults] = rack, meta.Range{Max: 1}
 	c.do(c.policy.Register(c.image, b, false))
 	c.ready(id)
 }
@@ -66,6 +68,35 @@ func (c *piloted) topic(name string, partitions int, on ...int32) *piloted {
 	return c
 }
 
+// strand restarts brokers, which then stay out of the ISRs.
+func (c *piloted) strand(ids ...int32) {
+	c.stuck = ids
+	for _, id := range ids {
+		c.join(id, "a")
+	}
+}
+
+// failOver starts the autopilot of a new controller, which has received the clocks at some time.
+func (c *piloted) failOver(received time.Time) {
+	h := Handover{c.pilot.Clocks(), received}
+	c.pilot = Autopilot{}
+	c.pilot.Resume(h.At(c.now, testDelay))
+}
+
+// request reassigns all partitions of a topic as a client does. No brokers cancel.
+func (c *piloted) request(explicit bool, topic string, to ...int32) {
+	t, targets := c.image.Topics.Get(topic), map[Partition][]int32{}
+	var changes []meta.Change
+	for n := range int32(len(t.Replicas)) {
+		moved, err := c.policy.Reassign(c.image, t, n, to)
+		if err != nil {
+			c.Fatal(err)
+		}
+		changes, targets[Partition{t.ID, n}] = append(changes, moved...), to
+	}
+	c.apply(append(RecordRequest(c.image, targets, explicit), changes...))
+}
+
 func (c *piloted) observation() Observation {
 	disks := map[int32]Disk{}
 	for id, b := range c.image.Registered {
@@ -73,10 +104,16 @@ func (c *piloted) observation() Observation {
 			continue
 		}
 		d := Disk{Total: c.disks[id], Sizes: map[Partition]int64{}}
+		if c.lag >= 0 {
+			d.Ends = map[Partition]int64{}
+		}
 		for t := range c.image.Topics.Values() {
 			for n, at := range t.Replicas {
 				if slices.Contains(at.ISR, id) || c.image.Demoted(id) && slices.Contains(at.Brokers, id) {
 					d.Sizes[Partition{t.ID, int32(n)}], d.Used = c.size, d.Used+c.size
+				}
+				if d.Ends != nil && slices.Contains(at.ISR, id) {
+					d.Ends[Partition{t.ID, int32(n)}] = c.lag
 				}
 			}
 		}
@@ -118,7 +155,7 @@ func (c *piloted) catchUp() {
 			if at.ISR = slices.Clone(at.Brokers); !moving(at) { // the demoted brokers stay out
 				at.ISR = minus(at.ISR, minus(c.image.DemotedBrokers(), t.Replicas[n].ISR))
 			}
-			if slices.Contains(at.Removing, at.Leader) {
+			if at.ISR = minus(at.ISR, c.stuck); slices.Contains(at.Removing, at.Leader) {
 				at.Leader = at.Brokers[0]
 			}
 			if slices.ContainsFunc(minus(at.ISR, t.Replicas[n].ISR), all.alive) || moving(at) {
@@ -157,9 +194,9 @@ func TestAutopilot(t *testing.T) {
 			c := newPiloted(t, "aaaaa").topic("t", 30)
 			c.fence(5)
 			c.wantNoMoves(almost)
-			c.wantStatus(Waiting, "broker 5 is down, and counts as dead at 2000-01-01T00:01:40Z")
+			c.wantStatus(Waiting, "broker 5 is down, and its replicas are replaced from 2000-01-01T00:01:40Z")
 			c.run(6 * time.Second)
-			c.wantStatus(Moving, "18 partitions because broker 5 is dead")
+			c.wantStatus(Moving, "18 partitions because broker 5 is down")
 			c.run(past)
 			c.wantReplicas(5, 0, 0)
 			c.wantStatus(Idle, "")
@@ -178,27 +215,146 @@ func TestAutopilot(t *testing.T) {
 			}
 			c.wantNoMoves(3 * testDelay)
 		},
-		"a broker that served between two observations gets a new delay, but a crash loop does not": func(t *testing.T) {
-			c := newPiloted(t, "aaaaa").topic("t", 5)
-			c.fence(5)
-			c.wantNoMoves(almost)
-			c.ready(5)
-			c.fence(5)
-			c.wantNoMoves(almost)
-			restarted := registration(5, 200, 0)
-			restarted.Rack = "a"
-			c.do(c.policy.Register(c.image, restarted, false))
-			c.run(20 * time.Second)
-			c.wantReplicas(5, 0, 0)
+		"a crash loop is healed, although the broker rejoins its ISRs each time": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 8)
+			c.fence(4)
+			c.wantNoMoves(70 * time.Second)
+			c.join(4, "a")
+			c.wantNoMoves(10 * time.Second)
+			c.fence(4)
+			c.wantNoMoves(36 * time.Second)
+			c.run(10 * time.Second)
+			c.wantReplicas(4, 0, 0)
 		},
-		"a new controller takes no broker for dead (Redpanda 5894)": func(t *testing.T) {
+		"restarts do not add up while the replicas are in sync for most of the time": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 8)
+			for range 10 {
+				c.fence(4)
+				c.wantNoMoves(40 * time.Second)
+				c.join(4, "a")
+				c.wantNoMoves(50 * time.Second)
+			}
+		},
+		"a new controller continues the clocks, also after its election has made an outage": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 8)
+			c.fence(4)
+			c.wantNoMoves(almost)
+			c.fence(1)
+			c.failOver(c.now)
+			c.wantNoMoves(20 * time.Second)
+			c.join(1, "a")
+			c.run(12 * time.Second)
+			c.wantReplicas(4, 0, 0)
+			c.wantReplicas(1, 8, 8)
+		},
+		"a new controller with outdated clocks takes no broker for dead (Redpanda 5894)": func(t *testing.T) {
 			c := newPiloted(t, "aaaaa").topic("t", 5)
 			c.fence(5)
 			c.wantNoMoves(almost)
-			c.pilot = Autopilot{}
+			c.failOver(c.now.Add(-testDelay))
 			c.wantNoMoves(almost)
 			c.run(past)
 			c.wantReplicas(5, 0, 0)
+		},
+		"a live replica is replaced once it stops catching up, and its broker is not refilled": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 8)
+			c.strand(4)
+			for c.lag = 1000; c.lag > 700; c.lag-- {
+				c.wantNoMoves(time.Second)
+			}
+			c.wantStatus(Idle, "")
+			c.wantNoMoves(almost)
+			c.wantStatus(Waiting, "broker 4 is not catching up")
+			c.run(past)
+			c.wantNoMoves(3 * testDelay)
+			c.wantReplicas(4, 0, 0)
+		},
+		"a broker that returns late keeps the replicas that it still has, if it catches up": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 8)
+			c.mode = AutopilotOff
+			c.fence(4)
+			c.run(2 * testDelay)
+			c.mode = AutopilotAll
+			c.strand(4)
+			for c.lag = 1000; c.lag > 900; c.lag-- {
+				c.wantNoMoves(time.Second)
+			}
+		},
+		"a live replica stays if it conflicts, its leader may be the cause, or its lag is unknown": func(t *testing.T) {
+			for _, spoil := range []func(c *piloted){
+				func(c *piloted) {
+					c.policy.Reported.Conflicts = map[Replica]bool{{Partition{meta.UUID{'t'}, 0}, 3}: true}
+				},
+				func(c *piloted) { c.strand(2, 3) },
+				func(c *piloted) { c.lag = -1 },
+			} {
+				c := newPiloted(t, "aaaaa").topic("t", 1, 1, 2, 3)
+				c.strand(3)
+				spoil(c)
+				c.wantNoMoves(3 * testDelay)
+			}
+		},
+		"two replicas that do not catch up never replace each other": func(t *testing.T) {
+			c := newPiloted(t, "aaaaa").topic("t", 1, 1, 2, 3, 4)
+			c.strand(3, 4)
+			if n := c.run(5 * testDelay); n != 1 {
+				t.Fatalf("%+v", c.started)
+			}
+			c.wantStatus(Blocked, "broker 4 is not catching up, but no other broker")
+		},
+		"a demoted broker's replicas are replaced, even those that an ISR needs": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 6, 1, 2, 3).topic("u", 2, 1, 3)
+			c.mode = AutopilotHeal
+			c.demote(3)
+			c.wantNoMoves(almost)
+			c.wantStatus(Waiting, "broker 3 is demoted, and its replicas are replaced from")
+			c.run(past)
+			c.wantReplicas(3, 0, 0)
+			c.wantNoMoves(3 * testDelay)
+		},
+		"a client's placement stays, and a broker that it has emptied stays empty, until they are released": func(t *testing.T) {
+			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 4).topic("u", 12, 1, 2, 3)
+			c.request(true, "t", 1, 2, 3)
+			c.join(4, "a")
+			c.pilot = Autopilot{}
+			c.wantNoMoves(3 * testDelay)
+			c.apply(c.image.SetEmptied(nil))
+			c.run(3 * testDelay)
+			if c.wantReplicas(4, 9, 9); slices.ContainsFunc(c.started, func(m Move) bool { return m.TopicName == "t" }) {
+				t.Fatalf("%+v", c.started)
+			}
+		},
+		"healing changes a pinned topic, and uses an emptied broker last": func(t *testing.T) {
+			for racks, want := range map[string]int{"aaaa": 6, "aaaaa": 0} {
+				c := newPiloted(t, racks).topic("t", 6, 1, 2, 4)
+				c.request(true, "t", 1, 2, 3)
+				c.fence(3)
+				c.run(past)
+				c.wantReplicas(3, 0, 0)
+				c.wantReplicas(4, want, want)
+			}
+		},
+		"nothing moves for racks while a broker has none": func(t *testing.T) {
+			c := newPiloted(t, "ababab").topic("t", 24)
+			c.join(6, "")
+			c.wantNoMoves(3 * testDelay)
+			c.topic("u", 24).wantReplicas(6, 20, 26)
+			c.topic("v", 1, 1, 3, 5).wantNoMoves(3 * testDelay)
+			c.wantStatus(Waiting, "broker 6 has no broker.rack, so nothing moves for racks")
+			c.fence(6)
+			c.run(past)
+			c.wantReplicas(6, 0, 0)
+		},
+		"a mistyped rack attracts no more than a third above the mean, also by healing": func(t *testing.T) {
+			c := newPiloted(t, "ababab").topic("t", 24)
+			c.join(6, "B")
+			c.run(3 * testDelay)
+			c.wantReplicas(6, 16, 16)
+			c.wantStatus(Blocked, "the brokers there have their share")
+			c.fence(1)
+			c.run(3 * testDelay)
+			c.wantReplicas(1, 0, 0)
+			c.wantReplicas(6, 16, 20)
 		},
 		"the target dies during a move (Redpanda 5330)": func(t *testing.T) {
 			c := newPiloted(t, "aaaaaaa").topic("t", 1, 1, 2, 3).topic("u", 1, 5, 6, 7)
@@ -228,7 +384,7 @@ func TestAutopilot(t *testing.T) {
 			c := newPiloted(t, "aabbc").topic("t", 6)
 			c.fence(5)
 			c.wantNoMoves(2 * testDelay)
-			c.wantStatus(Blocked, "broker 5 is dead, but a replica elsewhere would leave fewer racks")
+			c.wantStatus(Blocked, "broker 5 is down, but a replica elsewhere would leave fewer racks")
 			c.join(6, "c")
 			c.run(10 * time.Second)
 			c.wantReplicas(6, 6, 6)
@@ -276,7 +432,7 @@ func TestAutopilot(t *testing.T) {
 			c.join(6, "a")
 			c.fence(5)
 			c.wantNoMoves(3 * testDelay)
-			c.wantStatus(Off, "it would reassign 18 partitions because broker 5 is dead. It only reports, because autopilot.mode is off")
+			c.wantStatus(Off, "it would reassign 18 partitions because broker 5 is down. It only reports, because autopilot.mode is off")
 			c.mode = AutopilotAll
 			c.run(10 * time.Second)
 			c.wantReplicas(5, 0, 0)
@@ -371,12 +527,10 @@ func TestAutopilot(t *testing.T) {
 		},
 		"a new broker is filled while another is demoted": func(t *testing.T) {
 			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)
-			c.fence(3)
+			c.run(testDelay / 2)
 			c.demote(3)
-			c.ready(3)
-			c.run(past)
+			c.run(almost)
 			c.wantReplicas(4, 8, 8)
-			c.wantStatus(Idle, "")
 		},
 		"a demoted broker replaces a dead one only if no other can": func(t *testing.T) {
 			for racks, want := range map[string]int{"aaaa": 6, "aaaaa": 0} {
@@ -397,7 +551,7 @@ func TestAutopilot(t *testing.T) {
 			c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)
 			c.fence(3)
 			c.ready(3)
-			c.copying = true
+			c.copying, c.lag = true, -1
 			c.wantNoMoves(past)
 			c.wantStatus(Waiting, "it balances when the replicas are in sync")
 			c.copying = false
@@ -470,6 +624,8 @@ func TestPlanIsCheckedAtItsCommit(t *testing.T) {
 		"the dead broker returns":   {func(c *piloted) { c.ready(3) }, 0},
 		"the autopilot is disabled": {func(c *piloted) { c.mode = AutopilotOff }, 0},
 		"the topic is deleted":      {func(c *piloted) { c.do([]meta.Change{meta.RemoveTopic(meta.UUID{'t'})}, nil) }, 0},
+		"the topic is pinned":       {func(c *piloted) { c.apply(Pin(c.image, c.image.Topics.Get("t"))) }, 0},
+		"the receiver is emptied":   {func(c *piloted) { c.apply(c.image.SetEmptied([]int32{4})) }, 0},
 		"the receiver is cordoned": {func(c *piloted) {
 			c.do([]meta.Change{meta.SetBrokerSettings(4, map[string]string{meta.CordonSetting: "*"})}, nil)
 		}, 0},
@@ -484,6 +640,46 @@ func TestPlanIsCheckedAtItsCommit(t *testing.T) {
 		x.meanwhile(c)
 		if _, started := plan.Commit(c.policy, c.image); len(started) != x.want {
 			t.Errorf("%s: %d moves start, want %d", name, len(started), x.want)
+		}
+	}
+}
+
+func TestRecordRequest(t *testing.T) {
+	empty := func(c *piloted) { c.request(true, "t", 1, 2, 3) }
+	for name, x := range map[string]struct {
+		act     func(c *piloted)
+		pinned  bool
+		emptied []int32
+	}{
+		"a client empties a broker": {empty, true, []int32{4}},
+		"a command plans the same":  {func(c *piloted) { c.request(false, "t", 1, 2, 3) }, false, nil},
+		"a client reorders":         {func(c *piloted) { c.request(true, "t", 4, 2, 1) }, true, nil},
+		"a broker keeps its share":  {func(c *piloted) { c.request(true, "t", 4, 2, 3) }, true, nil},
+		"the client cancels":        {func(c *piloted) { empty(c); c.request(false, "t") }, true, nil},
+		"a command fills it again":  {func(c *piloted) { empty(c); c.catchUp(); c.request(false, "u", 1, 2, 4) }, true, nil},
+		"another move passes it by": {func(c *piloted) { empty(c); c.request(true, "u", 3, 2, 1) }, true, []int32{4}},
+		"another broker takes its ID": {func(c *piloted) {
+			empty(c)
+			c.catchUp()
+			c.fence(4)
+			c.do(c.policy.Unregister(c.image, 4, func(*meta.Topic) int { return 0 }))
+			c.join(4, "a")
+		}, true, nil},
+		"the topic allows balancing": {func(c *piloted) {
+			c.apply([]meta.Change{meta.SetTopicSettings(meta.UUID{'t'}, map[string]string{BalanceKey: "true"})})
+			empty(c)
+		}, false, []int32{4}},
+		"a release without the autopilot may return": {func(c *piloted) {
+			c.apply([]meta.Change{meta.SetLevel(meta.AutopilotVersion, 0)})
+			empty(c)
+		}, false, []int32{4}},
+	} {
+		c := newPiloted(t, "aaaa").topic("t", 6, 1, 2, 4).topic("u", 12, 1, 2, 3)
+		x.act(c)
+		topic := c.image.Topics.Get("t")
+		overrides, _ := meta.SplitSettings(topic.Settings)
+		if got := c.image.EmptiedBrokers(); Pinned(topic) != x.pinned || overrides[BalanceKey] == "false" || !slices.Equal(got, x.emptied) {
+			t.Errorf("%s: the topic has %v, and the emptied brokers are %v", name, topic.Settings, got)
 		}
 	}
 }

@@ -158,8 +158,8 @@ func (r Policy) setState(i *meta.Image, id int32, fenced, leaving bool) []meta.C
 }
 
 // Unregister removes a broker that is gone for good. Topics for which want returns a factor gain replicas automatically
-// (IncreaseReplicationFactors), so the broker may have some again; it loses those if all other replicas are in sync. Its cordon and its
-// demotion end, since a new broker may take its ID. Errors: ErrNotRegistered, ErrAlive, ErrHasReplicas.
+// (IncreaseReplicationFactors), so the broker may have some again; it loses those if all other replicas are in sync. It ceases to be
+// cordoned, demoted or emptied, since a new broker may take its ID. Errors: ErrNotRegistered, ErrAlive, ErrHasReplicas.
 func (r Policy) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) ([]meta.Change, error) {
 	b := i.Registered[id]
 	if b == nil {
@@ -184,5 +184,6 @@ func (r Policy) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) 
 			c.set(t, int32(p), at)
 		}
 	}
-	return slices.Concat(c.changes(), i.UnsetBroker(id, meta.CordonSetting, meta.DemotionSetting), []meta.Change{meta.RemoveBroker(id)}), nil
+	return slices.Concat(c.changes(), i.UnsetBroker(id, meta.CordonSetting, meta.DemotionSetting),
+		i.SetEmptied(without(i.EmptiedBrokers(), id)), []meta.Change{meta.RemoveBroker(id)}), nil
 }

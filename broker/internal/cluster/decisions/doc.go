@@ -21,7 +21,8 @@
 //	restored.go    giving a restored cluster its replication factors and its balance back
 //	tiers.go       commits of the pointers of tiered partitions
 //	place.go       replica placement, by the rules of package placement
-//	autopilot*.go  Autopilot: replacing dead brokers' replicas and balancing; whether the controller may act by itself
+//	autopilot*.go  Autopilot: healing and balancing; whether the controller may act by itself
+//	explicit.go    what a client's placement forbids the autopilot: pinned topics and emptied brokers
 //	schedule.go    Schedule: the periodic work of the controller's loop
 //	sessions.go    Sessions: which brokers to fence, unfence and survey
 //	redundancy.go  partitions that are less redundant than they should be

@@ -72,7 +72,7 @@ func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 	for id, b := range i.Registered {
 		most, _ := b.Capacity().Replicas(r.Reported.Overflow(id))
 		all = append(all, placement.Broker{
-			ID: id, Rack: b.Rack, Down: b.Fenced || b.ShuttingDown, Cordoned: i.Cordoned(id),
+			ID: id, Rack: b.Rack, Down: b.Fenced || b.ShuttingDown, Cordoned: i.Cordoned(id), Emptied: i.Emptied(id),
 			Exhausted: r.Reported.Brokers[id].Exhausted, MaxReplicas: most,
 		})
 	}

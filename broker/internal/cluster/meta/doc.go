@@ -20,6 +20,7 @@
 //	capacity.go        what brokers can hold, and the refusal of changes beyond it
 //	cordon.go          brokers that get no new replicas
 //	demotion.go        brokers that neither lead nor delay commits
+//	emptied.go         brokers whose replicas a client has moved away
 //	member.go          Member: a cluster broker's local state
 //	machine.go         Machine: the metadata as the quorum's state machine
 //	backup.go          an Image from a backup, for a restore

@@ -77,7 +77,7 @@ func (p *Planner) moveReplica(part *Partition, goals *Goals, lacking map[int32]b
 			continue
 		}
 		to := cheapest(p.brokers, func(b *broker) (cost, bool) {
-			if !b.movable() || slices.Contains(part.Replicas, b.ID) {
+			if !b.movable() || slices.Contains(part.Replicas, b.ID) || (goals != nil && (b.Emptied || p.hasShare(b))) {
 				return cost{}, false
 			}
 			there, ofTopic := p.inRack(rest, b.Rack), b.topics[part.Topic].Replicas
@@ -170,7 +170,11 @@ func (p *Planner) canMove(part *Partition, from, to *broker) bool {
 	if !slices.Contains(part.Replicas, from.ID) || slices.Contains(part.Replicas, to.ID) || !to.fits(part) {
 		return false
 	}
-	return from.Rack == to.Rack || p.inRack(part.Replicas, to.Rack) < p.inRack(part.Replicas, from.Rack)
+	if from.Rack == to.Rack {
+		return true
+	}
+	rest := without(part.Replicas, from.ID)
+	return p.inRack(rest, to.Rack) <= p.inRack(rest, from.Rack)
 }
 
 // swap exchanges two replicas if that narrows the gap between the disks by enough to be worth the copying.

@@ -18,7 +18,12 @@
 //	P3  No disk is filled beyond the limit, and no broker gets more replicas than it can hold. What is copied to a
 //	    broker counts at once, and what leaves it does not, because that is deleted last. If a replica fits nowhere,
 //	    Shortfalls says so, and the plan must not be executed.
-//	P4  A partition uses as many racks as possible. Balancing never reduces their number.
+//	P4  A partition uses as many racks as possible. Balancing never reduces their number. A broker without a rack
+//	    adds none.
 //	P5  Each topic's replicas are spread evenly, and then all replicas; the same goes for preferred leaders.
 //	P6  Balancing swaps large replicas for small ones until the disks' usage is within 10 percentage points.
+//
+// One more rule limits all of these in the autopilot's moves:
+//
+//	P7  A broker with a third more replicas than the mean gets none from Pursue, and from Replace only as a last resort.
 package placement

@@ -39,15 +39,15 @@ var (
 	ErrNoRoom   = errors.New("no other broker has room for a replica; free or add disk space, or add a broker")
 )
 
-// Replace moves one replica of a partition to a live broker with room for it, without using fewer racks. It ignores
-// the cordons of the spare brokers. Errors: ErrNoBroker, ErrNoRack, ErrNoRoom, which change nothing.
-func (p *Planner) Replace(part *Partition, id int32, spare ...int32) error {
+// Replace moves one replica of a partition to a live broker with room for it, without using fewer racks. It never
+// chooses the excluded brokers, and ignores the cordons of the spare ones. Errors: ErrNoBroker, ErrNoRack, ErrNoRoom, which change nothing.
+func (p *Planner) Replace(part *Partition, id int32, excluded, spare []int32) error {
 	from, rest, err := p.broker(id), without(part.Replicas, id), ErrNoBroker
 	lastInRack := p.inRack(rest, from.Rack) == 0
 	to := cheapest(p.brokers, func(b *broker) (cost, bool) {
 		there := p.inRack(rest, b.Rack)
 		switch {
-		case b.Down || b.Cordoned && !slices.Contains(spare, b.ID) || slices.Contains(part.Replicas, b.ID):
+		case b.Down, b.Cordoned && !slices.Contains(spare, b.ID), slices.Contains(part.Replicas, b.ID), slices.Contains(excluded, b.ID):
 		case lastInRack && there > 0:
 			if !errors.Is(err, ErrNoRoom) {
 				err = ErrNoRack
@@ -56,7 +56,8 @@ func (p *Planner) Replace(part *Partition, id int32, spare ...int32) error {
 			err = ErrNoRoom
 		default:
 			return cost{
-				penalty(b.Cordoned), there, penalty(!slices.Contains(part.Before, b.ID)), b.topics[part.Topic].Replicas, b.all.Replicas,
+				penalty(b.Cordoned), penalty(b.Emptied), penalty(p.hasShare(b)), there,
+				penalty(!slices.Contains(part.Before, b.ID)), b.topics[part.Topic].Replicas, b.all.Replicas,
 			}, true
 		}
 		return cost{}, false

@@ -132,7 +132,7 @@ func (p *Planner) next(part *Partition, beside []int32) *broker {
 func (p *Planner) leastNeeded(topic string, replicas []int32) *broker {
 	return cheapest(p.resolve(replicas), func(b *broker) (cost, bool) {
 		return cost{
-			-penalty(b.Down), -p.inRack(replicas, b.Rack), -penalty(b.Cordoned || b.Exhausted),
+			-penalty(b.Down), -p.inRack(without(replicas, b.ID), b.Rack), -penalty(b.Cordoned || b.Exhausted),
 			-b.topics[topic].Replicas, -b.all.Replicas, -slices.Index(replicas, b.ID),
 		}, true
 	})

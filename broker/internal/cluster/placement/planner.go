@@ -19,6 +19,7 @@ type Broker struct {
 	Rack        string
 	Down        bool  // fenced or shutting down
 	Cordoned    bool  // it keeps its replicas, but gets no more
+	Emptied     bool  // a client has moved its replicas away, so Pursue gives it none, and Replace only as a last resort
 	Exhausted   bool  // out of disk space or file descriptors
 	MaxReplicas int   // how many replicas it can hold; 0: unknown
 	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
@@ -50,6 +51,10 @@ type Planner struct {
 	brokers []*broker // by ID
 	byID    map[int32]*broker
 	rng     *rand.Rand
+	racked  bool // some broker has a rack
+
+	replicas  int // of the added partitions, under the plan so far
+	receivers int // the brokers that are live, and neither cordoned nor emptied
 }
 
 // broker is a Broker under the plan so far.
@@ -79,7 +84,8 @@ func New(brokers []Broker, o Options) *Planner {
 	for _, b := range brokers {
 		limit := b.Limit(o.MaxUsage) - max(b.Total-b.Reserve-b.Other, 0)/100*int64(o.Headroom)
 		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: limit}
-		p.brokers = append(p.brokers, p.byID[b.ID])
+		p.brokers, p.racked = append(p.brokers, p.byID[b.ID]), p.racked || b.Rack != ""
+		p.receivers += penalty(!b.Down && !b.Cordoned && !b.Emptied)
 	}
 	slices.SortFunc(p.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
 	return p
@@ -120,6 +126,7 @@ func (p *Planner) broker(id int32) *broker {
 
 // count adds a partition's replicas to their brokers, or subtracts them if sign is -1.
 func (p *Planner) count(part *Partition, sign int) {
+	p.replicas += sign * len(part.Replicas)
 	for n, id := range part.Replicas {
 		b := p.broker(id)
 		topic := b.topics[part.Topic]
@@ -160,15 +167,21 @@ func (b *broker) fits(part *Partition) bool {
 	return b.Used+b.incoming+part.Bytes <= b.limit
 }
 
-// inRack counts the replicas in a rack.
+// inRack counts the replicas in a rack. Beside brokers with a rack, one without may be in any of theirs, so it adds none (P4).
 func (p *Planner) inRack(replicas []int32, rack string) (n int) {
 	for _, id := range replicas {
 		if p.broker(id).Rack == rack {
 			n++
 		}
 	}
+	if rack == "" && p.racked {
+		return max(n, 1)
+	}
 	return n
 }
+
+// hasShare reports whether a broker has a third more replicas than the mean of those that may get some (P7).
+func (p *Planner) hasShare(b *broker) bool { return 3*b.all.Replicas*p.receivers >= 4*p.replicas }
 
 // Usage is the effect of a plan on a broker. Sizes are in bytes.
 type Usage struct {

@@ -23,7 +23,11 @@ type clusterBackend struct {
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
 func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
-	t, err := b.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placement, error) {
+	settings := s.Settings
+	if s.Assigned != nil {
+		settings, _ = decisions.PinnedSettings(b.store.Image(), settings)
+	}
+	t, err := b.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, settings, func(i *meta.Image) ([]meta.Placement, error) {
 		if s.Assigned != nil {
 			return assigned(i, 0, s.Assigned), nil
 		}
@@ -70,6 +74,11 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placement) {
 }
 
 func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
+	if assignments != nil { // first, so that a failure never leaves the partitions without the pin
+		if err := b.pin(ctx, old.ID); err != nil {
+			return nil, err
+		}
+	}
 	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placement, error) {
 		now := i.ByID.Get(old.ID)
 		if len(now.Replicas) != old.Partitions { // the previous controller added partitions
@@ -90,6 +99,16 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 		return t, nil
 	}
 	return nil, fmt.Errorf("%w: %q", ErrNoTopic, old.Name)
+}
+
+func (b *clusterBackend) pin(ctx context.Context, id meta.UUID) error {
+	return b.store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
+		t := i.ByID.Get(id)
+		if t == nil {
+			return nil, fmt.Errorf("%w: %v", meta.ErrNoTopic, id)
+		}
+		return decisions.Pin(i, t), nil
+	})
 }
 
 func (b *clusterBackend) delete(ctx context.Context, id meta.UUID, condition func(*meta.Topic) error) error {

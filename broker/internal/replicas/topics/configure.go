@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -133,6 +134,9 @@ func (c *Configs) findTopic(name string) (*target, error) {
 }
 
 func (c *Configs) findBroker(name string) (*target, error) {
+	if name == problem.AutopilotResource && c.catalog.clustered {
+		return c.findEmptied(), nil
+	}
 	v := c.live.View()
 	self := v.Int("node.id")
 	node := meta.EveryBroker

@@ -48,7 +48,7 @@ func reassign(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []
 			all = append(all, controller.Reassignment{Topic: in.Name, Partition: p.PartitionIndex, Brokers: p.Replicas})
 		}
 	}
-	errs, err = r.s.admin.Reassign(r.ctx, all, !req.AllowReplicationFactorChange)
+	errs, err = r.s.admin.Reassign(r.ctx, all, controller.ReassignOptions{KeepFactor: !req.AllowReplicationFactorChange, Planned: req.Planned})
 	moved := 0
 	for _, refused := range errs {
 		if refused == nil {

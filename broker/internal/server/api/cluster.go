@@ -23,7 +23,7 @@ import (
 // controller.Controller.
 type clusterAdmin interface {
 	Elect(ctx context.Context, all []controller.Election, unclean bool) ([]error, error)
-	Reassign(ctx context.Context, all []controller.Reassignment, keepFactor bool) ([]error, error)
+	Reassign(ctx context.Context, all []controller.Reassignment, how controller.ReassignOptions) ([]error, error)
 	Unregister(ctx context.Context, id int32) error
 	AddVoter(ctx context.Context, id int32, directory meta.UUID) error
 	RemoveVoter(ctx context.Context, id int32, directory meta.UUID) error

@@ -60,7 +60,7 @@ func (s standalone) electionError(e controller.Election, unclean bool) error {
 }
 
 // Reassign accepts only the current assignment.
-func (s standalone) Reassign(_ context.Context, all []controller.Reassignment, _ bool) (errs []error, _ error) {
+func (s standalone) Reassign(_ context.Context, all []controller.Reassignment, _ controller.ReassignOptions) (errs []error, _ error) {
 	for _, m := range all {
 		err := s.view.exists(m.Topic, m.Partition)
 		switch {

@@ -112,6 +112,7 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 	for _, id := range p.Backup.Image.DemotedBrokers() { // a demotion was about the old machine
 		changes = append(changes, p.Backup.Image.SetDemotion(id, meta.NotDemoted)...)
 	}
+	changes = append(changes, p.Backup.Image.SetEmptied(nil)...)
 	state := meta.Backup{Number: id.Number, Nonce: id.Nonce, First: id.Number, Time: id.Time, Detached: true}
 	if !o.ReadOnly {
 		p.claim = new(backup.NewClaim(state, listed, o.Now()))
@@ -139,14 +140,21 @@ func formerFactor(t *meta.Topic) int {
 	return factor
 }
 
-// keepShape records the size of the old cluster and its replication factors, for the controller to return to.
+// keepShape records the size of the old cluster and its replication factors, for the controller to return to. The replica
+// assignments are lost, so the pins that they have caused end.
 func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 	if n := p.Brokers(); n > 1 {
 		config.SetRestored(cluster, decisions.RestoredBrokersKey, strconv.Itoa(n))
 	}
 	for t := range p.Backup.Image.Topics.Values() {
-		if factor := formerFactor(t); factor > 1 && t.Name != topics.TransactionsTopic {
-			settings := meta.WithDefault(t.Settings, decisions.RestoredFactorKey, strconv.Itoa(factor))
+		settings := t.Settings
+		if overrides, _ := meta.SplitSettings(settings); overrides[decisions.BalanceKey] == "" && decisions.Pinned(t) {
+			settings = meta.WithoutSetting(settings, decisions.BalanceKey)
+		}
+		if factor := formerFactor(t); factor > 1 {
+			settings = meta.WithDefault(settings, decisions.RestoredFactorKey, strconv.Itoa(factor))
+		}
+		if !maps.Equal(settings, t.Settings) && t.Name != topics.TransactionsTopic {
 			changes = append(changes, meta.SetTopicSettings(t.ID, settings))
 		}
 	}

@@ -97,7 +97,9 @@ var samples = map[int8][2]any{
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
 
 	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5", Prefix{20, 4, 25}, true}, Confirmation{"5", true, "differ", true, true, true}},
-	CallDisk:               {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}}}},
+	CallDisk: {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}},
+		Ends: []ReplicaEnd{{meta.UUID{7}, 3, 20}}}},
+	CallHandover: {Handover{4, []SyncClock{{meta.UUID{7}, 3, 2, time.Minute}}}, Handover{4, []SyncClock{{meta.UUID{7}, 3, 2, time.Second}}}},
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
