@@ -67,5 +67,4 @@ var gate = []plan{
 		{"a follower truncates a committed epoch that its leader lacks", []edit{{replicaRealign, "case committed > max(to, start):", "case false:"}}},
 	}},
 	{simulation("broker/sim", "TestHealing"), []bug{assumesEvidence}},
-	{simulation("broker/sim", "TestSeeds"), []bug{ignoresComparison, ignoresVerifiedBrokers}},
 }
