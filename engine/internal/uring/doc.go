@@ -1,5 +1,5 @@
 // Package uring is a disk.FS on io_uring, for reads and for the committer's writes and syncs. The reads of a batch, and
-// of many goroutines, wait in one ring instead of in one thread each. It is the only package that imports giouring,
+// those of StartRead, wait in a ring instead of in one thread each. It is the only package that imports giouring,
 // behind the build tag iouring (with -ldflags=-checklinkname=0, which giouring needs since Go 1.23). Without the tag it
 // still compiles, and Open returns an error.
 //

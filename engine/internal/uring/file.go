@@ -1,7 +1,6 @@
 package uring
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"sync"
@@ -48,24 +47,6 @@ func plain(f disk.File) disk.File {
 		return w.File
 	}
 	return f
-}
-
-var lone = sync.Pool{New: func() any { return new([1]disk.ReadOp) }}
-
-// ReadAt reads cached data with one non-blocking system call and the rest through the ring, so that concurrent cold
-// reads do not need a thread each.
-func (f *file) ReadAt(p []byte, off int64) (int, error) {
-	n, err := f.ReadCached(p, off)
-	if !errors.Is(err, disk.ErrCold) {
-		return n, err
-	}
-	op := lone.Get().(*[1]disk.ReadOp)
-	op[0] = disk.ReadOp{File: f, Off: off + int64(n), P: p[n:]}
-	f.fs.ReadBatch(op[:])
-	n, err = n+op[0].N, op[0].Err
-	op[0] = disk.ReadOp{}
-	lone.Put(op)
-	return n, err
 }
 
 // WriteBack implements disk.WriteBacker if the wrapped file does.

@@ -99,8 +99,7 @@ func randomOps(rng *rand.Rand, files []disk.File, size, n int) []disk.ReadOp {
 	return ops
 }
 
-// compare checks each op against a ReadAt of the wrapped file, which never uses the ring. The wrapper's ReadAt may use
-// it even for a cached page.
+// compare checks each op against a ReadAt of the wrapped file, which never uses the ring.
 func compare(t *testing.T, ops []disk.ReadOp) {
 	t.Helper()
 	for i, op := range ops {
