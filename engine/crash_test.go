@@ -118,6 +118,39 @@ func TestVerifyDuringADrop(t *testing.T) {
 	}
 }
 
+// A trim can remove a segment from its log before it rolls. It then keeps the padding of its last direct write.
+func TestVerifyAfterATrim(t *testing.T) {
+	var held atomic.Bool
+	mem, w := disk.NewMem(), newWatcher()
+	e := mustOpen(t, crashOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+		if held.Load() && op == "create" && strings.HasPrefix(name, "/d/checkpoint") { // which would delete the segment
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 10_000})
+	large := func() batch.Batch { return keyed("k", strings.Repeat("x", 4000), 1) }
+	appendAll(t, l, w, large())
+	must(t, e.checkpoints.await())
+	held.Store(true)
+	appendAll(t, l, w, large())
+	must(t, l.Trim(2))
+	testenv.Eventually(t, "the segment has left the log", func() bool {
+		e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
+		first, _, err := l.segments.ends()
+		return err == nil && first.seg.Base == 2
+	})
+	appendAll(t, l, w, large())
+	after := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
+	held.Store(false)
+	if found := corruptions(t, after); len(found) > 0 {
+		t.Errorf("%+v", found)
+	}
+	if l := mustLog(t, mustOpen(t, crashOptions(after)), "t-0", LogOptions{}); l.StartOffset() != 2 || l.EndOffset() != 3 {
+		t.Errorf("the log has offsets [%d, %d)", l.StartOffset(), l.EndOffset())
+	}
+}
+
 // cutter fails every operation from the n-th on.
 type cutter struct {
 	left atomic.Int64
