@@ -25,11 +25,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-docs test-clients test-clients-once test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-docs test-clients test-clients-once test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -376,6 +376,10 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, and two switches between clusters; installs them
 	sh broker/clients/install.sh
 	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches)$$' ./broker/clients
+
+.PHONY: test-integrations
+test-integrations: build ## OpenTofu with the Kafka provider, topicctl and Burrow against three brokers, through a restart; needs .ci/install integrations
+	$(GO) test -v -tags $(TAGS),e2e,clients $(TEST) -run '^TestIntegrations$$' ./broker/clients -args -integrations=$(CURDIR)/bin/integrations
 
 # Fuzz functions are discovered, so a new one needs no entry here.
 .PHONY: fuzz

@@ -139,6 +139,20 @@ jobs:
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
 
+  # OpenTofu, topicctl and Burrow against three brokers.
+  integrations:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/install integrations
+      - run: make test-integrations
+
   guides:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

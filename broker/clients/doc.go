@@ -29,6 +29,8 @@
 //
 // TestSwitches moves running producers between two clusters that mirror each other.
 //
+// TestIntegrations runs OpenTofu, topicctl and Burrow with the files in integrations (`make test-integrations`).
+//
 // TestShareScenarios runs longer sequences for share groups, from testdata/shares.txt.
 //
 // # Invariants

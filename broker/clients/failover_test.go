@@ -31,11 +31,12 @@ type testCluster struct {
 	members launch.Cluster
 	dirs    []string
 	procs   []*launch.Process
+	set     []string // additional settings of every broker
 }
 
-func startTestCluster(t *testing.T) *testCluster {
+func startTestCluster(t *testing.T, set ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3)}
+	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3), set: set}
 	for i := range c.members {
 		c.dirs = append(c.dirs, t.TempDir())
 		c.start(i)
@@ -45,7 +46,7 @@ func startTestCluster(t *testing.T) *testCluster {
 
 func (c *testCluster) start(i int) {
 	set := append(c.members.Settings(c.members[i]), "offsets.topic.num.partitions=6")
-	c.procs[i] = spawn(c.t, brokerCommand(c.t, c.dirs[i], set...))
+	c.procs[i] = spawn(c.t, brokerCommand(c.t, c.dirs[i], append(set, c.set...)...))
 }
 
 // stop signals a broker and waits for it to exit.

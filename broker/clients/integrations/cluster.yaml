@@ -1,0 +1,3 @@
+meta: {name: test, environment: test, region: test}
+spec:
+  bootstrapAddrs: ["$BROKER"]
