@@ -310,18 +310,24 @@ func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leade
 	for _, terms := range partitions {
 		for _, term := range terms {
 			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]
-			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.log(at.Eligible[0]).erased.Short(t.log(at.Eligible[0]).end) {
-				t.giveUp("the only electable replica knows that it is short") // the partition rightly waits for an unclean election
-			}
-			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && slices.ContainsFunc(at.Adding, t.hasAll) &&
-				!slices.ContainsFunc(at.Brokers, func(b int32) bool { return !slices.Contains(at.Adding, b) && t.hasAll(b) }) {
-				t.giveUp("only a replica that is being added has the committed records") // likewise
+			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.needsUncleanElection(at) {
+				t.giveUp("the only electable replica is known to be short") // the partition rightly waits for an operator
 			}
 			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && t.canWitness(b) }) {
 				t.unwitnessed = append(t.unwitnessed, at.PartitionEpoch)
 			}
 		}
 	}
+}
+
+// needsUncleanElection reports whether the only eligible replica, which is short, knows that, or learns it from a replica that
+// cannot lead in its place.
+func (t *oracle) needsUncleanElection(at meta.Replicas) bool {
+	eligible := t.log(at.Eligible[0])
+	cannotLead := func(b int32) bool { return slices.Contains(at.Adding, b) || t.log(b).erased.Short(t.log(b).end) }
+	ahead := slices.DeleteFunc(slices.Clone(at.Brokers), func(b int32) bool { return t.log(b) == nil || t.log(b).end <= eligible.end })
+	return eligible.erased.Short(eligible.end) ||
+		slices.ContainsFunc(ahead, cannotLead) && !slices.ContainsFunc(ahead, func(b int32) bool { return !cannotLead(b) && t.hasAll(b) })
 }
 
 // log returns a broker's log of the partition, or nil.
