@@ -144,6 +144,7 @@ func (r *coldRead) small() (s selection) {
 	w.log.mu.Lock()
 	run, ok := w.seg.Run(w.floor, r.cursor.Ceiling+r.maxBytes-1)
 	sums, history, gaps := w.seg.Sums(), w.log.state.Epochs.Before(r.from+1), w.log.ckpt.compacted
+	all := w.log.state.Epochs.Before(w.end)
 	w.log.mu.Unlock()
 	if !ok || gaps || len(history) == 0 {
 		return s
@@ -152,6 +153,9 @@ func (r *coldRead) small() (s selection) {
 	if !sums.WalkRun(run, history[len(history)-1].Epoch, func(pos int64, b batch.Batch) {
 		more = more && r.add(&s, pos, int64(len(b)), b.NextOffset())
 	}) {
+		return selection{}
+	}
+	if len(all) > len(history) && s.next > all[len(history)].Start { // a batch of the next epoch has this one: it is corrupt
 		return selection{}
 	}
 	return s

@@ -225,6 +225,19 @@ func TestSmallReadsServeNoCorruptHeader(t *testing.T) {
 	}
 }
 
+// The first batch of an epoch has the previous epoch after a bit flip, like the batches before it.
+func TestSmallReadsServeNoCorruptEpoch(t *testing.T) {
+	c := newColdLog(t, mustOpen(t, coldOptions(disk.NewMem(), "/d")), "t-0", LogOptions{}, 100)
+	c.add(t, 7, 100)
+	flipped := slices.Clone(c.batches[1])
+	flipped.Stamp(flipped.BaseOffset(), 3)
+	must(t, partsOf(c.Log)[0].seg.File().WriteVec([][]byte{flipped}, int64(len(c.batches[0]))))
+	c.evict(t)
+	if err := c.readTo(t, 0, c.EndOffset(), 9000); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("the read returns %v", err)
+	}
+}
+
 // readsSmall reports whether a batch is served without its block.
 func readsSmall(t *testing.T, c *coldLog, b batch.Batch) bool {
 	w, err := c.segments.window(b.BaseOffset(), c.EndOffset())
