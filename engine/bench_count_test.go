@@ -28,8 +28,8 @@ type counts struct {
 // counted wraps inner to count operations, and preserves its batch interfaces, its queue and direct I/O.
 func counted(inner disk.FS, c *counts) disk.FS {
 	fs := countingFS{inner, c}
-	if r, ok := inner.(disk.BatchReader); ok {
-		return countingBatchFS{fs, r}
+	if _, ok := inner.(disk.ReadStarter); ok {
+		return countingBatchFS{fs}
 	}
 	return fs
 }
@@ -104,26 +104,7 @@ func (f countingFS) wrap(inner disk.File, err error) func(name string) (disk.Fil
 	}
 }
 
-type countingBatchFS struct {
-	countingFS
-	inner disk.BatchReader
-}
-
-func (f countingBatchFS) ReadBatch(ops []disk.ReadOp) {
-	files := make([]disk.File, len(ops))
-	for i := range ops {
-		if files[i] = ops[i].File; files[i] != nil {
-			ops[i].File = files[i].(countingFile).File
-		}
-	}
-	f.inner.ReadBatch(ops)
-	f.c.reads.Add(int64(len(ops)))
-	f.c.coldReads.Add(int64(len(ops))) // a batch reader has already tried the page cache
-	for i := range ops {
-		ops[i].File = files[i]
-		f.c.readBytes.Add(int64(ops[i].N))
-	}
-}
+type countingBatchFS struct{ countingFS }
 
 func (f countingBatchFS) StartRead(op *disk.ReadOp, done func()) {
 	file := op.File

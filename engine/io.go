@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/uring"
 )
 
-// ringEntries is how many reads and syncs may be in the ring at once.
+// ringEntries is how many syncs may be in the ring at once.
 const ringEntries = 256
 
 // ioPath describes how an engine does its disk I/O. It can fall back at any time.

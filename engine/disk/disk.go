@@ -106,7 +106,7 @@ type ReadOp struct {
 	Err  error
 }
 
-// BatchReader is an FS that does many reads faster together than one by one.
+// BatchReader is an FS that does many reads faster together than one by one. The engine uses ReadStarter instead.
 type BatchReader interface {
 	// ReadBatch performs all ops and sets their N and Err.
 	ReadBatch(ops []ReadOp)

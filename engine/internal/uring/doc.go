@@ -1,12 +1,11 @@
-// Package uring is a disk.FS on io_uring, for reads and for the committer's writes and syncs. The reads of a batch, and
-// those of StartRead, wait in a ring instead of in one thread each. It is the only package that imports giouring,
+// Package uring is a disk.FS on io_uring, for reads and for the committer's writes and syncs. The syncs of a batch, and
+// the reads of StartRead, wait in a ring instead of in one thread each. It is the only package that imports giouring,
 // behind the build tag iouring (with -ldflags=-checklinkname=0, which giouring needs since Go 1.23). Without the tag it
 // still compiles, and Open returns an error.
 //
 //	f, err := uring.Open(disk.OS{}, 256)
 //	f.OnFailure(func(err error) { log.Warn("io_uring failed; falling back to system calls", "err", err) })
 //	q := f.NewQueue()            // disk.Queuer
-//	f.ReadBatch(ops)             // disk.BatchReader
 //	f.StartRead(op, done)        // disk.ReadStarter
 //	err = f.SyncBatch(files)     // fdatasync of many files at once
 //
@@ -15,12 +14,12 @@
 //
 // # Structure
 //
-//	caller: ReadBatch         one ring, COOP_TASKRUN        reaper (one goroutine)
-//	 a slot for each read, ──▶ requests in flight,     ──▶   parked in the runtime's poller on the ring's descriptor;
-//	 prepare, submit once      at most one per slot          routes completions to slots, resubmits short reads,
-//	 wait                  ◀──────────────────────────────   and wakes the caller when its last read is done
+//	caller: SyncBatch         one ring, COOP_TASKRUN        reaper (one goroutine)
+//	 a slot for each sync, ──▶ requests in flight,     ──▶   parked in the runtime's poller on the ring's descriptor;
+//	 prepare, submit once      at most one per slot          routes completions to slots, resubmits interrupted syncs,
+//	 wait                  ◀──────────────────────────────   and wakes the caller when its last sync is done
 //
-//	fs.go     FS, ReadBatch, SyncBatch, Close, failure; tested on an in-memory ring, without the tag
+//	fs.go     FS, SyncBatch, Close, failure; tested on an in-memory ring, without the tag
 //	commit.go the committer's queue, which submits and reaps by itself
 //	stream.go StartRead: a ring whose one thread submits, reaps and runs the callbacks
 //	file.go   the files of FS
@@ -29,8 +28,8 @@
 //
 // # Buffers
 //
-// A ring may read into Go memory that is neither moved nor freed. Stacks move; the heap does not. ReadBatch stores each
-// buffer in the slot table, which is on the heap, so a local array escapes and stays referenced until its completion is
+// A ring may read into Go memory that is neither moved nor freed. Stacks move; the heap does not. StartRead stores each
+// buffer in a slot, which is on the heap, so a local array escapes and stays referenced until its completion is
 // reaped. Nothing is copied. Buffers outside the heap (disk.Arena) work too. user_data never holds a Go pointer, and
 // the address in an SQE is never the only reference.
 //
@@ -43,7 +42,7 @@
 //	U5  Every byte of an SQE is cleared before it is prepared (giouring keeps the previous rw_flags).
 //	U6  A failed read is retried with File.ReadAt, whose result is returned. A failed write or sync is final
 //	    (disk.D3).
-//	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, and all others use File.ReadAt. If
+//	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, and all others use system calls. If
 //	    they never complete, the process exits, because the kernel could later write into reused memory.
 //	U8  A descriptor is used only while its file is held; Close of the file waits for that.
 //	U9  A ring that writes holds the fence of the directory's lock, so that the next process waits for the writes that a

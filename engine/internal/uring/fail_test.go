@@ -75,31 +75,15 @@ func TestInterruptedSyncIsRetried(t *testing.T) {
 	results := []int32{-int32(syscall.EINTR), -int32(syscall.EAGAIN), 0}
 	q.syncResult = func(request) (res int32) { res, results = results[0], results[1:]; return res }
 	s := newFS(disk.OS{}, q, 4)
-	s.lone = true // disable the single-read shortcut
 	f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 10)
 	if err := errors.Join(s.SyncBatch([]disk.File{f}), s.Close()); err != nil || len(results) != 0 {
 		t.Errorf("%v, %d results left", err, len(results))
 	}
 }
 
-func TestEndlessEAGAINEndsInAPlainRead(t *testing.T) {
-	q := newMemQueue(1, 4)
-	requests := 0
-	q.readResult = func(request) (int32, bool) { requests++; return -int32(syscall.EAGAIN), true }
-	s := newFS(disk.OS{}, q, 4)
-	s.lone = true // disable the single-read shortcut
-	f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 1000)
-	ops := []disk.ReadOp{{File: f, P: make([]byte, 1000)}}
-	s.ReadBatch(ops)
-	compare(t, ops)
-	if err := s.Close(); err != nil || requests != maxTries+1 {
-		t.Errorf("%v; %d requests, want %d", err, requests, maxTries+1)
-	}
-}
-
-// TestFailureFallsBackToPlainReads breaks the ring in each way while batches run. All reads must be correct, and the
+// TestFailureFallsBackToSystemCalls breaks the ring in each way while batches run. All syncs must succeed, and the
 // failure is reported once.
-func TestFailureFallsBackToPlainReads(t *testing.T) {
+func TestFailureFallsBackToSystemCalls(t *testing.T) {
 	for name, inject := range map[string]func(q *memQueue){
 		"submit error":     func(q *memQueue) { q.set(func() { q.submitErr = syscall.EBADF }) },
 		"endless EAGAIN":   func(q *memQueue) { q.set(func() { q.submitErr = syscall.EAGAIN }) },
@@ -115,15 +99,12 @@ func TestFailureFallsBackToPlainReads(t *testing.T) {
 			f, _ := create(t, s, rng, 100_000)
 			var wg sync.WaitGroup
 			for i := range 6 {
-				rng := rand.New(rand.NewPCG(rng.Uint64(), 0))
 				wg.Go(func() {
-					for k := range 40 {
-						if i == 0 && k == 10 {
+					for k := range 8 {
+						if i == 0 && k == 2 {
 							inject(q)
 						}
-						ops := randomOps(rng, []disk.File{f}, 100_000, 12)
-						s.ReadBatch(ops)
-						compare(t, ops)
+						syncTimes(t, s, f, 4)
 					}
 				})
 			}
@@ -148,15 +129,15 @@ func TestFailureFallsBackToPlainReads(t *testing.T) {
 func TestLostCompletionEndsTheProcess(t *testing.T) {
 	if os.Getenv("URING_LOSE_A_COMPLETION") != "" {
 		q := newMemQueue(1, 8)
-		q.withhold = func(r request) bool { return r.off == 500 }
+		q.withhold = func(request) bool { return true }
 		s := newFS(disk.OS{}, q, 8)
 		f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 1000)
-		go func() { // the request must be in flight when the ring fails, or it would fall back to a plain read
+		go func() { // the request must be in flight when the ring fails, or it would fall back to a system call
 			hang.Until(func() bool { q.mu.Lock(); defer q.mu.Unlock(); return slices.ContainsFunc(q.held, q.withhold) })
 			q.inject(completion{tag: 1 << 40})
 		}()
-		s.ReadBatch([]disk.ReadOp{{File: f, P: make([]byte, 10)}, {File: f, P: make([]byte, 10), Off: 500}})
-		t.Fatal("the batch returned although the kernel may still write into its buffer")
+		syncTimes(t, s, f, 1)
+		t.Fatal("the batch returned although its request has not completed")
 	}
 	// #nosec: this very program
 	cmd := exec.Command(os.Args[0], "-test.run=^TestLostCompletionEndsTheProcess$")

@@ -22,7 +22,7 @@ const drainTimeout = 30 * time.Second
 // errStopped is returned by wait after stop.
 var errStopped = errors.New("stopped")
 
-// errPlain marks an operation that a plain system call must do or finish before its batch returns.
+// errPlain marks an operation that a plain system call must do before its batch returns.
 var errPlain = errors.New("not done by the ring")
 
 // request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole
@@ -71,8 +71,8 @@ type queue interface {
 	exit()
 }
 
-// FS is a disk.FS and disk.BatchReader on a ring. It is safe for concurrent use. Files that it created or opened go
-// through the ring; a batch may hold others, which are read by their own ReadAt.
+// FS is a disk.FS and disk.BatchSyncer on a ring. It is safe for concurrent use. Files that it created or opened go
+// through the ring; a batch may hold others, which are synced by their own Sync.
 type FS struct {
 	disk.FS // handles the synchronous operations
 
@@ -83,7 +83,6 @@ type FS struct {
 	unsent    []uint64 // tags pushed and not yet taken by submit, in order
 	off       bool     // nothing more is submitted: closed or failed
 	err       error    // why the ring failed
-	lone      bool     // a caller is in readAlone
 	locked    bool     // the reaper has resubmitted a request, and keeps its thread until the ring is empty (U10)
 	onFailure func(error)
 	fence     disk.Fenced    // the latest lock; may be nil
@@ -94,7 +93,7 @@ type FS struct {
 
 var (
 	_ disk.FS          = (*FS)(nil)
-	_ disk.BatchReader = (*FS)(nil)
+	_ disk.BatchSyncer = (*FS)(nil)
 	_ disk.ReadStarter = (*FS)(nil)
 	_ disk.Mapper      = (*FS)(nil)
 )
@@ -190,54 +189,6 @@ func (s *FS) Close() error {
 
 var jobs = sync.Pool{New: func() any { return &job{done: make(chan struct{}, 1)} }}
 
-// ReadBatch implements disk.BatchReader. Each op gets the result that File.ReadAt would give. The ops, their buffers
-// and their files belong to the ring until it returns. File ranges may overlap.
-func (s *FS) ReadBatch(ops []disk.ReadOp) {
-	if len(ops) == 1 && s.readAlone(&ops[0]) {
-		return
-	}
-	runtime.LockOSThread() // U10
-	defer runtime.UnlockOSThread()
-	j := jobs.Get().(*job)
-	s.mu.Lock()
-	j.left = 1 // this function's own count, so that the job cannot finish before everything is submitted
-	for i := range ops {
-		op := &ops[i]
-		op.N, op.Err = 0, errPlain
-		if f := s.admit(op.File, len(op.P) > 0 && op.Off >= 0); f != nil {
-			op.Err = nil
-			j.left++
-			s.push(s.slots.take(task{job: j, file: f, op: op, buf: op.P}))
-		}
-	}
-	s.finishSending(j)
-	for i := range ops {
-		if op := &ops[i]; op.Err == errPlain {
-			n, err := plain(op.File).ReadAt(op.P[op.N:], op.Off+int64(op.N))
-			op.N, op.Err = op.N+n, err
-		}
-	}
-	jobs.Put(j)
-}
-
-// readAlone uses a system call for a read that would be alone in the ring, where the hand-off to the reaper and back
-// would add a quarter to a cold read's latency and more to its CPU time. Only one runs at a time, so threads do not
-// pile up.
-func (s *FS) readAlone(op *disk.ReadOp) bool {
-	s.mu.Lock()
-	alone := !s.lone && s.slots.live() == 0
-	s.lone = s.lone || alone
-	s.mu.Unlock()
-	if !alone {
-		return false
-	}
-	op.N, op.Err = plain(op.File).ReadAt(op.P, op.Off)
-	s.mu.Lock()
-	s.lone = false
-	s.mu.Unlock()
-	return true
-}
-
 // SyncBatch syncs all files concurrently and returns the error of the first that failed. The state of every file is
 // then unknown, and no sync may be retried (disk.D3).
 func (s *FS) SyncBatch(files []disk.File) error {
@@ -249,7 +200,7 @@ func (s *FS) SyncBatch(files []disk.File) error {
 	j.left = 1
 	for i := range files {
 		errs[i] = errPlain
-		if f := s.admit(files[i], true); f != nil {
+		if f := s.admit(files[i]); f != nil {
 			errs[i] = nil
 			j.left++
 			s.push(s.slots.take(task{job: j, file: f, err: &errs[i]}))
@@ -272,9 +223,9 @@ func (s *FS) SyncBatch(files []disk.File) error {
 
 // admit holds a file for the ring and waits for a free slot, during which it releases s.mu. It returns nil if the
 // operation must use a system call.
-func (s *FS) admit(any disk.File, fit bool) *file {
+func (s *FS) admit(any disk.File) *file {
 	f, ok := any.(*file)
-	if !ok || !fit {
+	if !ok {
 		return nil
 	}
 	for !s.off && s.slots.full() {
@@ -311,7 +262,7 @@ func (s *FS) push(tag uint64) {
 		s.dropUnsent()
 		return
 	}
-	if !s.q.push(t.request(tag)) {
+	if !s.q.push(request{fd: t.file.fd, tag: tag}) {
 		s.fail(fmt.Errorf("the submission queue is full with %d of %d slots in use", s.slots.live(), len(s.slots.slots)))
 	}
 }
@@ -385,9 +336,7 @@ func (s *FS) finish(tag uint64, how step) {
 	if err != nil {
 		panic("uring: " + err.Error())
 	}
-	if how == stepPlain && t.op != nil {
-		t.op.Err = errPlain
-	} else if how == stepPlain {
+	if how == stepPlain {
 		*t.err = errPlain
 	}
 	t.file.release()

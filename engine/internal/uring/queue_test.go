@@ -1,7 +1,6 @@
 package uring
 
 import (
-	"errors"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -10,8 +9,8 @@ import (
 	"time"
 )
 
-// memQueue is a simulated ring. It consumes requests partially, completes them in any order, shortens and interrupts
-// reads, and injects bogus completions. It reads real descriptors, so that results can be compared with the file.
+// memQueue is a simulated ring. It consumes requests partially, completes them in any order, interrupts them, and
+// injects bogus completions.
 type memQueue struct {
 	mu      sync.Mutex
 	change  sync.Cond
@@ -24,12 +23,11 @@ type memQueue struct {
 	exited  bool
 	peak    int // peak number of requests in flight
 
-	odd        int                           // one result in this many is unusual; 0 for none
-	submitErr  error                         // returned by submit if not nil
-	withhold   func(request) bool            // selects requests that do not complete
-	stray      []completion                  // completions without a request
-	syncResult func(r request) (res int32)   // nil: 0
-	readResult func(r request) (int32, bool) // false: read
+	odd        int                         // one result in this many is unusual; 0 for none
+	submitErr  error                       // returned by submit if not nil
+	withhold   func(request) bool          // selects requests that do not complete
+	stray      []completion                // completions without a request
+	syncResult func(r request) (res int32) // nil: 0
 }
 
 func newMemQueue(seed uint64, size int) *memQueue {
@@ -128,28 +126,13 @@ func (q *memQueue) reap(c []completion) (n int) {
 }
 
 func (q *memQueue) result(r request) int32 {
-	if r.buf == nil {
-		if q.syncResult != nil {
-			return q.syncResult(r)
-		}
-		return 0
+	switch {
+	case q.syncResult != nil:
+		return q.syncResult(r)
+	case q.oddly():
+		return -int32([]syscall.Errno{syscall.EINTR, syscall.EAGAIN, syscall.ECANCELED}[q.rng.IntN(3)])
 	}
-	if q.readResult != nil {
-		if res, ok := q.readResult(r); ok {
-			return res
-		}
-	}
-	if q.oddly() {
-		return -int32([]syscall.Errno{syscall.EINTR, syscall.EAGAIN, syscall.ECANCELED, syscall.EIO}[q.rng.IntN(4)])
-	}
-	if q.oddly() {
-		r.buf = r.buf[:1+q.rng.IntN(len(r.buf))]
-	}
-	n, err := syscall.Pread(r.fd, r.buf, r.off)
-	if errno := syscall.Errno(0); errors.As(err, &errno) {
-		return -int32(errno)
-	}
-	return int32(n)
+	return 0
 }
 
 // inject adds a completion without a request.

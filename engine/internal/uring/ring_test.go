@@ -51,33 +51,6 @@ func TestSQEIsCleared(t *testing.T) {
 	}
 }
 
-// TestReadAfterSyncInTheSameSlot does the same with the kernel: on a ring of one entry a read after an fdatasync would
-// carry its flag, which for a read is RWF_HIPRI, and be refused.
-func TestReadAfterSyncInTheSameSlot(t *testing.T) {
-	s, err := Open(disk.OS{}, 1)
-	if err != nil {
-		t.Skip(err)
-	}
-	plain := 0
-	s.lone = true // disable the single-read shortcut
-	f, content := create(t, s, rand.New(rand.NewPCG(1, 1)), 10_000)
-	w := f.(*file)
-	w.File = plainCounter{w.File, &plain}
-	for range 10 {
-		if err := s.SyncBatch([]disk.File{f}); err != nil {
-			t.Fatal(err)
-		}
-		ops := []disk.ReadOp{{File: f, P: make([]byte, 10_000)}}
-		s.ReadBatch(ops)
-		if ops[0].Err != nil || !bytes.Equal(ops[0].P, content) {
-			t.Fatal(ops[0].Err)
-		}
-	}
-	if err := s.Close(); err != nil || plain != 0 {
-		t.Errorf("%v, %d reads were refused", err, plain)
-	}
-}
-
 // plainCounter counts the reads that did not go through the ring.
 type plainCounter struct {
 	disk.File
@@ -96,7 +69,6 @@ func TestReadsGoThroughTheRing(t *testing.T) {
 		t.Skip(err)
 	}
 	plain := 0
-	s.lone = true // disable the single-read shortcut
 	f, content := create(t, s, rand.New(rand.NewPCG(1, 1)), 10_000)
 	w := f.(*file)
 	w.File = plainCounter{w.File, &plain}
@@ -105,7 +77,7 @@ func TestReadsGoThroughTheRing(t *testing.T) {
 		for i := range ops {
 			ops[i] = disk.ReadOp{File: f, Off: int64(i) * 1000, P: make([]byte, 1000)}
 		}
-		s.ReadBatch(ops)
+		readAll(s, ops)
 		for i := range ops {
 			if ops[i].Err != nil || !bytes.Equal(ops[i].P, content[i*1000:][:1000]) {
 				t.Fatal(i, ops[i].Err)
@@ -133,9 +105,7 @@ func TestStrayCompletion(t *testing.T) {
 	}
 	s.mu.Unlock()
 	err = <-reported
-	ops := []disk.ReadOp{{File: f, P: make([]byte, 10_000)}, {File: f, P: make([]byte, 10), Off: 9_995}}
-	s.ReadBatch(ops)
-	compare(t, ops)
+	syncTimes(t, s, f, 2)
 	if cerr := s.Close(); err == nil || cerr != err {
 		t.Errorf("callback got %v, Close returned %v", err, cerr)
 	}
@@ -168,14 +138,14 @@ func TestNothingLeaks(t *testing.T) {
 			t.Fatal(err)
 		}
 		ops := randomOps(rng, []disk.File{f}, 20_000, 20)
-		s.ReadBatch(ops)
-		s.ReadBatch(ops[:1])
+		readAll(s, ops)
+		syncTimes(t, s, f, 1)
 		if fail {
 			s.mu.Lock()
 			s.fail(syscall.EIO)
 			s.mu.Unlock()
 		}
-		s.ReadBatch(ops)
+		readAll(s, ops)
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}

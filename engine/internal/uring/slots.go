@@ -2,20 +2,15 @@ package uring
 
 import (
 	"fmt"
-	"io"
 	"syscall"
-
-	"github.com/streambus/streambus/engine/disk"
 )
 
-// task is one operation in flight.
+// task is one sync in flight.
 type task struct {
 	job   *job
-	file  *file        // held (U8)
-	op    *disk.ReadOp // the read; nil for a sync
-	err   *error       // where the result of a sync goes; nil for a read
-	buf   []byte       // the unfilled part of op.P; the reference that U1 requires
-	tries int          // consecutive retries without progress
+	file  *file  // held (U8)
+	err   *error // where the result goes
+	tries int    // retries so far
 }
 
 // job is one batch: it is done when left is 0.
@@ -27,76 +22,29 @@ type job struct {
 // maxTries is the number of retries without progress before giving up on the ring.
 const maxTries = 64
 
-// maxRead is the largest read in one request. The kernel's limit is one page below 2 GiB.
-const maxRead = 1 << 30
-
 // step is the next action for a task after a completion.
 type step int
 
 const (
 	stepDone  step = iota // the result is final
-	stepAgain             // submit the remainder
-	stepPlain             // finish with a system call, whose result is final (U6)
+	stepAgain             // submit it again
+	stepPlain             // repeat it by a system call, whose result is final (U6)
 )
 
-// complete records a request's result, which is -errno on error, and returns the next step.
+// complete records a sync's result, which is -errno on error, and returns the next step. Only a sync that never started or
+// was interrupted is retried: the kernel reports an error once, and a second sync would hide it (disk.D3).
 func (t *task) complete(res int32) step {
-	if t.op == nil {
-		return t.synced(res)
-	}
-	switch {
-	case int(res) > len(t.buf):
-		panic(fmt.Sprintf("uring: a read of %d bytes gave %d", len(t.buf), res))
-	case res > 0:
-		t.op.N += int(res)
-		t.buf, t.tries = t.buf[res:], 0
-		if len(t.buf) == 0 {
-			return stepDone
-		}
-		return stepAgain
-	case res == 0:
-		t.op.Err = io.EOF
-		return stepDone
-	default:
-		return t.retry(syscall.Errno(-res), stepPlain)
-	}
-}
-
-// synced is complete for a sync. Only a sync that never started or was interrupted is retried: the kernel reports an
-// error once, and a second sync would hide it (disk.D3).
-func (t *task) synced(res int32) step {
-	if res >= 0 {
-		return stepDone
-	}
-	errno := syscall.Errno(-res)
-	if errno == syscall.ECANCELED {
+	switch errno := syscall.Errno(-res); {
+	case res >= 0:
+	case errno == syscall.ECANCELED:
 		return stepPlain
+	case (errno == syscall.EINTR || errno == syscall.EAGAIN) && t.tries < maxTries:
+		t.tries++
+		return stepAgain
+	default:
+		*t.err = t.file.syncError(errno)
 	}
-	*t.err = t.file.syncError(errno)
-	s := t.retry(errno, stepDone)
-	if s == stepAgain {
-		*t.err = nil
-	}
-	return s
-}
-
-func (t *task) retry(errno syscall.Errno, otherwise step) step {
-	if errno != syscall.EINTR && errno != syscall.EAGAIN {
-		return otherwise
-	}
-	if t.tries++; t.tries > maxTries {
-		return otherwise
-	}
-	return stepAgain
-}
-
-// request returns the task's request: a read into buf, or an fdatasync if buf is nil.
-func (t *task) request(tag uint64) request {
-	r := request{fd: t.file.fd, tag: tag}
-	if t.op != nil {
-		r.buf, r.off = t.buf[:min(len(t.buf), maxRead)], t.op.Off+int64(t.op.N)
-	}
-	return r
+	return stepDone
 }
 
 // table gives each task in flight a slot. A tag names a slot and its generation:

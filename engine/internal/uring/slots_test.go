@@ -3,8 +3,6 @@ package uring
 import (
 	"encoding/binary"
 	"testing"
-
-	"github.com/streambus/streambus/engine/disk"
 )
 
 // FuzzSlots compares the table with a model under any sequence of takes, drops, renewals, and lookups of stale, forged
@@ -16,14 +14,14 @@ func FuzzSlots(f *testing.F) {
 		const size = 4
 		tab := newTable(size)
 		var live []uint64
-		ops := map[uint64]*disk.ReadOp{}
+		ops := map[uint64]*job{}
 		var dead []uint64
 		for ; len(script) >= 2; script = script[2:] {
 			what, which := script[0], int(script[1])
 			switch {
 			case what%5 == 0 && !tab.full():
-				op := new(disk.ReadOp)
-				tag := tab.take(task{op: op})
+				op := new(job)
+				tag := tab.take(task{job: op})
 				if ops[tag] != nil {
 					t.Fatalf("tag %x was given twice", tag)
 				}
@@ -45,12 +43,12 @@ func FuzzSlots(f *testing.F) {
 				}
 			case what%5 == 4 && len(script) >= 10:
 				tag := binary.LittleEndian.Uint64(script[2:])
-				if k, err := tab.find(tag); err == nil && (ops[tag] == nil || k.op != ops[tag]) {
+				if k, err := tab.find(tag); err == nil && (ops[tag] == nil || k.job != ops[tag]) {
 					t.Fatalf("the forged tag %x was accepted", tag)
 				}
 			}
 			for _, tag := range live {
-				if k, err := tab.find(tag); err != nil || k.op != ops[tag] {
+				if k, err := tab.find(tag); err != nil || k.job != ops[tag] {
 					t.Fatalf("tag %x: %v", tag, err)
 				}
 			}
@@ -59,7 +57,7 @@ func FuzzSlots(f *testing.F) {
 			}
 		}
 		for i := range tab.slots { // U1: a slot that is free keeps nothing alive
-			if s := &tab.slots[i]; !s.live && (s.op != nil || s.buf != nil || s.file != nil || s.job != nil) {
+			if s := &tab.slots[i]; !s.live && (s.err != nil || s.file != nil || s.job != nil) {
 				t.Fatalf("the free slot %d still refers to %+v", i, s.task)
 			}
 		}

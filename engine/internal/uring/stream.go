@@ -14,6 +14,9 @@ import (
 // streamEntries is the size of the stream's ring. One entry is for waking its thread.
 const streamEntries = 64
 
+// maxRead is the largest read in one request. The kernel's limit is one page below 2 GiB.
+const maxRead = 1 << 30
+
 // stream does the reads of StartRead. It has a ring and a thread of its own, which submits, waits and runs the callbacks.
 // A callback that starts the next read therefore wakes no other thread, and one system call submits all that are due.
 type stream struct {

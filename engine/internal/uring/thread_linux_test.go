@@ -14,14 +14,18 @@ import (
 type watchedQueue struct {
 	*memQueue
 	threads chan int
-	allowed int // completions
+	allowed int   // completions
+	first   int32 // the result of the first
 }
 
 func newWatchedQueue() *watchedQueue {
 	q := &watchedQueue{memQueue: newMemQueue(1, commitEntries), threads: make(chan int, 1)}
 	q.withhold = func(request) bool { return q.allowed == 0 }
-	q.syncResult = func(request) int32 { q.allowed--; return 0 }
-	q.readResult = func(request) (int32, bool) { q.allowed--; return 1, true }
+	q.syncResult = func(request) (res int32) {
+		q.allowed--
+		res, q.first = q.first, 0
+		return res
+	}
 	return q
 }
 
@@ -44,8 +48,10 @@ func TestThreadWithRequestsRunsNothingElse(t *testing.T) {
 		}},
 		"sync of a commit":     {1, func(_ *FS, q *commitQueue, f disk.File) { _ = q.Sync([]disk.SyncOp{{File: f}}) }},
 		"sync of a checkpoint": {1, func(s *FS, _ *commitQueue, f disk.File) { _ = s.SyncBatch([]disk.File{f}) }},
-		"short read, which the reaper continues": {2, func(s *FS, _ *commitQueue, f disk.File) {
-			s.ReadBatch([]disk.ReadOp{{File: f, P: make([]byte, 2)}, {File: f}})
+		"interrupted sync, which the reaper repeats": {2, func(s *FS, _ *commitQueue, f disk.File) {
+			q := s.q.(*watchedQueue)
+			q.set(func() { q.first = -int32(syscall.EINTR) })
+			_ = s.SyncBatch([]disk.File{f})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
