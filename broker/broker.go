@@ -316,7 +316,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.descriptors.server.Store(b.server)
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.SetProducerExpiration(config.Millis(v.Long("producer.id.expiration.ms")))
-		b.confirmTime(v.Long(confirmedTimeKey))
+		b.confirmTime(v.Long(topics.ConfirmedTimeKey))
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
 		conns.limit()
 	})

@@ -7,10 +7,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 )
-
-const confirmedTimeKey = "clock.confirmed.ms"
 
 // confirmTime applies the time that an operator has confirmed. One that this broker has not reached would confirm future jumps.
 func (b *Broker) confirmTime(ms int64) {
@@ -19,7 +18,7 @@ func (b *Broker) confirmTime(ms int64) {
 	}
 	at, now := time.UnixMilli(ms), b.engine.Clock().Stamp()
 	if at.Sub(now) > decisions.MaxClockSkew {
-		b.o.Logger.Warn("ignoring "+confirmedTimeKey+", which is ahead of this broker's clock; correct one of them", "confirmed", at, "now", now)
+		b.o.Logger.Warn("ignoring "+topics.ConfirmedTimeKey+", which is ahead of this broker's clock; correct one of them", "confirmed", at, "now", now)
 		return
 	}
 	b.engine.ConfirmTime(at)

@@ -218,7 +218,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated; another broker failure may make them unavailable"
-          do: "If all brokers are up, a follower is lagging: streambus_partitions_catching_up shows which. Check its disk and network."
+          do: "If all brokers are up and none is demoted, a follower is lagging: streambus_partitions_catching_up shows which. Check its disk and network."
 
       - alert: StreamBusLowReplicationFactor
         expr: streambus_partitions_low_replication_factor > 0

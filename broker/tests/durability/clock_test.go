@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
@@ -325,26 +326,53 @@ func TestOneClockDatesEverything(t *testing.T) {
 	}
 }
 
+func confirmTime(t *testing.T, b *harness.Broker, ahead time.Duration) error {
+	a, err := admin.Connect(admin.Options{Brokers: []string{b.Address("PLAINTEXT").String()}})
+	harness.Must(t, err)
+	defer a.Close()
+	_, err = a.ConfirmTime(harness.Context(t), time.Now().Add(ahead))
+	return err
+}
+
 // An operator ends the wait after downtime, as far as the operator's clock confirms it.
 func TestConfirmTime(t *testing.T) {
 	t.Parallel()
 	faults, b := startWithClock(t, harness.MemDir(t))
 	b.CreateTopic("t", "retention.ms=3600000")
 	harness.Must(t, b.Client().ProduceSync(harness.Context(t), &kgo.Record{Topic: "t"}).FirstErr())
-	confirm := func(ahead time.Duration) {
-		_, err := b.Admin().AlterBrokerConfigs(harness.Context(t), []kadm.AlterConfig{
-			{Name: "clock.confirmed.ms", Value: new(fmt.Sprint(time.Now().Add(ahead).UnixMilli()))}})
-		harness.Must(t, err)
+	if err := confirmTime(t, b, 2*year); err == nil || !strings.Contains(err.Error(), "ahead of the broker's time") {
+		t.Fatalf("confirming a time in the future: %v", err)
 	}
-	confirm(2 * year)
-	b.WantLog("ignoring clock.confirmed.ms")
 	faults.Skew(year)
-	confirm(0)
+	harness.Must(t, confirmTime(t, b, 0))
 	faults.Skew(year) // waits for a retention check
 	raw := harness.Dial(t, b.Endpoint)
 	if raw.OffsetAt("t", 0, harness.EarliestOffset) != 0 {
 		t.Fatal("the record has expired by a time that was not confirmed")
 	}
-	confirm(year)
+	harness.Must(t, confirmTime(t, b, year))
 	raw.AwaitOffset("t", 0, harness.EarliestOffset, 1)
+}
+
+// A confirmed time reaches a broker that was down, and leaves no setting, which would make an older release refuse all changes.
+func TestConfirmTimeInCluster(t *testing.T) {
+	t.Parallel()
+	c := harness.StartOrders(t, []int32{1, 2, 3}, "log.retention.check.interval.ms=10")
+	c.ReplaceDisks(nil, nil, nil)
+	for i := range c.Brokers {
+		_, c.Failpoints[i] = harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
+	}
+	c.StartAll()
+	c.Brokers[2].Stop()
+	harness.Must(t, confirmTime(t, c.Brokers[0], year))
+	_, c.Failpoints[2] = harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=%s", year))
+	c.Start(2)
+	for _, b := range c.Brokers {
+		b.WantLog("retention follows the wall clock again")
+	}
+	defaults, err := c.Brokers[2].Admin().DescribeBrokerConfigs(harness.Context(t))
+	harness.Must(t, err)
+	if slices.ContainsFunc(defaults[0].Configs, func(c kadm.Config) bool { return c.Key == "clock.confirmed.ms" }) {
+		t.Errorf("the cluster-wide settings are %+v", defaults[0].Configs)
+	}
 }

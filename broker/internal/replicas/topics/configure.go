@@ -80,6 +80,7 @@ type Configs struct {
 	live    *config.Live
 	notices *notices
 	log     *slog.Logger
+	clock   engine.Clock
 
 	askOffsets AskOffsets // nil on a standalone broker
 
@@ -156,7 +157,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 				own, cluster = i.BrokerSettings[int32(self)], next
 			}
 			fault := cmp.Or(v.CheckBroker(own, cluster), checkDeletionGuard(i, i.BrokerSettings[node], next),
-				checkDemotion(i, i.BrokerSettings[node], next))
+				checkDemotion(i, i.BrokerSettings[node], next), checkConfirmedTime(c.clock.Stamp(), i.BrokerSettings[node], next))
 			for _, id := range c.brokerIDs() { // of another broker, only the dynamic settings are known
 				before := v.With(i.BrokerSettings[id], i.BrokerSettings[meta.EveryBroker])
 				switch node {

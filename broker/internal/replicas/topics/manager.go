@@ -45,7 +45,7 @@ type backend interface {
 func newManager(c *Catalog, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger) *Manager {
 	n := &notices{log: log, tiered: live.View().Remote().Enabled}
 	k := &Manager{
-		Catalog: c, Configs: &Configs{catalog: c, store: s, live: live, notices: n, log: log},
+		Catalog: c, Configs: &Configs{catalog: c, store: s, live: live, notices: n, clock: e.Clock(), log: log},
 		engine: e, store: s, live: live, notices: n, names: nameLocks{held: map[string]chan struct{}{}},
 	}
 	k.Configs.setLive()
