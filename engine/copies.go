@@ -71,7 +71,8 @@ type oldCopy struct {
 
 func (c *oldCopy) record() logdir.Keep {
 	return logdir.Keep{Log: c.Log, State: uint8(c.State), Replaced: c.Replaced,
-		Committed: c.Committed.End, Epoch: c.Committed.Epoch, Unconfirmed: c.Committed.Unconfirmed, Required: c.required}
+		Committed: c.Committed.End, Epoch: c.Committed.Epoch, Unconfirmed: c.Committed.Unconfirmed, LastEpoch: c.Committed.LastEpoch,
+		Required: c.required}
 }
 
 func (x *copies) parent() string            { return path.Join(x.e.o.Dir, logdir.SetAsideDir) }
@@ -145,7 +146,7 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 	}
 	if ok && CopyState(k.State) <= LastCopy {
 		c.Log, c.State, c.Replaced = k.Log, CopyState(k.State), k.Replaced
-		c.Committed, c.required = Prefix{k.Committed, k.Epoch, k.Unconfirmed}, k.Required
+		c.Committed, c.required = Prefix{k.Committed, k.Epoch, k.Unconfirmed, k.LastEpoch}, k.Required
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrCorrupt) || errors.Is(err, erased.ErrCorrupt) {
 		err = nil

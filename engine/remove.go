@@ -22,6 +22,7 @@ type Prefix struct {
 	// Unconfirmed is where the records end that the log had when the broker started, if that is above End; otherwise 0. The
 	// high watermark is checkpointed only periodically, so they may be committed too.
 	Unconfirmed batch.Offset
+	LastEpoch   batch.Epoch // of the record before Unconfirmed; Epoch stands in for it if the log is not open
 }
 
 // KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
@@ -32,7 +33,8 @@ func (e *Engine) KnownCommitted(name string) Prefix {
 	if !exists {
 		return Prefix{}
 	}
-	entry, diverged, unconfirmed := e.watermarks.loaded[id], false, e.catalog.recoveredEnd(id)
+	entry, diverged := e.watermarks.loaded[id], false
+	last := watermark.Entry{High: e.catalog.recoveredEnd(id), Epoch: entry.Epoch}
 	if l == nil {
 		marked, err := logdir.In(e.o.FS, e.o.Dir, name).Marked(logdir.DivergedFile)
 		diverged = marked || err != nil
@@ -40,17 +42,17 @@ func (e *Engine) KnownCommitted(name string) Prefix {
 		record, _ := ReplicaOf(l).Erased()
 		l.mu.Lock()
 		entry, _ = watermark.Of(id, max(l.replica.ceiling(&l.core), min(record.Compacted, l.core.Flushed)), &l.state.Epochs)
-		unconfirmed = l.replica.unconfirmed
+		last, _ = watermark.Of(id, l.replica.unconfirmed, &l.state.Epochs)
 		l.mu.Unlock()
 		diverged = ReplicaOf(l).Diverged()
 	}
 	if diverged {
 		return Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
 	}
-	if unconfirmed <= entry.High {
-		unconfirmed = 0
+	if last.High <= entry.High {
+		last = watermark.Entry{}
 	}
-	return Prefix{entry.High, entry.Epoch, unconfirmed}
+	return Prefix{entry.High, entry.Epoch, last.High, last.Epoch}
 }
 
 // recoveredEnd returns the end offset of a log that is not open, or 0 if it is empty.

@@ -30,13 +30,13 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 		want    Prefix
 	}{
 		"open":     {func(e *Engine) *Engine { return e }, Prefix{End: 1}},
-		"not open": {func(e *Engine) *Engine { must(t, e.Close()); return mustOpen(t, crashOptions(e.o.FS)) }, Prefix{End: 1, Unconfirmed: 2}},
+		"not open": {func(e *Engine) *Engine { must(t, e.Close()); return mustOpen(t, crashOptions(e.o.FS)) }, Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
 		"opened again": {func(e *Engine) *Engine {
 			must(t, e.Close())
 			e = mustOpen(t, crashOptions(e.o.FS))
 			mustLog(t, e, "t-0", LogOptions{Replicated: true})
 			return e
-		}, Prefix{End: 1, Unconfirmed: 2}},
+		}, Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
 		"diverged": {func(e *Engine) *Engine {
 			must(t, e.Close())
 			e = mustOpen(t, crashOptions(e.o.FS))
@@ -55,7 +55,8 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 			after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)))
 			all := after.Copies()
 			if len(all) != 1 || all[0].Log != "t-0" || all[0].State != state || all[0].Committed.End != x.want.End ||
-				all[0].Committed.Unconfirmed != x.want.Unconfirmed || after.Stats().SetAsideBytes < 1000 {
+				all[0].Committed.Unconfirmed != x.want.Unconfirmed || all[0].Committed.LastEpoch != x.want.LastEpoch ||
+				after.Stats().SetAsideBytes < 1000 {
 				t.Errorf("%s, after a power cut: %+v, want state %d and %+v", name, all, state, x.want)
 			}
 			e, mem = after, after.o.FS.(*disk.Mem)

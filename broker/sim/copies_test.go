@@ -42,7 +42,12 @@ func (p *process) knownCommitted(at decisions.Partition, name string) (known eng
 		}
 	}
 	if l.unconfirmed > max(known.End, l.start) {
-		known.Unconfirmed = l.unconfirmed
+		known.Unconfirmed, known.LastEpoch = l.unconfirmed, known.Epoch
+		for _, s := range l.epochs {
+			if s.at < l.unconfirmed && p.replicas[at] != nil {
+				known.LastEpoch = s.epoch
+			}
+		}
 	}
 	return known
 }
@@ -169,7 +174,7 @@ func (t *oracle) checkDeleted(n *node, l *log, known engine.Prefix, since time.D
 	}
 	others = slices.DeleteFunc(others, func(o *log) bool { return o == nil || o == l || o.topic != l.topic })
 	for _, e := range l.read(t.start, l.flushed, 1<<30) {
-		protected := e.next <= known.End || e.next <= known.Unconfirmed && e.epoch == known.Epoch
+		protected := e.next <= known.End || e.next <= known.Unconfirmed && e.epoch == known.LastEpoch
 		committed := t.committed(e) && (!(t.excused || t.lost) || (protected && !t.voids(l)))
 		if !committed || !l.intact(e) || w.obsolete[e.value] || slices.ContainsFunc(others, func(o *log) bool { return o.intact(e) }) {
 			continue

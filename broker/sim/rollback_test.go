@@ -326,8 +326,8 @@ func (t *oracle) needsUncleanElection(at meta.Replicas) bool {
 	eligible := t.log(at.Eligible[0])
 	cannotLead := func(b int32) bool { return slices.Contains(at.Adding, b) || t.log(b).erased.Short(t.log(b).end) }
 	ahead := slices.DeleteFunc(slices.Clone(at.Brokers), func(b int32) bool { return t.log(b) == nil || t.log(b).end <= eligible.end })
-	return eligible.erased.Short(eligible.end) ||
-		slices.ContainsFunc(ahead, cannotLead) && !slices.ContainsFunc(ahead, func(b int32) bool { return !cannotLead(b) && t.hasAll(b) })
+	canLead := func(b int32) bool { return !cannotLead(b) && t.hasAll(b) && t.log(b).high > eligible.end }
+	return eligible.erased.Short(eligible.end) || slices.ContainsFunc(ahead, cannotLead) && !slices.ContainsFunc(ahead, canLead)
 }
 
 // log returns a broker's log of the partition, or nil.

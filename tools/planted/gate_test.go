@@ -39,7 +39,7 @@ var gate = []plan{
 	{unit("broker/internal/replicas/verify", "TestEvidence"), []bug{
 		ignoresComparison,
 		{"a shorter leader confirms a copy", []edit{{committed, " && end >= committed.End", " && end >= 0"}}},
-		{"a copy's unconfirmed records do not count", []edit{{committed, "max(committed.End, committed.Unconfirmed)", "max(committed.End, 0)"}}},
+		{"a copy's unconfirmed records do not count", []edit{{committed, "End: committed.Unconfirmed,", "End: 0,"}}},
 		{"a leader with another epoch confirms a copy", []edit{{committed, "epoch == committed.Epoch && ", "epoch >= 0 && "}}},
 		{"a copy does not wait for its replacement", []edit{{evidence, "absent := seen[pending.Partition] ||", "absent := true ||"}}},
 	}},

@@ -24,13 +24,14 @@ import (
 //	16  8  committed
 //	24  8  required
 //	32  8  unconfirmed
-//	40  1  state      bit 7: replaced
-//	41  …  log        name
+//	40  4  last epoch
+//	44  1  state      bit 7: replaced
+//	45  …  log        name
 const KeepFile = "log.keep"
 
 const (
 	keepMagic      = "SBKEEP01"
-	keepHeaderSize = 41
+	keepHeaderSize = 45
 	keepReplaced   = 1 << 7
 )
 
@@ -42,6 +43,7 @@ type Keep struct {
 	Committed   batch.Offset // the log knew that its records below it are committed
 	Epoch       batch.Epoch  // of the last of those
 	Unconfirmed batch.Offset // see engine.Prefix
+	LastEpoch   batch.Epoch  // likewise
 	Required    batch.Offset // the end that its replacement must reach; 0 once that is complete
 }
 
@@ -51,9 +53,10 @@ func (k Keep) Encode() []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(k.Committed))
 	b = binary.LittleEndian.AppendUint64(b, uint64(k.Required))
 	b = binary.LittleEndian.AppendUint64(b, uint64(k.Unconfirmed))
+	b = binary.LittleEndian.AppendUint32(b, uint32(k.LastEpoch))
 	b = append(append(b, k.State), k.Log...)
 	if k.Replaced {
-		b[40] |= keepReplaced
+		b[44] |= keepReplaced
 	}
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	return b
@@ -67,8 +70,9 @@ func ParseKeep(b []byte) (Keep, error) {
 	if binary.LittleEndian.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
 		return Keep{}, fmt.Errorf("%w: %s has a wrong checksum", fault.ErrCorrupt, KeepFile)
 	}
-	return Keep{Log: string(b[keepHeaderSize:]), State: b[40] &^ keepReplaced, Replaced: b[40]&keepReplaced != 0,
-		Epoch: batch.Epoch(binary.LittleEndian.Uint32(b[12:])), Unconfirmed: batch.Offset(binary.LittleEndian.Uint64(b[32:])),
+	return Keep{Log: string(b[keepHeaderSize:]), State: b[44] &^ keepReplaced, Replaced: b[44]&keepReplaced != 0,
+		Epoch:       batch.Epoch(binary.LittleEndian.Uint32(b[12:])),
+		Unconfirmed: batch.Offset(binary.LittleEndian.Uint64(b[32:])), LastEpoch: batch.Epoch(binary.LittleEndian.Uint32(b[40:])),
 		Committed: batch.Offset(binary.LittleEndian.Uint64(b[16:])), Required: batch.Offset(binary.LittleEndian.Uint64(b[24:]))}, nil
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func FuzzParseKeep(f *testing.F) {
-	k := Keep{Log: "orders-0", State: 1, Replaced: true, Committed: 1100, Epoch: 7, Unconfirmed: 1150, Required: 1200}
+	k := Keep{Log: "orders-0", State: 1, Replaced: true, Committed: 1100, Epoch: 7, Unconfirmed: 1150, LastEpoch: 8, Required: 1200}
 	if got, err := ParseKeep(k.Encode()); got != k || err != nil {
 		f.Fatalf("%+v, %v", got, err)
 	}

@@ -35,8 +35,7 @@ func Holds(log History, committed engine.Prefix) bool {
 	return ok && epoch == committed.Epoch && end >= committed.End
 }
 
-// HoldsAll is Holds for the other log's unconfirmed records too. If those are of a later epoch, it errs towards false.
+// HoldsAll is Holds for the other log's unconfirmed records too.
 func HoldsAll(log History, committed engine.Prefix) bool {
-	committed.End = max(committed.End, committed.Unconfirmed)
-	return Holds(log, committed)
+	return Holds(log, committed) && Holds(log, engine.Prefix{End: committed.Unconfirmed, Epoch: committed.LastEpoch})
 }

@@ -96,8 +96,10 @@ func TestEvidence(t *testing.T) {
 	}{
 		"the leader has the records":        {others, 0, []engine.Prefix{held}, agreed, reconcile.Elsewhere},
 		"its log is shorter":                {others, 0, []engine.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
-		"it has the unconfirmed ones too":   {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 100}}, agreed, reconcile.Elsewhere},
-		"it lacks an unconfirmed one":       {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 101}}, agreed, reconcile.InDoubt},
+		"it has the unconfirmed ones too":   {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
+		"it lacks an unconfirmed one":       {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 101, LastEpoch: 3}}, agreed, reconcile.InDoubt},
+		"they are of a later epoch":         {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 95, LastEpoch: 4}}, agreed, reconcile.InDoubt},
+		"the copy knew of no commit":        {others, 0, []engine.Prefix{{Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
 		"it has those of another epoch":     {others, 0, []engine.Prefix{{End: 50, Epoch: 4}}, agreed, reconcile.Missing},
 		"retention has deleted them":        {others, 50, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Elsewhere},
 		"retention has deleted some":        {others, 49, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Missing},

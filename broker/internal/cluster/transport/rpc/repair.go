@@ -47,6 +47,7 @@ type Prefix struct {
 	End         batch.Offset `json:"End"`
 	Epoch       batch.Epoch  `json:"Epoch"`
 	Unconfirmed batch.Offset `json:"Unconfirmed,omitzero"`
+	LastEpoch   batch.Epoch  `json:"LastEpoch,omitzero"`
 }
 
 // Transfer is a Resignation in favour of one broker.

@@ -87,7 +87,7 @@ var samples = map[int8][2]any{
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 
 	CallFetchRange: {FetchRange{Topic: meta.UUID{7}, Index: 3, From: 10, End: 20}, []byte("batches")},
-	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true, Committed: Prefix{20, 4, 25}},
+	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true, Committed: Prefix{20, 4, 25, 5}},
 		ReplicaReport{Intact: true, Verified: true, End: 20, Holds: true}},
 	CallTransfer: {Transfer{From: resignation, To: 3}, index},
 
@@ -96,7 +96,7 @@ var samples = map[int8][2]any{
 	CallDifference: {Difference{meta.UUID{7}, 3, 4, 1, []int32{2, 3}}, Empty{}},
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
 
-	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5", Prefix{20, 4, 25}, true}, Confirmation{"5", true, "differ", true, true, true}},
+	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5", Prefix{20, 4, 25, 5}, true}, Confirmation{"5", true, "differ", true, true, true}},
 	CallDisk: {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}},
 		Ends: []ReplicaEnd{{meta.UUID{7}, 3, 20}}}},
 	CallHandover: {Handover{4, []SyncClock{{meta.UUID{7}, 3, 2, time.Minute}}}, Handover{4, []SyncClock{{meta.UUID{7}, 3, 2, time.Second}}}},
