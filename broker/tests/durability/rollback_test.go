@@ -240,3 +240,19 @@ func TestRemovedReplicaKeepsTheLastCopy(t *testing.T) {
 		})
 	}
 }
+
+// A replica crashes before it has checkpointed a high watermark in the new leader epoch, and is replaced. The leader has all
+// its records, so its copy is not left to the operator.
+func TestCrashedReplicaIsDeletedAfterItsMove(t *testing.T) {
+	t.Parallel()
+	c := harness.StartOrders(t, []int32{1, 3}, "min.insync.replicas=1", "replica.high.watermark.checkpoint.interval.ms=3600000")
+	adm := kadm.NewClient(c.Client())
+	harness.Reassign(t, adm, "orders", 2, 3)
+	c.Write()
+	crashed := c.Snapshot(2)
+	c.Brokers[2].Stop()
+	harness.Reassign(t, adm, "orders", 2, 1)
+	harness.MemDisks.Store(c.Dirs[2], crashed)
+	c.Start(2)
+	c.Brokers[2].WantLog("deleting the old copy of a log")
+}

@@ -61,6 +61,9 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 	event, reason := describeRemoval(removal)
 	logs := matching(r.engine.Names(), func(topic string, n int) bool { return reconcile.WasReassigned(i, hosted, r.Node, topic, n) })
 	return forEach(len(logs), maxParallel, func(n int) error {
+		if r.engine.KnownCommitted(logs[n]).Unconfirmed > 0 { // only an open log knows the leader epoch of those records
+			_, _ = r.engine.OpenLog(logs[n], engine.LogOptions{Replicated: true}) // without it, the copy is at worst kept
+		}
 		dir, err := r.engine.RemoveLog(logs[n], removal.Removal)
 		if err != nil {
 			r.log.Error("cannot set a replica aside, although "+removal.Cause.Reason(), "partition", logs[n], "err", err)
