@@ -24,6 +24,19 @@ func (b *Broker) confirmTime(ms int64) {
 	b.engine.ConfirmTime(at)
 }
 
+// skewProblems names a clock that differs from the majority's, which is zero if unknown.
+func skewProblems(wall, majority time.Time) []problem.Problem {
+	ahead, way := wall.Sub(majority), "ahead of"
+	if majority.IsZero() || ahead.Abs() <= decisions.MaxClockSkew {
+		return nil
+	}
+	if ahead < 0 {
+		way = "behind"
+	}
+	return []problem.Problem{{Code: "clock_skew",
+		Message: fmt.Sprintf("the clock is %v %s those of the other brokers; synchronize it with NTP", ahead.Abs().Round(time.Second), way)}}
+}
+
 // retentionProblems says how to end the wait after a jump, if the disk is full meanwhile.
 func retentionProblems(jump time.Duration, shortages []engine.Shortage) []problem.Problem {
 	for _, s := range shortages {

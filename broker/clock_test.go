@@ -17,3 +17,13 @@ func TestFullDiskNamesConfirmTime(t *testing.T) {
 		t.Errorf("without a jump, or without a full disk: %v", got)
 	}
 }
+
+func TestSkewedClockIsNamed(t *testing.T) {
+	now := time.Now()
+	if got := skewProblems(now.Add(-time.Hour), now); len(got) != 1 || !strings.Contains(got[0].Message, "1h0m0s behind") {
+		t.Errorf("an hour behind: %v", got)
+	}
+	if got := append(skewProblems(now.Add(time.Second), now), skewProblems(now, time.Time{})...); len(got) > 0 {
+		t.Errorf("a second ahead, or without a majority: %v", got)
+	}
+}

@@ -150,6 +150,7 @@ func (h *health) problems() (all []problem.Problem) {
 	all = append(all, replicaProblems(h.replicas.Load())...)
 	if e := h.engine.Load(); e != nil {
 		all = append(all, setAsideProblems(e.Copies(), time.Now())...)
+		all = append(all, skewProblems(e.Clock().Wall(), e.MajorityTime())...)
 		all = append(all, retentionProblems(e.Clock().Jump(), e.Shortages())...)
 		all = append(all, diskLimitProblems(e.DiskStatus())...)
 	}

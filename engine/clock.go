@@ -90,7 +90,7 @@ func (k *clockKeeper) load() error {
 		e.o.Logger.Warn("the wall clock is behind the time of the last run; check it", attrs...)
 	case jump > 24*time.Hour:
 		e.o.Logger.Warn("the wall clock is far ahead of the last run; if it is wrong, correct it before the wait ends, "+
-			"or retention deletes records early", attrs...)
+			"or retention deletes records early; if it is right, `streambus cluster confirm-time` ends the wait", attrs...)
 	default:
 		e.o.Logger.Info("retention counts the downtime after a wait, in case the wall clock is wrong; "+
 			"`streambus cluster confirm-time` ends the wait", attrs...)

@@ -29,7 +29,7 @@ var durationUnits = map[string]time.Duration{".ms": time.Millisecond, ".seconds"
 var durationDefs = func() map[string]config.Def {
 	all := map[string]config.Def{}
 	for _, d := range slices.Concat(config.Defs, config.TopicDefs, config.GroupDefs) {
-		if durationUnits[path.Ext(d.Name)] != 0 && d.NoEffect == "" {
+		if durationUnits[path.Ext(d.Name)] != 0 && d.NoEffect == "" && d.Name != "clock.confirmed.ms" { // that one is a time
 			all[d.Name] = d
 		}
 	}
@@ -62,7 +62,7 @@ var durationCases = []struct {
 		segment.jitter.ms log.roll.jitter.ms min.compaction.lag.ms log.cleaner.min.compaction.lag.ms max.compaction.lag.ms
 		log.cleaner.max.compaction.lag.ms delete.retention.ms log.cleaner.delete.retention.ms flush.ms log.flush.interval.ms
 		message.timestamp.before.max.ms log.message.timestamp.before.max.ms message.timestamp.after.max.ms
-		log.message.timestamp.after.max.ms remote.list.offsets.request.timeout.ms`, longestLogDurations},
+		log.message.timestamp.after.max.ms message.timestamp.difference.max.ms remote.list.offsets.request.timeout.ms`, longestLogDurations},
 	{"units", "log.retention.hours log.retention.minutes log.roll.hours log.roll.jitter.hours", longestUnits},
 	{"backups", "remote.backup.retention.ms", longestBackupRetention},
 	{"intervals", `log.retention.check.interval.ms offsets.retention.check.interval.ms remote.upload.interval.ms
