@@ -260,7 +260,10 @@ func (w *world) loseMetadata(n *node) {
 	w.restartAfter(n, w.between(100*time.Millisecond, 5*time.Second))
 	suppressed := w.noKills
 	w.noKills = true // the quorum is one member short
-	w.run(20*time.Second, func() bool { return w.newest.Registered[n.id].Directory == store.Member().Directory() })
+	w.run(20*time.Second, func() bool {
+		b := w.newest.Registered[n.id] // an operator may have unregistered it
+		return b != nil && b.Directory == store.Member().Directory()
+	})
 	w.noKills = suppressed
 }
 
