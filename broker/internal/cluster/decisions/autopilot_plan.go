@@ -44,7 +44,7 @@ func (p Plan) Commit(r Policy, i *meta.Image) (changes []meta.Change, started []
 	if ok, _ := r.MayAct(i); p.Empty() || !ok && !p.restore || !maps.Equal(i.Registered, p.image.Registered) {
 		return nil, nil
 	}
-	if !slices.Equal(i.EmptiedBrokers(), p.image.EmptiedBrokers()) {
+	if !slices.Equal(i.EmptiedBrokers(), p.image.EmptiedBrokers()) || !slices.Equal(i.DemotedBrokers(), p.image.DemotedBrokers()) {
 		return nil, nil
 	}
 	var admission MoveAdmission
