@@ -136,6 +136,10 @@ func (s *shop) advance(d time.Duration) {
 		clock.Send(fmt.Sprintf("delay=0s full=false skew=%s", d))
 		clock.Recv()
 	}
+	testenv.Eventually(s.T, "the brokers agree on the new time", func() bool {
+		o, err := s.root.Overview(s.T.Context())
+		return err == nil && !strings.Contains(strings.Join(o.Remarks, " "), "synchronize it with NTP")
+	})
 }
 
 // generateTraffic produces and consumes at varying rates until the test ends, to fill the charts of the screenshots.

@@ -54,7 +54,7 @@ var faultTables = []*Builtin{
 			Doc: "added to each write and each flush; an acknowledgement waits for several", Example: `"200ms"`}, faultDuration),
 	faultTable("fault.disk_full", "Simulates a full disk. New allocations fail, but as on a real disk the broker can still write to space that it preallocated. Requires a StreamBus broker that the run starts.",
 		`fault.disk_full(target.broker(1), at = "60s", duration = "30s")`, faultDuration),
-	faultTable("fault.clock_skew", "Shifts a broker's wall clock. This affects timestamps, retention and timestamp validation, but not timeouts, which use the monotonic clock. Requires a StreamBus broker that the run starts.",
+	faultTable("fault.clock_skew", "Shifts a broker's wall clock. This affects timestamp validation and, unless a majority of brokers outvotes it, timestamps and retention. Timeouts use the monotonic clock. Requires a StreamBus broker that the run starts.",
 		`fault.clock_skew(target.broker(1), skew = "-5s", at = "60s", duration = "30s")`,
 		Param{Name: "skew", Type: typeSkew, Doc: "clock offset, up to ten years; negative sets the clock back",
 			Example: `"-5s"`}, faultDuration),
