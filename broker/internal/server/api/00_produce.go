@@ -69,7 +69,6 @@ type ack struct {
 	retry *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
 }
 
-var pendingProduces = sync.Pool{New: func() any { return &pendingProduce{done: make(chan struct{}, 1)} }}
 var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest) }}
 
 // Done is called, usually by the engine, when the batch is committed or has failed. The request's last ack may write
@@ -194,7 +193,7 @@ func (p *pendingProduce) recycle() {
 	p.settled.Store(false)
 	p.failed.Store(false)
 	if p.capacity <= maxPooled {
-		pendingProduces.Put(p)
+		p.s.pendingProduces.Put(p)
 	}
 }
 
@@ -278,7 +277,7 @@ func produce(r *request) (listen.Pending, error) {
 	if n := partitionsIn(req); n > maxEmptyPartitions && n*batch.HeaderSize > len(r.body) {
 		return nil, fmt.Errorf("%w: %d partitions in %d bytes", errNotOneBatch, n, len(r.body))
 	}
-	p := pendingProduces.Get().(*pendingProduce)
+	p := r.s.pendingProduces.Get().(*pendingProduce)
 	p.s, p.corr, p.version, p.order, p.frame, p.listener = r.s, r.corr, r.version, &r.session.order, r.frame, r.id.Listener
 	p.build(req)
 	p.remaining.Store(1)

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -105,6 +106,8 @@ type Server struct {
 	listings       map[wire.Key]chan struct{} // slots for listing the broker's state
 	waitingBytes   atomic.Int64               // of requests that wait for response memory
 	evictionLogged atomic.Int64               // Unix seconds
+	// Not a package variable, because its objects hold a channel and a timer, which must not leave a test's synctest bubble.
+	pendingProduces sync.Pool
 }
 
 // New returns a Server.
@@ -131,6 +134,7 @@ func New(o Options) *Server {
 		userConns: &userConns{store: o.Store, byUser: map[string]map[*session]struct{}{}},
 		forwards:  memory.NewBudget(o.Limits.ForwardBytes),
 	}
+	s.pendingProduces.New = func() any { return &pendingProduce{done: make(chan struct{}, 1)} }
 	if c := o.Cluster; c != nil {
 		m := member{c.Controller, c.Detector, c, &s.metadata}
 		s.admin, s.metadata.clusterState = m, m
