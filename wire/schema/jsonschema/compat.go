@@ -19,7 +19,7 @@ import (
 // Connect reads all its spellings of bytes. A lenient check also assumes that a writer writes only the properties that
 // it declares.
 func (s *Schema) Reads(c *compat.Check, writer *Schema) []compat.Reason {
-	k := &checker{Check: c, ids: map[*node]int{}, patterns: map[string]*pattern{}, regions: map[region]*node{},
+	k := &checker{Check: c, ids: map[*node]int{}, patterns: map[string]*compiledPattern{}, regions: map[region]*node{},
 		literals: map[string]*node{}}
 	return k.accepts(s.root, k.writer(writer.root))
 }
@@ -31,7 +31,7 @@ type checker struct {
 	accepted assumptions[claim]
 	equal    assumptions[[2]*node]
 	ids      map[*node]int
-	patterns map[string]*pattern
+	patterns map[string]*compiledPattern
 	regions  map[region]*node
 	literals map[string]*node
 }

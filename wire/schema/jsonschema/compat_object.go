@@ -2,9 +2,9 @@ package jsonschema
 
 import (
 	"regexp"
-	"regexp/syntax"
 	"slices"
 
+	"github.com/streambus/streambus/internal/pattern"
 	"github.com/streambus/streambus/wire/schema/compat"
 )
 
@@ -159,8 +159,8 @@ func (k *checker) choice(g region) *node {
 	return n
 }
 
-// pattern is a compiled regular expression; re is nil if it is too long, or uses features such as lookahead.
-type pattern struct {
+// compiledPattern is a regular expression; re is nil if it is too large, or uses features such as lookahead.
+type compiledPattern struct {
 	re   *regexp.Regexp
 	size int
 }
@@ -173,15 +173,13 @@ func (k *checker) match(expression, s string) (matched, known bool) {
 	}
 	p := k.patterns[expression]
 	if p == nil {
-		p = &pattern{}
+		p = &compiledPattern{}
 		k.patterns[expression] = p
-		if tree, err := syntax.Parse(expression, syntax.Perl); err == nil {
-			if program, err := syntax.Compile(tree.Simplify()); err == nil {
-				p.size = len(program.Inst)
-				p.re, _ = regexp.Compile(expression)
-			}
+		parsed, err := pattern.Parse(expression, pattern.MaxBytes)
+		if k.Spend(64*len(expression)+int(parsed.Bytes/16)) && err == nil {
+			p.size = parsed.Instructions
+			p.re, _ = parsed.Compile()
 		}
-		k.Spend(64*len(expression) + 8*p.size) // a class such as \pL expands to many ranges
 	}
 	if p.re == nil || !k.Spend(1+p.size*len(s)/16) {
 		return false, false

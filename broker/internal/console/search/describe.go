@@ -36,7 +36,7 @@ func (t *term) describe() string {
 		}
 		return fmt.Sprintf("the header %s is %s", t.name, operand)
 	case patternTerm:
-		return fmt.Sprintf("the key or value matches the regular expression “%s”", t.pattern)
+		return fmt.Sprintf("the key or value matches the regular expression “%s”", t.text)
 	case fieldTerm:
 		return fmt.Sprintf("the field .%s %s %s", strings.Join(t.path, "."), comparison, operand)
 	case memberTerm:

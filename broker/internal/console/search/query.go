@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
 	"strconv"
 	"strings"
+
+	"github.com/streambus/streambus/internal/pattern"
 )
 
 // Limits on a query, which bound the cost of matching (S4).
@@ -204,30 +205,15 @@ func (p *parser) slashed() (text string, ok bool) {
 }
 
 func (p *parser) pattern(source string) (term, error) {
-	parsed, err := syntax.Parse(source, syntax.Perl)
+	parsed, err := pattern.Parse(source, pattern.MaxBytes)
 	if err != nil {
 		return term{}, err
 	}
-	if p.instructions += instructions(parsed); p.instructions > maxInstructions { // before compiling, which expands repetitions
-		return term{}, errors.New("the pattern is too complex; use smaller repetition counts")
+	if p.instructions += parsed.Instructions; p.instructions > maxInstructions {
+		return term{}, pattern.ErrTooLarge
 	}
-	re, err := regexp.Compile(source)
-	return term{kind: patternTerm, pattern: re, literal: requiredLiteral(parsed)}, err
-}
-
-// instructions estimates the size of a compiled pattern. The parser has limited nested repetitions to 1,000 in total.
-func instructions(re *syntax.Regexp) int {
-	if re.Op == syntax.OpLiteral {
-		return len(re.Rune)
-	}
-	n := 1
-	for _, sub := range re.Sub {
-		n += instructions(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		n *= max(re.Min, re.Max, 1)
-	}
-	return n
+	re, err := parsed.Compile()
+	return term{kind: patternTerm, text: []byte(source), pattern: re, literal: requiredLiteral(parsed.Tree)}, err
 }
 
 // element matches an index in brackets.

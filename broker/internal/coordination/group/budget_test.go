@@ -167,3 +167,21 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 		t.Errorf("%d bytes after Close", budget.Used())
 	}
 }
+
+// A short pattern with a large program is charged for the program, once for each group, also after a restart.
+func TestMemberBudgetCoversCompiledPatterns(t *testing.T) {
+	budget, log, regex := memberBudget(), &memLog{}, "t{100}"
+	c := startOn(t, Limits{MemberBudget: budget}, log)
+	join := func(group, member string) error {
+		return wait(t, c.ConsumerHeartbeat(group, consumer.Heartbeat{Member: member, Epoch: consumer.JoinEpoch, Regex: &regex})).Err
+	}
+	if err := errors.Join(join("a", "1"), join("a", "2"), join("a", "3")); err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+	c = startOn(t, Limits{MemberBudget: budget}, log)
+	defer c.Close()
+	if err := join("b", "1"); !errors.Is(err, ErrMaxSize) {
+		t.Errorf("a second program beside %d bytes: %v", budget.Used(), err)
+	}
+}

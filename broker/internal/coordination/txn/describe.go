@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/pattern"
 )
 
 // Description is one transactional ID in a DescribeTransactions response.
@@ -76,11 +77,11 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 			unknown = append(unknown, name)
 		}
 	}
-	var pattern *regexp.Regexp
+	var re *regexp.Regexp
 	if f.Pattern != "" {
-		// compile it alone first, so that it cannot close the enclosing group
-		if _, err = regexp.Compile(f.Pattern); err == nil {
-			pattern, err = regexp.Compile(`\A(?:` + f.Pattern + `)\z`)
+		p, err := pattern.Parse(f.Pattern, pattern.MaxBytes)
+		if err == nil {
+			re, err = p.CompileWhole()
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("%w: %v", ErrPattern, err)
@@ -102,7 +103,7 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 			case len(f.States) > 0 && !slices.Contains(states, m.State):
 			case len(f.ProducerIDs) > 0 && !slices.Contains(f.ProducerIDs, m.ID):
 			case f.MinDurationMs >= 0 && (m.StartedMs == NoTime || nowMs-m.StartedMs <= f.MinDurationMs):
-			case pattern != nil && !pattern.MatchString(e.id):
+			case re != nil && !re.MatchString(e.id):
 			default:
 				all = append(all, Listed{e.id, m.ID, m.State})
 			}

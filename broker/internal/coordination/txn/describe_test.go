@@ -39,6 +39,7 @@ func TestList(t *testing.T) {
 			"all begun": {f: Filter{MinDurationMs: 0}, want: []string{"app-1", "app-2"}},
 			"pattern":   {f: Filter{MinDurationMs: -1, Pattern: "app-.|x"}, want: []string{"app-1", "app-2"}},
 			"part":      {f: Filter{MinDurationMs: -1, Pattern: "app"}},
+			"large":     {f: Filter{MinDurationMs: -1, Pattern: "(?:.......){1000}"}, err: ErrPattern},
 			"bad":       {f: Filter{MinDurationMs: -1, Pattern: "a)|(b"}, err: ErrPattern},
 		} {
 			all, unknown, err := c.List(f.f)

@@ -1,11 +1,12 @@
 package consumer
 
+import "github.com/streambus/streambus/internal/pattern"
+
 // Estimates of the memory for one of each, without its strings.
 const (
 	MemberBytes    = 1 << 10 // a member of any type of group
 	itemBytes      = 64      // a subscribed topic, or a classic protocol
 	partitionBytes = 200     // an assigned partition
-	regexFactor    = 64      // a compiled regular expression, for each byte of it
 )
 
 // BytesOfMember estimates the memory of a member that subscribes to topics, and has these other strings.
@@ -30,13 +31,23 @@ func BytesOfProtocol(name string, metadata []byte) int64 {
 func (e Heartbeat) Bytes() int64 {
 	n := BytesOfMember(e.Topics, e.Member, e.Instance, e.ClientID)
 	if e.Regex != nil {
-		n += int64(regexFactor * len(*e.Regex))
+		n += int64(len(*e.Regex))
 	}
 	return n
 }
 
+// BytesOfRegex estimates the memory that compiling the heartbeat's regular expression would add to g, which may be nil.
+// It is 0 for an invalid one, which Heartbeat refuses.
+func BytesOfRegex(g *Group, e Heartbeat) int64 {
+	if e.Regex == nil || *e.Regex == "" || len(*e.Regex) > maxRegex || g != nil && !g.subscriptions.isNew(e.Regex) {
+		return 0
+	}
+	p, _ := pattern.Parse(*e.Regex, pattern.MaxBytes)
+	return p.Bytes
+}
+
 func (m *Member) bytes() int64 {
-	n := BytesOfMember(m.topics, m.id, m.instance, m.clientID, m.rack) + int64(regexFactor*len(m.regex))
+	n := BytesOfMember(m.topics, m.id, m.instance, m.clientID, m.rack, m.regex)
 	if m.classic != nil {
 		for _, p := range m.classic.Protocols {
 			n += BytesOfProtocol(p.Name, p.Metadata)
@@ -45,10 +56,13 @@ func (m *Member) bytes() int64 {
 	return n
 }
 
-// Bytes estimates the memory of the members and their assignments.
+// Bytes estimates the memory of the members, their assignments and their compiled regular expressions.
 func (g *Group) Bytes() (n int64) {
 	for id, m := range g.members.byID {
 		n += m.bytes() + int64(partitionBytes*len(g.assignments.target[id]))
+	}
+	for _, re := range g.subscriptions.regexes {
+		n += re.bytes
 	}
 	return n
 }

@@ -142,7 +142,7 @@ func TestInvalidHeartbeats(t *testing.T) {
 	b.wantErr(minimal("a", 1), ErrUnknownMember)
 	b.wantErr(minimal("a", LeaveEpoch), ErrUnknownMember)
 	b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Assignor = name("sticky") }), ErrUnsupportedAssignor)
-	for _, bad := range []string{"(", "a)(b", strings.Repeat("x", maxRegex+1), `(?=x)`} {
+	for _, bad := range []string{"(", "a)(b", strings.Repeat("x", maxRegex+1), `(?=x)`, "(?:.......){1000}"} {
 		b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Regex = name(bad) }), ErrInvalidRegex)
 	}
 	first := b.ok(with(full("", 0), func(e *Heartbeat) { e.NewID = "made" }))
@@ -392,5 +392,14 @@ func TestCommitWithOlderEpoch(t *testing.T) {
 				t.Errorf("%s: %v, want %v", name, err, c.want)
 			}
 		}
+	}
+}
+
+// Older releases limited only the text of a regular expression.
+func TestStoredRegexIsLoadedWhateverItsSize(t *testing.T) {
+	const text = "t|(?:.......){1000}"
+	s := Stored{consumer: &record.ConsumerValue{}, regexes: map[string]*record.RegexValue{text: {}}}
+	if g := s.Restore(Limits{}, time.Unix(0, 0), session); g.subscriptions.regexes[text] == nil || g.Bytes() < 1<<20 {
+		t.Errorf("it is not loaded, or is counted as %d bytes", g.Bytes())
 	}
 }

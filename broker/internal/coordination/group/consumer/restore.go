@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -96,7 +97,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 		}
 	}
 	for text, v := range s.regexes {
-		if re, err := compileRegex(text); err == nil {
+		if re, err := compileRegex(text, math.MaxInt64); err == nil { // an older release may have accepted a larger one
 			re.topics, re.version = slices.Compact(slices.Sorted(slices.Values(v.Topics))), -1 // resolve it again
 			g.subscriptions.regexes[text] = re
 		}

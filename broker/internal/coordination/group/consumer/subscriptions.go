@@ -7,15 +7,16 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
+	"github.com/streambus/streambus/internal/pattern"
 )
 
-// maxRegex limits a regular expression's length in bytes. RE2 matches in time linear in the topic name, but the
-// compiled program grows with the expression.
+// maxRegex limits a regular expression's length in bytes.
 const maxRegex = 1024
 
 // regex is a subscribed regular expression and the topics that it last resolved to.
 type regex struct {
 	re       *regexp.Regexp
+	bytes    int64       // estimated memory of re
 	topics   []string    // sorted
 	version  int64       // version of the resolved image; 0 if never resolved, -1 if stale
 	resolver string      // the member whose ACLs resolve it for all subscribers, as in Kafka; empty after a restart
@@ -34,24 +35,30 @@ type subscriptions struct {
 // compile compiles a heartbeat's regular expression, and returns nil if it has none or it is already known. As in
 // Kafka, it must match the whole topic name. Errors: ErrInvalidRegex.
 func (s *subscriptions) compile(e Heartbeat) (*regex, error) {
-	if e.Regex == nil || *e.Regex == "" || s.regexes[*e.Regex] != nil {
+	if !s.isNew(e.Regex) {
 		return nil, nil
 	}
-	return compileRegex(*e.Regex)
+	if len(*e.Regex) > maxRegex {
+		return nil, fmt.Errorf("%w: %d bytes exceeds the limit of %d", ErrInvalidRegex, len(*e.Regex), maxRegex)
+	}
+	return compileRegex(*e.Regex, pattern.MaxBytes)
 }
 
-func compileRegex(text string) (*regex, error) {
-	if len(text) > maxRegex {
-		return nil, fmt.Errorf("%w: %d bytes exceeds the limit of %d", ErrInvalidRegex, len(text), maxRegex)
+// isNew reports whether a heartbeat's regular expression has to be compiled.
+func (s *subscriptions) isNew(text *string) bool {
+	return text != nil && *text != "" && s.regexes[*text] == nil
+}
+
+func compileRegex(text string, maxBytes int64) (*regex, error) {
+	var re *regexp.Regexp
+	p, err := pattern.Parse(text, maxBytes)
+	if err == nil {
+		re, err = p.CompileWhole()
 	}
-	if _, err := regexp.Compile(text); err != nil { // compile it alone first, so that it cannot close the group below
-		return nil, fmt.Errorf("%w: %q: %w", ErrInvalidRegex, text, err)
-	}
-	re, err := regexp.Compile("^(?:" + text + ")$")
 	if err != nil {
 		return nil, fmt.Errorf("%w: %q: %w", ErrInvalidRegex, text, err)
 	}
-	return &regex{re: re}, nil
+	return &regex{re: re, bytes: p.Bytes}, nil
 }
 
 // add registers a compiled expression.
