@@ -19,8 +19,8 @@ import (
 type Prefix struct {
 	End   batch.Offset
 	Epoch batch.Epoch // of the record before End
-	// Unconfirmed is where the records end that the log had when the broker started, if that is above End; otherwise 0. The
-	// high watermark is checkpointed only periodically, so they may be committed too.
+	// Unconfirmed is where the unconfirmed records end (Engine.MarkUnconfirmed), if that is above End; otherwise 0. They may
+	// be committed too.
 	Unconfirmed batch.Offset
 	LastEpoch   batch.Epoch // of the record before Unconfirmed; Epoch stands in for it if the log is not open
 }

@@ -68,7 +68,7 @@ type replicaState struct {
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
 
-	unconfirmed batch.Offset // the end of the records that it had when it was opened; changed under the exclusive lock and mu
+	unconfirmed batch.Offset // see Engine.MarkUnconfirmed; guarded by mu
 
 	compactAhead atomic.Bool            // see SetCompactAhead
 	diverged     atomic.Bool            // see Engine.MarkDiverged
@@ -215,9 +215,9 @@ func (r Replica) skip(to batch.Offset) error {
 }
 
 // Restart durably empties the log and starts it at an offset. A replica needs this to start in the middle of a log, or
-// when its leader's start is above its end. Like Truncate, it waits for appends in progress and for a checkpoint. After
-// an error the log is either unchanged or empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrResourceExhausted,
-// ErrFailed, ErrClosed.
+// when its leader's start is above its end. Like Truncate, it waits for appends in progress and for a checkpoint, and
+// keeps a copy of unconfirmed records from that offset on. After an error the log is either unchanged or empty. Errors:
+// ErrOffsetOutOfRange below 0, ErrFull, ErrResourceExhausted, ErrCorrupt, ErrFailed, ErrClosed.
 func (r Replica) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
 
 // RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is
@@ -249,6 +249,9 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 		return err
 	}
 	if err := l.writeOut(); err != nil {
+		return err
+	}
+	if err := a.keepUnconfirmed(at); err != nil {
 		return err
 	}
 	first, last, err := l.segments.ends()

@@ -16,7 +16,7 @@ import (
 // from the new leader. It waits for appends in progress and blocks new ones; the caller must ensure that those are
 // meant for the truncated log. It returns only once a checkpoint records the new end, however long the disk stays full.
 // It reads little of the log unless the removed batches are transactional or are the only ones known of their
-// producers. A replicated log first copies them to set-aside/ if it had them when it was opened, above its high watermark.
+// producers. A replicated log first copies them to set-aside/ if they are unconfirmed (Engine.MarkUnconfirmed).
 // Errors: ErrOffsetOutOfRange if to is below the start, ErrFull if that copy does not fit, ErrFailed, ErrClosed, ErrCorrupt.
 func (l *Log) Truncate(to batch.Offset) error {
 	a, err := l.locks.lockExclusive()
@@ -35,14 +35,14 @@ func (l *Log) Truncate(to batch.Offset) error {
 	if err := l.writeOut(); err != nil {
 		return err
 	}
+	if err := a.keepUnconfirmed(to); err != nil {
+		return err
+	}
 	c := truncation{l: l}
 	if err := c.find(to); err != nil {
 		return err
 	}
 	defer func() { _ = c.segment.seg.Release() }() // read-only
-	if err := c.keepUnconfirmed(); err != nil {
-		return err
-	}
 	if err := c.reopen(); err != nil {
 		return err
 	}

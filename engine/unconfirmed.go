@@ -9,22 +9,41 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// keepUnconfirmed copies the batches that a truncation removes to set-aside/, if they may have been acknowledged. A restarted
-// replica knows only its checkpointed high watermark, so it cannot tell which later records were committed, and its leader may
-// run on a disk that has lost them. A caller that truncates below the high watermark has accepted the loss. After an error
-// there is no copy.
-func (c *truncation) keepUnconfirmed() error {
-	l, e := c.l, c.l.e
-	if c.end >= l.replica.unconfirmed || c.end < batch.Offset(l.replica.high.Load()) {
+// MarkUnconfirmed treats the records that the replicated logs have now like those that a log has when it is opened: a replica
+// may know less about them than the producers do, and its next leader may run on a disk that has lost them. Until the high
+// watermark passes them, Log.Truncate and Replica.Restart keep a copy of them, and Prefix names them.
+func (e *Engine) MarkUnconfirmed() {
+	for _, l := range e.catalog.open() {
+		l.mu.Lock()
+		if l.replica.replicated {
+			l.replica.unconfirmed = l.core.Next
+		}
+		l.mu.Unlock()
+	}
+}
+
+// keepUnconfirmed copies the batches that end above an offset to set-aside/, if they may have been acknowledged. A caller that
+// truncates below the high watermark has accepted the loss. The log must be written out. After an error there is no copy.
+func (a exclusiveLock) keepUnconfirmed(from batch.Offset) error {
+	l, e := a.l, a.l.e
+	l.mu.Lock()
+	from, unconfirmed := max(from, l.core.Start), l.replica.unconfirmed
+	l.mu.Unlock()
+	if from >= unconfirmed || from < batch.Offset(l.replica.high.Load()) {
 		return nil
 	}
+	c := truncation{l: l}
+	if err := c.find(from); err != nil {
+		return err
+	}
+	defer func() { _ = c.segment.seg.Release() }() // read-only
 	if err := e.copies.prepare(l.name); err != nil {
 		return err
 	}
 	dir := logdir.In(e.o.FS, e.copies.parent(), logdir.SetAsideName(l.name+".truncated", time.Now()))
-	err := e.vol.WithBallast(func() error { // a replica on a full disk must follow its leader to free space
-		err := c.copyRemoved(dir)
-		if err != nil {
+	var unreadable int64
+	err := e.vol.WithBallast(func() (err error) { // a replica on a full disk must follow its leader to free space
+		if unreadable, err = c.copyRemoved(dir); err != nil {
 			_ = dir.Delete() // what remains only takes space
 		}
 		return err
@@ -35,26 +54,28 @@ func (c *truncation) keepUnconfirmed() error {
 	kept := Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}
 	e.copies.add(oldCopy{Copy: kept})
 	e.o.Logger.Warn("keeping a copy of truncated records that may have been acknowledged; delete it when you no longer need it",
-		"log", l.name, "offset", c.end, "bytes", kept.Bytes, "dir", dir.Path)
+		"log", l.name, "offset", c.end, "bytes", kept.Bytes, "unreadable_bytes", unreadable, "dir", dir.Path)
 	return nil
 }
 
-// copyRemoved durably copies the removed batches to a new directory.
-func (c *truncation) copyRemoved(to logdir.Dir) error {
+// copyRemoved durably copies the removed batches to a new directory, with zeros for the bytes that cannot be read.
+func (c *truncation) copyRemoved(to logdir.Dir) (unreadable int64, err error) {
 	e := c.l.e
 	if err := e.o.FS.MkdirAll(to.Path); err != nil {
-		return err
+		return 0, err
 	}
 	list := c.l.segments.acquireAll()
 	defer release(list)
 	pos := c.pos
 	for _, p := range list[max(slices.Index(list, c.segment), 0):] {
 		if pos < p.seg.Size() {
-			if err := to.CopySuffix(p.seg, pos, max(c.end, p.seg.Base)); err != nil {
-				return err
+			skipped, err := to.CopySuffix(p.seg, pos, max(c.end, p.seg.Base))
+			if err != nil {
+				return 0, err
 			}
+			unreadable += skipped
 		}
 		pos = 0
 	}
-	return cmp.Or(to.Sync(), e.o.FS.SyncDir(e.copies.parent()), e.syncDataDir())
+	return unreadable, cmp.Or(to.Sync(), e.o.FS.SyncDir(e.copies.parent()), e.syncDataDir())
 }

@@ -51,6 +51,7 @@ func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
 }
 
 func TestTruncationKeepsUnconfirmedRecords(t *testing.T) {
+	const mark = -1 // in place of a truncation
 	for name, x := range map[string]struct {
 		to   []batch.Offset // one record is appended before each truncation
 		want string
@@ -60,16 +61,33 @@ func TestTruncationKeepsUnconfirmedRecords(t *testing.T) {
 		"below it, as after an unclean election":  {[]batch.Offset{1}, "[]"},
 		"only records of this run":                {[]batch.Offset{6}, "[]"},
 		"those that have replaced truncated ones": {[]batch.Offset{5, 5}, "[5 6]"},
+		"records of this run, after a mark":       {[]batch.Offset{mark, 6}, "[6 7]"},
+		"those that follow the mark":              {[]batch.Offset{mark, 7}, "[]"},
 	} {
 		mem := disk.NewMem()
 		e, l, w := restartedReplica(t, crashOptions(mem))
 		for _, to := range x.to {
 			appendAll(t, l, w, keyed(fmt.Sprint("key", l.EndOffset()), "x", 1))
-			must(t, l.Truncate(to))
+			if to == mark {
+				e.MarkUnconfirmed()
+			} else {
+				must(t, l.Truncate(to))
+			}
 		}
 		after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)))
 		if now, later := fmt.Sprint(keptOffsets(t, e)), fmt.Sprint(keptOffsets(t, after)); now != x.want || later != x.want {
 			t.Errorf("%s: set-aside/ has offsets %s, and %s after a power cut; want %s", name, now, later, x.want)
+		}
+	}
+}
+
+// A follower restarts its log if it has nothing in common with the leader's, which may have come back empty.
+func TestRestartKeepsUnconfirmedRecords(t *testing.T) {
+	for at, want := range map[batch.Offset]string{1: "[]", 2: "[2 3 4 5]", 5: "[5]", 6: "[]", 9: "[]"} {
+		e, l, _ := restartedReplica(t, crashOptions(disk.NewMem()))
+		must(t, ReplicaOf(l).Restart(at))
+		if got := fmt.Sprint(keptOffsets(t, e)); got != want {
+			t.Errorf("after a restart at %d, set-aside/ has offsets %s, want %s", at, got, want)
 		}
 	}
 }

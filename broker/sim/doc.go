@@ -91,7 +91,7 @@
 //	V39  A broker with a full disk leads only what healthy replicas cannot serve, and leadership does not flap.
 //	V40  A replica that lost flushed records is not elected while an intact electable one is running, nor while one is
 //	     down if recovery has made it suspect. So a lost tail violates none of the above; rollback_test.go has the limit.
-//	V41  Even beyond that limit, no replica truncates a committed record below its high watermark.
+//	V41  Even beyond that limit, no replica truncates a committed record below its high watermark, nor a later one without a copy.
 //	V42  A flapping broker stays fenced for a while.
 //	V43  No broker deletes a log, or an old copy of one, that has the last intact copy of a committed record. Beyond the
 //	     limit of V40 that holds for the records that the log knows to be committed.

@@ -26,6 +26,7 @@ type reconciler struct {
 	topics      map[meta.UUID]*meta.Topic     // the versions that are fully in effect
 	offline     map[decisions.Partition]error // see reconcile.Result
 	verdicts    reconcile.Verdicts
+	restarts    reconcile.Restarts
 }
 
 // reconcile applies the metadata to the replicas after a random delay, and ticks the leaders.
@@ -81,6 +82,11 @@ func (p *process) applyImage(i *meta.Image) error {
 	if p.minISR != p.w.limits.minISR {
 		p.minISR, before = p.w.limits.minISR, nil
 		clear(p.topics)
+	}
+	if p.restarts.Observe(i) {
+		for _, r := range p.replicas {
+			r.log.unconfirmed = r.log.end
+		}
 	}
 	changed, err := reconcile.Image(ctx, p, p.store.Member(), p.n.id, before, i)
 	if err != nil {

@@ -112,6 +112,21 @@ var diskLosses = []loss{
 		s.start(s.b)
 		s.until("its records are kept", func() bool { return s.covered[lastCopyKept] > 0 })
 	}},
+	{"a follower is cut off before it learns of a commit, and its leader returns from a snapshot", 2, 0, func(s *scenario) {
+		s.write(2)
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		old := s.a.snapshot()
+		s.write(1)
+		s.disconnect(s.b, s.nodes...)
+		s.stop(s.a)
+		s.a.rollBack(old)
+		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.start(s.a, s.c)
+		s.awaitISR(s.a, s.c)
+		s.reconnect()
+		s.until("the follower keeps a copy", func() bool { return s.covered[truncationKept] > 0 })
+	}},
 	{"a leader returns from a snapshot with an uncommitted tail that is longer than what was committed instead", 1, 0, func(s *scenario) {
 		s.write(2)
 		s.stop(s.c)
@@ -391,7 +406,15 @@ func (t *oracle) checkWhole(i *meta.Image, topic string, at meta.Replicas) {
 
 // checkKeeps checks V41 for a truncation.
 func (t *oracle) checkKeeps(r *replica, to batch.Offset) {
-	if lost := r.log.read(to, r.HighWatermark(), 1); t.excused && !t.voids(r.log) && !t.w.unclean && len(lost) > 0 && t.committed(lost[0]) {
-		t.w.failf("V41: broker %d truncates %+v of partition %d, below its high watermark %d", r.p.n.id, lost[0], t.at.Index, r.HighWatermark())
+	lost, high := r.log.read(to, r.log.end, 1), r.HighWatermark()
+	if !t.excused || t.voids(r.log) || t.w.unclean || len(lost) == 0 || !t.committed(lost[0]) {
+		return
 	}
+	if lost[0].next <= high {
+		t.w.failf("V41: broker %d truncates %+v of partition %d, below its high watermark %d", r.p.n.id, lost[0], t.at.Index, high)
+	}
+	if lost[0].base >= r.log.unconfirmed { // otherwise the engine keeps a copy
+		t.w.failf("V41: broker %d truncates committed %+v of partition %d without a copy", r.p.n.id, lost[0], t.at.Index)
+	}
+	t.w.cover(truncationKept, true)
 }

@@ -58,7 +58,11 @@ var gate = []plan{
 		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State == PendingCopy", "c.Dir == dir"}}},
 	}},
 	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
-		{"a restarted replica truncates without a copy", []edit{{"engine/unconfirmed.go", "c.end >= l.replica.unconfirmed ||", "true ||"}}},
+		{"a restarted replica truncates without a copy", []edit{{"engine/unconfirmed.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},
+		{"another broker's restart leaves no record unconfirmed", []edit{{"engine/unconfirmed.go", "if l.replica.replicated {", "if false {"}}},
+	}},
+	{simulation("broker/sim", "TestLosses"), []bug{
+		{"a restart of another broker goes unnoticed", []edit{{"broker/internal/replicas/topics/reconcile/restarts.go", "return epoch == b.Epoch", "return true"}}},
 	}},
 	{unit("broker/internal/replicas/partition", "TestFollowerCrossesFinalGap"), []bug{
 		{"a follower skips offsets that no compaction has removed", []edit{{"broker/internal/replicas/partition/gap.go", " || end > erased.Compacted", ""}}},

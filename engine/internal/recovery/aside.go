@@ -77,7 +77,7 @@ func (a *aside) addRange(log, name, as string, lo, hi int64) error {
 	defer func() { _ = from.Close() }() // read-only
 	to, err := a.create(log, as)
 	if err == nil {
-		err = copyBytes(to, from, lo, hi)
+		err = logdir.CopyRange(to, func(p []byte, pos int64) error { return disk.ReadFull(from, p, pos) }, lo, hi)
 	}
 	if err != nil {
 		return fmt.Errorf("save bytes [%d, %d) of %s, which may hold acknowledged records: %w", lo, hi, name, a.explain(err))
@@ -92,20 +92,6 @@ func (a *aside) explain(err error) error {
 	}
 	return fmt.Errorf("%w; the copy can go to another disk if you put a symbolic link in place of %s, and remove it once the broker is ready",
 		err, a.o.file(logdir.SetAsideDir))
-}
-
-func copyBytes(to, from disk.File, lo, hi int64) error {
-	buf := make([]byte, min(hi-lo, writeStep))
-	for pos := lo; pos < hi; pos += writeStep {
-		p := buf[:min(writeStep, hi-pos)]
-		if err := disk.ReadFull(from, p, pos); err != nil {
-			return err
-		}
-		if err := to.WriteVec([][]byte{p}, pos-lo); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // remove deletes the copies, which would otherwise take the space that the next start needs.

@@ -36,6 +36,7 @@ type reconciler struct {
 	stalls   stallReporter               // used only by run
 	applied  *meta.Image                 // the last fully applied image; nil makes apply check every topic
 	batcher  publishBatcher
+	restarts reconcile.Restarts // used only by apply
 
 	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; used only by apply
 }
@@ -133,6 +134,9 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	}
 	if r.replicas.condemned.Swap(false) || r.staleRoles {
 		before = nil
+	}
+	if r.restarts.Observe(i) {
+		r.engine.MarkUnconfirmed()
 	}
 	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)
 	if err != nil {

@@ -5,6 +5,7 @@
 //	image.go    one metadata image: deleted and new topics
 //	replica.go  one partition's assignment
 //	state.go    State: how far a replica's log can be trusted
+//	restarts.go when the records above a high watermark become unconfirmed
 //	gate.go     the rules by which a broker removes a log
 //	verdicts.go what other brokers have found about the local logs
 package reconcile
