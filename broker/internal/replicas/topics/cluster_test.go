@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 )
 
@@ -171,5 +172,40 @@ func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 		return err == nil && now == p && p.Epoch() == next.Epoch
 	}); err != nil {
 		t.Error(err)
+	}
+}
+
+// Another broker's restart makes the records above the high watermark unconfirmed, and other changes do not.
+func TestRestartMarksRecordsUnconfirmed(t *testing.T) {
+	r := openClustered(t, disk.NewMem(), func(*partition.Partition, func()) bool { return true })
+	create := func(name string) *Topic { // returns when all earlier changes are applied
+		topic, err := r.Create(t.Context(), Spec{Name: name, Partitions: 1, Settings: map[string]string{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return topic
+	}
+	a := create("a")
+	write(t, a)
+	p, err := a.Partition(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unconfirmed := func() batch.Offset {
+		engine.ReplicaOf(p.Log()).SetHighWatermark(0)
+		return r.engine.KnownCommitted("a-0").Unconfirmed
+	}
+	create("b")
+	if end := unconfirmed(); end != 0 {
+		t.Errorf("after a new topic, records below %d are unconfirmed", end)
+	}
+	if err := r.Store().Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
+		return []meta.Change{meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Incarnation: meta.NewUUID(), Fenced: true})}, nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	create("c")
+	if end := unconfirmed(); end == 0 || end != p.Log().EndOffset() {
+		t.Errorf("after a registration, records below %d of %d are unconfirmed", end, p.Log().EndOffset())
 	}
 }
