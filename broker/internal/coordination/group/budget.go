@@ -16,28 +16,28 @@ const (
 )
 
 // admitGroup checks that a group exists or may be created. Errors: ErrMaxSize.
-func (c *Coordinator) admitGroup(id string) error {
-	if c.limits.Budget.Fits(bytesOfEntry(id)) {
+func (c *Coordinator) admitGroup(id, holder string) error {
+	if c.limits.Budget.Fits(holder, bytesOfEntry(id)) {
 		return nil
 	}
 	if e, open := c.groups.find(id, false); e != nil || !open || c.Offsets.Has(id) {
 		return nil
 	}
-	return c.limits.Budget.Refuse(ErrMaxSize, "group", id)
+	return c.limits.Budget.Refuse(ErrMaxSize, holder, "group", id)
 }
 
 // admitOffsets checks that the offsets replace others, or fit. Errors: ErrOffsetsSize.
-func (c *Coordinator) admitOffsets(group string, all []Committed) error {
+func (c *Coordinator) admitOffsets(group, holder string, all []Committed) error {
 	var bytes int64
 	for _, o := range all {
 		bytes += bytesOfOffset(o)
 	}
-	if c.limits.Budget.Fits(bytes) {
+	if c.limits.Budget.Fits(holder, bytes) {
 		return nil
 	}
 	for _, o := range all {
 		if _, exists := c.Offsets.Get(group, o.TopicPartition); !exists {
-			return c.limits.Budget.Refuse(ErrOffsetsSize, "group", group)
+			return c.limits.Budget.Refuse(ErrOffsetsSize, holder, "group", group)
 		}
 	}
 	return nil
@@ -46,29 +46,30 @@ func (c *Coordinator) admitOffsets(group string, all []Committed) error {
 func bytesOfEntry(id string) int64    { return int64(entryBytes + len(id)) }
 func bytesOfOffset(o Committed) int64 { return int64(offsetBytes + len(o.Topic) + len(o.Metadata)) }
 
-// usage is one Coordinator's part of Limits.Budget. Its owner's lock guards it.
-type usage struct {
-	bytes  int64
-	budget *memory.State // nil before Start and after Close
+// charge adds to what a group's offsets take of the budget.
+func (a *offsetCache) charge(g *groupOffsets, bytes int64) {
+	a.budget.Set(&g.charge, g.charge.Holder, g.charge.Bytes+bytes)
 }
 
-func (u *usage) add(bytes int64) {
-	u.bytes += bytes
-	u.budget.Add(bytes)
-}
-
-// moveTo charges the bytes to another budget, or to none.
-func (u *usage) moveTo(b *memory.State) {
-	u.budget.Add(-u.bytes)
-	b.Add(u.bytes)
-	u.budget = b
-}
-
-// chargeTo is usage.moveTo for the committed offsets.
+// chargeTo charges the committed offsets to another budget, or to none.
 func (o *Offsets) chargeTo(b *memory.State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.cache.usage.moveTo(b)
+	for _, g := range o.cache.byGroup {
+		c := g.charge
+		o.cache.budget.Set(&g.charge, "", 0)
+		b.Set(&g.charge, c.Holder, c.Bytes)
+	}
+	o.cache.budget = b
+}
+
+// setHolder charges a group's offsets to the holder that has committed last.
+func (o *Offsets) setHolder(group, holder string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if g := o.cache.byGroup[group]; g != nil {
+		o.cache.budget.Set(&g.charge, holder, g.charge.Bytes)
+	}
 }
 
 // A full Limits.MemberBudget refuses only the members that make a group larger than it has been. Clients treat a refusal
@@ -81,18 +82,19 @@ const pendingBytes = 512
 // admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize.
 func (c *core) admitGrowth(bytes int64, adds bool) error {
 	budget := c.limits.MemberBudget
-	if budget.Fits(bytes) {
+	if budget.Fits(c.holder, bytes) {
 		return nil
 	}
 	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(bytes) {
 		return nil
 	}
-	return budget.Refuse(ErrMaxSize, "group", c.id)
+	return budget.Refuse(ErrMaxSize, c.holder, "group", c.id)
 }
 
 // admitHeartbeat is admitGrowth for a heartbeat that makes a member of size bytes.
-func (c *core) admitHeartbeat(ident Identity, epoch int32, size int64) error {
-	if epoch < consumer.JoinEpoch || c.limits.MemberBudget.Fits(size) {
+func (c *core) admitHeartbeat(ident Identity, holder string, epoch int32, size int64) error {
+	c.holder = holder
+	if epoch < consumer.JoinEpoch || c.limits.MemberBudget.Fits(holder, size) {
 		return nil
 	}
 	has := c.bytesOf(ident)
@@ -106,6 +108,7 @@ func (c *core) admitHeartbeat(ident Identity, epoch int32, size int64) error {
 func (c *core) refuse(ev Event) []Effect {
 	switch ev := ev.(type) {
 	case Join:
+		c.holder = ev.Holder
 		has := c.bytesOf(ev.Identity)
 		if has == 0 && ev.Identity.Member != "" && c.consumer == nil { // the group rejects it; see joinConsumer otherwise
 			return nil
@@ -195,7 +198,17 @@ func changesMembers(kvs []keyValue) bool {
 
 // chargeMembers replaces what the group's members take of the budget. The caller holds mu.
 func (e *entry) chargeMembers(bytes int64) {
-	e.group.limits.MemberBudget.Add(bytes - e.memberBytes)
+	e.group.limits.MemberBudget.Set(&e.membersCharge, e.group.holder, bytes)
 	members, _ := e.group.size()
-	e.memberBytes, e.group.peakSize = bytes, max(e.group.peakSize, members)
+	e.group.peakSize = max(e.group.peakSize, members)
+}
+
+// charge brings the group's own part of Limits.Budget, and the holder of its members, up to date. The caller holds mu.
+func (e *entry) charge() {
+	own, members := bytesOfEntry(e.group.id), e.membersCharge.Bytes
+	if e.closed || e.deleted {
+		own, members = 0, 0
+	}
+	e.group.limits.Budget.Set(&e.ownCharge, e.group.holder, own)
+	e.group.limits.MemberBudget.Set(&e.membersCharge, e.group.holder, members)
 }

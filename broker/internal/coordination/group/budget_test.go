@@ -185,3 +185,48 @@ func TestMemberBudgetCoversCompiledPatterns(t *testing.T) {
 		t.Errorf("a second program beside %d bytes: %v", budget.Used(), err)
 	}
 }
+
+// One user gets the whole budget, and another user still gets a part.
+func TestOneUserCannotTakeAllGroups(t *testing.T) {
+	topics := []string{strings.Repeat("t", 1000)}
+	for name, create := range map[string]func(c *Coordinator, group, user string) error{
+		"offsets": func(c *Coordinator, group, user string) error {
+			return c.CommitOffsets(CommitRequest{Group: group, Generation: NoGeneration, Offsets: []Committed{at("t", 0, 1)}, Holder: user},
+				partition.NewFuture())
+		},
+		"classic": func(c *Coordinator, group, user string) error {
+			j := anyJoin("")
+			j.Identity.Instance, j.Holder = "m", user
+			return wait(t, c.Join(group, "app", j)).Err
+		},
+		"consumer": func(c *Coordinator, group, user string) error {
+			return wait(t, c.ConsumerHeartbeat(group, consumer.Heartbeat{Member: "m", Topics: topics, HasTopics: true, Holder: user})).Err
+		},
+		"share": func(c *Coordinator, group, user string) error {
+			return wait(t, c.Shares.Heartbeat(group, share.Heartbeat{Member: "m", Topics: topics, Holder: user})).Err
+		},
+	} {
+		for _, members := range []bool{false, true} {
+			var log strings.Builder
+			budget := &memory.State{Limit: 100_000, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+			limits := Limits{Budget: budget}
+			if members && name == "offsets" {
+				continue
+			} else if members {
+				limits = Limits{MemberBudget: budget}
+			}
+			c := startOn(t, limits, &memLog{})
+			for n := 0; n < 1000 && create(c, fmt.Sprint("g", n), "careless") == nil; n++ {
+			}
+			if used := budget.Used(); used < 95_000 || used > 105_000 || !strings.Contains(log.String(), "largest_holder=careless") {
+				t.Errorf("%s, members %t: one user got %d bytes; log: %s", name, members, used, &log)
+			}
+			if err := create(c, "shop", "shop"); err != nil {
+				t.Errorf("%s, members %t: another user: %v", name, members, err)
+			}
+			if c.Close(); budget.Used() != 0 {
+				t.Errorf("%s, members %t: %d bytes after Close", name, members, budget.Used())
+			}
+		}
+	}
+}

@@ -39,7 +39,7 @@ func Start(l Limits, o *Offsets) *Coordinator {
 	l.defaults()
 	c := &Coordinator{Offsets: o, limits: l, timers: timerqueue.New[*entry]()}
 	o.topics = c.Image
-	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}, usage: usage{budget: l.Budget}}
+	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}}
 	o.chargeTo(l.Budget)
 	c.Admin, c.Shares, c.expirer = Admin{c.groups, o}, Shares{c}, expirer{c.groups, o, &c.limits}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -99,6 +99,7 @@ func (c *Coordinator) finishStep(e *entry) {
 		c.limits.Log.record(now, t)
 		e.remember(now, t)
 	}
+	e.charge()
 	c.arm(e)
 	unused := e.group.unused() && e.armed.IsZero()
 	e.mu.Unlock()
@@ -149,7 +150,7 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
 	}
 	err := checkNames(names...)
 	if err == nil && missing == nil {
-		err = c.admitGroup(id)
+		err = c.admitGroup(id, j.Holder)
 	}
 	if len(j.Protocols) > maxProtocols {
 		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
@@ -283,7 +284,7 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	}
 	err := cmp.Or(checkNames(names...), h.Check()) // takes precedence over ErrNotFound
 	if err == nil && h.Epoch == consumer.JoinEpoch {
-		err = c.admitGroup(id)
+		err = c.admitGroup(id, h.Holder)
 	}
 	if err != nil {
 		r.complete(HeartbeatResult{Err: err})
@@ -338,6 +339,7 @@ type CommitRequest struct {
 	Producer   *Producer
 	Retention  time.Duration // OffsetCommit v2 to v4: overrides the broker's retention if not 0
 	Offsets    []Committed
+	Holder     string // to which their memory is charged
 }
 
 // Commit is CommitOffsets for versions before 9.
@@ -377,9 +379,10 @@ func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 }
 
 func (c *Coordinator) append(r CommitRequest, w partition.Waiter) error {
-	if err := c.admitOffsets(r.Group, r.Offsets); err != nil {
+	if err := c.admitOffsets(r.Group, r.Holder, r.Offsets); err != nil {
 		return err
 	}
+	defer c.Offsets.setHolder(r.Group, r.Holder)
 	if r.Producer != nil {
 		return c.Offsets.txnCommit(r.Group, *r.Producer, r.Offsets, w)
 	}

@@ -13,6 +13,7 @@ import (
 // time is a parameter, and it returns effects and records. Topic metadata comes from Limits.Topics.
 type core struct {
 	id         string
+	holder     string // to which the budgets are charged: that of the last join, or heartbeat of the newer protocols
 	limits     *Limits
 	classic    *Group // exactly one of classic, consumer and share is set
 	consumer   *consumer.Group

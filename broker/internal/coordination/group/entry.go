@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
@@ -22,13 +23,16 @@ type entry struct {
 	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
 	responses queue                       // responses that wait for earlier records to become durable
 
-	memberBytes int64            // charged to Limits.MemberBudget
-	rebalances  []RebalanceStart // the latest, oldest first
+	ownCharge, membersCharge memory.Charge // of Limits.Budget and Limits.MemberBudget
+
+	rebalances []RebalanceStart // the latest, oldest first
 }
 
 func newEntry(g core) *entry {
 	g.reported = g.phase()
-	return &entry{group: g, parked: map[Ticket]func(any){}}
+	e := &entry{group: g, parked: map[Ticket]func(any){}}
+	e.charge()
+	return e
 }
 
 // lockLive locks the entry. If the group has been deleted, it returns false with the entry unlocked.
@@ -46,7 +50,7 @@ func (e *entry) close() {
 	e.mu.Lock()
 	parked := e.parked
 	e.parked, e.closed = nil, true
-	e.chargeMembers(0)
+	e.charge()
 	e.mu.Unlock()
 	e.responses.failAll(ErrNotAvailable)
 	for _, f := range parked {
@@ -152,7 +156,7 @@ func (e *entry) delete(o *Offsets, w partition.Waiter) error {
 	err := o.drop(id, o.partitionsOf(id), last, w)
 	if err == nil {
 		e.deleted = true
-		e.chargeMembers(0) // pending member IDs
+		e.charge()
 	}
 	return err
 }

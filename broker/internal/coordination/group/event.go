@@ -37,6 +37,7 @@ type Join struct {
 	NewID            string // the member ID to assign if Identity.Member is empty; keeps the core deterministic
 	ClientID         string // for DescribeGroups, like ClientHost
 	ClientHost       string
+	Holder           string // to which the memory of the group is charged
 	ProtocolType     string
 	Protocols        []Protocol // in order of preference
 	SessionTimeout   time.Duration

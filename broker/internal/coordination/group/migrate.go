@@ -165,7 +165,7 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, 
 	if c.share != nil {
 		return consumer.Result{}, nil, fmt.Errorf("%w: %q is a share group", ErrNotFound, c.id)
 	}
-	if err := c.admitHeartbeat(Identity{h.Member, h.Instance}, h.Epoch, h.Bytes()+consumer.BytesOfRegex(c.consumer, h)); err != nil {
+	if err := c.admitHeartbeat(Identity{h.Member, h.Instance}, h.Holder, h.Epoch, h.Bytes()+consumer.BytesOfRegex(c.consumer, h)); err != nil {
 		return consumer.Result{}, nil, err
 	}
 	if c.consumer != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -18,7 +19,7 @@ type offsetCache struct {
 	byTopic  map[string]map[string]bool           // the groups that have offsets for a topic
 	openTxns map[batch.ProducerID]map[string]bool // the groups for which each open transaction has pending offsets
 	lastSeq  int64                                // the latest stored.seq
-	usage    usage                                // of the groups and their committed offsets
+	budget   *memory.State                        // nil before Start and after Close
 }
 
 // groupOffsets holds one group's offsets.
@@ -26,6 +27,7 @@ type groupOffsets struct {
 	offsets  map[TopicPartition]stored
 	pending  map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
 	inFlight map[TopicPartition][]Committed                 // appended but not yet durable
+	charge   memory.Charge                                  // of the group and its committed offsets
 }
 
 // stored is a committed offset with its expiration times.
@@ -61,7 +63,7 @@ func (a *offsetCache) set(g *groupOffsets, s stored) {
 			s.changedMs = old.changedMs
 		}
 	}
-	a.usage.add(grown)
+	a.charge(g, grown)
 	g.offsets[s.TopicPartition] = s
 }
 
@@ -77,9 +79,10 @@ func (a *offsetCache) get(group string) *groupOffsets {
 func (a *offsetCache) getOrCreate(group string) *groupOffsets {
 	g := a.byGroup[group]
 	if g == nil {
-		g = &groupOffsets{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{}}
+		g = &groupOffsets{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{},
+			memory.Charge{}}
 		a.byGroup[group] = g
-		a.usage.add(int64(groupOffsetsBytes + len(group)))
+		a.charge(g, int64(groupOffsetsBytes+len(group)))
 	}
 	return g
 }
@@ -92,7 +95,7 @@ func (a *offsetCache) remove(group string, all ...TopicPartition) {
 	}
 	for _, tp := range all {
 		if old, ok := g.offsets[tp]; ok {
-			a.usage.add(-bytesOfOffset(old.Committed))
+			a.charge(g, -bytesOfOffset(old.Committed))
 		}
 		delete(g.offsets, tp)
 		for producer, pending := range g.pending {
@@ -137,7 +140,7 @@ func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[To
 func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
 	if len(g.offsets) == 0 && len(g.pending) == 0 && len(g.inFlight) == 0 {
 		delete(a.byGroup, group)
-		a.usage.add(-int64(groupOffsetsBytes + len(group)))
+		a.charge(g, -g.charge.Bytes)
 	}
 }
 

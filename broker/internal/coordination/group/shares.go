@@ -28,14 +28,14 @@ type Result[T any] struct {
 // changeShare runs f on a share group under its lock, and writes the records that f returns. If f fails, it must leave
 // the group unchanged. With create, an unused ID becomes a share group. Errors: ErrNotFound, ErrNotAvailable, f's.
 func changeShare[T any](c *Coordinator, id string, create bool, f func(*share.Group) (T, []consumer.Record, error)) *Reply[Result[T]] {
-	return changeShareIf(c, id, create, func(*core) error { return nil }, f)
+	return changeShareIf(c, id, "", create, func(*core) error { return nil }, f)
 }
 
-// changeShareIf is changeShare if admit returns no error for the group.
-func changeShareIf[T any](c *Coordinator, id string, create bool, admit func(*core) error,
+// changeShareIf is changeShare if admit returns no error for the group. A new group must fit the holder's share.
+func changeShareIf[T any](c *Coordinator, id, holder string, create bool, admit func(*core) error,
 	f func(*share.Group) (T, []consumer.Record, error)) *Reply[Result[T]] {
 	r := newReply[Result[T]]()
-	e, err := c.lockGroup(id, create)
+	e, err := c.lockGroup(id, holder, create)
 	if err != nil {
 		r.complete(Result[T]{Err: err})
 		return r
@@ -71,9 +71,9 @@ func changeShareIf[T any](c *Coordinator, id string, create bool, admit func(*co
 }
 
 // lockGroup returns a group's entry, locked. Errors: ErrNotFound, ErrNotAvailable, ErrMaxSize.
-func (c *Coordinator) lockGroup(id string, create bool) (*entry, error) {
+func (c *Coordinator) lockGroup(id, holder string, create bool) (*entry, error) {
 	if create {
-		if err := c.admitGroup(id); err != nil {
+		if err := c.admitGroup(id, holder); err != nil {
 			return nil, err
 		}
 	}
@@ -116,8 +116,8 @@ func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatR
 		h.Interval = 0
 	}
 	joins := h.Epoch == consumer.JoinEpoch
-	admit := func(c *core) error { return c.admitHeartbeat(Identity{Member: h.Member}, h.Epoch, h.Bytes()) }
-	return changeShareIf(s.c, id, joins, admit, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
+	admit := func(c *core) error { return c.admitHeartbeat(Identity{Member: h.Member}, h.Holder, h.Epoch, h.Bytes()) }
+	return changeShareIf(s.c, id, h.Holder, joins, admit, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
 		topics, interval := l.shareTopics(), h.Interval
 		result, records, err := g.Heartbeat(time.Now(), topics, h)
 		if g.Divided(topics) {
@@ -219,7 +219,7 @@ func (s Shares) Offsets(id string) (all []share.Offset, err error) {
 }
 
 func (s Shares) read(id string, f func(*share.Group)) error {
-	e, err := s.c.lockGroup(id, false)
+	e, err := s.c.lockGroup(id, "", false)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ type table struct {
 
 	mu     sync.Mutex
 	byID   map[string]*entry
-	usage  usage // of byID
 	closed bool
 }
 
@@ -26,7 +25,6 @@ func (t *table) find(id string, create bool) (e *entry, open bool) {
 	if e == nil && create && !t.closed {
 		e = newEntry(core{id: id, limits: t.limits, classic: New(*t.limits)})
 		t.byID[id] = e
-		t.usage.add(bytesOfEntry(id))
 	}
 	return e, !t.closed
 }
@@ -36,7 +34,6 @@ func (t *table) add(e *entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.byID[e.group.id] = e
-	t.usage.add(bytesOfEntry(e.group.id))
 }
 
 // all returns all groups.
@@ -51,7 +48,6 @@ func (t *table) close() map[string]*entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.closed = true
-	t.usage.moveTo(nil)
 	all := t.byID
 	t.byID = map[string]*entry{}
 	return all
@@ -66,7 +62,7 @@ func (t *table) remove(e *entry) {
 	if e.deleted && t.byID[e.group.id] == e {
 		t.shares.Delete(e)
 		delete(t.byID, e.group.id)
-		t.usage.add(-bytesOfEntry(e.group.id))
+		e.charge()
 	}
 }
 
@@ -83,6 +79,6 @@ func (t *table) discard(e *entry) {
 	if g.Step(time.Now(), Discard{}); g.State() == Dead {
 		e.deleted = true
 		delete(t.byID, e.group.id)
-		t.usage.add(-bytesOfEntry(e.group.id))
+		e.charge()
 	}
 }

@@ -10,7 +10,7 @@ func BenchmarkAdmit(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	self, _ := c.InitProducerID("id", 600_000, None).Wait(b.Context())
+	self, _ := c.InitProducerID("id", 600_000, None, "").Wait(b.Context())
 	if a, _ := c.AddPartitions("id", self.Producer, tps(0, 1), 0).Wait(b.Context()); a.Err != nil {
 		b.Fatal(a.Err)
 	}

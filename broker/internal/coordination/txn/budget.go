@@ -18,14 +18,18 @@ func bytesOfID(id string) int64 { return int64(idBytes + len(id)) }
 func (t *Txn) admitPartitions(n int) error {
 	has, budget := len(t.meta.Partitions), t.limits.Budget
 	growth := int64(n-has) * partitionBytes
-	if n <= smallTransaction || budget.Fits(growth) || has > smallTransaction && budget.FitsExisting(growth) {
+	if n <= smallTransaction || budget.Fits(t.holder, growth) || has > smallTransaction && budget.FitsExisting(growth) {
 		return nil
 	}
-	return t.limits.Budget.Refuse(ErrConcurrent, "partitions", n)
+	return t.limits.Budget.Refuse(ErrConcurrent, t.holder, "partitions", n)
 }
 
-// charge replaces what the ID's transaction takes of Limits.Budget. The caller holds mu.
-func (e *entry) charge(partitions int) {
-	e.t.limits.Budget.Add(int64(partitions-e.partitions) * partitionBytes)
-	e.partitions = partitions
+// charge replaces what the ID and its transaction take of their budgets. The caller holds e.mu.
+func (c *Coordinator) charge(e *entry) {
+	id, open := bytesOfID(e.id), int64(len(e.t.meta.Partitions))*partitionBytes
+	if e.closed || e.t.Dead() {
+		id, open = 0, 0
+	}
+	c.opts.IDBudget.Set(&e.idCharge, e.t.holder, id)
+	c.opts.Budget.Set(&e.partitionsCharge, e.t.holder, open)
 }

@@ -96,7 +96,7 @@ type entry struct {
 	waiting map[Ticket]func(result any) // called without mu and must not block; a nil result means shutdown
 	closed  bool                        // no further steps run
 
-	partitions int // charged to Limits.Budget
+	idCharge, partitionsCharge memory.Charge // of Options.IDBudget and Limits.Budget
 }
 
 // Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
@@ -121,7 +121,6 @@ func Open(o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	all := slices.Collect(maps.Values(c.txns))
 	for _, e := range all {
-		o.IDBudget.Add(bytesOfID(e.id))
 		c.step(e, Resume{}, 0, nil)
 	}
 	c.wg.Go(c.run)
@@ -143,9 +142,8 @@ func (c *Coordinator) Close() {
 		e.mu.Lock()
 		waiting := e.waiting
 		e.waiting, e.closed = nil, true
-		e.charge(0)
+		c.charge(e)
 		e.mu.Unlock()
-		c.opts.IDBudget.Add(-bytesOfID(e.id))
 		for _, f := range waiting {
 			f(nil)
 		}
@@ -161,15 +159,16 @@ func (c *Coordinator) featureLevel() int16 {
 	return max(c.opts.Version, min(c.opts.FeatureLevel(), 2))
 }
 
-// find returns the entry of an ID, or nil. If create is set, it creates a missing entry if the limits allow that.
-func (c *Coordinator) find(id string, create bool) (e *entry, open bool) {
+// find returns the entry of an ID, or nil. If create is set, it creates a missing entry if the limits allow that
+// for the holder.
+func (c *Coordinator) find(id string, create bool, holder string) (e *entry, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.txns[id]
-	if e == nil && create && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(bytesOfID(id)) {
+	if e == nil && create && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(holder, bytesOfID(id)) {
 		e = &entry{id: id, t: New(c.opts.Limits), waiting: map[Ticket]func(any){}}
-		c.txns[id] = e
-		c.opts.IDBudget.Add(bytesOfID(id))
+		c.txns[id], e.t.holder = e, holder
+		c.charge(e)
 	}
 	return e, !c.closed
 }
@@ -180,7 +179,6 @@ func (c *Coordinator) remove(e *entry) {
 	defer c.mu.Unlock()
 	if c.txns[e.id] == e {
 		delete(c.txns, e.id)
-		c.opts.IDBudget.Add(-bytesOfID(e.id))
 	}
 }
 
@@ -203,6 +201,9 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if ticket != 0 {
 		e.waiting[ticket] = respond
 	}
+	if init, ok := ev.(Init); ok {
+		e.t.holder = init.Holder
+	}
 	e.t.limits.Version = level // it may have been raised
 	fx := e.t.Step(time.Now(), ev)
 	callbacks := make([]func(any), len(fx))
@@ -217,7 +218,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	} else {
 		c.timers.Cancel(e)
 	}
-	e.charge(len(e.t.meta.Partitions))
+	c.charge(e)
 	dead := e.t.Dead()
 	e.mu.Unlock()
 	if dead {

@@ -136,7 +136,7 @@ func TestResponsesWaitForFlush(t *testing.T) {
 		synctest.Wait()
 		s.flush(errors.New("the disk is broken"))
 		checkErr(t, "lost", wait(t, add).Err, ErrNotAvailable)
-		checkErr(t, "afterwards", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "afterwards", wait(t, c.InitProducerID("id", 1000, None, "")).Err, ErrNotAvailable)
 	})
 }
 
@@ -146,7 +146,7 @@ func TestFullDiskLeavesNoState(t *testing.T) {
 		r.log.appendErr = engine.ErrFull
 		c := r.start(t)
 		defer c.Close()
-		checkErr(t, "init", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "init", wait(t, c.InitProducerID("id", 1000, None, "")).Err, ErrNotAvailable)
 		synctest.Wait()
 		if len(c.txns) != 0 {
 			t.Errorf("%d ids", len(c.txns))
@@ -260,7 +260,7 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 		r.log.manual.Store(true)
 		add := c.AddPartitions("id", self, tps(0), 0)
 		parked := c.Admit("id", self, tps(1), true)
-		fresh := c.InitProducerID("other", 1000, None)
+		fresh := c.InitProducerID("other", 1000, None, "")
 		synctest.Wait()
 		if add.Ready() || parked.Ready() || fresh.Ready() {
 			t.Fatal("a request completed without a flush")
@@ -271,7 +271,7 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 		checkErr(t, "admit", wait(t, parked).Errs[0], ErrNotAvailable)
 		checkErr(t, "later add", wait(t, c.AddPartitions("id", self, tps(0), 0)).Err, ErrNotAvailable)
 		checkErr(t, "later end", wait(t, c.EndTxn("id", self, true, 0)).Err, ErrNotAvailable)
-		checkErr(t, "later init", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "later init", wait(t, c.InitProducerID("id", 1000, None, "")).Err, ErrNotAvailable)
 		_, err := c.Describe("id")
 		checkErr(t, "later describe", err, ErrNotAvailable)
 		_, _, err = c.List(Filter{})
@@ -290,7 +290,7 @@ func TestIDsAreBounded(t *testing.T) {
 	defer c.Close()
 	initID(t, c, "a")
 	b := initID(t, c, "b")
-	checkErr(t, "one too many", wait(t, c.InitProducerID("c", 1000, None)).Err, ErrNotAvailable)
+	checkErr(t, "one too many", wait(t, c.InitProducerID("c", 1000, None, "")).Err, ErrNotAvailable)
 	if again := initID(t, c, "b"); again != (Producer{b.ID, b.Epoch + 1}) {
 		t.Errorf("existing ID: %+v", again)
 	}

@@ -67,6 +67,7 @@ const maxDoublings = 6
 // Txn is the state machine of one transactional ID. Create it with New or Load. It is not safe for concurrent use.
 type Txn struct {
 	limits  Limits
+	holder  string           // to which the budgets are charged: the last that initialized the ID
 	meta    Meta             // the durable state
 	fresh   bool             // no record is durable yet
 	pending *pending         // the transition in progress, which excludes all others

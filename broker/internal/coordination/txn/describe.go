@@ -23,7 +23,7 @@ type Description struct {
 
 // Describe (key 65) describes one ID. Errors: ErrInvalidRequest, ErrNotFound, ErrNotAvailable.
 func (c *Coordinator) Describe(id string) (Description, error) {
-	e, open := c.find(id, false)
+	e, open := c.find(id, false, "")
 	switch {
 	case !open:
 		return Description{}, ErrNotAvailable

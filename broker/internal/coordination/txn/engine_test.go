@@ -168,7 +168,7 @@ func TestPowerCuts(t *testing.T) {
 		for i := range producers {
 			id := fmt.Sprint("id-", i)
 			// until the interrupted transaction completes
-			for wait(t, s.c.InitProducerID(id, 60_000, None)).Err != nil {
+			for wait(t, s.c.InitProducerID(id, 60_000, None, "")).Err != nil {
 				runtime.Gosched()
 			}
 		}

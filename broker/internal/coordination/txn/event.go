@@ -19,6 +19,7 @@ type (
 		Ticket    Ticket
 		TimeoutMs int32
 		Expected  *Producer // the client's current ID and epoch (KIP-360), or nil
+		Holder    string    // to which the Coordinator charges the memory of the ID
 	}
 	// Add adds partitions, starting a transaction if none is ongoing, and yields an AddResult.
 	Add struct {

@@ -134,7 +134,7 @@ func wait[T any](t *testing.T, r *Reply[T]) T {
 
 func initID(t *testing.T, c *Coordinator, id string) Producer {
 	t.Helper()
-	a := wait(t, c.InitProducerID(id, 60_000, None))
+	a := wait(t, c.InitProducerID(id, 60_000, None, ""))
 	if a.Err != nil {
 		t.Fatal(a.Err)
 	}

@@ -85,7 +85,7 @@ func (l *harness) request(event func(Ticket) Event) any {
 
 func (l *harness) init(expected *Producer) InitResult {
 	l.t.Helper()
-	return l.request(func(t Ticket) Event { return Init{t, 60_000, expected} }).(InitResult)
+	return l.request(func(t Ticket) Event { return Init{t, 60_000, expected, ""} }).(InitResult)
 }
 
 func (l *harness) add(producer Producer, parts ...int32) error {

@@ -176,7 +176,7 @@ func TestFreshIDAcceptsOnlyInit(t *testing.T) {
 		l := newHarness(t, 2)
 		l.holdWrite = true
 		if begun {
-			l.step(Init{99, 1000, nil})
+			l.step(Init{99, 1000, nil, ""})
 		}
 		n := len(l.writes)
 		checkErr(t, "add", l.add(None, 0), ErrInvalidMapping)

@@ -65,7 +65,7 @@ func TestKnownBugs(t *testing.T) {
 		{"KAFKA-9666: the outcome of the fencing write is unknown", func(t *testing.T, l *harness) {
 			before, _ := l.core.Meta()
 			l.holdWrite = true
-			l.step(Init{99, 60_000, nil})
+			l.step(Init{99, 60_000, nil, ""})
 			after := l.writes[0].Meta
 			l.step(Written{Err: errors.New("another broker leads"), Lost: true})
 			checkErr(t, "new producer", l.results[99].(InitResult).Err, ErrNotAvailable)

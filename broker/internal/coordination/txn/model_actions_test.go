@@ -99,7 +99,7 @@ func (w *model) request(c *client) {
 		if w.r.IntN(2) == 0 || producer == None {
 			expected = nil
 		}
-		w.send(c, func(t Ticket) Event { return Init{t, int32(1000 + w.r.IntN(20_000)), expected} })
+		w.send(c, func(t Ticket) Event { return Init{t, int32(1000 + w.r.IntN(20_000)), expected, ""} })
 	case n < 3:
 		w.send(c, func(t Ticket) Event { return Add{t, producer, w.someParts(), c.version} })
 	case n < 6:

@@ -32,17 +32,19 @@ func readyReply[T any](t T) *Reply[T] {
 }
 
 // request sends one event to an ID. failed converts an error raised by the shell to a result.
-func request[T any](c *Coordinator, id string, create bool, failed func(error) T, event func(Ticket) Event) *Reply[T] {
+func request[T any](c *Coordinator, id string, failed func(error) T, event func(Ticket) Event) *Reply[T] {
 	r := &Reply[T]{make(chan T, 1)}
-	c.submit(id, create, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
+	c.submit(id, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
 	return r
 }
 
 // submit sends one event to an ID. Exactly one of failed and respond is called, possibly after submit returns.
-func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, failed func(error), respond func(any)) {
+func (c *Coordinator) submit(id string, event func(Ticket) Event, failed func(error), respond func(any)) {
 	ticket := Ticket(c.tickets.Add(1))
+	ev := event(ticket)
+	init, create := ev.(Init) // only that creates an ID
 	for {
-		e, open := c.find(id, create)
+		e, open := c.find(id, create, init.Holder)
 		switch {
 		case !open:
 			failed(ErrNotAvailable)
@@ -50,8 +52,8 @@ func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, f
 		case id == "":
 			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
 			return
-		case e == nil && create && !c.opts.IDBudget.Fits(bytesOfID(id)):
-			failed(c.opts.IDBudget.Refuse(ErrNotAvailable))
+		case e == nil && create && !c.opts.IDBudget.Fits(init.Holder, bytesOfID(id)):
+			failed(c.opts.IDBudget.Refuse(ErrNotAvailable, init.Holder))
 			return
 		case e == nil && create:
 			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
@@ -60,7 +62,7 @@ func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, f
 			failed(fmt.Errorf("%w: unknown transactional ID %q", ErrInvalidMapping, id))
 			return
 		}
-		if c.step(e, event(ticket), ticket, func(a any) {
+		if c.step(e, ev, ticket, func(a any) {
 			if a == nil {
 				failed(ErrNotAvailable)
 				return
@@ -75,8 +77,9 @@ func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, f
 
 // InitProducerID (key 22) issues a producer ID and epoch for a transactional ID and fences its earlier producers.
 // current is the client's ID and epoch (KIP-360), or None. Producers without a transactional ID use IDs directly.
+// The ID's memory is charged to holder.
 // Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, ErrNotAvailable.
-func (c *Coordinator) InitProducerID(id string, timeoutMs int32, current Producer) *Reply[InitResult] {
+func (c *Coordinator) InitProducerID(id string, timeoutMs int32, current Producer, holder string) *Reply[InitResult] {
 	failed := func(err error) InitResult { return InitResult{None, err} }
 	switch {
 	case id == "" || len(id) > math.MaxInt16:
@@ -91,7 +94,7 @@ func (c *Coordinator) InitProducerID(id string, timeoutMs int32, current Produce
 	if current != None {
 		expected = &current
 	}
-	return request(c, id, true, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected} })
+	return request(c, id, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected, holder} })
 }
 
 // AddPartitions (key 24) adds partitions to the transaction, starting one if none is ongoing. protocol is 0 for request
@@ -100,7 +103,7 @@ func (c *Coordinator) InitProducerID(id string, timeoutMs int32, current Produce
 // Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable.
 func (c *Coordinator) AddPartitions(id string, producer Producer, parts []TopicPartition, protocol int16) *Reply[AddResult] {
 	failed := func(err error) AddResult { return AddResult{err} }
-	return request(c, id, false, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
+	return request(c, id, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
 }
 
 // AddOffsets (key 25) adds the group's partition of __consumer_offsets. Errors: as AddPartitions.
@@ -120,7 +123,7 @@ func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol
 	if protocol > c.featureLevel() && protocol >= 2 { // older record versions cannot hold V2 state
 		return readyReply(failed(ErrUnsupported))
 	}
-	return request(c, id, false, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
+	return request(c, id, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
 }
 
 // Admit must precede a transactional append by Produce (key 0) or TxnOffsetCommit (key 28). It does not modify parts.
@@ -137,7 +140,7 @@ func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition
 	if implicit && c.featureLevel() < 2 {
 		return readyReply(admit.rejectAll(ErrUnsupported))
 	}
-	return request(c, id, false, admit.rejectAll, func(t Ticket) Event {
+	return request(c, id, admit.rejectAll, func(t Ticket) Event {
 		e := admit
 		e.Ticket = t
 		return e

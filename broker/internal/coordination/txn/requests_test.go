@@ -17,7 +17,7 @@ func TestRequestsAreChecked(t *testing.T) {
 	c := r.start(t)
 	defer c.Close()
 	ctx := t.Context()
-	init := func(id string, ms int32, p Producer) error { return wait(t, c.InitProducerID(id, ms, p)).Err }
+	init := func(id string, ms int32, p Producer) error { return wait(t, c.InitProducerID(id, ms, p, "")).Err }
 	checkErr(t, "no id", init("", 1000, None), ErrInvalidRequest)
 	checkErr(t, "no timeout", init("id", 0, None), ErrInvalidTimeout)
 	checkErr(t, "timeout too long", init("id", 15*60*1000+1, None), ErrInvalidTimeout)
@@ -38,7 +38,7 @@ func TestRequestsAreChecked(t *testing.T) {
 	if len(c.txns) != 0 || r.log.count() != 0 {
 		t.Errorf("rejected requests left %d ids and %d records", len(c.txns), r.log.count())
 	}
-	if a := wait(t, c.InitProducerID("new", 1000, Producer{77, 3})); a.Err != nil || a.Producer != (Producer{1, 0}) {
+	if a := wait(t, c.InitProducerID("new", 1000, Producer{77, 3}, "")); a.Err != nil || a.Producer != (Producer{1, 0}) {
 		t.Errorf("KIP-360 for an expired ID: %+v", a)
 	}
 }

@@ -35,7 +35,7 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err == nil {
 		err = g.CommitOffsets(group.CommitRequest{
-			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+			Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 			Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
 		}, done)
 	}

@@ -32,7 +32,7 @@ func joinGroup(r *request) (listen.Pending, error) {
 		Identity:     group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 		ProtocolType: req.ProtocolType, Protocols: make([]group.Protocol, len(req.Protocols)),
 		SessionTimeout: ms(req.SessionTimeoutMs), RebalanceTimeout: ms(rebalance),
-		ClientHost: r.clientHost(), RequireKnownID: r.version >= 4, CanSkip: r.version >= 9, Reason: deref(req.Reason),
+		ClientHost: r.clientHost(), Holder: r.holder, RequireKnownID: r.version >= 4, CanSkip: r.version >= 9, Reason: deref(req.Reason),
 	}
 	for i, p := range req.Protocols {
 		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)} // it outlives the frame

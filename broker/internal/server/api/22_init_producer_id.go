@@ -31,7 +31,7 @@ func initProducerID(r *request) (listen.Pending, error) {
 			resp.ErrorCode = r.s.codeOf(err)
 			return r.respond(resp), nil
 		}
-		reply := c.InitProducerID(*req.TransactionalID, req.TransactionTimeoutMs, current)
+		reply := c.InitProducerID(*req.TransactionalID, req.TransactionTimeoutMs, current, r.holder)
 		return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 			a, err := reply.Wait(ctx)
 			if err != nil {

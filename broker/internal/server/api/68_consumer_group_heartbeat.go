@@ -37,7 +37,7 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 		Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, Rack: req.RackID, RebalanceMs: req.RebalanceTimeoutMs,
 		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex,
 		Assignor: req.ServerAssignor,
-		HasOwned: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), RequireMemberID: r.version >= 1,
+		HasOwned: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), Holder: r.holder, RequireMemberID: r.version >= 1,
 	}
 	if !r.unrestricted() {
 		h.Filter = topicVisibility{r.view}

@@ -54,7 +54,7 @@ func shareGroupHeartbeat(r *request) (listen.Pending, error) {
 		return r.respond(response(group.HeartbeatResult{Err: err})), nil
 	}
 	reply := g.Shares.Heartbeat(req.GroupID, share.Heartbeat{Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
-		Topics: req.SubscribedTopicNames, ClientID: r.client, ClientHost: r.clientHost()})
+		Topics: req.SubscribedTopicNames, ClientID: r.client, ClientHost: r.clientHost(), Holder: r.holder})
 	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if a.Value.Err = a.Err; err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {

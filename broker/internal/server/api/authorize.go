@@ -91,6 +91,7 @@ func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule], groups bool) {
 type caller struct {
 	session    *session
 	id         *Identity
+	holder     string   // id.Holder
 	client     string   // client ID; may be empty
 	key        wire.Key // of the request
 	aclVersion uint64   // of view; 0: ACLs do not apply. A number, so that idle connections do not pin old snapshots

@@ -38,6 +38,15 @@ func (i *Identity) User() string {
 	return name
 }
 
+// Holder names the client in the pools that users share (package fair): by its principal, or by its address if it is
+// anonymous.
+func (i *Identity) Holder() string {
+	if i.Principal == Anonymous {
+		return i.address()
+	}
+	return i.Principal
+}
+
 // address formats Host for logs.
 func (i *Identity) address() string {
 	if !i.Host.IsValid() {

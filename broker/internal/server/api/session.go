@@ -36,7 +36,7 @@ type session struct {
 
 // setIdentity sets the identity of subsequent requests. Only the reader calls it.
 func (c *session) setIdentity(id *Identity) {
-	c.caller = caller{session: c, id: id}
+	c.caller = caller{session: c, id: id, holder: id.Holder()}
 	c.caller.refreshACLs()
 }
 

@@ -44,6 +44,7 @@ type Heartbeat struct {
 	HasOwned        bool // Owned is not null
 	ClientID        string
 	ClientHost      string
+	Holder          string        // to which the coordinator charges the memory of the group
 	Session         time.Duration // the session timeout
 	RequireMemberID bool          // version 1: the client generates its member ID
 	NewID           string        // the member ID to assign if Member is empty; keeps the core deterministic

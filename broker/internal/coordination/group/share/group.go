@@ -113,7 +113,8 @@ type Heartbeat struct {
 	Rack                 *string
 	Topics               []string
 	ClientID, ClientHost string
-	MaxSize              int // of the group
+	Holder               string // to which the coordinator charges the memory of the group
+	MaxSize              int    // of the group
 	Timeouts
 }
 

@@ -46,7 +46,7 @@ func TestLocalCoordinatorTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer here.Close()
-		producer, err := here.InitProducerID("id", 60_000, txn.None).Wait(t.Context())
+		producer, err := here.InitProducerID("id", 60_000, txn.None, "").Wait(t.Context())
 		if err != nil || producer.Err != nil {
 			t.Fatal(err, producer.Err)
 		}
