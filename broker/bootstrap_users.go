@@ -53,7 +53,7 @@ func (l *authentication) bootstrapUsers(ctx context.Context) error {
 	if name == "" {
 		return nil
 	}
-	if len(l.store.Image().Scram) > 0 {
+	if l.store.Image().Scram.Len() > 0 {
 		l.logger.Info("users already exist: "+key+" is not read", "file", name)
 		return nil
 	}

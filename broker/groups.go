@@ -87,7 +87,7 @@ func (c *coordination) offsetsRetention() time.Duration {
 }
 
 func (c *coordination) groupSettings(id string) group.Settings {
-	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings[id]
+	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings.Get(id)
 	return group.Settings{
 		Session: groupMillis(v, own, "consumer.session.timeout.ms"), Heartbeat: groupMillis(v, own, "consumer.heartbeat.interval.ms"),
 	}

@@ -30,7 +30,7 @@ type deadLetterMonitor struct {
 func (m *deadLetterMonitor) round(ctx context.Context) {
 	image, v := m.topics.Store().Image(), m.topics.Live().View()
 	before, reasons := m.faults(), map[string]string{}
-	for id, own := range image.GroupSettings {
+	for id, own := range image.GroupSettings.All() {
 		if own[topics.DeadLetterTopic] == "" {
 			continue
 		}

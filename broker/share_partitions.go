@@ -60,7 +60,7 @@ func (c *shareSettingsCache) backlogs() bool { return c.standalone || c.current(
 
 func (c *shareSettingsCache) of(group string) *config.Share {
 	parsed := c.current()
-	own := parsed.image.GroupSettings[group]
+	own := parsed.image.GroupSettings.Get(group)
 	if len(own) == 0 {
 		group = ""
 	}

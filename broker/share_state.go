@@ -43,6 +43,6 @@ func (c *coordination) preferredLeaders(id consumer.ID) (all []int32) {
 }
 
 func (c *coordination) shareSettings(id string) group.Settings {
-	s := c.topics.Live().View().Share(c.topics.Store().Image().GroupSettings[id])
+	s := c.topics.Live().View().Share(c.topics.Store().Image().GroupSettings.Get(id))
 	return group.Settings{Session: s.Session, Heartbeat: s.Heartbeat}
 }

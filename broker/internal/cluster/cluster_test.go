@@ -63,8 +63,8 @@ func TestBootstrapAndFailover(t *testing.T) {
 	if again, err2 := others[1].c.Peers.FirstUsers(t.Context(), user("bob")); !made || again || err != nil || err2 != nil {
 		t.Errorf("first users: %v, then %v; %v, %v", made, again, err, err2)
 	}
-	if i := others[1].store.Image(); !i.HasUser("ann") || i.HasUser("bob") || i.Scram[meta.ScramKey{User: "ann",
-		Mechanism: meta.ScramSHA256}].Salt != "\xff" {
+	if i := others[1].store.Image(); !i.HasUser("ann") || i.HasUser("bob") || i.Scram.Get(meta.ScramKey{User: "ann",
+		Mechanism: meta.ScramSHA256}).Salt != "\xff" {
 		t.Errorf("users: %v", i.Scram)
 	}
 	began := time.Now()

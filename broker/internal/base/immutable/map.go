@@ -40,6 +40,14 @@ func hashOf[K comparable](key K) uint64 {
 	return maphash.Comparable(seed, key)
 }
 
+// Of returns a Map with the entries of a built-in map.
+func Of[K comparable, V any](entries map[K]V) (m Map[K, V]) {
+	for key, value := range entries {
+		m = m.With(key, value)
+	}
+	return m
+}
+
 // Len returns the number of keys.
 func (m Map[K, V]) Len() int { return m.size }
 
@@ -106,16 +114,21 @@ func (m Map[K, V]) Values() iter.Seq[V] {
 // Changed iterates over the keys that were added, removed or given another value between two maps. It skips what the
 // maps share, so if one derives from the other its cost follows the number of changes.
 func Changed[K, V comparable](before, after Map[K, V]) iter.Seq[K] {
-	return func(yield func(K) bool) { diff(before.root, after.root, 0, yield) }
+	return ChangedFunc(before, after, func(a, b V) bool { return a == b })
 }
 
-func diff[K, V comparable](a, b *node[K, V], shift uint, yield func(K) bool) bool {
+// ChangedFunc is Changed for values that equal compares.
+func ChangedFunc[K comparable, V any](before, after Map[K, V], equal func(a, b V) bool) iter.Seq[K] {
+	return func(yield func(K) bool) { diff(before.root, after.root, 0, equal, yield) }
+}
+
+func diff[K comparable, V any](a, b *node[K, V], shift uint, equal func(a, b V) bool, yield func(K) bool) bool {
 	switch {
 	case a == b:
 		return true
 	case a.isBranch() || b.isBranch():
 		for slot := range uint64(1 << levelBits) {
-			if !diff(a.child(slot, shift), b.child(slot, shift), shift+levelBits, yield) {
+			if !diff(a.child(slot, shift), b.child(slot, shift), shift+levelBits, equal, yield) {
 				return false
 			}
 		}
@@ -123,7 +136,7 @@ func diff[K, V comparable](a, b *node[K, V], shift uint, yield func(K) bool) boo
 	}
 	return a.walk(func(key K, value V) bool {
 		other := b.find(key)
-		return other != nil && other.value == value || yield(key)
+		return other != nil && equal(other.value, value) || yield(key)
 	}) && b.walk(func(key K, _ V) bool { return a.find(key) != nil || yield(key) })
 }
 

@@ -167,11 +167,11 @@ func (i *Image) growth(r *record) (bytes int64, partitions int) {
 	case brokerSettings:
 		return bytesOfSettings("", r.settings) - bytesOfSettings("", i.BrokerSettings[r.node]), 0
 	case groupSettings:
-		return bytesOfSettings(r.name, r.settings) - bytesOfSettings(r.name, i.GroupSettings[r.name]), 0
+		return bytesOfSettings(r.name, r.settings) - bytesOfSettings(r.name, i.GroupSettings.Get(r.name)), 0
 	case clientQuotas:
-		return entry(i.Quotas[r.entity] != nil, len(r.settings) > 0, len(fmt.Sprint(r.entity))), 0
+		return entry(i.Quotas.Get(r.entity) != nil, len(r.settings) > 0, len(fmt.Sprint(r.entity))), 0
 	case scramSet, scramRemoved:
-		_, was := i.Scram[ScramKey{r.name, r.scram.Mechanism}]
+		_, was := i.Scram.Lookup(ScramKey{r.name, r.scram.Mechanism})
 		return entry(was, r.kind == scramSet, len(r.name)), 0
 	case aclsCreated, aclsDeleted:
 		for _, a := range r.acls {

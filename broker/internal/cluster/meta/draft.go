@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/server/quota"
 )
 
@@ -74,10 +75,11 @@ func (d *draft) apply(r record) error {
 		d.NextProducerID = int64(r.next)
 	case brokerSettings:
 		own(d, &d.BrokerSettings)
-		put(d.BrokerSettings, r.node, r.settings)
+		if delete(d.BrokerSettings, r.node); len(r.settings) > 0 {
+			d.BrokerSettings[r.node] = r.settings
+		}
 	case groupSettings:
-		own(d, &d.GroupSettings)
-		put(d.GroupSettings, r.name, r.settings)
+		d.GroupSettings = withValues(d.GroupSettings, r.name, r.settings)
 	case clientQuotas:
 		return d.setQuotas(r)
 	case featureLevel:
@@ -91,11 +93,9 @@ func (d *draft) apply(r record) error {
 			d.Tiers = Tiers{}
 		}
 	case scramSet:
-		own(d, &d.Scram)
-		d.Scram[ScramKey{r.name, r.scram.Mechanism}] = r.scram
+		d.Scram = d.Scram.With(ScramKey{r.name, r.scram.Mechanism}, r.scram)
 	case scramRemoved:
-		own(d, &d.Scram)
-		delete(d.Scram, ScramKey{r.name, r.scram.Mechanism})
+		d.Scram = d.Scram.Without(ScramKey{r.name, r.scram.Mechanism})
 	case aclsCreated, aclsDeleted:
 		return d.setACLs(r)
 	case loginSecret:
@@ -175,18 +175,16 @@ func (d *draft) setQuotas(r record) error {
 		}
 		values[k] = v
 	}
-	own(d, &d.Quotas)
-	if delete(d.Quotas, r.entity); values != nil {
-		d.Quotas[r.entity] = values
-	}
+	d.Quotas = withValues(d.Quotas, r.entity, values)
 	return nil
 }
 
-// put sets k's settings, or removes k if there are none.
-func put[K comparable](m map[K]map[string]string, k K, settings map[string]string) {
-	if delete(m, k); len(settings) > 0 {
-		m[k] = settings
+// withValues sets k's values, or removes k if there are none.
+func withValues[K comparable, V any](m immutable.Map[K, map[string]V], k K, values map[string]V) immutable.Map[K, map[string]V] {
+	if len(values) == 0 {
+		return m.Without(k)
 	}
+	return m.With(k, values)
 }
 
 // own makes one of the draft's maps safe to change. It copies a map that is shared with a published Image, once.

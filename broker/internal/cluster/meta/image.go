@@ -19,6 +19,9 @@ type Topic struct {
 }
 
 // Image is an immutable snapshot of the metadata (M5). The zero Image is that of an empty log. Its maps may be nil.
+//
+// Whatever clients can create in bulk is in an immutable.Map, so a change does not copy it, and a watcher that keeps the
+// previous Image gets the changes from immutable.Changed without visiting the rest.
 type Image struct {
 	ClusterID      UUID
 	Topics         immutable.Map[string, *Topic]
@@ -26,10 +29,10 @@ type Image struct {
 	Deleted        map[UUID]*Topic // deleted topics whose logs are not dropped yet
 	NextProducerID int64
 	BrokerSettings map[int32]map[string]string // dynamic settings by broker ID; EveryBroker has the cluster-wide ones
-	GroupSettings  map[string]map[string]string
-	Quotas         map[quota.Entity]map[string]float64 // client quotas
-	Scram          map[ScramKey]Scram                  // credentials
-	ACLs           *ACLs                               // nil if there are none
+	GroupSettings  immutable.Map[string, map[string]string]
+	Quotas         quota.Table
+	Scram          immutable.Map[ScramKey, Scram] // credentials
+	ACLs           *ACLs                          // nil if there are none
 	// seeds the decoy SCRAM salts of unknown users; zero until a listener uses SASL
 	LoginSecret   UUID
 	FeaturesEpoch int64                  // incremented by each change of a feature level

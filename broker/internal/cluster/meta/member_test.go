@@ -56,7 +56,7 @@ func TestStandaloneBootstrapsCluster(t *testing.T) {
 	i := s.Image()
 	orders := i.Topics.Get("orders")
 	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics.Get("orders")) + 1}
-	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings["g"]["k"] != "v" ||
+	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings.Get("g")["k"] != "v" ||
 		len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}

@@ -32,7 +32,7 @@ func (s *Store) AlterQuotas(ctx context.Context, changes []QuotaChange, validate
 			continue
 		}
 		out[at] = s.changes(ctx, func(i *Image) ([]record, error) {
-			next, err := quota.Alter(e, i.Quotas[e], c.Ops)
+			next, err := quota.Alter(e, i.Quotas.Get(e), c.Ops)
 			r := record{kind: clientQuotas, entity: e, settings: quotaTexts(next)}
 			if err == nil {
 				_, err = r.encode(nil)

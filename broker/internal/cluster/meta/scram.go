@@ -125,30 +125,30 @@ func (u *ScramUpsert) credential() (Scram, error) {
 
 // HasUser reports whether the user has a SCRAM credential.
 func (i *Image) HasUser(name string) bool {
-	_, a := i.Scram[ScramKey{name, ScramSHA256}]
-	_, b := i.Scram[ScramKey{name, ScramSHA512}]
+	_, a := i.Scram.Lookup(ScramKey{name, ScramSHA256})
+	_, b := i.Scram.Lookup(ScramKey{name, ScramSHA512})
 	return a || b
 }
 
 // DescribeScram returns the credentials of users, or of all users if none is given, without their secrets.
 func (i *Image) DescribeScram(users []string) []ScramResult {
-	byUser := map[string][]Scram{}
-	for k, c := range i.Scram {
-		byUser[k.User] = append(byUser[k.User], Scram{Mechanism: c.Mechanism, Iterations: c.Iterations})
-	}
 	times := map[string]int{}
 	for _, u := range users {
 		times[u]++
 	}
 	if len(users) == 0 {
-		for u := range byUser {
-			times[u] = 1
+		for k := range i.Scram.Keys() {
+			times[k.User] = 1
 		}
 	}
 	var out []ScramResult
 	for _, u := range slices.SortedFunc(maps.Keys(times), strings.Compare) {
-		r := ScramResult{User: u, Creds: byUser[u]}
-		slices.SortFunc(r.Creds, func(a, b Scram) int { return int(a.Mechanism) - int(b.Mechanism) })
+		r := ScramResult{User: u}
+		for _, m := range []Mechanism{ScramSHA256, ScramSHA512} {
+			if c, ok := i.Scram.Lookup(ScramKey{u, m}); ok {
+				r.Creds = append(r.Creds, Scram{Mechanism: m, Iterations: c.Iterations})
+			}
+		}
 		switch {
 		case times[u] > 1:
 			r.Creds, r.Err = nil, fmt.Errorf("%w: %q", ErrDuplicate, u)

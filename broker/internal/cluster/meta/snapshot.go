@@ -58,19 +58,19 @@ func (i *Image) records() []record {
 	for _, node := range sortedKeys(i.BrokerSettings) {
 		out = append(out, record{kind: brokerSettings, node: node, settings: i.BrokerSettings[node]})
 	}
-	for _, g := range sortedKeys(i.GroupSettings) {
-		out = append(out, record{kind: groupSettings, name: g, settings: i.GroupSettings[g]})
+	for _, g := range slices.Sorted(i.GroupSettings.Keys()) {
+		out = append(out, record{kind: groupSettings, name: g, settings: i.GroupSettings.Get(g)})
 	}
-	for _, e := range slices.SortedFunc(maps.Keys(i.Quotas), quota.Compare) {
-		out = append(out, record{kind: clientQuotas, entity: e, settings: quotaTexts(i.Quotas[e])})
+	for _, e := range slices.SortedFunc(i.Quotas.Keys(), quota.Compare) {
+		out = append(out, record{kind: clientQuotas, entity: e, settings: quotaTexts(i.Quotas.Get(e))})
 	}
 	for _, name := range sortedKeys(i.features) {
 		out = append(out, record{kind: featureLevel, name: name, level: uint16(i.features[name])})
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(i.Scram), func(a, b ScramKey) int {
+	for _, k := range slices.SortedFunc(i.Scram.Keys(), func(a, b ScramKey) int {
 		return cmp.Or(strings.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 	}) {
-		out = append(out, record{kind: scramSet, name: k.User, scram: i.Scram[k]})
+		out = append(out, record{kind: scramSet, name: k.User, scram: i.Scram.Get(k)})
 	}
 	if i.LoginSecret != (UUID{}) {
 		out = append(out, record{kind: loginSecret, id: i.LoginSecret})
@@ -85,7 +85,7 @@ func (i *Image) size() int {
 	if i.clustered {
 		topics *= 2 // plus their replicas
 	}
-	return topics + len(i.Deleted) + len(i.BrokerSettings) + len(i.GroupSettings) + len(i.Quotas) + len(i.Scram) +
+	return topics + len(i.Deleted) + len(i.BrokerSettings) + i.GroupSettings.Len() + i.Quotas.Len() + i.Scram.Len() +
 		len(i.features) + len(i.Registered) + i.Tiers.Pointers.Len() + i.Tiers.Tombstones.Len() +
 		i.ACLs.Index().Len()/aclsPerRecord
 }

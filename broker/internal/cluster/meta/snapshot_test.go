@@ -312,8 +312,8 @@ func TestAlterScram(t *testing.T) {
 		}
 	}
 	s = open(t, j)
-	if len(s.Image().Scram) != 2 {
-		t.Errorf("%d credentials after a restart, want ann's two", len(s.Image().Scram))
+	if s.Image().Scram.Len() != 2 {
+		t.Errorf("%d credentials after a restart, want ann's two", s.Image().Scram.Len())
 	}
 	got := s.Image().DescribeScram(nil)
 	if len(got) != 1 || len(got[0].Creds) != 2 || got[0].Creds[1].Iterations != 8192 || got[0].Creds[0].Salt != "" {
@@ -328,7 +328,7 @@ func TestAlterScram(t *testing.T) {
 			t.Errorf("%q deleted twice: %v", user, r)
 		}
 	}
-	if r := s.Users().Alter(t.Context(), nil, []ScramKey{{"ann", ScramSHA256}}); r[0].Err != nil || len(s.Image().Scram) != 1 {
+	if r := s.Users().Alter(t.Context(), nil, []ScramKey{{"ann", ScramSHA256}}); r[0].Err != nil || s.Image().Scram.Len() != 1 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -373,7 +373,7 @@ func TestQuotas(t *testing.T) {
 	alter := func(only bool, ops ...quota.Change) error {
 		return s.AlterQuotas(t.Context(), []QuotaChange{{of, ops}}, only)[0]
 	}
-	if err := alter(true, quota.Change{Key: quota.RequestPercentage, Value: 0.1}); err != nil || len(s.Image().Quotas) != 0 {
+	if err := alter(true, quota.Change{Key: quota.RequestPercentage, Value: 0.1}); err != nil || s.Image().Quotas.Len() != 0 {
 		t.Errorf("validate only: %v, %v", err, s.Image().Quotas)
 	}
 	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Value: 0.1},
@@ -390,11 +390,11 @@ func TestQuotas(t *testing.T) {
 		}
 	}
 	s = open(t, j)
-	if diff := cmp.Diff(map[string]float64{quota.RequestPercentage: 0.1, quota.ProducerByteRate: 1 << 40}, s.Image().Quotas[e]); diff != "" {
+	if diff := cmp.Diff(map[string]float64{quota.RequestPercentage: 0.1, quota.ProducerByteRate: 1 << 40}, s.Image().Quotas.Get(e)); diff != "" {
 		t.Error(diff)
 	}
 	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Remove: true},
-		quota.Change{Key: quota.ProducerByteRate, Remove: true}); err != nil || len(s.Image().Quotas) != 0 {
+		quota.Change{Key: quota.ProducerByteRate, Remove: true}); err != nil || s.Image().Quotas.Len() != 0 {
 		t.Errorf("%v, %v", err, s.Image().Quotas)
 	}
 }
@@ -409,7 +409,7 @@ func serverSignature(c Scram, authMessage string) string {
 func TestWatch(t *testing.T) {
 	s := open(t, &memJournal{})
 	var seen []int
-	cancel := s.Watch(func(i *Image) { seen = append(seen, len(i.GroupSettings)) })
+	cancel := s.Watch(func(i *Image) { seen = append(seen, i.GroupSettings.Len()) })
 	for _, g := range []string{"a", "b"} {
 		if err := s.SetGroup(t.Context(), g, map[string]string{"k": "v"}); err != nil {
 			t.Fatal(err)

@@ -62,7 +62,7 @@ func (x Users) Alter(ctx context.Context, upserts []ScramUpsert, deletes []Scram
 // the journal's.
 func (x Users) FirstUsers(ctx context.Context, all []ScramUpsert) (made bool, err error) {
 	err = x.writer.changes(ctx, func(i *Image) (recs []record, err error) {
-		if len(i.Scram) > 0 {
+		if i.Scram.Len() > 0 {
 			return nil, nil
 		}
 		for _, u := range all {
@@ -96,7 +96,7 @@ func deletable(i *Image, k ScramKey, times int) error {
 		return fmt.Errorf("%w: the user name is empty", ErrCredential)
 	case k.Mechanism.Hash() == nil:
 		return fmt.Errorf("%w: %v", ErrMechanism, k.Mechanism)
-	case i.Scram[k].Mechanism == 0:
+	case i.Scram.Get(k).Mechanism == 0:
 		return fmt.Errorf("%w: %q has none for %v", ErrUser, k.User, k.Mechanism)
 	case times > 1:
 		return fmt.Errorf("%w: %q", ErrDuplicate, k.User)

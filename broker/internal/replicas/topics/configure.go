@@ -209,7 +209,7 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	if name == "" {
 		return nil, fmt.Errorf("%w: the group ID is empty", ErrResource)
 	}
-	v, own := c.live.View(), c.store.Image().GroupSettings[name]
+	v, own := c.live.View(), c.store.Image().GroupSettings.Get(name)
 	return &target{
 		table: config.GroupDefs, overrides: own, class: ErrSetting,
 		apply: applier(config.GroupDefs, func(key string) config.Value { return v.Group(own, key) }),
@@ -316,7 +316,7 @@ func (c *Configs) Resources(kinds []ResourceKind) []Resource {
 	for _, id := range c.brokerIDs() {
 		out = append(out, Resource{BrokerResource, strconv.Itoa(int(id))})
 	}
-	for name := range c.store.Image().GroupSettings {
+	for name := range c.store.Image().GroupSettings.Keys() {
 		out = append(out, Resource{GroupResource, name})
 	}
 	if len(kinds) > 0 {

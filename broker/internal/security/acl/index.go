@@ -13,8 +13,16 @@ import (
 type Index struct {
 	size        int
 	byPrincipal immutable.Map[string, immutable.Map[Rule, struct{}]]
+	masks       immutable.Map[scope, *masksByName]
 	networks    networks
 	resources   resources
+}
+
+// scope selects the rules of one principal, network and resource type. The zero network is the wildcard host.
+type scope struct {
+	principal string
+	network   netip.Prefix
+	kind      Type
 }
 
 // Len returns the number of rules.
@@ -83,8 +91,18 @@ func (x Index) Without(r Rule) Index {
 
 func (x Index) count(r Rule, delta int) Index {
 	x.size += delta
-	if network, ok := parseHost(r.Host); ok {
+	network, isNetwork := parseHost(r.Host)
+	if isNetwork {
 		x.networks = networks{x.networks.count(network, network.Bits(), delta)}
+	} else {
+		network = netip.Prefix{}
+	}
+	if at := (scope{r.Principal, network, r.Type}); isNetwork || r.Host == Wildcard { // a host name covers no client
+		if names := x.masks.Get(at).count(r, delta); names != nil {
+			x.masks = x.masks.With(at, names)
+		} else {
+			x.masks = x.masks.Without(at)
+		}
 	}
 	length := 0
 	if r.Pattern == Prefixed {
@@ -96,14 +114,22 @@ func (x Index) count(r Rule, delta int) Index {
 
 // prefixes counts the rules that name each prefix. A search tries one key for each length that occurs.
 type prefixes[K comparable] struct {
-	rules    immutable.Map[K, int]
+	rules immutable.Map[K, int]
+	prefixLengths
+}
+
+func (p prefixes[K]) count(key K, length, delta int) prefixes[K] {
+	return prefixes[K]{add(p.rules, key, delta), p.countLength(length, delta)}
+}
+
+// prefixLengths counts the rules of each prefix length.
+type prefixLengths struct {
 	byLength immutable.Map[int, int]
 	lengths  []int // the keys of byLength, ascending
 }
 
-func (p prefixes[K]) count(key K, length, delta int) prefixes[K] {
-	p.rules, p.byLength = add(p.rules, key, delta), add(p.byLength, length, delta)
-	if p.byLength.Len() != len(p.lengths) {
+func (p prefixLengths) countLength(length, delta int) prefixLengths {
+	if p.byLength = add(p.byLength, length, delta); p.byLength.Len() != len(p.lengths) {
 		p.lengths = slices.Sorted(p.byLength.Keys())
 	}
 	return p
@@ -130,6 +156,17 @@ func (n networks) narrowest(client netip.Addr) netip.Prefix {
 		}
 	}
 	return netip.Prefix{}
+}
+
+// containing returns the zero Prefix, and the networks that rules name and that contain inner.
+func (n networks) containing(inner netip.Prefix) []netip.Prefix {
+	all := []netip.Prefix{{}}
+	for _, bits := range n.lengths {
+		if network, err := inner.Addr().Prefix(bits); err == nil && bits <= inner.Bits() && n.rules.Get(network) > 0 {
+			all = append(all, network)
+		}
+	}
+	return all
 }
 
 type resource struct {

@@ -15,7 +15,8 @@ func TestIndexForgetsRemovedRules(t *testing.T) {
 		pick := func(of ...string) string { return rapid.SampledFrom(of).Draw(t, "") }
 		return Rule{
 			Topic, rapid.SampledFrom([]Pattern{Literal, Prefixed}).Draw(t, ""), pick("a", "ab", "*"),
-			pick("User:a", AllUsers), pick("*", "10.0.0.1", "10.0.0.0/8"), Read, Allow,
+			pick("User:a", AllUsers), pick("*", "10.0.0.1", "10.0.0.1/32", "10.0.0.0/8"),
+			rapid.SampledFrom([]Op{Read, Write}).Draw(t, ""), Allow,
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {

@@ -81,14 +81,18 @@ func (s *Set) cachedView(principal string, network netip.Prefix) *View {
 	if v, ok := s.views.Load(key); ok {
 		return v.(*View)
 	}
-	names := new(masksByName)
-	for r := range s.rulesFor(key.principal, nil) {
-		if r.applies(key.host) {
-			names.add(r)
+	var names []*masksByName
+	for _, network := range s.index.networks.containing(key.host) {
+		for _, p := range slices.Compact([]string{key.principal, AllUsers}) {
+			for t := range Type(types) {
+				if of := s.index.masks.Get(scope{p, network, t}); of != nil {
+					names = append(names, of)
+				}
+			}
 		}
 	}
 	// The slice has no spare capacity, so appending to it copies it.
-	kept, _ := s.views.LoadOrStore(key, &View{names: []*masksByName{names}, withACL: s.withACL})
+	kept, _ := s.views.LoadOrStore(key, &View{names: slices.Clip(names), withACL: s.withACL})
 	return kept.(*View)
 }
 

@@ -103,18 +103,18 @@ func (a *Authenticator) verifier(user string, ms ...meta.Mechanism) (v meta.Scra
 	i := a.o.Verifiers.Image()
 	c := a.population.Load()
 	if !c.isOf(i) {
-		c = newPopulation(i)
+		c = newPopulation(c, i.Scram)
 		a.population.Store(c)
 	}
 	l := c.pick(a.o.Secret, user)
 	why = "unknown user"
-	if own, exists := shapesOf(i, user); exists {
+	if own, exists := shapesOf(i.Scram, user); exists {
 		l, why = own, fmt.Sprintf("the user has credentials for %v only: set the password again for both mechanisms",
 			meta.ScramSHA256+meta.ScramSHA512-ms[0])
 	}
 	v = decoy(a.o.Secret, user, ms[0], l[ms[0]-meta.ScramSHA256])
 	for _, m := range ms {
-		if stored, ok := i.Scram[meta.ScramKey{User: user, Mechanism: m}]; ok {
+		if stored, ok := i.Scram.Lookup(meta.ScramKey{User: user, Mechanism: m}); ok {
 			return stored, ""
 		}
 	}

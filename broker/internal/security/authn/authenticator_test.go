@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/twmb/franz-go/pkg/sasl"
 	franzplain "github.com/twmb/franz-go/pkg/sasl/plain"
@@ -19,7 +20,7 @@ import (
 // users are verifiers by user and mechanism.
 type users map[meta.ScramKey]meta.Scram
 
-func (u users) Image() *meta.Image { return &meta.Image{Scram: u} }
+func (u users) Image() *meta.Image { return &meta.Image{Scram: immutable.Of(u)} }
 
 func (u users) add(t testing.TB, user, password, salt string, ms ...meta.Mechanism) {
 	t.Helper()

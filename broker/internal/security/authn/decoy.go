@@ -7,13 +7,14 @@ import (
 	"crypto/sha512"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
 	"math/bits"
-	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
@@ -43,9 +44,11 @@ func shapeOf(v meta.Scram) shape {
 // shape, so that probing both mechanisms reveals nothing.
 type shapes [2]shape
 
-func shapesOf(i *meta.Image, user string) (l shapes, exists bool) {
-	a, hasA := i.Scram[meta.ScramKey{User: user, Mechanism: meta.ScramSHA256}]
-	b, hasB := i.Scram[meta.ScramKey{User: user, Mechanism: meta.ScramSHA512}]
+type credentials = immutable.Map[meta.ScramKey, meta.Scram]
+
+func shapesOf(all credentials, user string) (l shapes, exists bool) {
+	a, hasA := all.Lookup(meta.ScramKey{User: user, Mechanism: meta.ScramSHA256})
+	b, hasB := all.Lookup(meta.ScramKey{User: user, Mechanism: meta.ScramSHA512})
 	if !hasA {
 		a = b
 	}
@@ -57,7 +60,8 @@ func shapesOf(i *meta.Image, user string) (l shapes, exists bool) {
 
 // population is the distribution of shapes among an Image's users. Decoys for unknown users are drawn from it.
 type population struct {
-	of     map[meta.ScramKey]meta.Scram // immutable: a later Image shares or replaces it
+	of     credentials
+	count  map[shapes]uint
 	shapes []shapes
 	weight []float64
 }
@@ -65,19 +69,30 @@ type population struct {
 // maxShapes bounds the work of an authentication.
 const maxShapes = 16
 
-// newPopulation counts the users of each shape. It rounds the counts down to powers of two, because a decoy may change
-// when the weights do, and a client that polls one name should rarely see that.
-func newPopulation(i *meta.Image) *population {
-	c, count := &population{of: i.Scram}, map[shapes]uint{}
-	for k := range i.Scram {
-		if k.Mechanism == meta.ScramSHA512 && i.Scram[meta.ScramKey{User: k.User, Mechanism: meta.ScramSHA256}].Mechanism != 0 {
-			continue // counted under SCRAM-SHA-256
-		}
-		l, _ := shapesOf(i, k.User)
-		count[l]++
+// newPopulation counts the users of each shape, starting from an earlier population unless that is nil. It rounds the counts
+// down to powers of two, because a decoy may change when the weights do, and a client that polls one name should rarely see that.
+func newPopulation(earlier *population, now credentials) *population {
+	count, before, seen := map[shapes]uint{}, credentials{}, map[string]bool{}
+	if earlier != nil {
+		count, before = maps.Clone(earlier.count), earlier.of
 	}
+	for k := range immutable.Changed(before, now) {
+		if seen[k.User] {
+			continue
+		}
+		seen[k.User] = true
+		if l, exists := shapesOf(before, k.User); exists {
+			if count[l]--; count[l] == 0 {
+				delete(count, l)
+			}
+		}
+		if l, exists := shapesOf(now, k.User); exists {
+			count[l]++
+		}
+	}
+	c := &population{of: now, count: count}
 	if len(count) == 0 {
-		count[shapes{{iterations: meta.MinIterations}, {iterations: meta.MinIterations}}] = 1
+		count = map[shapes]uint{{{iterations: meta.MinIterations}, {iterations: meta.MinIterations}}: 1}
 	}
 	for l := range count {
 		c.shapes = append(c.shapes, l)
@@ -94,7 +109,7 @@ func newPopulation(i *meta.Image) *population {
 
 // isOf reports whether c is still valid for an Image. Most metadata changes do not affect users.
 func (c *population) isOf(i *meta.Image) bool {
-	return c != nil && reflect.ValueOf(c.of).Pointer() == reflect.ValueOf(i.Scram).Pointer()
+	return c != nil && c.of == i.Scram
 }
 
 // pick chooses the shapes of an unknown user: deterministically, and with the frequencies of real users. Rendezvous

@@ -3,6 +3,7 @@ package authn
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -126,6 +127,7 @@ func TestPopulationIsCached(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "salt", meta.ScramSHA512)
 	d := newAuthenticator(u)
+	d.o.Verifiers = fixed{u.Image()}
 	ask := func() *population {
 		t.Helper()
 		c, _ := d.Begin("SCRAM-SHA-512")
@@ -138,8 +140,32 @@ func TestPopulationIsCached(t *testing.T) {
 	if ask() != first {
 		t.Error("the same users were counted twice")
 	}
-	d.o.Verifiers = maps.Clone(u)
+	u.add(t, "bob", "builder", "salt", meta.ScramSHA512)
+	d.o.Verifiers = u
 	if ask() == first {
 		t.Error("the population was not recomputed for new users")
+	}
+}
+
+type fixed struct{ image *meta.Image }
+
+func (f fixed) Image() *meta.Image { return f.image }
+
+// A population that has followed the changes equals one that was counted anew.
+func TestPopulationFollowsChanges(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	var all credentials
+	var followed *population
+	for range 500 {
+		for range 1 + r.IntN(3) {
+			k := meta.ScramKey{User: fmt.Sprint(r.IntN(4)), Mechanism: meta.ScramSHA256 + meta.Mechanism(r.IntN(2))}
+			if all = all.Without(k); r.IntN(2) == 0 {
+				all = all.With(k, meta.Scram{Mechanism: k.Mechanism, Iterations: 4096 << r.IntN(2), Salt: "salt"})
+			}
+		}
+		followed = newPopulation(followed, all)
+		if want := newPopulation(nil, all); !maps.Equal(followed.count, want.count) {
+			t.Fatalf("counts %v, want %v", followed.count, want.count)
+		}
 	}
 }

@@ -97,7 +97,7 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 // coordinator reports it later.
 func checkOwnDeadLetterTopic(r *request, of topics.Resource, name string) error {
 	const key = topics.DeadLetterTopic
-	if of.Kind != topics.GroupResource || r.s.Topics.Topic(name) == nil || name == r.s.Store.Image().GroupSettings[of.Name][key] {
+	if of.Kind != topics.GroupResource || r.s.Topics.Topic(name) == nil || name == r.s.Store.Image().GroupSettings.Get(of.Name)[key] {
 		return nil
 	}
 	if consumed := (DeadLetters{r.s}).topicsOf(r.ctx, of.Name); len(consumed) != 1 || consumed[0].Name != name {

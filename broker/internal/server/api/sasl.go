@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/security/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
@@ -321,8 +322,9 @@ func powerOfTen(n int) bool {
 type userConns struct {
 	store *meta.Store
 
-	mu     sync.Mutex
-	byUser map[string]map[*session]struct{}
+	mu          sync.Mutex
+	byUser      map[string]map[*session]struct{}
+	credentials immutable.Map[meta.ScramKey, meta.Scram] // of the last image
 }
 
 // add registers a user's connection until ctx, the connection's context, ends. It returns false if the user no longer
@@ -349,16 +351,17 @@ func (p *userConns) remove(c *session, user string) {
 	}
 }
 
-// follow closes the connections of users that are not in the image.
+// follow closes the connections of the users that were deleted since the last image.
 func (p *userConns) follow(i *meta.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for user, sessions := range p.byUser {
-		if i.HasUser(user) {
+	for k := range immutable.Changed(p.credentials, i.Scram) {
+		if i.HasUser(k.User) {
 			continue
 		}
-		for c := range sessions {
+		for c := range p.byUser[k.User] {
 			c.sasl.disconnect()
 		}
 	}
+	p.credentials = i.Scram
 }

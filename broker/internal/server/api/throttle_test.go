@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/wire"
@@ -40,7 +41,7 @@ func TestResponsesCarryThrottleTime(t *testing.T) {
 
 // limit gives every client a quota.
 func (f *fixture) limit(key string, rate float64) {
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.DefaultPart}: {key: rate}})
+	f.Quotas.Set(immutable.Of(map[quota.Entity]map[string]float64{{ClientID: quota.DefaultPart}: {key: rate}}))
 }
 
 // With a tiny request quota, a request still gets a response, with a throttle time, and only its own connection is
@@ -66,7 +67,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 	if other := f.Session(listen.Peer{}).(*session); other.Muted() != 0 {
 		t.Errorf("another connection is muted for %v", other.Muted())
 	}
-	f.Quotas.Set(nil)
+	f.Quotas.Set(quota.Table{})
 	if ms := ask(); ms != 0 {
 		t.Errorf("throttled for %d ms without a quota", ms)
 	}
@@ -76,7 +77,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 func TestQuotasAreForClients(t *testing.T) {
 	f := newFixture(t)
 	f.PeerListener = "BROKERS"
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}})
+	f.Quotas.Set(immutable.Of(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}}))
 	for listener, held := range map[string]bool{"BROKERS": false, "CLIENTS": true} {
 		s := f.Session(listen.Peer{Listener: listener})
 		f.session = s
@@ -89,7 +90,7 @@ func TestQuotasAreForClients(t *testing.T) {
 // Charging bytes mutes the connection, which produce and fetch rely on.
 func TestChargedBytesMute(t *testing.T) {
 	f := newFixture(t)
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.Named("c")}: {quota.ProducerByteRate: 10}})
+	f.Quotas.Set(immutable.Of(map[quota.Entity]map[string]float64{{ClientID: quota.Named("c")}: {quota.ProducerByteRate: 10}}))
 	s := f.Session(listen.Peer{}).(*session)
 	p := caller{session: s, id: s.caller.id, client: "c"}
 	if d := p.charge(quota.Produce, 50); d != 0 || s.Muted() != 0 {
@@ -112,7 +113,7 @@ func TestChargedBytesMute(t *testing.T) {
 // User quotas apply to the authenticated principal, not to the client ID.
 func TestQuotasUseThePrincipal(t *testing.T) {
 	f := newFixture(t)
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.Named("alice")}: {quota.ProducerByteRate: 10}})
+	f.Quotas.Set(immutable.Of(map[quota.Entity]map[string]float64{{User: quota.Named("alice")}: {quota.ProducerByteRate: 10}}))
 	for principal, held := range map[string]bool{"User:alice": true, "User:bob": false, Anonymous: false} {
 		s := f.Session(listen.Peer{}).(*session)
 		c := caller{session: s, id: &Identity{Principal: principal}, client: "alice"}

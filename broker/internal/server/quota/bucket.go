@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 )
 
 // maxBuckets bounds the memory of one kind of quota, since clients choose their own client IDs.
@@ -116,13 +118,17 @@ func (l *limiter) bucket(now time.Time, k key, rate, windowSeconds float64) *buc
 }
 
 // set replaces the quotas.
-func (l *limiter) set(r *rules) {
+func (l *limiter) set(r rules) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r == nil || l.buckets == nil {
+	next := &r
+	if r.rates.Len() == 0 {
+		next = nil
+	}
+	if next == nil || l.buckets == nil {
 		l.buckets, l.sweepAt = map[key]*bucket{}, 64
 	}
-	l.rules.Store(r)
+	l.rules.Store(next)
 }
 
 // level is the shape of an entity, in order of precedence.
@@ -140,10 +146,21 @@ const (
 	levels
 )
 
-// rules are the quotas of one kind. They are immutable.
+// rules are the quotas of one kind. They do not change once a limiter has them.
 type rules struct {
-	rates map[Entity]float64
-	has   [levels]bool
+	rates immutable.Map[Entity, float64]
+	count [levels + 1]int // of entities, by levelOf
+}
+
+// put sets an entity's rate if ok, and otherwise removes it.
+func (r *rules) put(e Entity, rate float64, ok bool) {
+	before := r.rates.Len()
+	if ok {
+		r.rates = r.rates.With(e, rate)
+	} else {
+		r.rates = r.rates.Without(e)
+	}
+	r.count[levelOf(e)] += r.rates.Len() - before
 }
 
 // entity returns the entity to look up at this level.
@@ -181,10 +198,10 @@ func levelOf(e Entity) level {
 // find returns the quota that applies, and the key of its bucket.
 func (r *rules) find(user, client string) (rate float64, k key, ok bool) {
 	for v := range levels {
-		if !r.has[v] {
+		if r.count[v] == 0 {
 			continue
 		}
-		if rate, ok = r.rates[v.entity(user, client)]; !ok {
+		if rate, ok = r.rates.Lookup(v.entity(user, client)); !ok {
 			continue
 		}
 		if v <= anyUserOnly {

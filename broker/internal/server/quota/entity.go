@@ -261,12 +261,12 @@ type Entry struct {
 }
 
 // Describe lists the entities that match a filter, in a stable order. Errors: those of Check.
-func Describe(all map[Entity]map[string]float64, f Filter) ([]Entry, error) {
+func Describe(all Table, f Filter) ([]Entry, error) {
 	if err := f.Check(); err != nil {
 		return nil, err
 	}
 	var out []Entry
-	for e, q := range all {
+	for e, q := range all.All() {
 		if f.matches(e) {
 			out = append(out, Entry{e, q})
 		}

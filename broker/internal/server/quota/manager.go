@@ -1,8 +1,13 @@
 package quota
 
 import (
+	"maps"
 	"math"
+	"slices"
+	"sync"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 )
 
 // Kind is a kind of quota.
@@ -33,6 +38,9 @@ type Manager struct {
 	window      time.Duration
 	limiters    [kinds]limiter
 	brokerConns limiter // the broker-wide connection rate
+
+	mu    sync.Mutex // held by Set
+	table Table
 }
 
 // New returns a Manager without quotas.
@@ -57,25 +65,31 @@ func New(w Windows) *Manager {
 	return m
 }
 
-// Set replaces all quotas. Clients that still have a quota keep their balance (Q3).
-func (m *Manager) Set(all map[Entity]map[string]float64) {
+// Table holds the quotas of all entities, by key.
+type Table = immutable.Map[Entity, map[string]float64]
+
+// Set replaces all quotas, and visits only those that have changed. Clients that still have a quota keep their balance (Q3).
+func (m *Manager) Set(all Table) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	changed := slices.Collect(immutable.ChangedFunc(m.table, all, maps.Equal))
+	if m.table = all; len(changed) == 0 {
+		return
+	}
 	for k := range kinds {
-		var r *rules
-		for e, values := range all {
-			rate, ok := values[quotaKeys[k]]
-			if !ok {
+		var r rules
+		if old := m.limiters[k].rules.Load(); old != nil {
+			r = *old
+		}
+		for _, e := range changed {
+			rate, ok := all.Get(e)[quotaKeys[k]]
+			if (k == connection) != e.IP.Given {
 				continue
-			}
-			if r == nil {
-				r = &rules{rates: map[Entity]float64{}}
 			}
 			if k == connection { // treat an address as a client ID without a user
 				e = Entity{ClientID: e.IP}
 			}
-			r.rates[e] = rate
-			if v := levelOf(e); v < levels {
-				r.has[v] = true
-			}
+			r.put(e, rate, ok)
 		}
 		m.limiters[k].set(r)
 	}
@@ -83,12 +97,9 @@ func (m *Manager) Set(all map[Entity]map[string]float64) {
 
 // SetConnections sets max.connection.creation.rate, per second. 2^31-1 or more is unlimited.
 func (m *Manager) SetConnections(rate float64) {
-	if rate >= 1<<31-1 {
-		m.brokerConns.set(nil)
-		return
-	}
-	e := Entity{ClientID: DefaultPart}
-	m.brokerConns.set(&rules{rates: map[Entity]float64{e: rate}, has: [levels]bool{anyClientOnly: true}})
+	var r rules
+	r.put(Entity{ClientID: DefaultPart}, rate, rate < 1<<31-1)
+	m.brokerConns.set(r)
 }
 
 // Record charges n to a client and returns its throttle time. For the Request kind, use RecordTime.

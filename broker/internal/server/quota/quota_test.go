@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 )
 
 var t0 = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -47,7 +49,7 @@ func TestPrecedence(t *testing.T) {
 			rates[words] = float64(1000 * (n + i + 1))
 		}
 		m := New(Windows{Num: 1})
-		m.Set(quotas(t, ProducerByteRate, rates))
+		m.Set(immutable.Of(quotas(t, ProducerByteRate, rates)))
 		rate := float64(1000 * (n + 1))
 		if wait := m.Record(t0, Produce, "ann", "app", 2*rate); wait != time.Second {
 			t.Errorf("%s should apply: throttled for %v", order[n], wait)
@@ -64,7 +66,7 @@ func TestBucketSharing(t *testing.T) {
 		"c:app": {false, true}, "u:ann": {true, false},
 	} {
 		m := New(Windows{Num: 1})
-		m.Set(quotas(t, ConsumerByteRate, map[string]float64{words: 100}))
+		m.Set(immutable.Of(quotas(t, ConsumerByteRate, map[string]float64{words: 100})))
 		m.Record(t0, Fetch, "ann", "app", 200)
 		if got := m.Debt(t0, Fetch, "ann", "other") > 0; got != shares.otherClient {
 			t.Errorf("%s: another client of the user has the debt: %t", words, got)
@@ -80,7 +82,7 @@ func TestBucketSharing(t *testing.T) {
 
 func TestBucket(t *testing.T) {
 	m := New(Windows{Num: 10})
-	m.Set(quotas(t, ProducerByteRate, map[string]float64{"u:*": 100}))
+	m.Set(immutable.Of(quotas(t, ProducerByteRate, map[string]float64{"u:*": 100})))
 	for i, c := range []struct {
 		at, n float64
 		want  time.Duration
@@ -102,14 +104,16 @@ func TestBucket(t *testing.T) {
 
 func TestChangedQuotas(t *testing.T) {
 	m := New(Windows{Num: 1})
-	set := func(rate float64) { m.Set(quotas(t, ProducerByteRate, map[string]float64{"u:ann": rate})) }
+	set := func(rate float64) {
+		m.Set(immutable.Of(quotas(t, ProducerByteRate, map[string]float64{"u:ann": rate})))
+	}
 	set(100)
 	m.Record(t0, Produce, "ann", "", 1100)
 	set(1000)
 	if got := m.Debt(t0, Produce, "ann", ""); got != time.Second {
 		t.Errorf("Q3: a debt of 1000 at 1000 per second lasts %v", got)
 	}
-	m.Set(nil)
+	m.Set(Table{})
 	if got := m.Record(t0, Produce, "ann", "", 1e9); got != 0 {
 		t.Errorf("without a quota it waits %v", got)
 	}
@@ -128,7 +132,7 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 	for e, q := range quotas(t, ConnectionRate, map[string]float64{"i:10.0.0.1": 1, "i:*": 10}) {
 		all[e] = q
 	}
-	m.Set(all)
+	m.Set(immutable.Of(all))
 	if got := m.RecordTime(t0, "ann", "x", time.Second); got != 0 { // 100 percent of a second: as much as two windows at 50
 		t.Errorf("time within the burst waits %v", got)
 	}
@@ -177,7 +181,7 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 // A rate of 0 admits no connection.
 func TestZeroConnectionRate(t *testing.T) {
 	m := New(Windows{})
-	m.Set(quotas(t, ConnectionRate, map[string]float64{"i:*": 0}))
+	m.Set(immutable.Of(quotas(t, ConnectionRate, map[string]float64{"i:*": 0})))
 	if wait := m.Connect(t0, "10.0.0.1"); wait != maxThrottle {
 		t.Errorf("waits %v", wait)
 	}
@@ -190,7 +194,7 @@ func TestThrottledClientStaysWithinQuota(t *testing.T) {
 		rate := float64(rapid.IntRange(100, 1e6).Draw(rt, "rate"))
 		num := rapid.IntRange(1, 20).Draw(rt, "windows")
 		m := New(Windows{Num: num})
-		m.Set(quotas(t, ProducerByteRate, map[string]float64{"c:*": rate}))
+		m.Set(immutable.Of(quotas(t, ProducerByteRate, map[string]float64{"c:*": rate})))
 		now, used, largest := t0, 0.0, 0.0
 		for range rapid.IntRange(1, 50).Draw(rt, "requests") {
 			n := float64(rapid.IntRange(0, 1e7).Draw(rt, "bytes"))
@@ -207,7 +211,7 @@ func TestThrottledClientStaysWithinQuota(t *testing.T) {
 
 func TestMemoryIsBounded(t *testing.T) {
 	m := New(Windows{Num: 1})
-	m.Set(quotas(t, ProducerByteRate, map[string]float64{"c:*": 10}))
+	m.Set(immutable.Of(quotas(t, ProducerByteRate, map[string]float64{"c:*": 10})))
 	for i := range 3 * maxBuckets {
 		m.Record(t0, Produce, "", fmt.Sprint("c", i), 1e6)
 	}
@@ -239,7 +243,7 @@ func TestAllocations(t *testing.T) {
 	if n := testing.AllocsPerRun(100, ask); n != 0 {
 		t.Errorf("Q1: %v allocations without a quota", n)
 	}
-	m.Set(quotas(t, ProducerByteRate, map[string]float64{"u:ann c:*": 10, "u:*": 1}))
+	m.Set(immutable.Of(quotas(t, ProducerByteRate, map[string]float64{"u:ann c:*": 10, "u:*": 1})))
 	ask()
 	if n := testing.AllocsPerRun(100, ask); n != 0 {
 		t.Errorf("Q1: %v allocations with one", n)
@@ -249,7 +253,7 @@ func TestAllocations(t *testing.T) {
 func TestConcurrentRecording(t *testing.T) {
 	m := New(Windows{Num: 1})
 	on := quotas(t, ProducerByteRate, map[string]float64{"u:*": 1})
-	m.Set(on)
+	m.Set(immutable.Of(on))
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
@@ -270,8 +274,8 @@ func TestConcurrentRecording(t *testing.T) {
 		wg.Go(func() {
 			for range 200 {
 				if i == 0 {
-					m.Set(nil)
-					m.Set(on)
+					m.Set(Table{})
+					m.Set(immutable.Of(on))
 				}
 				m.Record(t0, Produce, "u", "x", 1)
 			}
@@ -362,14 +366,14 @@ func TestDescribe(t *testing.T) {
 		"unknown match":      {Filter{Components: []Component{{TypeUser, 3, nil}}}, 0, ErrRequest},
 		"address and user":   {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeIP, AnyGiven, nil}}}, 0, ErrRequest},
 	} {
-		got, err := Describe(all, c.f)
+		got, err := Describe(immutable.Of(all), c.f)
 		if len(got) != c.want || !errors.Is(err, c.err) || c.err == nil && err != nil {
 			t.Errorf("%s: %d entries, %v; want %d, %v", name, len(got), err, c.want, c.err)
 		}
 	}
-	once, _ := Describe(all, Filter{})
+	once, _ := Describe(immutable.Of(all), Filter{})
 	for range 5 {
-		again, _ := Describe(all, Filter{})
+		again, _ := Describe(immutable.Of(all), Filter{})
 		if diff := cmp.Diff(once, again); diff != "" {
 			t.Fatalf("the order changes: %s", diff)
 		}
@@ -383,7 +387,7 @@ func BenchmarkRecord(b *testing.B) {
 			m.Record(t0, Produce, "ann", "app", 100)
 		}
 	})
-	m.Set(map[Entity]map[string]float64{{User: DefaultPart}: {ProducerByteRate: 1e9}})
+	m.Set(immutable.Of(map[Entity]map[string]float64{{User: DefaultPart}: {ProducerByteRate: 1e9}}))
 	now := t0.Add(time.Duration(rand.IntN(100)))
 	b.Run("default user", func(b *testing.B) {
 		for b.Loop() {
