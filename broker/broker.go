@@ -143,6 +143,10 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if len(b.listeners.certificates) > 0 { // new files may be what ends that wait
 		b.tasks.every(certificatesInterval, func() { b.listeners.reloadCertificates(b.o.Logger, b.now, false) })
 	}
+	if o.OwnsProcess {
+		w := &limitWatcher{b.memory.Limit, b.memory.Limit, o.Logger}
+		b.tasks.every(memoryLimitInterval, func() { w.observe(memoryLimit()) })
+	}
 	if err := b.open(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -39,12 +40,41 @@ func requestBytes(c *config.Config) int64 {
 // lowers it.
 var goLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 
-// divideMemory divides the memory that the machine, the container and GOMEMLIMIT allow.
-func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.Plan {
+// memoryLimit returns the memory that the machine, the container and GOMEMLIMIT allow now.
+func memoryLimit() memory.Bound {
 	bound := memory.Limit(os.DirFS("/"))
 	if n := goLimit(); n < bound.Bytes {
 		bound = memory.Bound{Bytes: n, Source: "GOMEMLIMIT"}
 	}
+	return bound
+}
+
+// memoryLimitInterval is how often the broker reads its limit again.
+const memoryLimitInterval = 10 * time.Second
+
+// limitWatcher reports a memory limit that has changed, as when a pod is resized. The budgets keep their sizes.
+type limitWatcher struct {
+	divided, reported int64 // bytes
+	log               *slog.Logger
+}
+
+// observe ignores changes below a sixteenth, because the memory of a virtual machine can vary all the time.
+func (w *limitWatcher) observe(now memory.Bound) {
+	if max(now.Bytes, w.reported)-min(now.Bytes, w.reported) < w.reported/16 {
+		return
+	}
+	if w.reported = now.Bytes; now.Bytes < w.divided {
+		w.log.Warn("the memory limit is lower than at startup, so the kernel may kill the broker; restart it to apply the limit",
+			"limit", now, "startup_bytes", w.divided)
+	} else {
+		w.log.Info("the memory limit has changed; the broker keeps to that of its startup until it restarts",
+			"limit", now, "startup_bytes", w.divided)
+	}
+}
+
+// divideMemory divides the memory limit.
+func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.Plan {
+	bound := memoryLimit()
 	configured := requestBytes(c)
 	wanted := memory.Sizes{
 		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes,

@@ -28,26 +28,34 @@ func Limit(root fs.FS) Bound {
 	for _, g := range cgroups(root) {
 		for dir := g.dir; ; dir = path.Dir(dir) {
 			for _, name := range g.files {
-				take(readLimit(root, path.Join(dir, name)), "/"+path.Join(dir, name))
+				take(parseLimit(field(root, path.Join(dir, name), "")), "/"+path.Join(dir, name))
 			}
 			if dir == g.top || dir == "." {
 				break
 			}
 		}
+		// In a container, v1 shows the limits of the ancestors only here. v2 does not show them.
+		stat := path.Join(g.dir, "memory.stat")
+		take(parseLimit(field(root, stat, "hierarchical_memory_limit ")), "hierarchical_memory_limit in /"+stat)
 	}
 	return least
 }
 
 // machineMemory returns MemTotal in bytes.
 func machineMemory(root fs.FS) int64 {
-	text, _ := fs.ReadFile(root, "proc/meminfo") // empty if unreadable
+	kib, _ := strconv.ParseInt(strings.TrimSuffix(field(root, "proc/meminfo", "MemTotal:"), " kB"), 10, 64)
+	return kib << 10
+}
+
+// field returns the rest of a file's first line with a prefix, or "".
+func field(root fs.FS, name, prefix string) string {
+	text, _ := fs.ReadFile(root, name) // empty if unreadable
 	for line := range strings.Lines(string(text)) {
-		if rest, ok := strings.CutPrefix(line, "MemTotal:"); ok {
-			kib, _ := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-			return kib << 10
+		if rest, ok := strings.CutPrefix(line, prefix); ok {
+			return strings.TrimSpace(rest)
 		}
 	}
-	return 0
+	return ""
 }
 
 // cgroup locates memory limits: they are in files of dir and of its ancestors up to top.
@@ -119,14 +127,9 @@ func cgroupDir(from, top, name string) string {
 	return top // a path such as "/..", outside the cgroup namespace
 }
 
-// readLimit reads a limit file. It returns 0 if the file is missing or means unlimited: "max" in v2, a number near 2^63
-// in v1.
-func readLimit(root fs.FS, name string) int64 {
-	text, err := fs.ReadFile(root, name)
-	if err != nil {
-		return 0
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+// parseLimit returns 0 if the text is empty or means unlimited: "max" in v2, a number near 2^63 in v1.
+func parseLimit(text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n > 1<<60 {
 		return 0
 	}

@@ -43,6 +43,12 @@ func TestLimit(t *testing.T) {
 				"36 32 0:33 /docker/1f2e /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "134217728\n",
 		}, 128 << 20, "/sys/fs/cgroup/memory/memory.limit_in_bytes"},
+		"version 1, a container whose parent has the limit": {map[string]string{
+			"proc/self/cgroup":                           "4:memory:/ecs/task/c\n",
+			"proc/self/mountinfo":                        v1 + "36 32 0:33 /ecs/task/c /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/memory.stat":           "rss 4096\nhierarchical_memory_limit 268435456\nhierarchical_memsw_limit 1\n",
+		}, 256 << 20, "hierarchical_memory_limit in /sys/fs/cgroup/memory/memory.stat"},
 		"a name outside of the namespace": {map[string]string{
 			"proc/self/cgroup": "0::/../../other\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/memory.max": "1000000\n", "other/memory.max": "1\n",
