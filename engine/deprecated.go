@@ -185,3 +185,14 @@ func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
 //
 // Deprecated: use Clock.Stamp.
 func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }
+
+// Lend is Loan without its limit on the memory that the kernel holds.
+//
+// Deprecated: use Loan.
+func (s Span) Lend() bool {
+	end := s.Loan()
+	if end != nil {
+		end()
+	}
+	return end != nil
+}

@@ -95,7 +95,7 @@
 //	    (transactions.go), even after a start from the segments alone.
 //	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
 //	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
-//	    Bytes in memory are valid until Release, and afterwards only if Span.Lend has approved them.
+//	    Bytes in memory are valid until Release, and afterwards only if Span.Loan has approved them.
 //
 // # Lock order
 //

@@ -42,3 +42,46 @@ func TestLentBytesSurviveTheCache(t *testing.T) {
 		t.Errorf("the %d bytes in the pipe have changed: %v", n, err)
 	}
 }
+
+// Sockets that are never read keep half of the cache and no other memory, and appends go on.
+func TestLoansAreBounded(t *testing.T) {
+	o := smallOptions(disk.NewMem(), "/d")
+	o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 1<<20
+	w := newWatcher()
+	l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{Observer: w})
+	appendLarge(t, l, w, 1)
+	lend := func() (end func(), at *byte) {
+		from := l.EndOffset()
+		appendLarge(t, l, w, 1)
+		for range 4 { // only what several readers want is lent
+			span, err := l.Read(from, l.EndOffset(), 1<<20)
+			must(t, err)
+			end, at = span.Loan(), &span.Buffers()[0][0]
+			if span.Release(); end != nil {
+				break
+			}
+		}
+		return end, at
+	}
+	var ends []func()
+	lent := map[*byte]bool{}
+	for range 50 {
+		if end, at := lend(); end != nil {
+			if ends = append(ends, end); lent[at] {
+				t.Fatal("memory on loan has been reused")
+			}
+			lent[at] = true
+		}
+	}
+	if bytes := int64(len(ends)) * o.WriteOnceBytes; bytes == 0 || bytes > o.LargeCacheBytes/2 {
+		t.Errorf("at least %d bytes are on loan", bytes)
+	}
+	for _, end := range ends {
+		end()
+	}
+	end, _ := lend()
+	if end == nil {
+		t.Fatal("nothing is lent after the loans have ended")
+	}
+	end()
+}

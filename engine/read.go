@@ -86,9 +86,15 @@ func (s Span) Buffers() [][]byte {
 	return s.hot.Bufs
 }
 
-// Lend reports whether the pages of Buffers may be handed to the kernel, which can refer to them after Release (E10).
-// Otherwise the caller must copy them. Call it once for each Span that is about to be sent.
-func (s Span) Lend() bool { return s.hot != nil && s.hot.Lend() }
+// Loan lets the caller hand the pages of Buffers to the kernel, which can refer to them after Release (E10). It returns
+// nil if the caller must copy them. Otherwise the pages count against the cache until the caller calls end, which it
+// does once, when the kernel is done with them. Call Loan once for each Span that is about to be sent.
+func (s Span) Loan() (end func()) {
+	if s.hot == nil {
+		return nil
+	}
+	return s.hot.Lend()
+}
 
 // AppendTo appends the span's bytes to dst. Small, recent spans come from memory, without a system call.
 func (s Span) AppendTo(dst []byte) ([]byte, error) {

@@ -355,7 +355,7 @@ func TestColdReadMemoryIsBoundedAndReturned(t *testing.T) {
 			must(t, err)
 			spans = append(spans, s)
 		}
-		if used := e.reader.Used(); used > 1<<20 || spans[0].Buffers() == nil || spans[19].Buffers() != nil || spans[0].Lend() {
+		if used := e.reader.Used(); used > 1<<20 || spans[0].Buffers() == nil || spans[19].Buffers() != nil || spans[0].Loan() != nil {
 			t.Errorf("%d bytes are in use, the last read did not fall back to the file, or memory that is reused was lent", used)
 		}
 		for i := range spans {

@@ -1,43 +1,87 @@
 package tail
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
-// A reader may lend pinned bytes to the kernel, which then sends them without a copy. Nothing says when the kernel is
+// A reader may lend pinned bytes to the kernel, which then sends them without a copy. Nothing proves that the kernel is
 // done with them: even acknowledged bytes may still be queued on a local peer's socket. So a chunk that was lent gives
 // up its pages before it is reused, and the kernel frees them when it can. New pages cost about as much as one copy, so
 // only chunks with several readers are lent.
+//
+// A socket that refers to one byte keeps a whole huge page, which would then take memory beside its replacement. So a
+// loan pins its chunk until the reader expects the socket to be done, and at most half of the chunks are on loan (T6).
 type loan struct {
 	filled  atomic.Int64 // bytes of the chunk
 	offered atomic.Int64 // bytes that readers wanted to lend
 	lent    atomic.Bool
+	open    int // loans that have not ended; guarded by Cache.loanMu
 }
 
 // AllowLending enables Pinned.Lend. replacePages must unmap the pages of a chunk without changing them. Call it before
 // anything else.
 func (c *Cache) AllowLending(replacePages func(mem []byte) error) { c.replacePages = replacePages }
 
-// Lend reports whether the bytes will never change, even after Release (T5). If not, the caller must copy them.
-func (p *Pinned) Lend() bool {
+// Lend returns nil if the caller must copy the bytes. Otherwise they will never change, even after Release (T5), and the
+// caller must call end once.
+func (p *Pinned) Lend() (end func()) {
 	if len(p.chunks) < len(p.Bufs) { // they are not in a Cache
-		return false
+		return nil
 	}
 	worthwhile := false
 	for i, ch := range p.chunks {
 		if ch.cache.replacePages == nil {
-			return false
+			return nil
 		}
 		repeated := ch.loan.offered.Add(int64(len(p.Bufs[i]))) > ch.loan.filled.Load()
 		worthwhile = worthwhile || repeated || ch.loan.lent.Load()
 	}
-	for _, ch := range p.chunks {
-		if worthwhile {
-			ch.loan.lent.Store(true)
+	if !worthwhile {
+		return nil
+	}
+	chunks := slices.Compact(slices.Clone(p.chunks))
+	for i, ch := range chunks {
+		if !ch.beginLoan() {
+			endLoans(chunks[:i])
+			return nil
 		}
 	}
-	return worthwhile
+	for _, ch := range chunks {
+		ch.loan.lent.Store(true)
+	}
+	return func() { endLoans(chunks) }
 }
 
-// reclaim ends the loan of a chunk that no reader can reach. It returns false if the chunk must not be reused.
+// beginLoan pins a pinned chunk once more, unless too many others are on loan.
+func (ch *Chunk) beginLoan() bool {
+	c := ch.cache
+	c.loanMu.Lock()
+	defer c.loanMu.Unlock()
+	if ch.loan.open == 0 {
+		if c.onLoan >= len(c.chunks)/2 {
+			return false
+		}
+		c.onLoan++
+	}
+	ch.loan.open++
+	ch.pins.Add(1)
+	return true
+}
+
+func endLoans(chunks []*Chunk) {
+	for _, ch := range chunks {
+		c := ch.cache
+		c.loanMu.Lock()
+		if ch.loan.open--; ch.loan.open == 0 {
+			c.onLoan--
+		}
+		c.loanMu.Unlock()
+		ch.unpin()
+	}
+}
+
+// reclaim replaces the lent pages of a chunk that no reader can reach. It returns false if the chunk must not be reused.
 func (ch *Chunk) reclaim() bool {
 	if ch.loan.lent.Load() && ch.cache.replacePages(ch.mem) != nil {
 		return false

@@ -21,6 +21,7 @@
 //	T3  After Close, the memory is freed when the last reader unpins, and not before.
 //	T4  The entries of a Recent are contiguous and flushed.
 //	T5  Lent bytes never change: their chunk gets new pages before it is reused (lend.go).
+//	T6  A chunk on loan is not reused, so sockets hold no memory beyond the cache. Half of the chunks are never on loan.
 package tail
 
 import (
@@ -42,6 +43,8 @@ type Cache struct {
 	size   sizing
 
 	replacePages func(mem []byte) error // nil: nothing is lent
+	loanMu       lock.Mutex
+	onLoan       int // chunks
 
 	free   func() // frees the memory; nil once called
 	closed atomic.Bool

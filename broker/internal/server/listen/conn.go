@@ -82,10 +82,13 @@ func (c *conn) run() {
 	c.queueInline()
 	close(c.queue)
 	<-written
+	defer c.send.loans.endAllBut(0)
+	c.send.allowOrderlyClose()
 	if tcp, ok := c.nc.(*net.TCPConn); ok && errors.Is(err, ErrReset) {
 		_ = tcp.SetLinger(0) // fails only if it is closed already
 	} else if c.stopped.Load() || c.closing {
 		c.linger()
+		c.send.allowOrderlyClose() // the client has had more time
 	} else {
 		c.closeNotify()
 	}

@@ -19,8 +19,9 @@ type Span interface {
 
 // Lender is a Span whose Buffers may be sent without a copy.
 type Lender interface {
-	// Lend reports whether the bytes stay unchanged for as long as the kernel refers to them, even after Release.
-	Lend() bool
+	// Loan returns nil if the bytes must be copied. Otherwise they stay unchanged for as long as the kernel refers to them,
+	// even after Release, and the caller calls end once the kernel no longer does.
+	Loan() (end func())
 }
 
 // Out collects response frames, with their size prefixes, as bytes with file spans spliced in. It is not safe for

@@ -39,6 +39,7 @@ type sender struct {
 
 	scratch  *scratch // nil: unbounded
 	borrowed int64    // from scratch
+	loans    loans
 
 	// The callback of raw.Write for bytes, with its arguments and result, kept here so that a response allocates nothing.
 	callback func(uintptr) bool
@@ -66,6 +67,7 @@ func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, err
 func (s *sender) send(o *Out) error {
 	defer o.reset()
 	defer s.repay()
+	s.settleLoans()
 	if s.raw != nil && len(o.spans) > 0 && s.borrow(o.flatBytes(copyBelow)) {
 		if err := o.flattenBelow(copyBelow); err != nil {
 			return err
@@ -123,6 +125,7 @@ func (s *sender) bytes(b []byte, flags int) error {
 // try writes as much of b to a bare socket as it can without waiting, and returns the rest. An error surfaces when the
 // rest is sent.
 func (s *sender) try(b []byte) (rest []byte) {
+	s.settleLoans()
 	s.unsent, s.flags, s.noWait = b, 0, true
 	_ = s.raw.Write(s.callback)
 	rest, s.unsent, s.noWait = s.unsent, nil, false
@@ -182,7 +185,7 @@ func (s *sender) span(sp Span) error {
 func (s *sender) buffers(sp Span) error {
 	s.count.CopiedBytes.Add(int64(sp.Size()))
 	bufs := slices.Clone(sp.Buffers())
-	if l, ok := sp.(Lender); ok && sp.Size() >= spliceFrom && l.Lend() {
+	if s.lend(sp) {
 		var err error
 		if bufs, err = s.splice(bufs); err != nil || len(bufs) == 0 {
 			return err

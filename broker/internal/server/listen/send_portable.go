@@ -22,3 +22,6 @@ func sendfile(socket, file int, pos *int64, n int) (int, error) {
 
 // splice sends nothing, so the caller copies all of bufs.
 func (*sender) splice(bufs [][]byte) (rest [][]byte, err error) { return bufs, nil }
+
+// queuedBytes reports an empty queue, because splice has put no pages in it.
+func (*sender) queuedBytes() (n int, ok bool) { return 0, true }

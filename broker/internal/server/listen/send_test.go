@@ -146,8 +146,8 @@ func (s lentSpan) Buffers() [][]byte          { return s }
 func (s lentSpan) AppendTo(dst []byte) ([]byte, error) {
 	return append(dst, bytes.Join(s, nil)...), nil
 }
-func (lentSpan) Release()   {}
-func (lentSpan) Lend() bool { return true }
+func (lentSpan) Release()     {}
+func (lentSpan) Loan() func() { return func() {} }
 
 // More readers stall than there are pipes, and some disconnect. No reader may get another's bytes.
 func TestLentSpansReachTheirReaders(t *testing.T) {

@@ -40,6 +40,13 @@ func (s *sender) splice(bufs [][]byte) (rest [][]byte, err error) {
 	return bufs, nil
 }
 
+// queuedBytes returns how many of the bytes that were sent the peer has not acknowledged.
+func (s *sender) queuedBytes() (n int, ok bool) {
+	var err error
+	closed := s.raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	return n, closed == nil && err == nil
+}
+
 // maxPipes bounds the file descriptors of splice. A slow reader holds a pipe while it is waited for.
 const maxPipes = 8
 

@@ -1,0 +1,71 @@
+package listen
+
+import "slices"
+
+// loans are the spans whose pages a socket may still refer to. Their lenders count that memory until it is returned, so
+// a client that stops reading keeps its loans, and other clients get copies once the lenders have reached their limits.
+type loans struct {
+	open   []loan // in the order of sending
+	bytes  int    // of open
+	resets bool   // closing the socket discards its queue
+}
+
+type loan struct {
+	bytes int
+	end   func()
+}
+
+// lend reports whether the pages of a span may be handed to the socket.
+func (s *sender) lend(sp Span) bool {
+	l, ok := sp.(Lender)
+	if !ok || sp.Size() < spliceFrom {
+		return false
+	}
+	end := l.Loan()
+	if end == nil {
+		return false
+	}
+	s.resetOnClose(true) // or the queue would outlive the connection, and its loans, by minutes
+	s.loans.open, s.loans.bytes = append(s.loans.open, loan{sp.Size(), end}), s.loans.bytes+sp.Size()
+	return true
+}
+
+// settleLoans ends the loans that the client has acknowledged. It runs before the next response, and not sooner: a client
+// on this machine acknowledges pages while its own socket still refers to them, but reads them before its next request.
+func (s *sender) settleLoans() {
+	if len(s.loans.open) == 0 {
+		return
+	}
+	if queued, ok := s.queuedBytes(); ok {
+		s.loans.endAllBut(queued)
+	}
+}
+
+// endAllBut ends the loans that cannot be among the last bytes that were sent.
+func (l *loans) endAllBut(last int) {
+	n := 0
+	for ; n < len(l.open) && l.bytes-l.open[n].bytes >= last; n++ {
+		l.bytes -= l.open[n].bytes
+		l.open[n].end()
+	}
+	l.open = slices.Delete(l.open, 0, n)
+}
+
+// allowOrderlyClose lets the socket send its queue after it is closed, unless that holds lent pages.
+func (s *sender) allowOrderlyClose() {
+	if s.settleLoans(); len(s.loans.open) == 0 {
+		s.resetOnClose(false)
+	}
+}
+
+func (s *sender) resetOnClose(on bool) {
+	tcp, ok := s.conn.(interface{ SetLinger(seconds int) error })
+	if !ok || s.loans.resets == on {
+		return
+	}
+	seconds := -1
+	if s.loans.resets = on; on {
+		seconds = 0
+	}
+	_ = tcp.SetLinger(seconds) // fails only if it is closed already
+}
