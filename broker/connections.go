@@ -75,7 +75,9 @@ func (c *connections) limit() {
 	c.server.SetLimits(listen.Limits{
 		Conns:      c.capByFiles(c.capByMemory(v.Int("max.connections")), c.server.Conns()) + socketConns,
 		ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
-		Delay: func(ip string) time.Duration { return c.quotas.Connect(time.Now(), ip) },
+		Throttle: func(ip string, patience time.Duration) (time.Duration, bool) {
+			return c.quotas.Connect(time.Now(), ip, patience)
+		},
 	})
 }
 

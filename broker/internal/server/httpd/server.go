@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/streambus/streambus/broker/internal/base/fair"
 )
 
 // Reason explains why a broker is not ready, or is ready but degraded.
@@ -85,7 +87,7 @@ func start(ln net.Listener, conns int, config func() *tls.Config, log *slog.Logg
 	h.ReadHeaderTimeout, h.IdleTimeout, h.MaxHeaderBytes = 5*time.Second, 30*time.Second, max(h.MaxHeaderBytes, headerBytes)
 	h.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug)
 	s := &Server{ln: ln, http: h}
-	var from net.Listener = limitListener{ln, make(chan struct{}, conns)}
+	var from net.Listener = limitListener{ln, fair.NewSlots(conns)}
 	if config != nil {
 		from = tls.NewListener(from,
 			&tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return config(), nil }})
@@ -193,10 +195,10 @@ func (l scrapeLog) Println(args ...any) {
 	l.log.Error(strings.TrimSpace(fmt.Sprintln(args...)))
 }
 
-// limitListener caps the number of open connections (H2).
+// limitListener caps the number of open connections (H2), with a reserve for other addresses.
 type limitListener struct {
 	net.Listener
-	slots chan struct{}
+	slots *fair.Slots
 }
 
 // Accept implements net.Listener. It closes connections over the limit immediately, so that no backlog delays good
@@ -207,24 +209,23 @@ func (l limitListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case l.slots <- struct{}{}:
-			return &limitConn{Conn: c, slots: l.slots}, nil
-		default:
-			_ = c.Close() // nothing was sent or read
+		if host := hostOf(c.RemoteAddr().String()); l.slots.TryAcquire(host) {
+			return &limitConn{Conn: c, slots: l.slots, host: host}, nil
 		}
+		_ = c.Close() // nothing was sent or read
 	}
 }
 
 // limitConn releases its slot when it is closed.
 type limitConn struct {
 	net.Conn
-	slots chan struct{}
+	slots *fair.Slots
+	host  string
 	once  sync.Once
 }
 
 // Close implements net.Conn.
 func (c *limitConn) Close() error {
-	c.once.Do(func() { <-c.slots })
+	c.once.Do(func() { c.slots.Release(c.host) })
 	return c.Conn.Close()
 }

@@ -32,6 +32,7 @@ type conn struct {
 	waiting   atomic.Int32 // requests in flight
 	queued    atomic.Int32 // responses handed to the writer and not yet sent
 	stopped   atomic.Bool  // draining: read no more, send the pending responses
+	active    atomic.Int64 // Server.Received at its last request, which orders connections by idleness
 	timeout   readDeadline
 	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
@@ -253,7 +254,7 @@ func (c *conn) armBody(left int) {
 // dispatch passes one request to the session and queues its response. The queue's capacity is the in-flight limit.
 func (c *conn) dispatch(f *Frame) error {
 	defer f.Release()
-	c.s.Received.Add(int64(len(f.Body) + 4))
+	c.active.Store(c.s.Received.Add(int64(len(f.Body) + 4)))
 	p, err := c.session.Serve(c.ctx, f)
 	if err != nil || p == nil {
 		return err

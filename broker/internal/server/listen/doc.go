@@ -27,6 +27,7 @@
 //	L6  Shutdown returns only after every goroutine of the package has exited.
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
 //	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
+//	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.
 //
 // # Locks
 //

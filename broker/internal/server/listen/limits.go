@@ -1,44 +1,119 @@
 package listen
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/fair"
 )
 
 // Limits are the connection limits. They may change at run time; open connections are unaffected.
 type Limits struct {
-	Conns      int                               // in total
-	ConnsPerIP int                               // per address
-	PerIP      map[string]int                    // overrides of ConnsPerIP, keyed by net.IP.String
-	Delay      func(ip string) (d time.Duration) // how long to throttle a new connection; may be nil
+	Conns      int            // in total
+	ConnsPerIP int            // per address
+	PerIP      map[string]int // overrides of ConnsPerIP, keyed by net.IP.String
+	// Throttle returns how long to delay a new connection, or false to refuse it. The delay must not
+	// exceed patience. It must not block, and may be nil.
+	Throttle func(ip string, patience time.Duration) (d time.Duration, ok bool)
 }
 
 // SetLimits replaces Options.MaxConns and MaxConnsPerIP. The caller must not modify l.PerIP afterwards.
 func (s *Server) SetLimits(l Limits) { s.limits.Store(&l) }
 
-// checkLimits returns an error if c would exceed a limit. Callers hold mu.
-func (s *Server) checkLimits(c *conn) error {
+// makeRoom returns an error if c would exceed a limit. At Limits.Conns, a dominant address loses a connection instead.
+// Callers hold mu.
+func (s *Server) makeRoom(c *conn) error {
 	l := s.limits.Load()
 	per, own := l.PerIP[c.ip]
 	if !own {
 		per = l.ConnsPerIP
 	}
 	switch {
-	case len(s.conns) >= l.Conns-s.reserved(c.listener):
-		return fmt.Errorf("max.connections reached: %d connections are open", len(s.conns))
-	case c.listener.RequiresAuth && s.unauthenticated >= maxUnauthenticated(l.Conns):
-		return fmt.Errorf("too many unauthenticated connections: %d, a quarter of max.connections", s.unauthenticated)
-	case c.ip != "" && s.perIP[c.ip] >= per:
+	case c.listener.RequiresAuth && !s.unauthenticated.Admits(c.ip, 1, maxUnauthenticated(l.Conns)):
+		return fmt.Errorf("too many unauthenticated connections: %d, a quarter of max.connections, %s",
+			s.unauthenticated.Used(), largestOf(&s.unauthenticated))
+	case c.ip != "" && s.perIP.Held(c.ip) >= int64(per):
 		return fmt.Errorf("max.connections.per.ip reached: the limit is %d", per)
+	case len(s.conns) >= l.Conns-s.reserved(c.listener) && !s.displaceFor(c):
+		return fmt.Errorf("max.connections reached: %d connections are open, %s", len(s.conns), largestOf(&s.perIP))
 	}
 	return nil
 }
 
-// delay throttles a new connection. Draining ends the wait.
-func (s *Server) delay(c *conn) {
-	if f := s.limits.Load().Delay; f != nil && c.ip != "" {
-		if d := f(c.ip); d > 0 {
-			sleep(s.accepting, d)
+func largestOf(l *fair.Ledger) string {
+	ip, n := l.Largest()
+	return fmt.Sprintf("%d of them from %s", n, cmp.Or(ip, "this process or the Unix socket"))
+}
+
+// displaceFor closes the longest idle connection of the address that must give way to c, if there is one. Callers hold
+// mu.
+func (s *Server) displaceFor(c *conn) bool {
+	ip, ok := s.perIP.Displaces(c.ip, 1)
+	if !ok || ip == "" {
+		return false
+	}
+	var idlest *conn
+	for other := range s.conns {
+		if other.ip == ip && other.listener.Reserve == 0 && (idlest == nil || other.active.Load() < idlest.active.Load()) {
+			idlest = other
 		}
 	}
+	if idlest == nil {
+		return false
+	}
+	why := fmt.Sprintf("max.connections reached: %d connections are open, %s, which gives way", len(s.conns), largestOf(&s.perIP))
+	s.remove(idlest)
+	s.wg.Go(func() { // without mu
+		s.turnAway(idlest, "connection closed", errors.New(why))
+		idlest.close()
+	})
+	return true
+}
+
+// The longest delays of a new connection. The address with the most delayed connections has the shorter one, so that it
+// cannot use up a rate that all addresses share.
+const (
+	shortPatience = time.Second
+	longPatience  = 2 * time.Second
+)
+
+// maxDelayed caps the delayed connections. They hold no slot of the other limits, but each has a file descriptor.
+func maxDelayed(conns int) int64 { return int64(max(conns/16, 16)) }
+
+var errRate = errors.New("the connection rate is exceeded; make the client reuse its connections, or raise " +
+	"connection_creation_rate or max.connection.creation.rate")
+
+// throttle returns the delay of a new connection. If there is one, the caller must call delay. Errors: errRate.
+func (s *Server) throttle(c *conn) (time.Duration, error) {
+	l := s.limits.Load()
+	if l.Throttle == nil || c.ip == "" {
+		return 0, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	patience := longPatience
+	if largest, _ := s.delayed.Largest(); largest == c.ip {
+		patience = shortPatience
+	}
+	if !s.delayed.Admits(c.ip, 1, maxDelayed(l.Conns)) {
+		patience = 0
+	}
+	d, ok := l.Throttle(c.ip, patience)
+	if !ok {
+		return 0, errRate
+	}
+	if d > 0 {
+		s.delayed.Add(c.ip, 1)
+	}
+	return d, nil
+}
+
+// delay waits for a connection's delay. Draining ends the wait.
+func (s *Server) delay(c *conn, d time.Duration) {
+	sleep(s.accepting, d)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.delayed.Add(c.ip, -1)
 }

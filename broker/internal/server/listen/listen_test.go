@@ -428,14 +428,14 @@ func TestLimitsChangeWhileTheServerRuns(t *testing.T) {
 		}
 	}
 	var asked atomic.Int64
-	s.SetLimits(Limits{Conns: 9, ConnsPerIP: 1, PerIP: map[string]int{ip: 9}, Delay: func(got string) time.Duration {
+	s.SetLimits(Limits{Conns: 9, ConnsPerIP: 1, PerIP: map[string]int{ip: 9}, Throttle: func(got string, _ time.Duration) (time.Duration, bool) {
 		if got != ip {
 			t.Errorf("asked for %q", got)
 		}
 		if asked.Add(1) == 1 {
-			return time.Millisecond
+			return time.Millisecond, true
 		}
-		return time.Hour
+		return time.Hour, true
 	}})
 	if !served() || asked.Load() != 1 {
 		t.Errorf("asked %d times", asked.Load())
@@ -674,7 +674,7 @@ func (c *counted) AfterFunc(f func()) func() bool {
 // A client may be refused a thousand times a second for days, so a refusal must not leak memory.
 func TestRefusedConnectionsDoNotLeak(t *testing.T) {
 	c := &counted{Context: context.Background(), done: make(chan struct{})}
-	s := &Server{ctx: c, conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	s := &Server{ctx: c, conns: map[*conn]struct{}{}}
 	s.o.defaults()
 	s.warnings.log = s.o.Logger
 	s.SetLimits(Limits{}) // refuse all

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -140,21 +141,44 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// admit starts serving a connection, or closes it if a limit is reached.
+// admit starts serving a connection once its rate allows, or closes it if a limit is reached.
 func (s *Server) admit(d *acceptor, nc net.Conn) {
 	c := newConn(s, d, nc)
+	switch delay, err := s.throttle(c); {
+	case err != nil:
+		s.refuse(c, err)
+	case delay > 0:
+		s.wg.Go(func() {
+			s.delay(c, delay)
+			s.start(c)
+		})
+	default:
+		s.start(c)
+	}
+}
+
+func (s *Server) start(c *conn) {
 	if err := s.register(c); err != nil {
-		s.Refused.Add(1)
-		s.warnings.warn("refuse "+c.ip+err.Error(), "connection refused", "remote", nc.RemoteAddr(), "err", err)
-		s.o.OnRefused(d.Name, c.ip, err.Error())
-		_ = nc.Close() // nothing was sent or read
+		s.refuse(c, err)
 		return
 	}
 	s.wg.Go(func() {
 		defer s.unregister(c)
-		s.delay(c)
 		c.run()
 	})
+}
+
+func (s *Server) refuse(c *conn, err error) {
+	s.turnAway(c, "connection refused", err)
+	_ = c.nc.Close() // nothing was sent or read
+}
+
+// turnAway counts and reports a connection that a limit closes.
+func (s *Server) turnAway(c *conn, what string, err error) {
+	s.Refused.Add(1)
+	kind, _, _ := strings.Cut(err.Error(), ":") // without the counts
+	s.warnings.warn(what+c.ip+kind, what, "remote", c.nc.RemoteAddr(), "err", err)
+	s.o.OnRefused(c.listener.Name, c.ip, err.Error())
 }
 
 func (s *Server) register(c *conn) error {
@@ -163,15 +187,16 @@ func (s *Server) register(c *conn) error {
 	if s.draining {
 		return ErrShutdown
 	}
-	if err := s.checkLimits(c); err != nil {
+	if err := s.makeRoom(c); err != nil {
 		return err
 	}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx) // not earlier: s.ctx would retain the context of a refused connection
 	s.conns[c] = struct{}{}
-	s.perIP[c.ip]++
+	s.perIP.Add(c.ip, 1)
+	c.active.Store(s.Received.Load())
 	c.listener.conns++
 	if c.unauthenticated = c.listener.RequiresAuth; c.unauthenticated {
-		s.unauthenticated++
+		s.unauthenticated.Add(c.ip, 1)
 	}
 	return nil
 }
@@ -179,12 +204,17 @@ func (s *Server) register(c *conn) error {
 func (s *Server) unregister(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.conns, c)
-	c.listener.conns--
+	s.remove(c)
 	if c.unauthenticated {
-		s.unauthenticated--
+		s.unauthenticated.Add(c.ip, -1)
 	}
-	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
-		delete(s.perIP, c.ip)
+}
+
+// remove frees c's slot, unless it has been displaced already. Callers hold mu.
+func (s *Server) remove(c *conn) {
+	if _, ok := s.conns[c]; ok {
+		delete(s.conns, c)
+		c.listener.conns--
+		s.perIP.Add(c.ip, -1)
 	}
 }

@@ -62,8 +62,8 @@ func TestUnauthenticatedConnectionsAreRestricted(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.unauthenticated != 0 {
-		t.Errorf("%d unauthenticated connections counted, want 0", s.unauthenticated)
+	if s.unauthenticated.Used() != 0 {
+		t.Errorf("%d unauthenticated connections counted, want 0", s.unauthenticated.Used())
 	}
 }
 

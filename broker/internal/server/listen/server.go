@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/fair"
 )
 
 // Session serves the requests of one connection. The reader calls Serve for one request at a time. The writer calls
@@ -103,8 +105,9 @@ type Server struct {
 
 	mu              sync.Mutex
 	conns           map[*conn]struct{}
-	perIP           map[string]int
-	unauthenticated int
+	perIP           fair.Ledger // conns by address
+	unauthenticated fair.Ledger // those that have yet to authenticate
+	delayed         fair.Ledger // connections that wait for their rate, and are not in conns
 	draining        bool
 }
 
@@ -114,7 +117,7 @@ var ErrShutdown = errors.New("the broker is shutting down")
 // Serve starts accepting on the listeners, of which there must be at least one. The caller must call Shutdown.
 func Serve(listeners []Listener, o Options) *Server {
 	o.defaults()
-	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
 	s.warnings.log, s.scratch.size = o.Logger, o.BudgetBytes/16
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})
 	s.accepting, s.drained = context.WithCancel(context.Background())

@@ -66,9 +66,10 @@ type limiter struct {
 	swept   time.Time
 }
 
-// use takes n tokens and returns the throttle time. If strict is set and the bucket is in debt, it takes none and
-// returns false.
-func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float64, strict bool) (wait time.Duration, ok bool) {
+// use takes n tokens and returns the throttle time. It takes none and returns false if that time would exceed
+// longest, or if strict is set and the bucket is in debt.
+func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float64, strict bool,
+	longest time.Duration) (wait time.Duration, ok bool) {
 	r := l.rules.Load()
 	if r == nil {
 		return 0, true
@@ -84,10 +85,11 @@ func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float
 	}
 	b := l.bucket(now, k, rate, windowSeconds)
 	b.refill(now, rate, windowSeconds)
-	if strict && b.tokens < 0 {
+	after := *b
+	if after.tokens -= n; strict && b.tokens < 0 || after.debt() > longest {
 		return b.debt(), false
 	}
-	b.tokens -= n
+	*b = after
 	return b.debt(), true
 }
 

@@ -104,7 +104,7 @@ func (m *Manager) SetConnections(rate float64) {
 
 // Record charges n to a client and returns its throttle time. For the Request kind, use RecordTime.
 func (m *Manager) Record(now time.Time, k Kind, user, clientID string, n float64) time.Duration {
-	wait, _ := m.limiters[k].use(now, user, clientID, n, m.seconds[k], false)
+	wait, _ := m.limiters[k].use(now, user, clientID, n, m.seconds[k], false, maxThrottle)
 	return wait
 }
 
@@ -134,12 +134,20 @@ func (m *Manager) MaxFetchBytes(user, clientID string) int {
 // strict is set, a client in debt is refused (THROTTLING_QUOTA_EXCEEDED) until wait has passed; request versions that
 // predate this error are only throttled.
 func (m *Manager) Mutate(now time.Time, user, clientID string, n int, strict bool) (wait time.Duration, ok bool) {
-	return m.limiters[Mutation].use(now, user, clientID, float64(n), m.seconds[Mutation], strict)
+	return m.limiters[Mutation].use(now, user, clientID, float64(n), m.seconds[Mutation], strict, maxThrottle)
 }
 
-// Connect charges a connection from ip (as net.IP.String formats it), and returns how long to delay it.
-func (m *Manager) Connect(now time.Time, ip string) time.Duration {
-	own, _ := m.limiters[connection].use(now, "", ip, 1, m.seconds[connection], false)
-	all, _ := m.brokerConns.use(now, "", "", 1, m.seconds[connection], false)
-	return max(own, all)
+// maxConnectDelay is the longest that an address's own quota delays a connection (KIP-612).
+const maxConnectDelay = time.Second
+
+// Connect charges a connection from ip (as net.IP.String formats it), and returns how long to delay it. It refuses one
+// that would wait for longer than patience, or than a second for its own quota. That one is not charged, so a storm
+// leaves no debt behind.
+func (m *Manager) Connect(now time.Time, ip string, patience time.Duration) (wait time.Duration, ok bool) {
+	own, ok := m.limiters[connection].use(now, "", ip, 1, m.seconds[connection], false, min(patience, maxConnectDelay))
+	if !ok {
+		return 0, false
+	}
+	all, ok := m.brokerConns.use(now, "", "", 1, m.seconds[connection], false, patience)
+	return max(own, all), ok
 }

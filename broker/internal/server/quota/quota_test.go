@@ -155,35 +155,49 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 	if wait, ok := m.Mutate(at(1.5), "ann", "x", 1, true); !ok || wait != 500*time.Millisecond {
 		t.Errorf("when the debt is paid: %v, %t", wait, ok)
 	}
-	for range 2 {
-		if wait := m.Connect(t0, "10.0.0.1"); wait != 0 {
-			t.Error(wait)
+	connect := func(ip string, patience, want time.Duration) {
+		t.Helper()
+		if wait, ok := m.Connect(t0, ip, patience); ok != (want >= 0) || ok && wait != want {
+			t.Errorf("%s waits %v, %t; want %v", ip, wait, ok, want)
 		}
 	}
-	if wait := m.Connect(t0, "10.0.0.1"); wait != time.Second {
-		t.Errorf("the third connection waits %v", wait)
+	const refused = -1
+	for _, want := range []time.Duration{0, 0, time.Second, refused} {
+		connect("10.0.0.1", time.Hour, want)
 	}
-	if wait := m.Connect(t0, "10.0.0.2"); wait != 0 {
-		t.Errorf("another address waits %v", wait)
-	}
+	connect("10.0.0.2", time.Hour, 0)
 	m.SetConnections(1)
-	m.Connect(t0, "10.0.0.3")
-	m.Connect(t0, "10.0.0.4")
-	if wait := m.Connect(t0, "10.0.0.5"); wait != time.Second {
-		t.Errorf("above the broker-wide rate it waits %v", wait)
-	}
+	connect("10.0.0.1", time.Hour, refused) // and takes nothing of the broker-wide rate
+	connect("10.0.0.3", 0, 0)
+	connect("10.0.0.4", 0, 0)
+	connect("10.0.0.5", time.Second, time.Second)
+	connect("10.0.0.5", time.Second, refused)
+	connect("10.0.0.6", 2*time.Second, 2*time.Second)
 	m.SetConnections(math.MaxInt32)
-	if wait := m.Connect(t0, "10.0.0.6"); wait != 0 {
-		t.Errorf("without a limit it waits %v", wait)
-	}
+	connect("10.0.0.7", 0, 0)
 }
 
 // A rate of 0 admits no connection.
 func TestZeroConnectionRate(t *testing.T) {
 	m := New(Windows{})
 	m.Set(immutable.Of(quotas(t, ConnectionRate, map[string]float64{"i:*": 0})))
-	if wait := m.Connect(t0, "10.0.0.1"); wait != maxThrottle {
-		t.Errorf("waits %v", wait)
+	if _, ok := m.Connect(t0, "10.0.0.1", time.Hour); ok {
+		t.Error("admitted")
+	}
+}
+
+// A storm gets its burst and its rate, and leaves a debt of at most a second.
+func TestConnectionStormLeavesNoDebt(t *testing.T) {
+	m := New(Windows{})
+	m.Set(immutable.Of(quotas(t, ConnectionRate, map[string]float64{"i:*": 20})))
+	admitted := 0
+	for i := range 30_000 {
+		if _, ok := m.Connect(at(float64(i)/300), "10.0.0.1", time.Hour); ok {
+			admitted++
+		}
+	}
+	if wait, ok := m.Connect(at(101.1), "10.0.0.1", time.Hour); admitted < 20*111 || admitted > 20*112 || wait != 0 || !ok {
+		t.Errorf("%d were admitted in 100 s; a second later: %v, %t", admitted, wait, ok)
 	}
 }
 
@@ -238,7 +252,7 @@ func TestAllocations(t *testing.T) {
 		m.Record(t0, Produce, "ann", "app", 100)
 		m.Record(t0, Fetch, "ann", "app", 100)
 		m.RecordTime(t0, "ann", "app", time.Millisecond)
-		m.Connect(t0, "10.0.0.1")
+		m.Connect(t0, "10.0.0.1", time.Second)
 	}
 	if n := testing.AllocsPerRun(100, ask); n != 0 {
 		t.Errorf("Q1: %v allocations without a quota", n)
