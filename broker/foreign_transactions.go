@@ -25,18 +25,21 @@ type foreignTransactions struct {
 
 	wake    chan struct{}
 	mu      sync.Mutex
-	pending map[meta.UUID]bool // topics whose settings or leaders have changed
+	pending map[meta.PartitionID]bool // partitions whose settings or leaders have changed
 }
+
+// everyPartition is the index that stands for all partitions of a topic.
+const everyPartition = -1
 
 // run examines each topic at the start and after each change, until ctx ends.
 func (f *foreignTransactions) run(ctx context.Context) {
-	f.wake, f.pending = make(chan struct{}, 1), map[meta.UUID]bool{}
+	f.wake, f.pending = make(chan struct{}, 1), map[meta.PartitionID]bool{}
 	cancel, err := f.topics.Watch(ctx, f.changed)
 	if err != nil {
 		return // ctx has ended
 	}
 	defer cancel()
-	unfinished := map[meta.UUID]bool{}
+	unfinished := map[meta.PartitionID]bool{}
 	for {
 		var retry <-chan time.Time
 		if len(unfinished) > 0 {
@@ -52,7 +55,7 @@ func (f *foreignTransactions) run(ctx context.Context) {
 		maps.Copy(unfinished, f.pending)
 		clear(f.pending)
 		f.mu.Unlock()
-		maps.DeleteFunc(unfinished, func(id meta.UUID, _ bool) bool { return f.abort(id) })
+		maps.DeleteFunc(unfinished, func(at meta.PartitionID, _ bool) bool { return f.abort(at) })
 	}
 }
 
@@ -60,8 +63,12 @@ func (f *foreignTransactions) changed(e topics.Event) {
 	if e.Topic.Mirror || e.Topic.Internal {
 		return
 	}
+	at := meta.PartitionID{Topic: e.Topic.ID, Index: everyPartition}
+	if e.Kind == topics.RoleChanged {
+		at.Index = e.Partition
+	}
 	f.mu.Lock()
-	f.pending[e.Topic.ID] = true
+	f.pending[at] = true
 	f.mu.Unlock()
 	select {
 	case f.wake <- struct{}{}:
@@ -69,19 +76,23 @@ func (f *foreignTransactions) changed(e topics.Event) {
 	}
 }
 
-// abort reports whether it is done with the partitions of a topic that this broker leads.
-func (f *foreignTransactions) abort(id meta.UUID) (done bool) {
-	t := f.topics.ByID(id)
+// abort reports whether it is done with those of the partitions that this broker leads.
+func (f *foreignTransactions) abort(at meta.PartitionID) (done bool) {
+	t := f.topics.ByID(at.Topic)
 	if t == nil {
 		return true
 	}
 	done = true
-	for n := range t.Partitions {
+	first, end := int(at.Index), int(at.Index)+1
+	if at.Index == everyPartition {
+		first, end = 0, t.Partitions
+	}
+	for n := first; n < end; n++ {
 		p, _ := t.Local(n)
 		if p == nil {
 			continue
 		}
-		aborted, err := partition.Leader{Partition: p}.AbortForeign(func() bool { return f.topics.Mirrors(id) }, f.clock.Stamp())
+		aborted, err := partition.Leader{Partition: p}.AbortForeign(func() bool { return f.topics.Mirrors(t.ID) }, f.clock.Stamp())
 		for _, x := range aborted {
 			f.log.Info("aborted a transaction that a producer of the mirrored cluster had left open", "topic", t.Name,
 				"partition", n, "first_offset", x.TxnStart)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
@@ -26,7 +27,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// controlledShutdownTimeout is how long shutdown waits for leadership to move to other brokers.
+// controlledShutdownTimeout is how long shutdown waits for leadership to move to other brokers after its last progress.
 const controlledShutdownTimeout = 30 * time.Second
 
 // redirectPeriod is how long a broker keeps serving after it has given up all leadership. Its responses name the new
@@ -172,9 +173,9 @@ func (o *membership) controlledShutdown(e *engine.Engine) {
 	if o == nil || o.handlers.Load() == nil || e.Err() != nil || !o.config.Bool("controlled.shutdown.enable") {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), controlledShutdownTimeout)
+	ctx, extend, cancel := lifecycle.WithIdleTimeout(context.Background(), controlledShutdownTimeout)
 	defer cancel()
-	if err := o.cluster.Lifecycle.Shutdown(ctx); err != nil {
+	if err := o.cluster.Lifecycle.Shutdown(ctx, extend); err != nil {
 		o.logger.Warn("controlled shutdown failed; this broker's partitions are unavailable until the controller detects that it is gone", "err", err)
 		return
 	}

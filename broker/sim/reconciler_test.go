@@ -96,8 +96,8 @@ func (p *process) applyImage(i *meta.Image) error {
 	slices.SortFunc(changed, func(a, b *meta.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	for _, t := range changed {
 		p.topics[t.ID] = t
-		for n, to := range t.Replicas {
-			at := decisions.Partition{Topic: t.ID, Index: int32(n)}
+		for n := range t.ChangedPartitions(before) {
+			at, to := decisions.Partition{Topic: t.ID, Index: int32(n)}, t.Replicas[n]
 			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to,
 				decisions.EffectiveMinISR(to, p.minISR), p.offline[at])
 			if err != nil {

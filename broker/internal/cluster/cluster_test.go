@@ -75,7 +75,7 @@ func TestBootstrapAndFailover(t *testing.T) {
 	others[0].until("it is back", fenced(old.id, false))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := others[1].c.Lifecycle.Shutdown(ctx); err != nil {
+	if err := others[1].c.Lifecycle.Shutdown(ctx, func() {}); err != nil {
 		t.Error(err)
 	}
 	old.until("one leaves", func(i *meta.Image) bool { return i.Registered[others[1].id].ShuttingDown })

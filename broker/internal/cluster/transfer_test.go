@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"testing/synctest"
 	"context"
 	"errors"
 	"log/slog"
@@ -145,9 +146,43 @@ func TestResign(t *testing.T) {
 	for _, offline := range []bool{false, true} {
 		l := &leader{offline: offline, then: func() {}}
 		c, at := newController(t, l)
-		if err := c.Lifecycle.TransferLeadership(t.Context()); err != nil || (at().Leader == 1) != offline ||
+		if err := c.Lifecycle.TransferLeadership(t.Context(), func() {}); err != nil || (at().Leader == 1) != offline ||
 			(l.asked == 0) != offline || (l.until < math.MaxInt32) != offline {
 			t.Errorf("offline %t: %v, asked %d times, until version %d; %+v", offline, err, l.asked, l.until, at())
 		}
+	}
+}
+
+// A shutdown goes on for as long as partitions move, and gives up when they do not.
+func TestResignContinuesWithProgress(t *testing.T) {
+	const chunks = 4
+	for _, stuck := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &leader{}
+			l.then = func() { time.Sleep(3 * time.Second) }
+			c, at := newController(t, l)
+			original := at()
+			placed := make([]meta.Placement, chunks*decisions.MaxTransfers-1)
+			for n := range placed {
+				placed[n] = meta.Placement{Partition: int32(n), Replicas: original}
+			}
+			create := func(name string, placed ...meta.Placement) {
+				if err := c.o.Store.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
+					return meta.NewTopic(meta.NewUUID(), name, nil, placed...), nil
+				}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			create("large", placed...)
+			steps := 0
+			err := c.Lifecycle.TransferLeadership(t.Context(), func() {
+				if steps++; stuck && steps == chunks { // it gains more than it can give up in time
+					create("late", placed...)
+				}
+			})
+			if (err != nil) != stuck || steps != chunks || at().Leader != 2 {
+				t.Errorf("stuck %t: %v after %d steps; %+v", stuck, err, steps, at())
+			}
+		})
 	}
 }

@@ -43,30 +43,39 @@ func RecordRequest(i *meta.Image, targets map[Partition][]int32, explicit bool) 
 		return nil
 	}
 	counts, gains, taken, total := map[int32]int{}, map[int32]int{}, map[int32]bool{}, 0
-	for _, name := range slices.Sorted(i.Topics.Keys()) {
-		t, pins := i.Topics.Get(name), false
-		for n, at := range t.Replicas {
-			from := minus(at.Brokers, at.Removing)
-			to, requested := targets[Partition{t.ID, int32(n)}]
-			chosen := explicit && to != nil
-			if !requested {
-				to = from
-			} else if to == nil {
-				to = minus(at.Brokers, at.Adding)
-			}
-			for _, id := range from {
-				gains[id]--
-				taken[id] = taken[id] || (chosen && !slices.Contains(to, id))
-			}
-			for _, id := range to {
-				gains[id]++
-				counts[id]++
-			}
-			pins, total = pins || chosen, total+len(to)
+	for id, c := range i.ReplicaCounts {
+		counts[id] = c.Replicas
+	}
+	for _, p := range i.Reassigning() {
+		for _, id := range i.ByID.Get(p.Topic).Replicas[p.Index].Removing {
+			counts[id]--
 		}
-		if pins {
-			changes = append(changes, Pin(i, t)...)
+	}
+	pins := map[string]bool{}
+	for p, to := range targets {
+		t := i.ByID.Get(p.Topic)
+		at, chosen := t.Replicas[p.Index], explicit && to != nil
+		if to == nil {
+			to = minus(at.Brokers, at.Adding)
 		}
+		for _, id := range minus(at.Brokers, at.Removing) {
+			gains[id]--
+			counts[id]--
+			taken[id] = taken[id] || (chosen && !slices.Contains(to, id))
+		}
+		for _, id := range to {
+			gains[id]++
+			counts[id]++
+		}
+		if chosen {
+			pins[t.Name] = true
+		}
+	}
+	for _, n := range counts {
+		total += n
+	}
+	for _, name := range slices.Sorted(maps.Keys(pins)) {
+		changes = append(changes, Pin(i, i.Topics.Get(name))...)
 	}
 	emptied := slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {
 		if gains[id] < 0 && taken[id] && (counts[id] == 0 || shortOfShare(counts[id], total, len(Usable(i)))) {

@@ -19,7 +19,11 @@ const (
 
 // RestoredFactor returns the replication factor that a restored topic has yet to regain, or 0. It is for IncreaseReplicationFactors.
 func RestoredFactor(t *meta.Topic) int {
-	n, _ := strconv.Atoi(t.Settings[RestoredFactorKey])
+	text, ok := t.Settings[RestoredFactorKey]
+	if !ok { // the error of Atoi would be an allocation for each topic
+		return 0
+	}
+	n, _ := strconv.Atoi(text)
 	return n
 }
 

@@ -17,16 +17,16 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
-// resignTimeout is how long a broker waits for lagging replicas when it gives up leadership. Records that they still lack
-// then are lost if they were acknowledged with acks=1 before the shutdown began.
+// resignTimeout is how long a broker waits for lagging replicas when it gives up leadership and no partition moves. Records
+// that they still lack then are lost if they were acknowledged with acks=1 before the shutdown began.
 const resignTimeout = 5 * time.Second
 
 // errLastBroker cancels a controlled shutdown when no broker is left to take over.
 var errLastBroker = errors.New("no other broker is running")
 
 // Shutdown moves this broker's leadership to other brokers. It returns when that is done, no other broker runs, or ctx
-// ends.
-func (l *Lifecycle) Shutdown(ctx context.Context) error {
+// ends. It calls progress whenever it leads fewer partitions than ever before, so that the caller can extend its timeout.
+func (l *Lifecycle) Shutdown(ctx context.Context, progress func()) error {
 	if l.peers.Quorum() == nil {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (l *Lifecycle) Shutdown(ctx context.Context) error {
 		}
 		cancel(errLastBroker)
 	})
-	err := l.shutdown(ctx)
+	err := l.shutdown(ctx, progress)
 	cancel(nil)
 	wg.Wait()
 	if context.Cause(ctx) == errLastBroker {
@@ -49,8 +49,8 @@ func (l *Lifecycle) Shutdown(ctx context.Context) error {
 	return err
 }
 
-func (l *Lifecycle) shutdown(ctx context.Context) error {
-	if err := l.TransferLeadership(ctx); err != nil {
+func (l *Lifecycle) shutdown(ctx context.Context, progress func()) error {
+	if err := l.TransferLeadership(ctx, progress); err != nil {
 		l.o.Logger.Info("controlled shutdown: leadership transfer incomplete; the remaining partitions move without draining", "err", err)
 	}
 	l.leaving.Store(true)
@@ -101,16 +101,19 @@ func (l *Lifecycle) transferQuorum(ctx context.Context) error {
 }
 
 // TransferLeadership drains the partitions that this broker leads, including those that it gains meanwhile, and moves
-// them to in-sync replicas. It is the first step of a shutdown, and cannot be undone.
-func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+// them to in-sync replicas. It is the first step of a shutdown, and cannot be undone. It gives up after resignTimeout
+// without progress, as Shutdown defines it.
+func (l *Lifecycle) TransferLeadership(ctx context.Context, progress func()) error {
+	ctx, extend, cancel := WithIdleTimeout(ctx, resignTimeout)
 	defer cancel()
+	fewest := math.MaxInt
 	for ctx.Err() == nil {
 		i := l.o.Store.Image()
 		led, moved := l.transferable(i), false
 		if l.self(i) == nil || len(led) == 0 {
 			return nil
 		}
+		left := len(led)
 		for chunk := range slices.Chunk(led, decisions.MaxTransfers) {
 			drained := l.drain(ctx, chunk)
 			if len(drained) == 0 {
@@ -120,13 +123,25 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 				l.o.Partitions.AbortTransfer(drained)
 				return err
 			}
-			moved = true
+			moved, left = true, left-len(drained)
+			if left < fewest { // partitions that keep coming back are no progress
+				fewest = left
+				extend()
+				progress()
+			}
 		}
 		if !moved { // the partitions may not have taken their roles yet
 			peers.Sleep(ctx, peers.RetryBackoff)
 		}
 	}
 	return fmt.Errorf("transfer leadership: %w", context.Cause(ctx))
+}
+
+// WithIdleTimeout is context.WithTimeout, but each call of extend restarts the timeout.
+func WithIdleTimeout(parent context.Context, timeout time.Duration) (ctx context.Context, extend, cancel func()) {
+	ctx, end := context.WithCancelCause(parent)
+	timer := time.AfterFunc(timeout, func() { end(context.DeadlineExceeded) })
+	return ctx, func() { timer.Reset(timeout) }, func() { timer.Stop(); end(nil) }
 }
 
 // drain pauses appends to the partitions, and returns those whose ISR has caught up.

@@ -45,6 +45,7 @@ func (i *Image) AsStandalone(r Restored) (*Image, error) {
 	n := *i
 	n.clustered, n.index, n.starts, n.features = false, 0, int(r.Epoch), i.initialLevels()
 	n.Registered, n.ReplicaCounts, n.Deleted = nil, nil, nil
+	n.reassigning = immutable.Map[PartitionID, struct{}]{}
 	n.Topics, n.ByID = immutable.Map[string, *Topic]{}, immutable.Map[UUID, *Topic]{}
 	for t := range i.Topics.Values() {
 		if t.Name != r.Without {

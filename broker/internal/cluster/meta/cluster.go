@@ -68,10 +68,16 @@ type Replicas struct {
 func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
 
 // Equal compares all fields.
-func (r Replicas) Equal(o Replicas) bool {
-	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) &&
-		slices.Equal(r.Adding, o.Adding) &&
-		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch
+func (r Replicas) Equal(o Replicas) bool { return r.equal(&o) }
+
+func (r *Replicas) equal(o *Replicas) bool {
+	return r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch && sameIDs(r.Brokers, o.Brokers) &&
+		sameIDs(r.ISR, o.ISR) && sameIDs(r.Eligible, o.Eligible) && sameIDs(r.Adding, o.Adding) && sameIDs(r.Removing, o.Removing)
+}
+
+// sameIDs is slices.Equal, but does not read a list that two images share.
+func sameIDs(a, b []int32) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
 // Placement is the new state of one partition.

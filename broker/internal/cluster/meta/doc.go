@@ -10,6 +10,7 @@
 //
 //	record.go          the stored record format
 //	image.go           Image: the state that results from the records
+//	changes.go         what differs between two Images
 //	draft.go           applying records to an Image; pure
 //	snapshot.go        an Image as records, and replay of snapshots and changes
 //	store.go           Store: the entry point

@@ -14,8 +14,9 @@ import (
 // draft is an Image under construction. It must not be modified once its Image is published (M5).
 type draft struct {
 	Image
-	unshared bool  // it started empty, so it shares no map with a published Image
-	copied   []any // the fields whose maps it has already copied
+	unshared bool          // it started empty, so it shares no map with a published Image
+	copied   []any         // the fields whose maps it has already copied
+	placed   map[UUID]bool // the topics whose Replicas it has already copied
 }
 
 // applyAll returns a new Image with the records applied.
@@ -31,6 +32,19 @@ func (i *Image) applyAll(recs []record) (*Image, error) {
 
 // setTopic adds or replaces a topic.
 func (i *Image) setTopic(t *Topic) { i.Topics, i.ByID = i.Topics.With(t.Name, t), i.ByID.With(t.ID, t) }
+
+// derive updates the derived fields for the change of one partition. The zero Replicas is that of no partition.
+func (d *draft) derive(p PartitionID, was, now Replicas) {
+	if !slices.Equal(was.Brokers, now.Brokers) {
+		d.countReplicas(was.Brokers, -1)
+		d.countReplicas(now.Brokers, 1)
+	}
+	if len(now.Adding)+len(now.Removing) > 0 {
+		d.reassigning = d.reassigning.With(p, struct{}{})
+	} else if len(was.Adding)+len(was.Removing) > 0 {
+		d.reassigning = d.reassigning.Without(p)
+	}
+}
 
 // countReplicas adds delta partitions with these replicas to ReplicaCounts.
 func (d *draft) countReplicas(brokers []int32, delta int) {
@@ -139,8 +153,8 @@ func (d *draft) alter(r record) error {
 	switch r.kind {
 	case topicDeleted:
 		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
-		for _, at := range t.Replicas {
-			d.countReplicas(at.Brokers, -1)
+		for n, at := range t.Replicas {
+			d.derive(PartitionID{t.ID, int32(n)}, at, Replicas{})
 		}
 		d.deleteTiers(old)
 		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
@@ -228,9 +242,13 @@ func (d *draft) place(r record) error {
 		return fmt.Errorf("%w: replicas of unknown topic %v", errRecord, r.id)
 	}
 	t := *old
-	t.Replicas = make([]Replicas, t.Partitions)
-	for _, dropped := range old.Replicas[copy(t.Replicas, old.Replicas):] {
-		d.countReplicas(dropped.Brokers, -1)
+	if !d.placed[t.ID] || len(t.Replicas) != t.Partitions {
+		t.Replicas = make([]Replicas, t.Partitions)
+		for n := copy(t.Replicas, old.Replicas); n < len(old.Replicas); n++ {
+			d.derive(PartitionID{t.ID, int32(n)}, old.Replicas[n], Replicas{})
+		}
+		own(d, &d.placed)
+		d.placed[t.ID] = true
 	}
 	for _, p := range r.placed {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
@@ -240,10 +258,7 @@ func (d *draft) place(r record) error {
 			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord,
 				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
 		}
-		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
-			d.countReplicas(was, -1)
-			d.countReplicas(p.Brokers, 1)
-		}
+		d.derive(PartitionID{t.ID, p.Partition}, t.Replicas[p.Partition], p.Replicas)
 		t.Replicas[p.Partition] = p.Replicas
 	}
 	d.setTopic(&t)

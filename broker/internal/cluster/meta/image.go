@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"maps"
-
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/engine/batch"
@@ -45,8 +43,9 @@ type Image struct {
 	clustered bool
 	index     uint64
 
-	bytes      int64 // see Bytes; derived
-	partitions int   // of all topics; derived
+	reassigning immutable.Map[PartitionID, struct{}] // see Reassigning; derived
+	bytes       int64                                // see Bytes; derived
+	partitions  int                                  // of all topics; derived
 }
 
 // ReplicaCount is the number of replicas assigned to a broker, and of those for which it is the preferred leader.
@@ -58,17 +57,3 @@ const EveryBroker int32 = -1
 // Epoch returns the leader epoch of a topic's partitions on a standalone broker: the number of starts since the topic
 // was created. Each start is a new epoch, because unflushed records are gone.
 func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.createdAtStart) }
-
-// RolesUnchanged reports whether the brokers, their settings and all topics in both images are the same. Topics may have
-// been created or deleted since before, which may be nil. Callers use it to skip scans of all partitions.
-func (i *Image) RolesUnchanged(before *Image) bool {
-	if before == nil || !maps.Equal(before.Registered, i.Registered) || !maps.EqualFunc(before.BrokerSettings, i.BrokerSettings, maps.Equal) {
-		return false
-	}
-	for id := range immutable.Changed(before.ByID, i.ByID) {
-		if before.ByID.Get(id) != nil && i.ByID.Get(id) != nil {
-			return false
-		}
-	}
-	return true
-}

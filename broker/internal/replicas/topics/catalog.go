@@ -15,8 +15,9 @@ import (
 // Catalog holds the visible topics. It is safe for concurrent use.
 type Catalog struct {
 	// the catalog lock, held to change the view or settings; a channel, so that waiting can be canceled
-	token chan struct{}
-	view  atomic.Pointer[view] // replaced under the catalog lock
+	token  chan struct{}
+	view   atomic.Pointer[view]         // replaced under the catalog lock
+	sorted atomic.Pointer[sortedTopics] // of any recent view
 
 	// whether topics follow a cluster's metadata asynchronously; on a standalone broker they change together with it
 	clustered bool
@@ -91,12 +92,39 @@ func (c *Catalog) TopicBytes(name []byte) *Topic {
 // ByID returns the topic with that ID, or nil.
 func (c *Catalog) ByID(id meta.UUID) *Topic { return c.view.Load().byID.Get(id) }
 
-// All returns the topics, sorted by name.
-func (c *Catalog) All() []*Topic {
-	return slices.SortedFunc(c.view.Load().byName.Values(), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+// sortedTopics is the result of All for one view.
+type sortedTopics struct {
+	of  immutable.Map[string, *Topic]
+	all []*Topic
 }
 
-// ContainsFunc reports whether any topic satisfies f. Unlike All, it does not sort.
+// All returns the topics, sorted by name. The caller must not modify the slice. It sorts only the topics that have changed
+// since the last call.
+func (c *Catalog) All() []*Topic {
+	var last sortedTopics
+	if p := c.sorted.Load(); p != nil {
+		last = *p
+	}
+	now := c.view.Load().byName
+	if now == last.of {
+		return last.all
+	}
+	all, rest := make([]*Topic, 0, now.Len()), last.all
+	for _, name := range slices.Sorted(immutable.Changed(last.of, now)) {
+		at, found := slices.BinarySearchFunc(rest, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
+		if all, rest = append(all, rest[:at]...), rest[at:]; found {
+			rest = rest[1:]
+		}
+		if t := now.Get(name); t != nil {
+			all = append(all, t)
+		}
+	}
+	all = append(all, rest...)
+	c.sorted.Store(&sortedTopics{now, all})
+	return all
+}
+
+// ContainsFunc reports whether any topic satisfies f.
 func (c *Catalog) ContainsFunc(f func(*Topic) bool) bool {
 	for t := range c.view.Load().byName.Values() {
 		if f(t) {

@@ -42,7 +42,7 @@ func openClustered(t *testing.T, fs disk.FS, leave func(*partition.Partition, fu
 
 // startClustered starts broker 1 of a cluster, and bootstraps the cluster the first time. missed returns the metadata
 // changes made while the broker was down.
-func startClustered(t *testing.T, fs disk.FS, m Cluster, missed func(*meta.Image) []meta.Change) *fixture {
+func startClustered(t testing.TB, fs disk.FS, m Cluster, missed func(*meta.Image) []meta.Change) *fixture {
 	t.Helper()
 	overdue.Watch(t)
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})

@@ -1,20 +1,45 @@
 package topics
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/config"
 )
 
 // pendingTopic is a topic whose local replicas are open and have their roles, and that waits to be published.
 type pendingTopic struct {
 	*meta.Topic
 	slots       []slot
-	roleChanged []bool // partitions whose leader or leader epoch changed
+	whole       bool   // nothing is known about what has changed, so every partition is applied
+	affected    []int  // the partitions that are applied
+	roleChanged []bool // for each of affected: see reconcile.Result.Changed
 	old         *Topic // nil for a new topic
 	published   bool
 	err         error
 }
+
+// affectedSince returns the partitions that must be applied, given the last image that was fully applied.
+func (p *pendingTopic) affectedSince(before *meta.Image, v *config.View) []int {
+	if p.whole {
+		before = nil
+	}
+	all := slices.Collect(p.ChangedPartitions(before))
+	if p.whole || !p.settingsChanged() {
+		return all
+	}
+	for n, s := range p.slots {
+		if s.err != nil || s.staleMinISR(v, p.Topic, n) {
+			all = append(all, n)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func (p *pendingTopic) settingsChanged() bool { return !maps.Equal(p.old.Settings, p.Settings) }
 
 // publishBatcher publishes topics that become ready at about the same time in one view. A failover may change them all.
 type publishBatcher struct {
@@ -39,7 +64,7 @@ func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 	view := *r.catalog.view.Load()
 	for _, p := range all {
 		next := newTopic(r.live.View(), r.store.Image(), p.Topic, p.slots) // the settings may have changed since
-		if p.published, p.err = true, setOptions([]*Topic{next}); p.err == nil {
+		if p.published, p.err = true, setOptions([]*Topic{p.needingOptions(next, view)}); p.err == nil {
 			view = view.with(next)
 		}
 	}
@@ -52,6 +77,18 @@ func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 	return p.err
 }
 
+// needingOptions returns next with only the slots whose logs may lack its options.
+func (p *pendingTopic) needingOptions(next *Topic, published view) *Topic {
+	if old := published.byID.Get(p.ID); p.whole || old == nil || old.options != next.options {
+		return next
+	}
+	some := &Topic{options: next.options}
+	for _, n := range p.affected {
+		some.slots = append(some.slots, p.slots[n])
+	}
+	return some
+}
+
 // notify sends the topic's events to the watchers. The caller holds the catalog lock.
 func (p *pendingTopic) notify(c *Catalog, next *Topic) {
 	switch {
@@ -59,11 +96,11 @@ func (p *pendingTopic) notify(c *Catalog, next *Topic) {
 		c.notify(Event{Kind: Created, Topic: next})
 	case p.old.Partitions != next.Partitions:
 		c.notify(Event{Kind: Grown, Topic: next})
-	default:
+	case p.whole || p.settingsChanged():
 		c.notify(Event{Kind: Changed, Topic: next})
 	}
-	for n, changed := range p.roleChanged {
-		if changed {
+	for k, n := range p.affected {
+		if p.roleChanged[k] || !p.whole && (p.slots[n].p != nil || p.slots[n].err != nil) {
 			c.notify(Event{Kind: RoleChanged, Topic: next, Partition: int32(n)})
 		}
 	}

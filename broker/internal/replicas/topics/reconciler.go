@@ -70,14 +70,15 @@ func (r *reconciler) run() {
 		case <-r.wake:
 		case now := <-ticker.C:
 			r.tick(now)
-			if r.catalog.Offline() == 0 && !r.behind() && !r.configs.optionsPending.Load() {
+			if r.catalog.Offline() > 0 {
+				r.applied = nil
+			} else if !r.behind() && !r.configs.optionsPending.Load() {
 				continue
 			}
-			r.applied = nil
 		case <-r.ctx.Done():
 			return
 		}
-		if len(r.wake) == 0 && !r.store.Image().RolesUnchanged(r.applied) {
+		if len(r.wake) == 0 && !r.store.Image().BrokersUnchanged(r.applied) {
 			r.tick(time.Now()) // a broker may have become eligible for the ISR
 		}
 		hint := time.AfterFunc(slowApply, func() {
@@ -105,24 +106,30 @@ func (r *reconciler) behind() bool { return !r.catalog.progress.reached(r.store.
 
 // tick lets the local leaders check for lagging followers, and logs stalls. Only run calls it.
 func (r *reconciler) tick(now time.Time) {
-	i := r.store.Image()
-	eligible, demoted, racks, stalls := i.EligibleForISR, i.DemotedBrokers(), decisions.DemotionRacks(i), &r.stalls
+	tick := tickerOf(r.store.Image(), now)
 	for t := range r.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
 			if s.p == nil {
 				continue
 			}
-			s.p.SetDemotions(partition.Demotions{Brokers: demoted, Racks: racks, Awaited: decisions.AwaitsDemoted(t.Replicas[n], demoted)})
-			lead := partition.Leader{Partition: s.p}
-			if s.p.Role().Leads() {
-				lead.Tick(now, eligible)
-			}
-			if by := lead.StalledBy(now); by != nil {
-				stalls.add(logName(t.Name, n), by)
+			tick(s.p, t.Replicas[n])
+			if by := (partition.Leader{Partition: s.p}).StalledBy(now); by != nil {
+				r.stalls.add(logName(t.Name, n), by)
 			}
 		}
 	}
-	stalls.report(r.log)
+	r.stalls.report(r.log)
+}
+
+// tickerOf returns a function that tells a replica about the brokers of an image, and lets a leader check its followers.
+func tickerOf(i *meta.Image, now time.Time) func(*partition.Partition, meta.Replicas) {
+	eligible, demoted, racks := i.EligibleForISR, i.DemotedBrokers(), decisions.DemotionRacks(i)
+	return func(p *partition.Partition, at meta.Replicas) {
+		p.SetDemotions(partition.Demotions{Brokers: demoted, Racks: racks, Awaited: decisions.AwaitsDemoted(at, demoted)})
+		if p.Role().Leads() {
+			partition.Leader{Partition: p}.Tick(now, eligible)
+		}
+	}
 }
 
 // apply brings the local topics in line with an image.
@@ -142,7 +149,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	if err != nil {
 		return err
 	}
-	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(i, changed[n]) }); err != nil {
+	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(before, i, changed[n]) }); err != nil {
 		return err
 	}
 	r.staleRoles = false
@@ -216,21 +223,27 @@ func (r *reconciler) CloseDeleted(ctx context.Context, before, i *meta.Image) er
 	return nil
 }
 
-// applyTopic opens, closes and updates a topic's local replicas, and publishes it.
-func (r *reconciler) applyTopic(i *meta.Image, t *meta.Topic) error {
-	old := r.catalog.ByID(t.ID)
-	slots, changed := make([]slot, t.Partitions), make([]bool, t.Partitions)
-	next := newTopic(r.live.View(), r.store.Image(), t, slots)
-	err := forEach(t.Partitions, parallelism(&next.options), func(n int) (err error) {
-		var was slot
-		if old != nil && n < len(old.slots) {
-			was = old.slots[n]
+// applyTopic opens, closes and updates the local replicas that a topic's change affects, and publishes it. before is as for
+// reconcile.Image.
+func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
+	p := &pendingTopic{Topic: t, slots: make([]slot, t.Partitions), old: r.catalog.ByID(t.ID)}
+	if p.old != nil {
+		copy(p.slots, p.old.slots)
+	}
+	p.whole = before == nil || p.old == nil || p.old.Partitions != t.Partitions
+	p.affected = p.affectedSince(before, r.live.View())
+	p.roleChanged = make([]bool, len(p.affected))
+	next, tick := newTopic(r.live.View(), r.store.Image(), t, p.slots), tickerOf(r.store.Image(), time.Now())
+	err := forEach(len(p.affected), parallelism(&next.options), func(k int) (err error) {
+		n := p.affected[k]
+		p.slots[n], p.roleChanged[k], err = r.replicas.apply(i, next, n, p.slots[n])
+		if s := p.slots[n]; !p.whole && err == nil && s.p != nil && s.err == nil {
+			tick(s.p, t.Replicas[n]) // the ISR may be due for its next change
 		}
-		slots[n], changed[n], err = r.replicas.apply(i, next, n, was)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return r.batcher.publish(r, &pendingTopic{t, slots, changed, old, false, nil})
+	return r.batcher.publish(r, p)
 }

@@ -126,11 +126,15 @@ func (t *Topic) hasStaleReplica() bool {
 // staleMinISR reports whether an open partition's min ISR differs from the current settings.
 func (t *Topic) staleMinISR(v *config.View) bool {
 	for n, s := range t.slots {
-		if s.p != nil && s.p.Role().MinISR != effectiveMinISR(v, t.Topic, t.Replicas[n]) {
+		if s.staleMinISR(v, t.Topic, n) {
 			return true
 		}
 	}
 	return false
+}
+
+func (s slot) staleMinISR(v *config.View, t *meta.Topic, n int) bool {
+	return s.p != nil && s.p.Role().MinISR != effectiveMinISR(v, t, t.Replicas[n])
 }
 
 func (t *Topic) close() { closeAll(t.slots) }

@@ -28,7 +28,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // live returns the test broker's settings.
-func live(t *testing.T) *config.Live {
+func live(t testing.TB) *config.Live {
 	t.Helper()
 	c, err := config.Load(config.Sources{Set: []string{"num.partitions=2", "log.segment.bytes=1048576", "message.max.bytes=65536"}})
 	if err != nil {
@@ -40,7 +40,7 @@ func live(t *testing.T) *config.Live {
 // fixture is a Manager with its engine and log output.
 type fixture struct {
 	*Manager
-	t      *testing.T
+	t      testing.TB
 	engine *engine.Engine
 	logs   *bytes.Buffer
 }

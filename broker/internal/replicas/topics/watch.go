@@ -10,8 +10,8 @@ const (
 	Created Kind = iota
 	Deleted
 	Grown       // partitions were added
-	Changed     // its settings or other metadata changed
-	RoleChanged // a local replica was added or removed, or its leader or leader epoch changed
+	Changed     // its settings changed, and any of its partitions may have
+	RoleChanged // a local replica was added or removed, went offline, or has a new leader, leader epoch or ISR
 )
 
 // Event describes a change to a topic. Topic is the new state, or the last state of a deleted topic.

@@ -62,18 +62,18 @@ func (c *Core) Follow(now time.Time, i *meta.Image) (awaited bool) {
 	before := c.image
 	c.image = i
 	for id := range reconcile.ChangedOr(i.ByID.Keys(), before, i) {
-		awaited = c.followTopic(now, id) || awaited
+		awaited = c.followTopic(now, id, before) || awaited
 	}
 	if before != nil && !maps.Equal(before.Registered, i.Registered) {
 		for id := range c.tasks {
-			awaited = c.followTopic(now, id) || awaited
+			awaited = c.followTopic(now, id, nil) || awaited
 		}
 	}
 	return awaited
 }
 
-// followTopic is Follow for one topic, which may be deleted.
-func (c *Core) followTopic(now time.Time, id meta.UUID) (awaited bool) {
+// followTopic is Follow for one topic, which may be deleted. Without an earlier image, it visits every partition.
+func (c *Core) followTopic(now time.Time, id meta.UUID, before *meta.Image) (awaited bool) {
 	topic := c.image.ByID.Get(id)
 	if topic == nil {
 		for _, t := range c.tasks[id] {
@@ -83,8 +83,8 @@ func (c *Core) followTopic(now time.Time, id meta.UUID) (awaited bool) {
 		delete(c.findings, id)
 		return false
 	}
-	for n, at := range topic.Replicas {
-		p := decisions.Partition{Topic: id, Index: int32(n)}
+	for n := range topic.ChangedPartitions(before) {
+		p, at := decisions.Partition{Topic: id, Index: int32(n)}, topic.Replicas[n]
 		if !slices.Contains(at.Brokers, c.node) {
 			delete(c.findings[id], p.Index)
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -18,16 +19,18 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 		return r.respond(&wire.ListPartitionReassignmentsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
 	resp := new(wire.ListPartitionReassignmentsResponse)
+	image := r.s.Store.Image()
+	reassigning := map[string][]int32{}
+	for _, p := range image.Reassigning() {
+		name := image.ByID.Get(p.Topic).Name
+		reassigning[name] = append(reassigning[name], p.Index)
+	}
 	show := func(topic string, only map[int32]bool) {
-		t := r.s.Store.Image().Topics.Get(topic)
-		if t == nil {
-			return
-		}
 		out := wire.ListPartitionReassignmentsResponseTopic{Name: topic}
-		for n, at := range t.Replicas {
-			if len(at.Adding)+len(at.Removing) > 0 && (only == nil || only[int32(n)]) {
+		for _, n := range reassigning[topic] {
+			if at := image.Topics.Get(topic).Replicas[n]; only == nil || only[n] {
 				out.Partitions = append(out.Partitions, wire.ListPartitionReassignmentsResponsePartition{
-					PartitionIndex: int32(n), Replicas: at.Brokers, AddingReplicas: at.Adding, RemovingReplicas: at.Removing,
+					PartitionIndex: n, Replicas: at.Brokers, AddingReplicas: at.Adding, RemovingReplicas: at.Removing,
 				})
 			}
 		}
@@ -36,7 +39,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 		}
 	}
 	if req.Topics == nil {
-		for _, name := range slices.Sorted(r.s.Store.Image().Topics.Keys()) {
+		for _, name := range slices.Sorted(maps.Keys(reassigning)) {
 			show(name, nil)
 		}
 	}

@@ -39,7 +39,7 @@ type Broker interface {
 	Applied(t *meta.Topic) bool
 }
 
-// Image prepares a broker for a metadata image, and returns the topics whose partitions it must then pass to Partition.
+// Image prepares a broker for a metadata image, and returns the topics whose changed partitions it must then pass to Partition.
 // before is the last image that was fully applied; with nil, every topic is checked. Deletions come first, because a new
 // topic may reuse a name (T3).
 func Image(ctx context.Context, b Broker, h Hosted, node int32, before, i *meta.Image) (changed []*meta.Topic, err error) {
