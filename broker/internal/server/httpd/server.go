@@ -5,17 +5,12 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
 )
@@ -45,7 +40,7 @@ type Source interface {
 // Options configure a Server.
 type Options struct {
 	Source        Source // required
-	Native, Kafka prometheus.Gatherer
+	Native, Kafka Metrics
 	Pprof         bool
 	Loopback      bool         // the listener is on loopback: reject other host names (H3)
 	Logger        *slog.Logger // required
@@ -57,10 +52,8 @@ type Options struct {
 }
 
 const (
-	maxConns      = 128
-	maxScrapes    = 4
-	scrapeTimeout = 10 * time.Second
-	headerBytes   = 16 << 10
+	maxConns    = 128
+	headerBytes = 16 << 10
 )
 
 // Server is a running HTTP server.
@@ -74,7 +67,7 @@ type Server struct {
 
 // Serve takes ownership of ln and serves on it. The caller must call Close.
 func Serve(ln net.Listener, o Options) *Server {
-	write := scrapeTimeout + 5*time.Second
+	write := scrapeTimeout
 	if o.Pprof {
 		write = 2 * time.Minute // a CPU profile takes 30 s or more
 	}
@@ -140,10 +133,10 @@ func Handler(o Options) http.Handler {
 		}
 		ready(w, is)
 	})
-	mux.Handle("GET /metrics", metrics(o, o.Native))
+	mux.Handle("GET /metrics", newScraper(o.Native, o.Logger))
 	index := "/healthz\n/readyz\n/metrics\n"
 	if o.Kafka != nil { // a mirror has none
-		mux.Handle("GET /metrics/kafka", metrics(o, o.Kafka))
+		mux.Handle("GET /metrics/kafka", newScraper(o.Kafka, o.Logger))
 		index += "/metrics/kafka\n"
 	}
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
@@ -173,26 +166,6 @@ func ready(w http.ResponseWriter, r Readiness) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	_, _ = w.Write(append(b, '\n')) // fails only if the client is gone
-}
-
-func metrics(o Options, g prometheus.Gatherer) http.Handler {
-	return promhttp.HandlerFor(g, promhttp.HandlerOpts{
-		ErrorLog: scrapeLog{o.Logger}, ErrorHandling: promhttp.ContinueOnError,
-		MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout, EnableOpenMetrics: true,
-	})
-}
-
-// scrapeLog is a promhttp.Logger. After a scrape is abandoned or has timed out, each remaining metric family fails to be
-// written, which is no fault of the broker.
-type scrapeLog struct{ log *slog.Logger }
-
-func (l scrapeLog) Println(args ...any) {
-	for _, arg := range args {
-		if err, ok := arg.(error); ok && (errors.Is(err, context.Canceled) || errors.Is(err, http.ErrHandlerTimeout)) {
-			return
-		}
-	}
-	l.log.Error(strings.TrimSpace(fmt.Sprintln(args...)))
 }
 
 // limitListener caps the number of open connections (H2), with a reserve for other addresses.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"go.uber.org/goleak"
 	"io"
 	"log/slog"
 	"net"
@@ -16,9 +17,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -39,7 +37,7 @@ func (s *source) Ready() Readiness {
 }
 
 func handler(s *source, loopback bool, log io.Writer) http.Handler {
-	return Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+	return Handler(Options{Source: s, Native: noMetrics, Kafka: noMetrics,
 		Loopback: loopback, Logger: slog.New(slog.NewTextHandler(log, nil))})
 }
 
@@ -114,7 +112,7 @@ func serve(t *testing.T) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(ln, Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+	s := Serve(ln, Options{Source: &source{}, Native: noMetrics, Kafka: noMetrics,
 		Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
@@ -197,7 +195,7 @@ func FuzzHandler(f *testing.F) {
 func TestToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	s := &source{alive: errors.New("/secret/path"), ready: Readiness{State: "ready", Reasons: []Reason{{"disk_full", "/secret/path"}}}}
-	h := Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+	h := Handler(Options{Source: s, Native: noMetrics, Kafka: noMetrics,
 		Logger: slog.New(slog.DiscardHandler), Token: Token{file}})
 	show := func(path, authorization string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", path, nil)
@@ -248,7 +246,7 @@ func TestCertificateOrToken(t *testing.T) {
 	if err := os.WriteFile(file, []byte("one"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h := Handler(Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+	h := Handler(Options{Source: &source{}, Native: noMetrics, Kafka: noMetrics,
 		Logger: slog.New(slog.DiscardHandler), Token: Token{file},
 		CertAuthorized: func(r *http.Request) bool { return r.Host == "friend" }})
 	for _, c := range []struct {
@@ -267,8 +265,8 @@ func TestCertificateOrToken(t *testing.T) {
 
 // Off loopback, a host name must be on the allowed list (H3).
 func TestAllowedHosts(t *testing.T) {
-	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Native: prometheus.NewRegistry(),
-		Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
+	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Native: noMetrics,
+		Kafka: noMetrics, Logger: slog.New(slog.DiscardHandler),
 		Hosts: func(name string) bool { return name == "kafka.example" }})
 	for host, code := range map[string]int{"kafka.example:9644": 200, "10.0.0.5:9644": 200, "[::1]": 200,
 		"evil.example": 421, "kafka.example.evil.example:1": 421} {

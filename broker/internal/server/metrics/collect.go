@@ -100,28 +100,23 @@ func New(version, goVersion string, state func() State) *Gatherer {
 // Attach starts reporting the metrics of s.
 func (g *Gatherer) Attach(s *Sources) { g.sources.Store(s) }
 
-// Native returns the gatherer for /metrics.
-func (g *Gatherer) Native() prometheus.Gatherer {
-	return registry(collector{g, Native, (*Gatherer).native}, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+// Native returns the metrics of /metrics.
+func (g *Gatherer) Native() Stream {
+	return stream(collector{defs: Native, fill: g.native}, processCollectors()...)
 }
 
-// Kafka returns the gatherer for /metrics/kafka.
-func (g *Gatherer) Kafka() prometheus.Gatherer {
-	return registry(collector{g, Kafka, (*Gatherer).kafka})
-}
+// Kafka returns the metrics of /metrics/kafka.
+func (g *Gatherer) Kafka() Stream { return stream(collector{defs: Kafka, fill: g.kafka}) }
 
-func registry(all ...prometheus.Collector) prometheus.Gatherer {
-	r := prometheus.NewRegistry()
-	r.MustRegister(all...)
-	return r
+func processCollectors() []prometheus.Collector {
+	return []prometheus.Collector{collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
 }
 
 // collector implements prometheus.Collector for one list of definitions.
 type collector struct {
-	g    *Gatherer
-	defs []*Def
-	fill func(*Gatherer, *emitter)
+	defs     []*Def
+	fill     func(*emitter)
+	deferred map[string]func(*emitter) // what one scrape has passed to emitter.many, by family
 }
 
 // Describe implements prometheus.Collector.
@@ -140,12 +135,17 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.NewInvalidMetric(c.defs[0].desc, err)
 		}
 	}()
-	c.fill(c.g, &emitter{out})
+	c.fill(&emitter{out: out, deferred: c.deferred})
 }
 
 // emitter turns values into defined metrics (ST1).
 type emitter struct {
-	out chan<- prometheus.Metric
+	out      chan<- prometheus.Metric
+	deferred map[string]func(*emitter)
+
+	// Within many, one of these replaces the above.
+	families map[string]bool // the first run finds them
+	part     *part           // a later run sends one
 }
 
 func (e *emitter) find(name string) *Def {
@@ -157,12 +157,20 @@ func (e *emitter) find(name string) *Def {
 }
 
 func (e *emitter) num(name string, v float64, labels ...string) {
-	d := e.find(name)
-	kind := prometheus.GaugeValue
-	if d.Kind == Counter {
-		kind = prometheus.CounterValue
+	switch {
+	case e.part != nil:
+		if name == e.part.def.Name {
+			e.part.add(v, labels)
+		}
+	case e.families != nil:
+		e.note(name, labels)
+	default:
+		d, kind := e.find(name), prometheus.GaugeValue
+		if d.Kind == Counter {
+			kind = prometheus.CounterValue
+		}
+		e.out <- prometheus.MustNewConstMetric(d.desc, kind, v, slices.Clone(labels)...) // the copy keeps labels on the stack
 	}
-	e.out <- prometheus.MustNewConstMetric(d.desc, kind, v, labels...)
 }
 
 func (e *emitter) flag(name string, on bool, labels ...string) {
@@ -200,4 +208,17 @@ func (e *emitter) quantiles(name string, s timing.Snapshot, labels ...string) {
 	}
 }
 
-func itoa[T int | int16 | int32](n T) string { return strconv.Itoa(int(n)) }
+// numerals has the usual partition numbers, because a scrape formats each of them for several families.
+var numerals = func() (all [1024]string) {
+	for n := range all {
+		all[n] = strconv.Itoa(n)
+	}
+	return all
+}()
+
+func itoa[T int | int16 | int32](n T) string {
+	if n >= 0 && int(n) < len(numerals) {
+		return numerals[n]
+	}
+	return strconv.Itoa(int(n))
+}

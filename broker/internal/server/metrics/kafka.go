@@ -4,7 +4,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/broker/internal/coordination/group"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/wire"
 )
@@ -57,35 +56,34 @@ func (e *emitter) kafkaRequests(r *Requests) {
 }
 
 func (e *emitter) kafkaTopics(r *Sources) {
-	local := replicaStats{cluster: r.Cluster}
-	for _, t := range r.Topics.All() {
-		traffic := t.Traffic()
-		e.num("kafka_server_brokertopicmetrics_messagesin_total", float64(traffic.Records), t.Name)
-		e.num("kafka_server_brokertopicmetrics_bytesin_total", float64(traffic.BytesIn), t.Name)
-		e.num("kafka_server_brokertopicmetrics_bytesout_total", float64(traffic.BytesOut), t.Name)
-		e.num("kafka_topic_partitions", float64(t.Partitions), t.Name)
-		for i := range t.Partitions {
-			if p := local.count(t, i); p != nil {
-				e.kafkaPartition(p, t, i, r.NodeID)
+	all, local := readTopics(r, r.Topics.All())
+	e.many(func(e *emitter) {
+		for _, t := range all {
+			e.num("kafka_server_brokertopicmetrics_messagesin_total", float64(t.traffic.Records), t.Name)
+			e.num("kafka_server_brokertopicmetrics_bytesin_total", float64(t.traffic.BytesIn), t.Name)
+			e.num("kafka_server_brokertopicmetrics_bytesout_total", float64(t.traffic.BytesOut), t.Name)
+			e.num("kafka_topic_partitions", float64(t.Partitions), t.Name)
+			for _, p := range t.replicas {
+				e.kafkaPartition(p, t.Topic, r.NodeID)
 			}
 		}
-	}
+	})
 	e.kafkaReplicas(r, local)
 	e.kafkaCluster(r, r.cluster(local))
 }
 
 // kafkaPartition emits the metrics of a replica. Only the leader emits kafka_exporter's, so each appears once per
 // partition.
-func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int, node int32) {
-	topic, at := t.Name, itoa(i)
-	start, role := float64(p.LogStart()), p.Role()
-	e.num("kafka_log_log_size", float64(p.Log().SizeBytes()), topic, at)
+func (e *emitter) kafkaPartition(p replicaValues, t *topics.Topic, node int32) {
+	topic, i, at := t.Name, p.index, itoa(p.index)
+	start, role := float64(p.start), p.role
+	e.num("kafka_log_log_size", float64(p.bytes), topic, at)
 	e.num("kafka_log_log_logstartoffset", start, topic, at)
-	e.num("kafka_log_log_logendoffset", float64(p.Log().EndOffset()), topic, at)
+	e.num("kafka_log_log_logendoffset", float64(p.end), topic, at)
 	if !role.Leads() {
 		return
 	}
-	e.num("kafka_topic_partition_current_offset", float64(p.HighWatermark()), topic, at)
+	e.num("kafka_topic_partition_current_offset", float64(p.high), topic, at)
 	e.num("kafka_topic_partition_oldest_offset", start, topic, at)
 	e.num("kafka_topic_partition_leader", float64(node), topic, at)
 	e.flag("kafka_topic_partition_leader_is_preferred", role.Replicas[0] == role.Self, topic, at)
@@ -138,10 +136,13 @@ func groupStats(r *Sources) (all []group.Stats) {
 }
 
 func (e *emitter) kafkaGroups(r *Sources) {
-	for _, g := range groupStats(r) {
-		if utf8.ValidString(g.ID) {
-			e.num("kafka_consumergroup_members", float64(g.Members), g.ID)
+	groups, offsets := groupStats(r), lags(r)
+	e.many(func(e *emitter) {
+		for _, g := range groups {
+			if utf8.ValidString(g.ID) {
+				e.num("kafka_consumergroup_members", float64(g.Members), g.ID)
+			}
 		}
-	}
-	e.lag(lags(r))
+	})
+	e.many(func(e *emitter) { e.lag(offsets) })
 }

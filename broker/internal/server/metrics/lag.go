@@ -34,12 +34,13 @@ func (l *groupLag) behind() float64 {
 	return float64(lag.Position{Committed: int64(l.committed), End: int64(l.end)}.Offsets())
 }
 
-// commits lists the committed offsets by group and topic, and counts those omitted. It skips deleted topics.
-func commits(r *Sources) (all []groupLag, omitted int) {
+// commits passes each committed offset to f, by group and topic, and counts those omitted. It skips deleted topics.
+func commits(r *Sources, f func(groupLag)) (omitted int) {
+	listed := 0
 	for _, local := range r.Groups.Loaded() {
 		for _, g := range local.Offsets.Names() {
 			committed := local.Offsets.All(g)
-			if !utf8.ValidString(g) || len(all)+len(committed) > maxSeries {
+			if !utf8.ValidString(g) || listed+len(committed) > maxSeries {
 				omitted += len(committed)
 				continue
 			}
@@ -49,17 +50,24 @@ func commits(r *Sources) (all []groupLag, omitted int) {
 				} else if _, offline := t.Local(int(c.Partition)); offline && r.Cluster == nil {
 					continue
 				}
-				all = append(all, groupLag{g, c.TopicPartition, c.Offset, batch.NoOffset})
+				listed++
+				f(groupLag{g, c.TopicPartition, c.Offset, batch.NoOffset})
 			}
 		}
 	}
-	return all, omitted
+	return omitted
 }
 
 // lags returns the committed offsets with the high watermarks, which it requests from the leaders. It reads the commits
 // first, so that a high watermark can only be too new.
 func lags(r *Sources) []groupLag {
-	all, _ := commits(r)
+	var all []groupLag
+	commits(r, func(l groupLag) {
+		if len(all) == cap(all) { // append grows by a quarter, which leaves four times the result as garbage
+			all = slices.Grow(all, min(len(all), maxSeries-len(all)))
+		}
+		all = append(all, l)
+	})
 	return withHighWatermarks(r, all)
 }
 

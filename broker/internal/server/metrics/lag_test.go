@@ -22,7 +22,7 @@ func TestUnknownLagIsOmitted(t *testing.T) {
 		lagIn("g", "b", 0, 3, 10), lagIn("g", "b", 1, 3, batch.NoOffset),
 	}
 	out := make(chan prometheus.Metric, 100)
-	(&emitter{out}).lag(all)
+	(&emitter{out: out}).lag(all)
 	close(out)
 	shown := map[*prometheus.Desc]int{}
 	for m := range out {

@@ -1,11 +1,6 @@
 package metrics
 
-import (
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-)
+import "time"
 
 // Mirror lists the metrics of `streambus mirror --http`. No broker serves them. Callers must not modify it.
 var Mirror = []*Def{
@@ -39,17 +34,19 @@ type MirrorTopic struct {
 	Failing      bool
 }
 
-// OfMirror returns the gatherer for a mirror's /metrics. state must be safe for concurrent use.
-func OfMirror(state func() MirrorState) prometheus.Gatherer {
-	fill := func(_ *Gatherer, e *emitter) {
+// OfMirror returns the metrics of a mirror's /metrics. state must be safe for concurrent use.
+func OfMirror(state func() MirrorState) Stream {
+	fill := func(e *emitter) {
 		s := state()
 		e.flag("streambus_mirror_ready", s.Ready)
-		for _, t := range s.Topics {
-			e.num("streambus_mirror_records_total", float64(t.Records), t.Name)
-			e.num("streambus_mirror_lag_records", float64(t.Lag), t.Name)
-			e.num("streambus_mirror_staleness_seconds", t.Age.Seconds(), t.Name)
-			e.flag("streambus_mirror_topic_failing", t.Failing, t.Name)
-		}
+		e.many(func(e *emitter) {
+			for _, t := range s.Topics {
+				e.num("streambus_mirror_records_total", float64(t.Records), t.Name)
+				e.num("streambus_mirror_lag_records", float64(t.Lag), t.Name)
+				e.num("streambus_mirror_staleness_seconds", t.Age.Seconds(), t.Name)
+				e.flag("streambus_mirror_topic_failing", t.Failing, t.Name)
+			}
+		})
 		for _, kind := range []string{"topic", "partition", "setting", "broker", "group", "acl", "access", "quota"} {
 			e.num("streambus_mirror_differences", float64(s.Differences[kind]), kind)
 		}
@@ -57,5 +54,5 @@ func OfMirror(state func() MirrorState) prometheus.Gatherer {
 			e.num("streambus_mirror_missing_users", float64(s.MissingUsers))
 		}
 	}
-	return registry(collector{nil, Mirror, fill}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return stream(collector{defs: Mirror, fill: fill}, processCollectors()...)
 }

@@ -116,23 +116,20 @@ func (e *emitter) listener(r *Sources) {
 }
 
 func (e *emitter) topics(r *Sources) replicaStats {
-	all, local := r.Topics.All(), replicaStats{cluster: r.Cluster}
-	for _, t := range all {
-		traffic := t.Traffic()
-		e.num("streambus_produced_records_total", float64(traffic.Records), t.Name)
-		e.num("streambus_produced_bytes_total", float64(traffic.BytesIn), t.Name)
-		e.num("streambus_fetched_bytes_total", float64(traffic.BytesOut), t.Name)
-		for i := range t.Partitions {
-			p := local.count(t, i)
-			if p == nil {
-				continue
+	all, local := readTopics(r, r.Topics.All())
+	e.many(func(e *emitter) {
+		for _, t := range all {
+			e.num("streambus_produced_records_total", float64(t.traffic.Records), t.Name)
+			e.num("streambus_produced_bytes_total", float64(t.traffic.BytesIn), t.Name)
+			e.num("streambus_fetched_bytes_total", float64(t.traffic.BytesOut), t.Name)
+			for _, p := range t.replicas {
+				at := itoa(p.index)
+				e.num("streambus_partition_start_offset", float64(p.start), t.Name, at)
+				e.num("streambus_partition_end_offset", float64(p.high), t.Name, at)
+				e.num("streambus_partition_size_bytes", float64(p.bytes), t.Name, at)
 			}
-			at := itoa(i)
-			e.num("streambus_partition_start_offset", float64(p.LogStart()), t.Name, at)
-			e.num("streambus_partition_end_offset", float64(p.HighWatermark()), t.Name, at)
-			e.num("streambus_partition_size_bytes", float64(p.Log().SizeBytes()), t.Name, at)
 		}
-	}
+	})
 	e.num("streambus_topics", float64(len(all)))
 	return local
 }
@@ -261,6 +258,6 @@ func (e *emitter) groups(r *Sources) {
 		e.num("streambus_groups", float64(by[s]), s)
 	}
 	e.num("streambus_group_members", float64(members))
-	_, omitted := commits(r)
+	omitted := commits(r, func(groupLag) {})
 	e.num("streambus_group_series_left_out", float64(omitted))
 }

@@ -33,34 +33,44 @@ func (e *emitter) shares(r *Sources) {
 	e.num("streambus_share_dead_letters_without_copy_total", float64(s.WithoutCopy))
 	e.num("streambus_share_dead_letter_errors_total", float64(s.DeadLetterErrors))
 	e.seconds("streambus_share_save_seconds", s.Saves)
-	for _, p := range s.Partitions[:min(len(s.Partitions), maxSeries/5)] {
-		if !utf8.ValidString(p.Group) {
-			continue
-		}
-		for state, n := range map[string]int64{"acquired": p.Acquired, "available": p.Available, "backing_off": p.BackingOff,
-			"blocked": p.Blocked, "dead_letter_pending": p.Dead} {
-			e.num("streambus_share_unfinished_records", float64(n), p.Group, p.Topic, itoa(p.Partition), state)
-		}
-	}
-	if r.DeadLetterFaults != nil {
-		for id, reason := range r.DeadLetterFaults() {
-			if utf8.ValidString(id) {
-				e.num("streambus_share_group_dead_letter_topic_misconfigured", 1, id, reason)
+	e.many(func(e *emitter) {
+		for _, p := range s.Partitions[:min(len(s.Partitions), maxSeries/5)] {
+			if !utf8.ValidString(p.Group) {
+				continue
 			}
+			at := itoa(p.Partition)
+			e.num("streambus_share_unfinished_records", float64(p.Acquired), p.Group, p.Topic, at, "acquired")
+			e.num("streambus_share_unfinished_records", float64(p.Available), p.Group, p.Topic, at, "available")
+			e.num("streambus_share_unfinished_records", float64(p.BackingOff), p.Group, p.Topic, at, "backing_off")
+			e.num("streambus_share_unfinished_records", float64(p.Blocked), p.Group, p.Topic, at, "blocked")
+			e.num("streambus_share_unfinished_records", float64(p.Dead), p.Group, p.Topic, at, "dead_letter_pending")
 		}
+	})
+	if r.DeadLetterFaults != nil {
+		faults := r.DeadLetterFaults()
+		e.many(func(e *emitter) {
+			for id, reason := range faults {
+				if utf8.ValidString(id) {
+					e.num("streambus_share_group_dead_letter_topic_misconfigured", 1, id, reason)
+				}
+			}
+		})
 	}
 	lags, offsets := sharePositions(r)
-	for i, l := range withHighWatermarks(r, lags) {
-		o, labels := offsets[i], []string{l.group, l.Topic, itoa(l.Partition)}
-		if l.end != batch.NoOffset {
-			e.num("streambus_share_group_lag", l.behind(), labels...)
+	lags = withHighWatermarks(r, lags)
+	e.many(func(e *emitter) {
+		for i, l := range lags {
+			o, labels := offsets[i], []string{l.group, l.Topic, itoa(l.Partition)}
+			if l.end != batch.NoOffset {
+				e.num("streambus_share_group_lag", l.behind(), labels...)
+			}
+			e.num("streambus_share_group_lost_records_total", float64(o.Lost), labels...)
+			if o.Status.Known {
+				e.num("streambus_share_group_oldest_unfinished_age_seconds", o.Status.Age.Seconds(), labels...)
+				e.num("streambus_share_group_retention_used_ratio", o.Status.Retention, labels...)
+			}
 		}
-		e.num("streambus_share_group_lost_records_total", float64(o.Lost), labels...)
-		if o.Status.Known {
-			e.num("streambus_share_group_oldest_unfinished_age_seconds", o.Status.Age.Seconds(), labels...)
-			e.num("streambus_share_group_retention_used_ratio", o.Status.Retention, labels...)
-		}
-	}
+	})
 }
 
 // sharePositions lists how many offsets each share group has finished in each partition in which it has started,

@@ -50,9 +50,12 @@ func (e *emitter) stalls(s *stalls, all []*topics.Topic) {
 			}
 		}
 	}
-	for x, d := range s.update(current, time.Now()) {
-		if d > 0 {
-			e.num("streambus_partition_stable_offset_stalled_seconds", d.Seconds(), x.topic, itoa(x.partition))
+	lasted := s.update(current, time.Now())
+	e.many(func(e *emitter) {
+		for x, d := range lasted {
+			if d > 0 {
+				e.num("streambus_partition_stable_offset_stalled_seconds", d.Seconds(), x.topic, itoa(x.partition))
+			}
 		}
-	}
+	})
 }
