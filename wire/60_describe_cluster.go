@@ -6,8 +6,8 @@ const (
 	EndpointControllers = 2
 )
 
-// TagChecksRetries is the tag of an empty field of StreamBus's own. A request has it to ask whether the broker tells a retry
-// from the batch of another producer with the same ID, and the response has it if so. A broker that does not know it skips it.
+// TagChecksRetries is the tag of an empty field of StreamBus's own. A request has it to ask which brokers tell a retry from
+// the batch of another producer with the same ID, and those have it in the response. A broker that does not know it skips it.
 const TagChecksRetries = 10000
 
 // DescribeClusterRequest asks for the cluster's brokers.
@@ -47,7 +47,6 @@ type DescribeClusterResponse struct {
 	ControllerID                int32 // -1 unknown
 	Brokers                     []DescribeClusterResponseBroker
 	ClusterAuthorizedOperations int32 // a bit field
-	ChecksRetries               bool  // TagChecksRetries
 }
 
 // DescribeClusterResponseBroker is one broker.
@@ -57,6 +56,8 @@ type DescribeClusterResponseBroker struct {
 	Port     int32
 	Rack     *string
 	IsFenced bool // 2+
+
+	ChecksRetries bool // TagChecksRetries
 }
 
 // Key returns KeyDescribeCluster.
@@ -82,7 +83,7 @@ func (r *DescribeClusterResponse) visit(v *visitor) {
 	v.int32(&r.ControllerID)
 	array(v, &r.Brokers, 11, (*DescribeClusterResponseBroker).visit)
 	v.int32(&r.ClusterAuthorizedOperations)
-	v.flagTag(TagChecksRetries, &r.ChecksRetries)
+	v.tags()
 }
 
 func (b *DescribeClusterResponseBroker) visit(v *visitor) {
@@ -93,5 +94,5 @@ func (b *DescribeClusterResponseBroker) visit(v *visitor) {
 	if v.version >= 2 {
 		v.boolean(&b.IsFenced)
 	}
-	v.tags()
+	v.flagTag(TagChecksRetries, &b.ChecksRetries)
 }

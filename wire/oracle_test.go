@@ -186,7 +186,7 @@ var extensionFields = map[string]bool{
 
 	"AlterPartitionReassignmentsRequest.Planned":         true,
 	"DescribeClusterRequest.ChecksRetries":               true,
-	"DescribeClusterResponse.ChecksRetries":              true,
+	"DescribeClusterResponseBroker.ChecksRetries":        true,
 	"DescribeShareGroupOffsetsRequestGroup.Details":      true,
 	"DescribeShareGroupOffsetsResponsePartition.Details": true,
 }

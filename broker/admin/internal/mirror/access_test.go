@@ -140,8 +140,13 @@ func TestCompareAccessOfGroups(t *testing.T) {
 }
 
 func TestCompareTransactions(t *testing.T) {
-	of := func(producer int64) kadm.ListedTransactions {
-		return kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}
+	of := func(producer int64) listing {
+		return listing{ListedTransactions: kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}}
+	}
+	failed := listing{err: errNoResponse}
+	if len(compareTransactions(failed, of(0), Differs)) != 1 || len(compareTransactions(of(0), failed, Differs)) != 1 ||
+		len(compareTransactions(failed, of(1<<44), Differs)) != 0 {
+		t.Error("a failed listing is a difference if it may hide the same producer ID")
 	}
 	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(1<<44), Differs)) != 0 {
 		t.Error("only the same producer ID is a difference")

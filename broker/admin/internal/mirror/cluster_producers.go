@@ -1,28 +1,49 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// transactions returns the transactional IDs that the cluster lists. Kafka before 3.0 lists none.
-func (c *Cluster) transactions(ctx context.Context) kadm.ListedTransactions {
+// firstUniqueProducerID is where the producer IDs begin that no two clusters share (meta.Ambiguous).
+const firstUniqueProducerID = 1 << 44
+
+// listing has the transactional IDs that a cluster lists, and the error if some may be missing. Kafka before 3.0 lists none.
+type listing struct {
+	kadm.ListedTransactions
+	err error
+}
+
+func (c *Cluster) transactions(ctx context.Context) listing {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	listed, _ := kadm.NewClient(c.Client).ListTransactions(ctx, nil, nil)
-	return listed
+	listed, err := kadm.NewClient(c.Client).ListTransactions(ctx, nil, nil)
+	return listing{listed, c.wrap(err, "list transactional IDs", "DESCRIBE on the transactional IDs")}
+}
+
+// mayHide returns the listing's error if it could hide a producer ID that the other cluster has too.
+func (l listing) mayHide(other listing) error {
+	for _, t := range other.ListedTransactions {
+		if t.ProducerID < firstUniqueProducerID {
+			return l.err
+		}
+	}
+	return nil
 }
 
 // compareTransactions returns a row with a result for each transactional ID that has one producer ID on both clusters. The
 // target could take a running producer of the source for its own, and commit a part of its transaction.
-func compareTransactions(source, target kadm.ListedTransactions, result string) (checks []Check) {
+func compareTransactions(source, target listing, result string) (checks []Check) {
+	if err := cmp.Or(source.mayHide(target), target.mayHide(source)); err != nil {
+		checks = append(checks, Check{"broker", "transactional-id/unknown", "?", "?", result, err.Error()})
+	}
 	for _, theirs := range source.Sorted() {
-		if ours, ok := target[theirs.TxnID]; ok && ours.ProducerID == theirs.ProducerID {
+		if ours, ok := target.ListedTransactions[theirs.TxnID]; ok && ours.ProducerID == theirs.ProducerID {
 			id := fmt.Sprint("producer=", ours.ProducerID)
 			checks = append(checks, Check{"broker", "transactional-id/" + ours.TxnID, id, id, result,
 				"both clusters have given it the same producer ID, so its producer must not move without a restart; " +
@@ -33,23 +54,54 @@ func compareTransactions(source, target kadm.ListedTransactions, result string) 
 }
 
 // checkProducerIDs returns a row with a result for each broker that could take a producer of another cluster for one of its
-// own. The IDs that a broker assigns do not show that, because they come from the controller. It skips brokers that are down.
+// own. The IDs that a broker assigns do not show that, because they come from the controller.
 func (c *Cluster) checkProducerIDs(ctx context.Context, result string) (checks []Check) {
-	m, _ := c.metadata(ctx, probeName)
-	for _, id := range slices.Sorted(slices.Values(m.brokers)) {
-		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(wire.TagChecksRetries, nil)
-		resp, err := send[*kmsg.DescribeClusterResponse](ctx, c, c.broker(id), req)
-		if err != nil {
-			continue
-		}
-		upgraded := false
-		resp.UnknownTags.Each(func(tag uint32, _ []byte) { upgraded = upgraded || tag == wire.TagChecksRetries })
-		if !upgraded {
-			checks = append(checks, Check{"broker", fmt.Sprint("producer-ids/", id), "", "outdated", result,
-				"this broker of the target may take a running producer of the source for one of its own, and drop records that it " +
-					"acknowledges; upgrade it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"})
-		}
+	outdated, err := c.outdatedBrokers(ctx)
+	if err != nil {
+		return []Check{{"broker", "producer-ids/unknown", "", "?", result, err.Error()}}
+	}
+	for _, id := range outdated {
+		checks = append(checks, Check{"broker", fmt.Sprint("producer-ids/", id), "", "outdated", result,
+			"this broker of the target may take a running producer of the source for one of its own, and drop records that it " +
+				"acknowledges; upgrade and start it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"})
 	}
 	return checks
+}
+
+// outdatedBrokers returns the registered brokers, running or not, that lack wire.TagChecksRetries. An outdated broker reports
+// that for all of them, so its response counts only if no upgraded one responds.
+func (c *Cluster) outdatedBrokers(ctx context.Context) (outdated []int32, err error) {
+	m, err := c.metadata(ctx, probeName)
+	if err != nil {
+		return nil, err
+	}
+	failure := errNoResponse
+	for _, id := range m.brokers {
+		req := kmsg.NewPtrDescribeClusterRequest()
+		req.IncludeFencedBrokers = true
+		req.UnknownTags.Set(wire.TagChecksRetries, nil)
+		resp, err := send[*kmsg.DescribeClusterResponse](ctx, c, c.broker(id), req)
+		if err == nil {
+			err = codeError(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			failure = err
+			continue
+		}
+		outdated = nil
+		for _, b := range resp.Brokers {
+			upgraded := false
+			b.UnknownTags.Each(func(tag uint32, _ []byte) { upgraded = upgraded || tag == wire.TagChecksRetries })
+			if !upgraded {
+				outdated = append(outdated, b.NodeID)
+			}
+		}
+		if len(outdated) < len(resp.Brokers) {
+			return outdated, nil
+		}
+	}
+	if len(outdated) == 0 {
+		return nil, c.wrap(failure, "describe the brokers", "DESCRIBE on the cluster")
+	}
+	return outdated, nil
 }

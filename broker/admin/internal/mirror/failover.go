@@ -302,11 +302,10 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	if f.verified == nil {
 		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
 	}
-	for _, c := range f.target.checkProducerIDs(ctx, Differs) {
-		if !slices.Contains(waivable, c) { // the mirror may have recorded it
-			waivable = append(waivable, c)
-		}
-	}
+	waivable = slices.DeleteFunc(waivable, func(c Check) bool { // the mirror recorded it, perhaps before an upgrade
+		return c.Kind == "broker" && strings.HasPrefix(c.Name, "producer-ids/")
+	})
+	waivable = append(waivable, f.target.checkProducerIDs(ctx, Differs)...)
 	waive(waivable, f.Waivers)
 	return append(waivable, checks...)
 }

@@ -32,7 +32,7 @@ func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, unread, run
 		checks = compareBrokers(source, target, err)
 	}
 	transactions := m.source.transactions(ctx)
-	if len(transactions) > 0 {
+	if len(transactions.ListedTransactions) > 0 || transactions.err != nil {
 		checks = append(checks, compareTransactions(transactions, m.target.transactions(ctx), running)...)
 	}
 

@@ -37,6 +37,9 @@ const TopicDefaults = "streambus.topic.defaults"
 // UnstableDigests is the capability of a broker to compute digests of the records above the last stable offset.
 const UnstableDigests = "streambus.unstable.digests"
 
+// RetryChecks is the capability of a broker to tell a retry from the batch of another cluster's producer with the same ID.
+const RetryChecks = "streambus.retry.checks"
+
 // Has reports whether a broker's release has a capability. A nil Broker has none.
 func (b *Broker) Has(capability string) bool { return b != nil && b.Features[capability].Max > 0 }
 

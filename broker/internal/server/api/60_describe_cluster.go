@@ -2,7 +2,9 @@ package api
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -25,17 +27,17 @@ func describeCluster(r *request) (listen.Pending, error) {
 			message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
 		return r.respond(resp), nil
 	}
-	resp.ChecksRetries = req.ChecksRetries
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
-	for _, n := range r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers) {
+	brokers, outdated := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers), r.s.Store.Image().Lacking(meta.RetryChecks)
+	for _, n := range brokers {
 		if r.s.metadata.unreachable(n.id) {
 			if n.fenced = true; !req.IncludeFencedBrokers {
 				continue
 			}
 		}
 		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host,
-			Port: n.port, Rack: n.rack, IsFenced: n.fenced})
+			Port: n.port, Rack: n.rack, IsFenced: n.fenced, ChecksRetries: req.ChecksRetries && !slices.Contains(outdated, n.id)})
 	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = r.clusterOperations()
