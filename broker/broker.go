@@ -223,7 +223,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, clock: b.engine.Clock(), tier: b.tiering.reader(),
-		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
+		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger), fs: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
 	return b.coordinators.open(ctx, b.membership)
 }
 

@@ -21,6 +21,7 @@ import (
 	txnremote "github.com/streambus/streambus/broker/internal/coordination/txn/remote"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 // coordination holds the group and transaction coordinators: one for each partition of the internal topics that this
@@ -32,6 +33,9 @@ type coordination struct {
 	topics  *topics.Manager
 	clock   clock.Clock
 	budgets memory.States
+	fs      disk.FS
+
+	restored atomic.Bool // while a standalone broker opens a copy of its data directory
 
 	leaders dispatch.Locator
 	peers   *transport.Pool // nil on a standalone broker
@@ -70,12 +74,16 @@ func (c *coordination) open(ctx context.Context, m *membership) error {
 		defer m.shares.Store(&c.shareServer)
 	} else { // a higher transaction.version takes effect at the next start
 		c.levels = map[string]int16{txnVersion: c.topics.Store().Image().Level(txnVersion)}
+		c.restored.Store(isRestored(c.fs, c.config.DataDir()))
 	}
 	err := c.openGroups(ctx)
 	if c.openShareState(); err != nil {
 		return err
 	}
-	return c.openTransactions(ctx)
+	if err = c.openTransactions(ctx); err == nil && m == nil {
+		c.settleIdentity(ctx)
+	}
+	return err
 }
 
 // drain precedes the closing of the clients' connections.

@@ -45,7 +45,7 @@ func (c *coordination) txnOptions(log txn.Log) txn.Options {
 			Ambiguous: meta.Ambiguous,
 		},
 		Log: log, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
-		IDBudget: c.budgets.TransactionalIDs, FeatureLevel: c.txnLevel,
+		IDBudget: c.budgets.TransactionalIDs, FeatureLevel: c.txnLevel, Restored: c.restored.Load(),
 	}
 }
 

@@ -145,7 +145,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if slices.Contains([]string{socketName, memberName, remoteName, logdir.RunningFile, logdir.BallastFile}, e.Name) {
+		if slices.Contains([]string{socketName, memberName, identityName, remoteName, logdir.RunningFile, logdir.BallastFile}, e.Name) {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {

@@ -107,7 +107,7 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 
 func logRepair() *cobra.Command {
 	var f format
-	var dry, newMetadata, newQuorum bool
+	var dry, newMetadata, newQuorum, restored bool
 	var giveUp []string
 	c := &cobra.Command{
 		Use: "repair DIR", Short: "Repair what can be repaired safely, and print each step", Args: cobra.ExactArgs(1),
@@ -136,13 +136,26 @@ stopped last, and start that broker as usual. The others then join it, the lost 
 surviving brokers only while this one runs: otherwise enough of them could form the old quorum, and the two sides would
 diverge (split brain).
 
+After you restore a standalone broker's directory from a backup or a snapshot, run --restored before you start the broker. That
+start aborts the open transactions and fences the transactional producers, which could otherwise commit a transaction whose
+records the backup lacks. A salvage and --give-up do that too.
+
 The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption remains, 75 the data directory is in use.`,
 		Example: "  streambus log repair /var/lib/streambus --dry-run\n  streambus log repair /var/lib/streambus",
 		RunE: func(c *cobra.Command, args []string) error {
 			if dry && (newMetadata || newQuorum || len(giveUp) > 0) {
 				return fmt.Errorf("%w: --give-up, --new-metadata and --new-quorum do not support --dry-run", errUsage)
 			}
+			if restored && (dry || newMetadata || newQuorum || len(giveUp) > 0) {
+				return fmt.Errorf("%w: run --restored by itself", errUsage)
+			}
 			keepOwner(c.ErrOrStderr(), args[0])
+			if restored {
+				if err := markRestored(c, args[0], f); err != nil {
+					return failure{err}
+				}
+				return nil
+			}
 			if newQuorum {
 				if err := runRecovery(c, args[0], f, broker.ForceNewQuorum); err != nil {
 					return failure{err}
@@ -168,6 +181,8 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 		"rebuild a lost metadata log from the partition directories; repairs nothing else")
 	c.Flags().BoolVar(&newQuorum, "new-quorum", false,
 		"unsafe recovery: make this broker the only voter after a majority of voters is lost; repairs nothing else")
+	c.Flags().BoolVar(&restored, "restored", false,
+		"mark the directory as restored from a backup, so that the next start fences transactional producers; repairs nothing else")
 	c.Flags().StringSliceVar(&giveUp, "give-up", nil,
 		"bring the offline `PARTITION` (orders-0) back without its missing directory or its damaged end")
 	c.Flags().Var(&f, "format", "output format: text or json")
@@ -306,14 +321,40 @@ func lockAll(c *cobra.Command, paths []string, online bool) (unlock func(), err 
 	return unlock, nil
 }
 
-// repairDataDir implements log repair.
-func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []string) error {
+// absDataDir returns the absolute path of a directory, unless it is no data directory.
+func absDataDir(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "commit")); err != nil && !exists(dir, "checkpoint") && !exists(dir, "__cluster_metadata-0") {
+		return "", fmt.Errorf("%s is not a data directory: it has no commit log (%w); pass the directory that log.dirs names", dir, err)
+	}
+	return dir, nil
+}
+
+// markRestored implements log repair --restored.
+func markRestored(c *cobra.Command, dir string, f format) error {
+	dir, err := absDataDir(dir)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(dir, "commit")); err != nil && !exists(dir, "checkpoint") && !exists(dir, "__cluster_metadata-0") {
-		return fmt.Errorf("%s is not a data directory: it has no commit log (%w); pass the directory that log.dirs names", dir, err)
+	lock, err := lockForRepair(c, dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }() // the lock file holds no data
+	if err := broker.MarkRestored(dir); err != nil {
+		return explainFile(err)
+	}
+	return printRows(c, f, []repair.Step{{File: dir, To: "restored", Why: "the next start fences the transactional producers"}})
+}
+
+// repairDataDir implements log repair.
+func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []string) error {
+	dir, err := absDataDir(dir)
+	if err != nil {
+		return err
 	}
 	given, err := rebuildCheckpoint(c, dir, dry)
 	if err != nil {
@@ -378,6 +419,9 @@ func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps 
 	var s *salvage
 	if err == nil {
 		s, err = planSalvage(c.Context(), dir, giveUp)
+	}
+	if err == nil && !dry && s.lossy && !exists(dir, "member") { // an open transaction may have some of them
+		err = broker.MarkRestored(dir)
 	}
 	if err = errors.Join(explainFile(err), lock.Close()); err != nil {
 		return steps, err

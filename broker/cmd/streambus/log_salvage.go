@@ -18,6 +18,7 @@ import (
 type salvage struct {
 	dir    string
 	accept engine.Salvage
+	lossy  bool          // acknowledged records may be gone
 	reset  []string      // partitions to recreate empty
 	plain  []repair.Step // what a start would do without the repair
 	steps  []repair.Step // what the repair does
@@ -41,6 +42,7 @@ func planSalvage(ctx context.Context, dir string, giveUp []string) (*salvage, er
 			return nil, err
 		}
 	}
+	s.lossy = s.accept.CommitLog || slices.ContainsFunc(giveUp, func(name string) bool { return plan.Offline[name] != nil })
 	for _, name := range giveUp {
 		switch {
 		case exists(dir, name) && plan.Offline[name] != nil:

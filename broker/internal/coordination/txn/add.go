@@ -24,7 +24,7 @@ func (t *Txn) checkAdd(producer Producer) error {
 	switch {
 	case t.lost != nil:
 		return t.lost
-	case t.fresh: // the first Init is in progress: no producer ID is valid yet, not even "none"
+	case t.fresh, t.restored: // no producer ID is valid, not even "none" while the first Init is in progress
 		return ErrInvalidMapping
 	// the client has its EndTxn response and continues before the markers are written
 	case m.State.prepared() && producer == m.clientProducer():

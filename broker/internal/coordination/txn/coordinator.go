@@ -60,6 +60,8 @@ type Options struct {
 	IDs  IDs
 	// a group's partition of __consumer_offsets; creates the topic if needed
 	OffsetsPartition func(ctx context.Context, group string) (TopicPartition, error)
+	// the log is from a backup, so its IDs are dropped (X9)
+	Restored bool
 	// limit on unexpired transactional IDs; default 1,000,000
 	MaxIDs int
 	// limit on their memory; may be nil
@@ -121,7 +123,7 @@ func Open(o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	all := slices.Collect(maps.Values(c.txns))
 	for _, e := range all {
-		c.step(e, Resume{}, 0, nil)
+		c.step(e, Resume{Restored: o.Restored}, 0, nil)
 	}
 	c.wg.Go(c.run)
 	c.wg.Go(func() { c.timers.Run(c.ctx, func(e *entry) { c.step(e, Tick{}, 0, nil) }) })
@@ -148,6 +150,13 @@ func (c *Coordinator) Close() {
 			f(nil)
 		}
 	}
+}
+
+// HasIDs reports whether the coordinator knows any transactional ID.
+func (c *Coordinator) HasIDs() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.txns) > 0
 }
 
 // featureLevel returns the transaction.version in effect. It never drops below its initial value, because the records

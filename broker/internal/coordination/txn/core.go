@@ -74,6 +74,8 @@ type Txn struct {
 	spare   batch.ProducerID // allocated but not yet used
 	lost    error            // set if the outcome of a write is unknown; all requests fail until the ID is reloaded
 
+	restored bool // X9
+
 	started time.Time // meta.StartedMs and meta.UpdatedMs on Step's clock, immune to wall-clock jumps
 	updated time.Time
 
@@ -153,6 +155,7 @@ func (t *Txn) Step(now time.Time, e Event) []Effect {
 	case Allocated:
 		t.onAllocated(e)
 	case Resume:
+		t.restored = e.Restored
 		if t.meta.State.prepared() {
 			t.startMarkers()
 		}
@@ -197,7 +200,7 @@ func (t *Txn) confirm(then func(err error)) {
 // coordinator, so reject first confirms that this one is still current.
 func (t *Txn) reject(producer Producer, cause error, done func(error)) {
 	switch {
-	case t.lost != nil || producer.ID != t.meta.ID || producer.Epoch <= t.meta.Epoch:
+	case t.lost != nil || t.restored || producer.ID != t.meta.ID || producer.Epoch <= t.meta.Epoch:
 		done(cause)
 	case t.pending != nil || t.meta.State.prepared():
 		done(ErrConcurrent)
@@ -298,6 +301,8 @@ func (t *Txn) stateDeadline() (at time.Time, ok bool) {
 		return at, false
 	case t.meta.State.prepared():
 		return t.retryAt, !t.retryAt.IsZero()
+	case t.restored:
+		at = t.now
 	case t.meta.State == Ongoing:
 		at = nextInterval(t.started.Add(time.Duration(t.meta.TimeoutMs)*time.Millisecond), t.limits.AbortInterval)
 	default:
@@ -336,7 +341,9 @@ func (t *Txn) onTick() {
 		})
 	default:
 		t.pending = &pending{tombstone: true, then: func(err error) {
-			if err != nil {
+			if err != nil && t.restored { // its next producer waits
+				t.retryAt = t.now.Add(t.limits.AbortInterval)
+			} else if err != nil {
 				t.retryAt = t.now.Add(t.limits.ExpireInterval)
 			}
 		}}

@@ -60,6 +60,8 @@
 //	X6  A producer ID and epoch are issued to one client only (again, if it retries). MaxEpoch is never issued.
 //	X7  If the outcome of a write is unknown (disk failure or leader change), the ID is disabled until it is reloaded.
 //	X8  On load the latest record of a key wins, and a tombstone removes it.
+//	X9  An ID that is restored from a backup serves no producer: it completes a prepared transaction, aborts an open
+//	    one, and expires at once. A higher epoch would not do, because a running producer may have reached any.
 //
 // # Locks
 //

@@ -60,7 +60,7 @@ func (t *Txn) checkEnd(e End) (retry bool, err error) {
 	switch {
 	case t.lost != nil:
 		return false, t.lost
-	case t.fresh: // as in checkAdd
+	case t.fresh, t.restored: // as in checkAdd
 		return false, ErrInvalidMapping
 	}
 	// Only a V2 transaction bumps the epoch when it ends. After a V1 transaction, the previous epoch belongs to a

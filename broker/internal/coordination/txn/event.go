@@ -63,7 +63,9 @@ type (
 		Err error
 	}
 	// Resume is the first event of a loaded ID.
-	Resume struct{}
+	Resume struct {
+		Restored bool // its record is from a backup (X9)
+	}
 	// Tick reports that the Deadline has passed.
 	Tick struct{}
 )

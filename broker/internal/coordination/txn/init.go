@@ -17,7 +17,7 @@ func (t *Txn) onInit(e Init) {
 	switch {
 	case t.lost != nil:
 		fail(t.lost)
-	case t.pending != nil:
+	case t.pending != nil, t.restored:
 		fail(ErrConcurrent)
 	case t.fresh:
 		if id, ok := t.takeProducerID(e, fail); ok {
