@@ -24,7 +24,7 @@ func (b *Broker) describeDisk(query rpc.DiskQuery) (d rpc.Disk) {
 			if p == nil {
 				continue
 			}
-			if n < len(t.Replicas) && len(t.Replicas[n].ISR) < len(t.Replicas[n].Brokers) {
+			if n < t.Replicas.Len() && len(t.Replicas.At(n).ISR) < len(t.Replicas.At(n).Brokers) {
 				d.Ends = append(d.Ends, rpc.ReplicaEnd{Topic: t.ID, Index: int32(n), Offset: int64(p.Log().EndOffset())})
 			}
 			size := p.Log().SizeBytes()

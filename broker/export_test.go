@@ -12,6 +12,6 @@ func (b *Broker) ElectionReport(topic string) decisions.Log {
 	if p, _ := t.Local(0); p != nil {
 		_, _ = p.Log().Verify(func(int) error { return nil }) // the report shows the result
 	}
-	at := decisions.LeadershipOf(decisions.Partition{Topic: t.ID}, t.Replicas[0])
+	at := decisions.LeadershipOf(decisions.Partition{Topic: t.ID}, t.Replicas.At(0))
 	return b.topics.Logs([]decisions.Leadership{at})[at]
 }

@@ -61,7 +61,7 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 
 func stalePartitions(i *meta.Image, node int32) (all []StalePartition) {
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if whole := append(slices.Clone(at.ISR), at.Eligible...); !slices.Contains(whole, node) {
 				all = append(all, StalePartition{t.Name, int32(p), whole, slices.Contains(at.Brokers, node)})
 			}

@@ -132,7 +132,7 @@ func TestOutOfSyncReplicas(t *testing.T) {
 	}
 	elsewhere := at(1, 1)
 	elsewhere.Brokers = []int32{1, 3}
-	orders := &meta.Topic{Replicas: []meta.Replicas{at(1, 1, 2, 3), at(3, 3, 1), at(meta.NoBroker, 1), elsewhere}}
+	orders := &meta.Topic{Replicas: immutable.ListOf(at(1, 1, 2, 3), at(3, 3, 1), at(meta.NoBroker, 1), elsewhere)}
 	i := &meta.Image{Topics: immutable.Map[string, *meta.Topic]{}.With("orders", orders)}
 	if n := outOfSyncReplicas(i, 2); n != 1 {
 		t.Errorf("%d partitions, want 1", n)

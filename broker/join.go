@@ -233,7 +233,7 @@ func rebalanceInterval(c *config.Config) time.Duration {
 // adding does not count: the partition is as redundant without it as it was, and copying it may take hours.
 func outOfSyncReplicas(i *meta.Image, node int32) (n int) {
 	for t := range i.Topics.Values() {
-		for _, at := range t.Replicas {
+		for _, at := range t.Replicas.All() {
 			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) &&
 				!slices.Contains(at.Adding, node) {
 				n++

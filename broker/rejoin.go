@@ -161,7 +161,7 @@ func (b *Broker) setAsideUnassigned(ctx context.Context, store *meta.Store) erro
 	assigned := map[string]bool{metadataLogName: true}
 	for id := range hosted.Keys() {
 		if t := i.ByID.Get(id); t != nil {
-			for n, at := range t.Replicas {
+			for n, at := range t.Replicas.All() {
 				assigned[fmt.Sprintf("%s-%d", t.Name, n)] = slices.Contains(at.Brokers, node)
 			}
 		}

@@ -35,7 +35,7 @@ func (o *membership) serveShares(ctx context.Context, call int8, body []byte) ([
 // preferredLeaders implements group.Limits.Brokers.
 func (c *coordination) preferredLeaders(id consumer.ID) (all []int32) {
 	if t := c.topics.Store().Image().ByID.Get(id); t != nil {
-		for _, r := range t.Replicas {
+		for _, r := range t.Replicas.All() {
 			all = append(all, r.Brokers[0])
 		}
 	}

@@ -58,7 +58,7 @@ func (f *fleet) settings() decisions.AutopilotSettings {
 func (w *world) watchReplicas() {
 	const interval = 100 * time.Millisecond
 	for t := range w.newest.Topics.Values() {
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			for _, id := range at.Brokers {
 				if outOfSync(w.newest, at, id) {
 					w.fleet.unsynced[decisions.Replica{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Broker: id}] += interval
@@ -165,7 +165,7 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 	}
 	racks := placement.RacksOf(w.policy().Brokers(i))
 	for _, m := range started {
-		was, at := i.ByID.Get(m.Topic).Replicas[m.Index], after.ByID.Get(m.Topic).Replicas[m.Index]
+		was, at := i.ByID.Get(m.Topic).Replicas.At(int(m.Index)), after.ByID.Get(m.Topic).Replicas.At(int(m.Index))
 		from, to := target(was), target(at)
 		w.tracef("the autopilot moves partition %d from %v to %v: %s", m.Index, from, to, m.Reason)
 		leaving := slices.DeleteFunc(slices.Clone(from), func(id int32) bool { return slices.Contains(to, id) })
@@ -258,7 +258,7 @@ func (w *world) emptyBroker(id int32) {
 		if t == nil {
 			return nil, nil
 		}
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			to := slices.Clone(target(at))
 			spare := slices.IndexFunc(order, func(x int) bool { return !slices.Contains(to, int32(x+1)) })
 			if k := slices.Index(to, id); k >= 0 && spare >= 0 {
@@ -357,7 +357,7 @@ func (w *world) finishAutopilot() {
 
 // crowdDisks shrinks the disks until one is full, and any other would be with one more replica.
 func (w *world) crowdDisks() {
-	full := w.newest.ByID.Get(w.topic).Replicas[0].Leader
+	full := w.newest.ByID.Get(w.topic).Replicas.At(0).Leader
 	for id, d := range w.disks(w.nodes[0].p) {
 		if w.fleet.disks[id-1] = max(d.Used/84*100, gib); id == full {
 			w.fleet.disks[id-1] = d.Used
@@ -368,7 +368,7 @@ func (w *world) crowdDisks() {
 // canReplace reports whether one of a broker's replicas has an obvious place: in the same rack, with room to spare.
 func (w *world) canReplace(dead *node) bool {
 	disks := w.disks(w.controller())
-	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
+	for index, at := range w.newest.ByID.Get(w.topic).Replicas.All() {
 		for _, n := range w.nodes {
 			if d := disks[n.id]; slices.Contains(at.Brokers, dead.id) && !slices.Contains(at.Brokers, n.id) && n.rack == dead.rack &&
 				d.Used+w.fleet.sizes[index] < d.Total*3/4 && w.holders() > 2 {

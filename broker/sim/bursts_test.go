@@ -24,7 +24,7 @@ func (w *world) idleAndBurst() {
 func (w *world) burst() {
 	w.sleep(w.limits.lag/2 + w.between(0, 3*w.limits.lag))
 	index := int32(w.rng.IntN(w.limits.partitions))
-	before := w.newest.ByID.Get(w.topic).Replicas[index]
+	before := w.newest.ByID.Get(w.topic).Replicas.At(int(index))
 	for range 1 + w.rng.IntN(4) {
 		p := w.produce(index, true, func(ok bool) {
 			if !ok {
@@ -36,7 +36,7 @@ func (w *world) burst() {
 			Eligible: p.store.Image().EligibleForISR})
 	}
 	w.sleep(100 * time.Millisecond)
-	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.PartitionEpoch != before.PartitionEpoch {
+	if now := w.newest.ByID.Get(w.topic).Replicas.At(int(index)); now.PartitionEpoch != before.PartitionEpoch {
 		w.failf("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
 	}
 }

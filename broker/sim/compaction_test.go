@@ -204,7 +204,7 @@ func (r *replica) checkReceived(end batch.Offset) {
 // established reports whether a broker has a replica of a partition that no reassignment is still adding.
 func (w *world) established(p decisions.Partition, broker int32) bool {
 	t := w.newest.ByID.Get(p.Topic)
-	return t != nil && slices.Contains(t.Replicas[p.Index].Brokers, broker) && !slices.Contains(t.Replicas[p.Index].Adding, broker)
+	return t != nil && slices.Contains(t.Replicas.At(int(p.Index)).Brokers, broker) && !slices.Contains(t.Replicas.At(int(p.Index)).Adding, broker)
 }
 
 // checkRetention checks V49 for a round, given the batches before it.
@@ -320,7 +320,7 @@ func (w *world) absence() {
 			if t == nil {
 				return nil, nil
 			}
-			was := t.Replicas[at.Index]
+			was := t.Replicas.At(int(at.Index))
 			spare := slices.IndexFunc(w.nodes, func(o *node) bool { return !slices.Contains(was.Brokers, o.id) })
 			if spare < 0 || was.Leader == meta.NoBroker || was.Leader == n.id {
 				return nil, nil

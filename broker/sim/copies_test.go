@@ -129,7 +129,7 @@ func (w *world) pendingCopies() string {
 	for _, n := range w.nodes {
 		for _, c := range n.copies {
 			t := w.newest.ByID.Get(c.at.Topic)
-			if c.State == engine.PendingCopy && (t == nil || !c.Replaced || !slices.Equal(t.Replicas[c.at.Index].Brokers, []int32{n.id})) {
+			if c.State == engine.PendingCopy && (t == nil || !c.Replaced || !slices.Equal(t.Replicas.At(int(c.at.Index)).Brokers, []int32{n.id})) {
 				return fmt.Sprintf("broker %d has a pending copy of partition %d", n.id, c.at.Index)
 			}
 		}
@@ -140,7 +140,7 @@ func (w *world) pendingCopies() string {
 // epoch returns the partition's newest leader epoch.
 func (t *oracle) epoch() batch.Epoch {
 	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil {
-		return topic.Replicas[t.at.Index].Epoch
+		return topic.Replicas.At(int(t.at.Index)).Epoch
 	}
 	return batch.NoEpoch
 }

@@ -104,7 +104,7 @@ func (l *log) intact(e entry) bool {
 
 // hasIntact reports whether an assigned replica other than except has an intact copy of a batch.
 func (t *oracle) hasIntact(e entry, except *log) bool {
-	return slices.ContainsFunc(t.w.newest.ByID.Get(t.at.Topic).Replicas[t.at.Index].Brokers, func(b int32) bool {
+	return slices.ContainsFunc(t.w.newest.ByID.Get(t.at.Topic).Replicas.At(int(t.at.Index)).Brokers, func(b int32) bool {
 		l := t.log(b)
 		return l != nil && l != except && l.intact(e)
 	})
@@ -117,7 +117,7 @@ func (w *world) manualRepair(forgeries bool) {
 	if topic == nil {
 		return
 	}
-	for index, at := range topic.Replicas {
+	for index, at := range topic.Replicas.All() {
 		t := w.oracles[decisions.Partition{Topic: w.topic, Index: int32(index)}]
 		intact := slices.ContainsFunc(at.ISR, func(b int32) bool { return t.log(b) != nil && !t.log(b).damaged() })
 		for _, b := range at.Brokers {

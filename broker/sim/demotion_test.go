@@ -22,7 +22,7 @@ func (r *replica) setDemotions(i *meta.Image) {
 	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {
 		demoted := i.DemotedBrokers()
 		r.racks = decisions.DemotionRacks(i)
-		r.step(partition.Demotions{Brokers: demoted, Racks: r.racks, Awaited: decisions.AwaitsDemoted(t.Replicas[r.at.Index], demoted)})
+		r.step(partition.Demotions{Brokers: demoted, Racks: r.racks, Awaited: decisions.AwaitsDemoted(t.Replicas.At(int(r.at.Index)), demoted)})
 	}
 }
 
@@ -93,7 +93,12 @@ func (w *world) coverDemotion(i *meta.Image, was, at meta.Replicas) {
 
 // demoteUnderLoad checks V59 in a healthy cluster.
 func (w *world) demoteUnderLoad() {
-	partitions := func() []meta.Replicas { return w.newest.ByID.Get(w.topic).Replicas }
+	partitions := func() (all []meta.Replicas) {
+		for _, at := range w.newest.ByID.Get(w.topic).Replicas.All() {
+			all = append(all, at)
+		}
+		return all
+	}
 	slow, loaded := w.nodes[partitions()[0].Leader-1], true
 	defer func() { loaded = false }()
 	var load func()

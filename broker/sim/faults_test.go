@@ -171,7 +171,7 @@ func (w *world) wipe(n *node) {
 		if topic == nil {
 			continue
 		}
-		at := topic.Replicas[t.at.Index]
+		at := topic.Replicas.At(int(t.at.Index))
 		have := slices.Clone(at.ISR)
 		if len(have) < w.limits.minISR { // otherwise records may be committed without the ELR from now on
 			have = append(have, at.Eligible...)
@@ -390,7 +390,7 @@ func (w *world) unsettled() string {
 
 // divergence describes a replica of a topic that has not caught up, or returns "".
 func (w *world) divergence(t *meta.Topic) string {
-	for index, at := range t.Replicas {
+	for index, at := range t.Replicas.All() {
 		if at.Leader == meta.NoBroker || len(at.ISR) < len(at.Brokers) || len(at.Eligible)+len(at.Adding)+len(at.Removing) > 0 {
 			return fmt.Sprintf("partition %d: %+v", index, at)
 		}

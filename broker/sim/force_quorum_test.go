@@ -109,7 +109,7 @@ func (n *node) forceQuorum() *meta.Image {
 func (w *world) mayFork() bool {
 	t := w.newest.ByID.Get(w.topic)
 	return w.txns == nil && w.fleet == nil && !w.limits.has(&layoutChanges) && !w.limits.has(&adminOperations) &&
-		!slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return len(at.Removing) > 0 })
+		!t.Replicas.ContainsFunc(func(at meta.Replicas) bool { return len(at.Removing) > 0 })
 }
 
 // fork returns a function that rolls the oracle back to its current state. The values by epoch and offset are kept,
@@ -135,7 +135,7 @@ func (w *world) fork() (back func()) {
 // canLoseDisk reports whether last is electable wherever n is, so that n may lose its disk.
 func canLoseDisk(i *meta.Image, n, last *node) bool {
 	for t := range i.Topics.Values() {
-		for _, at := range t.Replicas {
+		for _, at := range t.Replicas.All() {
 			if have := append(slices.Clone(at.ISR), at.Eligible...); slices.Contains(have, n.id) && !slices.Contains(have, last.id) {
 				return false
 			}

@@ -33,8 +33,8 @@ func (w *world) fillSome() {
 	before := w.newest.ByID.Get(w.topic).Replicas
 	w.sleep(12 * time.Second) // two rounds of preferred elections
 	full := func(id int32) bool { return w.nodes[id-1].full }
-	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
-		if was := before[index]; at.Epoch != was.Epoch && (full(at.Leader) || at.Epoch > was.Epoch+1) {
+	for index, at := range w.newest.ByID.Get(w.topic).Replicas.All() {
+		if was := before.At(index); at.Epoch != was.Epoch && (full(at.Leader) || at.Epoch > was.Epoch+1) {
 			w.failf("V39: leadership of partition %d flaps, or went to a full broker: %+v, then %+v", index, was, at)
 		}
 		healthy := len(slices.DeleteFunc(slices.Clone(at.ISR), full))

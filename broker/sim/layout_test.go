@@ -104,13 +104,13 @@ func (w *world) planTopic(i *meta.Image, t *meta.Topic, change func(*placement.P
 	brokers := w.policy().Brokers(i)
 	planner, racks := placement.New(brokers, placement.Options{}), placement.RacksOf(brokers)
 	var parts []placement.Partition
-	for n, at := range t.Replicas {
+	for n, at := range t.Replicas.All() {
 		parts = append(parts, placement.Partition{Topic: t.Name, Index: int32(n), Before: at.Brokers, Replicas: target(at)})
 		planner.Add(parts[n])
 	}
 	change(planner, parts)
 	for n, part := range parts {
-		was := target(t.Replicas[n])
+		was := target(t.Replicas.At(n))
 		if slices.Equal(part.Replicas, was) {
 			continue
 		}
@@ -180,7 +180,7 @@ func (w *world) finishLayout() {
 	w.plan(func(p *placement.Planner, parts []placement.Partition) { p.Balance(parts) })
 	settle("the partitions are balanced", func() string {
 		racks := placement.RacksOf(w.policy().Brokers(w.newest))
-		for index, at := range w.newest.ByID.Get(w.topic).Replicas {
+		for index, at := range w.newest.ByID.Get(w.topic).Replicas.All() {
 			if racks.Narrow(at.Brokers) {
 				return fmt.Sprintf("partition %d on %v could use more racks", index, at.Brokers)
 			}

@@ -291,7 +291,7 @@ var replicationLosses = []loss{
 	}},
 	{"KAFKA-7414: one partition is out of range, and the others keep replicating", 1, 2, func(s *scenario) {
 		s.outrun()
-		s.until("the other partition has a full ISR", func() bool { return len(s.newest.ByID.Get(s.topic).Replicas[1].ISR) == 3 })
+		s.until("the other partition has a full ISR", func() bool { return len(s.newest.ByID.Get(s.topic).Replicas.At(1).ISR) == 3 })
 		s.awaitISR(s.a, s.b, s.c)
 	}},
 	{"redpanda 25018: follower and leader share a log start offset inside an epoch", 1, 0, func(s *scenario) {

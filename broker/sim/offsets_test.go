@@ -192,7 +192,7 @@ func (c *committer) fetchOffset() {
 	before := c.acked
 	c.call(func(k *groupCoordinator, respond func(any)) {
 		got, _ := k.groups.Offsets.Get(c.group, consumed)
-		if at := c.w.newest.ByID.Get(c.w.txns.topic).Replicas[1]; got.Offset < before && at.Epoch == k.epoch {
+		if at := c.w.newest.ByID.Get(c.w.txns.topic).Replicas.At(1); got.Offset < before && at.Epoch == k.epoch {
 			c.w.oracles[k.r.at].failf("V22: %s has committed %d, but broker %d returns %d", c.group, before, k.r.p.n.id, got.Offset)
 		}
 		respond(nil)

@@ -127,7 +127,7 @@ func (t *oracle) checkLogStart(r *replica) {
 	if r.log.start >= t.deleted || t.excused || t.lost {
 		return
 	}
-	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil && topic.Replicas[t.at.Index].Epoch == r.role.Epoch {
+	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil && topic.Replicas.At(int(t.at.Index)).Epoch == r.role.Epoch {
 		t.w.failf("V36: broker %d leads partition %d with log start offset %d, but records below %d were deleted",
 			r.p.n.id, t.at.Index, r.log.start, t.deleted)
 	}
@@ -182,7 +182,7 @@ func (t *oracle) mayLead(n *node) bool {
 	if topic == nil {
 		return false
 	}
-	at := topic.Replicas[t.at.Index]
+	at := topic.Replicas.At(int(t.at.Index))
 	return slices.Contains(at.ISR, n.id) || slices.Contains(at.Eligible, n.id)
 }
 
@@ -193,7 +193,7 @@ func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 	if topic == nil || t.lost {
 		return
 	}
-	at, kept := topic.Replicas[t.at.Index], t.high == 0
+	at, kept := topic.Replicas.At(int(t.at.Index)), t.high == 0
 	for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
 		n := t.w.nodes[b-1]
 		if !n.diskRegistered(i) {
@@ -256,10 +256,10 @@ func (w *world) applied(p *process, i *meta.Image) {
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
 		t := i.Topics.Get(name)
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			var was meta.Replicas
 			if old != nil && old.ByID.Get(t.ID) != nil {
-				was = old.ByID.Get(t.ID).Replicas[n]
+				was = old.ByID.Get(t.ID).Replicas.At(n)
 			}
 			if at.PartitionEpoch != was.PartitionEpoch || was.Brokers == nil {
 				w.checkPartitionChange(i, t, int32(n), was, at)

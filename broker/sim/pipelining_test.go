@@ -79,10 +79,10 @@ func (w *world) cover(s schedule, happens bool) {
 func (w *world) overtake() {
 	index := int32(w.rng.IntN(w.limits.partitions))
 	topic := w.newest.ByID.Get(w.topic)
-	if topic == nil || topic.Replicas[index].Leader < 1 {
+	if topic == nil || topic.Replicas.At(int(index)).Leader < 1 {
 		return
 	}
-	leader := w.nodes[topic.Replicas[index].Leader-1]
+	leader := w.nodes[topic.Replicas.At(int(index)).Leader-1]
 	other := w.nodes[w.rng.IntN(len(w.nodes))]
 	slow := []*node{leader, leader, other}[w.rng.IntN(3)] // a slow follower fills its window
 	w.tracef("the disk of broker %d is slow during a burst to %d", slow.id, index)

@@ -18,8 +18,8 @@ func (r *replica) inMaximalISR(broker int32) bool {
 
 // assignment returns the controller's state of the partition if this replica is its current leader, or nil.
 func (r *replica) assignment() *meta.Replicas {
-	if t := r.p.w.newest.ByID.Get(r.at.Topic); t != nil && t.Replicas[r.at.Index].Epoch == r.role.Epoch && r.role.Leads() {
-		return &t.Replicas[r.at.Index]
+	if t := r.p.w.newest.ByID.Get(r.at.Topic); t != nil && t.Replicas.At(int(r.at.Index)).Epoch == r.role.Epoch && r.role.Leads() {
+		return new(t.Replicas.At(int(r.at.Index)))
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (p *process) applyImage(i *meta.Image) error {
 	for _, t := range changed {
 		p.topics[t.ID] = t
 		for n := range t.ChangedPartitions(before) {
-			at, to := decisions.Partition{Topic: t.ID, Index: int32(n)}, t.Replicas[n]
+			at, to := decisions.Partition{Topic: t.ID, Index: int32(n)}, t.Replicas.At(n)
 			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to,
 				decisions.EffectiveMinISR(to, p.minISR), p.offline[at])
 			if err != nil {

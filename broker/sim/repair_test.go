@@ -17,7 +17,7 @@ func (p *process) runRepair() {
 	var damaged []repair.Damaged
 	t := p.topics[p.w.topic]
 	for n := 0; t != nil && n < t.Partitions; n++ {
-		d := repair.Damaged{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, At: t.Replicas[n]}
+		d := repair.Damaged{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, At: t.Replicas.At(n)}
 		d.Offline = errors.Is(p.offline[d.Partition], engine.ErrCorrupt)
 		if r := p.replicas[d.Partition]; r != nil && r.log.corrupt() {
 			d.HighWatermark = r.HighWatermark()
@@ -31,7 +31,7 @@ func (p *process) runRepair() {
 	}
 	for _, a := range p.repair.Step(p.monotonic(), damaged) {
 		p.w.tracef("broker %d repairs partition %d: %s, broker %d", p.n.id, a.Index, actionNames[a.Kind], a.Broker)
-		p.carryOut(a, t.Replicas[a.Index])
+		p.carryOut(a, t.Replicas.At(int(a.Index)))
 	}
 }
 

@@ -327,7 +327,7 @@ func (w *world) acceptLosses() {
 func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]decisions.Leadership, asked []int32) {
 	for _, terms := range partitions {
 		for _, term := range terms {
-			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]
+			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas.At(int(term.Index))
 			if len(at.Eligible) == 1 && t.short(at.Eligible[0]) && t.needsUncleanElection(at) {
 				t.giveUp("the only electable replica is known to be short") // the partition rightly waits for an operator
 			}

@@ -43,7 +43,7 @@ func newScenario(t *testing.T, x loss) *scenario {
 }
 
 // at returns the state of partition 0 in the newest metadata.
-func (s *scenario) at() meta.Replicas { return s.newest.ByID.Get(s.topic).Replicas[0] }
+func (s *scenario) at() meta.Replicas { return s.newest.ByID.Get(s.topic).Replicas.At(0) }
 
 func (s *scenario) replica(n *node) *replica {
 	if n.p == nil {

@@ -66,7 +66,7 @@ func (p *process) electPreferred(i *meta.Image, all []decisions.Partition) {
 
 // elect drains the leader and elects the preferred replica, as controller.Controller.Elect does.
 func (p *process) elect(i *meta.Image, at decisions.Partition) {
-	w, now := p.w, i.ByID.Get(at.Topic).Replicas[at.Index]
+	w, now := p.w, i.ByID.Get(at.Topic).Replicas.At(int(at.Index))
 	leader, term := w.nodes[now.Leader-1].p, decisions.LeadershipOf(at, now)
 	if leader == nil {
 		return
@@ -77,7 +77,7 @@ func (p *process) elect(i *meta.Image, at decisions.Partition) {
 		}
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
 			t := i.ByID.Get(at.Topic)
-			if t == nil || decisions.LeadershipOf(at, t.Replicas[at.Index]) != term {
+			if t == nil || decisions.LeadershipOf(at, t.Replicas.At(int(at.Index))) != term {
 				return nil, nil
 			}
 			return w.policy().Elect(i, t, at.Index, false)
@@ -91,10 +91,10 @@ func (p *process) resign() {
 	b := p.registered(i)
 	for _, at := range p.partitions() {
 		t := i.ByID.Get(at.Topic)
-		if b == nil || t == nil || t.Replicas[at.Index].Leader != p.n.id {
+		if b == nil || t == nil || t.Replicas.At(int(at.Index)).Leader != p.n.id {
 			continue
 		}
-		term := decisions.LeadershipOf(at, t.Replicas[at.Index])
+		term := decisions.LeadershipOf(at, t.Replicas.At(int(at.Index)))
 		if p.shuttingDown {
 			term.Until = math.MaxInt32
 		}

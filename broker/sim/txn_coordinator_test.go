@@ -199,10 +199,10 @@ func (o *txnCoordinator) sendMarker(m txn.SendMarker, later func(txn.Event)) {
 // leader returns the process that leads a partition according to an image, or nil if there is none or it is down.
 func (w *world) leader(i *meta.Image, topic meta.UUID, index int32) *process {
 	t := i.ByID.Get(topic)
-	if t == nil || t.Replicas[index].Leader == meta.NoBroker {
+	if t == nil || t.Replicas.At(int(index)).Leader == meta.NoBroker {
 		return nil
 	}
-	return w.nodes[t.Replicas[index].Leader-1].p
+	return w.nodes[t.Replicas.At(int(index)).Leader-1].p
 }
 
 // request sends a request to a process; from is nil for a client. The request and its response may be lost or delayed,

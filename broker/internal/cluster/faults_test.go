@@ -109,7 +109,7 @@ func TestCutLinkMovesLeadership(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		nodes[0].until("the broker that both reach leads", func(i *meta.Image) bool { return i.ByID.Get(topic).Replicas[0].Leader == 1 })
+		nodes[0].until("the broker that both reach leads", func(i *meta.Image) bool { return i.ByID.Get(topic).Replicas.At(0).Leader == 1 })
 		if n == 0 && len(nodes[0].c.Controller.FlappingLeaders()) > 0 {
 			t.Fatal("one loss of leadership counts as flapping")
 		}

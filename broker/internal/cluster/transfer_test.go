@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"testing/synctest"
 	"context"
 	"errors"
 	"log/slog"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
@@ -98,7 +98,7 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return c, func() meta.Replicas { return s.Image().ByID.Get(topic).Replicas[0] }
+	return c, func() meta.Replicas { return s.Image().ByID.Get(topic).Replicas.At(0) }
 }
 
 // TestElectLate: a controller that decides after the leader has resumed changes nothing.

@@ -168,10 +168,10 @@ func (r *Registry) route() *routed {
 	var now route
 	if t := r.o.Topics.Topic(topics.SchemasTopic); t != nil {
 		now = route{topic: t.ID, leader: meta.NoBroker, managed: t.Managed}
-		if latest := r.o.Topics.Store().Image().ByID.Get(t.ID); latest != nil && len(latest.Replicas) > 0 {
-			now.leader, now.epoch = latest.Replicas[0].Leader, latest.Replicas[0].Epoch
+		if latest := r.o.Topics.Store().Image().ByID.Get(t.ID); latest != nil && latest.Replicas.Len() > 0 {
+			now.leader, now.epoch = latest.Replicas.At(0).Leader, latest.Replicas.At(0).Epoch
 		}
-		if p, _ := t.Local(0); p != nil && p.Role().Leads() && (t.Replicas == nil || p.Epoch() == now.epoch) {
+		if p, _ := t.Local(0); p != nil && p.Role().Leads() && (t.Replicas.Len() == 0 || p.Epoch() == now.epoch) {
 			now.local, now.epoch = p, p.Epoch()
 		}
 	}

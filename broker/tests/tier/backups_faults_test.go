@@ -333,7 +333,7 @@ func TestBackupOfACluster(t *testing.T) {
 	testenv.Eventually(t, "the cluster has its shape back", func() bool {
 		i := harness.AwaitBackup(t, store, nil).Image
 		return decisions.RestoredBrokers(i) == 0 && i.Generation() > 1 && decisions.RestoredFactor(i.Topics.Get("t")) == 0 &&
-			!slices.ContainsFunc(i.Topics.Get("t").Replicas, func(at meta.Replicas) bool { return len(at.ISR) != 3 }) &&
+			!i.Topics.Get("t").Replicas.ContainsFunc(func(at meta.Replicas) bool { return len(at.ISR) != 3 }) &&
 			i.ReplicaCounts[1].Replicas == 4 && i.ReplicaCounts[2].Replicas == 4 && i.ReplicaCounts[3].Replicas == 4
 	})
 	harness.WantNumbered(t, c.Client(kgo.ConsumeTopics("t")), 0, 30)

@@ -1,5 +1,5 @@
-// Package immutable has a persistent hash map for state that one goroutine replaces while many read it. An update
-// returns a new map that shares all but one path with the old one, so it costs O(log n) instead of a copy.
+// Package immutable has a persistent hash map and list for state that one goroutine replaces while many read it. An update
+// returns a new one that shares most of its memory with the old one, so it costs far less than a copy.
 package immutable
 
 import (

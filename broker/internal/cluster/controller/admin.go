@@ -37,7 +37,7 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, how Reass
 		if err != nil {
 			return nil, err
 		}
-		at := t.Replicas[m.Partition]
+		at := t.Replicas.At(int(m.Partition))
 		if factor := len(at.Brokers) - len(at.Adding); how.KeepFactor && m.Brokers != nil && len(m.Brokers) != factor {
 			return nil, fmt.Errorf("%w: %s-%d has %d replicas, and the request does not allow changing that",
 				decisions.ErrFactor, m.Topic, m.Partition, factor)
@@ -114,7 +114,7 @@ func (c *Controller) Unregister(ctx context.Context, id int32) error {
 
 func findTopic(i *meta.Image, topic string, partition int32) (*meta.Topic, error) {
 	t := i.Topics.Get(topic)
-	if t == nil || partition < 0 || int(partition) >= len(t.Replicas) {
+	if t == nil || partition < 0 || int(partition) >= t.Replicas.Len() {
 		return nil, fmt.Errorf("%w: %s-%d", meta.ErrNoTopic, topic, partition)
 	}
 	return t, nil

@@ -40,7 +40,7 @@ func (c *Controller) failOver(ctx context.Context, reason string, f func(decisio
 	i := c.o.Store.Image()
 	for id, change := range lost {
 		b, t := i.Registered[id], i.Topics.Get(change.Topic)
-		if b == nil || t == nil || int(change.Partition) >= len(t.Replicas) || t.Replicas[change.Partition].Leader == id {
+		if b == nil || t == nil || int(change.Partition) >= t.Replicas.Len() || t.Replicas.At(int(change.Partition)).Leader == id {
 			continue // the decision was not committed
 		}
 		var hold time.Duration

@@ -73,7 +73,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 				return nil, err
 			}
 			term := leadershipOf(t, chunk[n].Partition)
-			if leader := t.Replicas[term.Index].Leader; !unclean && leader != meta.NoBroker && !drained[term] {
+			if leader := t.Replicas.At(int(term.Index)).Leader; !unclean && leader != meta.NoBroker && !drained[term] {
 				if _, err := c.policy().Elect(i, t, term.Index, false); err != nil {
 					return nil, err
 				}
@@ -99,7 +99,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []decisions.Leadership) {
 	for _, e := range all {
 		t, err := findTopic(i, e.Topic, e.Partition)
-		if err != nil || t.Replicas[e.Partition].Leader == meta.NoBroker {
+		if err != nil || t.Replicas.At(int(e.Partition)).Leader == meta.NoBroker {
 			continue
 		}
 		if changes, err := c.policy().Elect(i, t, e.Partition, false); err == nil && len(changes) > 0 {
@@ -110,7 +110,7 @@ func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []decisions
 }
 
 func leadershipOf(t *meta.Topic, partition int32) decisions.Leadership {
-	return decisions.LeadershipOf(decisions.Partition{Topic: t.ID, Index: partition}, t.Replicas[partition])
+	return decisions.LeadershipOf(decisions.Partition{Topic: t.ID, Index: partition}, t.Replicas.At(int(partition)))
 }
 
 // drain asks the leaders to drain the partitions, and returns those that are drained.
@@ -163,7 +163,7 @@ func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []decision
 func forEachLeader(i *meta.Image, terms []decisions.Leadership, f func(leader int32, led []decisions.Leadership)) {
 	byLeader := map[int32][]decisions.Leadership{}
 	for _, p := range terms {
-		leader := i.ByID.Get(p.Topic).Replicas[p.Index].Leader
+		leader := i.ByID.Get(p.Topic).Replicas.At(int(p.Index)).Leader
 		byLeader[leader] = append(byLeader[leader], p)
 	}
 	var wg sync.WaitGroup

@@ -54,10 +54,10 @@ func (r Policy) Alter(i *meta.Image, leader int32, epoch int64, all []Proposal) 
 
 func (c *change) alter(leader int32, p Proposal) error {
 	t := c.image.ByID.Get(p.Topic)
-	if t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
+	if t == nil || p.Index < 0 || int(p.Index) >= t.Replicas.Len() {
 		return fmt.Errorf("%w: no partition %d of topic %v", ErrStale, p.Index, p.Topic)
 	}
-	at := t.Replicas[p.Index]
+	at := t.Replicas.At(int(p.Index))
 	switch {
 	case at.Leader != leader || at.Epoch != p.Epoch || at.PartitionEpoch != p.PartitionEpoch:
 		return fmt.Errorf("%w: the leader of %s-%d is broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index,

@@ -276,7 +276,7 @@ func keepOnly(brokers []placement.Broker, trigger onsets, episodes map[int32]boo
 // anyNarrow reports whether a partition that may be balanced could use more of the racks that have a live broker.
 func anyNarrow(i *meta.Image, racks placement.Racks) bool {
 	for t := range i.Topics.Values() {
-		if !Pinned(t) && slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return !moving(at) && racks.Narrow(at.Brokers) }) {
+		if !Pinned(t) && t.Replicas.ContainsFunc(func(at meta.Replicas) bool { return !moving(at) && racks.Narrow(at.Brokers) }) {
 			return true
 		}
 	}

@@ -77,7 +77,7 @@ func (s *syncTracker) advance(r Policy, o Observation, delay time.Duration, outa
 	}
 	next, demoted := SyncClocks{}, o.Image.DemotedBrokers()
 	for t := range o.Image.Topics.Values() {
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			for _, id := range at.Brokers {
 				replica, way := Replica{Partition{t.ID, int32(n)}, id}, backward
 				switch {
@@ -112,7 +112,7 @@ func (s *syncTracker) advance(r Policy, o Observation, delay time.Duration, outa
 func (s *syncTracker) sample(o Observation, alive func(int32) bool) {
 	lags, growth := map[Replica]int64{}, map[int32]int64{}
 	for t := range o.Image.Topics.Values() {
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			if at.Leader == meta.NoBroker {
 				continue
 			}

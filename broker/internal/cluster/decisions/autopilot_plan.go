@@ -50,11 +50,11 @@ func (p Plan) Commit(r Policy, i *meta.Image) (changes []meta.Change, started []
 	var admission MoveAdmission
 	for _, m := range p.Moves {
 		t, planned := i.ByID.Get(m.Topic), p.image.ByID.Get(m.Topic)
-		if t == nil || int(m.Index) >= len(t.Replicas) || Pinned(t) != Pinned(planned) ||
-			t.Replicas[m.Index].PartitionEpoch != planned.Replicas[m.Index].PartitionEpoch {
+		if t == nil || int(m.Index) >= t.Replicas.Len() || Pinned(t) != Pinned(planned) ||
+			t.Replicas.At(int(m.Index)).PartitionEpoch != planned.Replicas.At(int(m.Index)).PartitionEpoch {
 			continue
 		}
-		if admission.Admit(r, i, t.Replicas[m.Index].Brokers, m.To) != nil {
+		if admission.Admit(r, i, t.Replicas.At(int(m.Index)).Brokers, m.To) != nil {
 			continue
 		}
 		if moved, err := r.Reassign(i, t, m.Index, m.To); err == nil { // else a receiver was cordoned meanwhile
@@ -130,7 +130,7 @@ func newDraft(r Policy, o Observation) *draft {
 	d := &draft{Observation: o, brokers: r.brokersWith(o), complete: true}
 	for _, name := range slices.Sorted(o.Image.Topics.Keys()) {
 		t := o.Image.Topics.Get(name)
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			s := source{Partition: Partition{t.ID, int32(n)}, at: at, target: minus(at.Brokers, at.Removing), pinned: Pinned(t)}
 			part := placement.Partition{Topic: name, Index: s.Index, Before: minus(at.Brokers, at.Adding), Replicas: s.target}
 			for _, id := range at.ISR {
@@ -150,8 +150,8 @@ func newDraft(r Policy, o Observation) *draft {
 		for p, size := range disk.Sizes {
 			// The planner counts a replica that is being added as incoming, and one that was removed is about to be deleted.
 			t := o.Image.ByID.Get(p.Topic)
-			if t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) || !slices.Contains(t.Replicas[p.Index].Brokers, b.ID) ||
-				slices.Contains(t.Replicas[p.Index].Adding, b.ID) {
+			if t == nil || p.Index < 0 || int(p.Index) >= t.Replicas.Len() || !slices.Contains(t.Replicas.At(int(p.Index)).Brokers, b.ID) ||
+				slices.Contains(t.Replicas.At(int(p.Index)).Adding, b.ID) {
 				b.Used -= size
 			}
 		}

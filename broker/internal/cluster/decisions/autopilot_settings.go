@@ -43,10 +43,10 @@ func (r Policy) MayAct(i *meta.Image) (ok bool, why string) {
 // rejects writes until it has more replicas is copied at full speed, and so is a restored one.
 func (r Policy) MoveRate(i *meta.Image, node int32, p Partition) int64 {
 	t := i.ByID.Get(p.Topic)
-	if t == nil || int(p.Index) >= len(t.Replicas) {
+	if t == nil || int(p.Index) >= t.Replicas.Len() {
 		return -1
 	}
-	at := t.Replicas[p.Index]
+	at := t.Replicas.At(int(p.Index))
 	if !slices.Contains(at.Adding, node) || len(at.ISR) < EffectiveMinISR(at, r.MinISR(t)) || RestoredFactor(t) > 0 {
 		return -1
 	}

@@ -77,7 +77,7 @@ func (a *Autopilot) trackMoves(o Observation) {
 	before := a.moves
 	a.moves = make(map[Partition]*progress, len(before))
 	for t := range o.Image.Topics.Values() {
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			if !moving(at) {
 				continue
 			}

@@ -87,7 +87,7 @@ func (c *piloted) failOver(received time.Time) {
 func (c *piloted) request(explicit bool, topic string, to ...int32) {
 	t, targets := c.image.Topics.Get(topic), map[Partition][]int32{}
 	var changes []meta.Change
-	for n := range int32(len(t.Replicas)) {
+	for n := range int32(t.Replicas.Len()) {
 		moved, err := c.policy.Reassign(c.image, t, n, to)
 		if err != nil {
 			c.Fatal(err)
@@ -108,7 +108,7 @@ func (c *piloted) observation() Observation {
 			d.Ends = map[Partition]int64{}
 		}
 		for t := range c.image.Topics.Values() {
-			for n, at := range t.Replicas {
+			for n, at := range t.Replicas.All() {
 				if slices.Contains(at.ISR, id) || c.image.Demoted(id) && slices.Contains(at.Brokers, id) {
 					d.Sizes[Partition{t.ID, int32(n)}], d.Used = c.size, d.Used+c.size
 				}
@@ -148,17 +148,17 @@ func (c *piloted) apply(changes []meta.Change) {
 func (c *piloted) catchUp() {
 	all := c.policy.on(c.image)
 	for t := range c.image.Topics.Values() {
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			if at.Leader == meta.NoBroker {
 				continue
 			}
 			if at.ISR = slices.Clone(at.Brokers); !moving(at) { // the demoted brokers stay out
-				at.ISR = minus(at.ISR, minus(c.image.DemotedBrokers(), t.Replicas[n].ISR))
+				at.ISR = minus(at.ISR, minus(c.image.DemotedBrokers(), t.Replicas.At(n).ISR))
 			}
 			if at.ISR = minus(at.ISR, c.stuck); slices.Contains(at.Removing, at.Leader) {
 				at.Leader = at.Brokers[0]
 			}
-			if slices.ContainsFunc(minus(at.ISR, t.Replicas[n].ISR), all.alive) || moving(at) {
+			if slices.ContainsFunc(minus(at.ISR, t.Replicas.At(n).ISR), all.alive) || moving(at) {
 				all.set(t, int32(n), at)
 			}
 		}
@@ -365,7 +365,7 @@ func TestAutopilot(t *testing.T) {
 			c.wantNoMoves(almost)
 			c.copying = false
 			c.run(past)
-			if got := c.image.Topics.Get("t").Replicas[0]; !slices.Equal(got.Brokers, []int32{1, 2, 5}) || len(c.started) != 2 {
+			if got := c.image.Topics.Get("t").Replicas.At(0); !slices.Equal(got.Brokers, []int32{1, 2, 5}) || len(c.started) != 2 {
 				t.Fatalf("%+v after %+v", got, c.started)
 			}
 		},

@@ -14,7 +14,7 @@ func TestLeadersWaitForAllPartitions(t *testing.T) {
 	c.fence(1)
 	c.ready(1)
 	catchUp := func(topic meta.UUID, partition int32) {
-		at := c.image.ByID.Get(topic).Replicas[partition]
+		at := c.image.ByID.Get(topic).Replicas.At(int(partition))
 		changes, errs, err := c.policy.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
 			[]Proposal{{Partition{topic, partition}, at.Epoch, at.PartitionEpoch, []int32{2, 3, 1}}})
 		if c.do(changes, err); errs[0] != nil {

@@ -170,7 +170,7 @@ func (r Policy) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) 
 	}
 	c, gone := r.on(i), []int32{id}
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if !slices.Contains(at.Brokers, id) {
 				continue
 			}

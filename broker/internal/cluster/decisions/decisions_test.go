@@ -85,7 +85,7 @@ func (c *cluster) propose(isr ...int32) error {
 	return errs[0]
 }
 
-func (c *cluster) at() meta.Replicas { return c.image.Topics.Get("a").Replicas[0] }
+func (c *cluster) at() meta.Replicas { return c.image.Topics.Get("a").Replicas.At(0) }
 
 // describe returns the partition's state as one line.
 func (c *cluster) describe() string {
@@ -684,7 +684,7 @@ func TestInvariants(t *testing.T) {
 // TestSurrender: a broker gives up a corrupt replica only if enough others are in sync, and rejoins in a new epoch.
 func TestSurrender(t *testing.T) {
 	c := newCluster(t, 3)
-	at := func() meta.Replicas { return c.image.ByID.Get(meta.UUID{1}).Replicas[0] }
+	at := func() meta.Replicas { return c.image.ByID.Get(meta.UUID{1}).Replicas.At(0) }
 	term := func() []Leadership { return []Leadership{LeadershipOf(Partition{Topic: meta.UUID{1}}, at())} }
 	surrender := func(id int32) {
 		c.do(c.policy.LeaveISR(c.image, id, c.image.Registered[id].Epoch, term()))
@@ -729,7 +729,7 @@ func TestLeadersComeBackBesideALostPartition(t *testing.T) {
 	c.fence(1) // so that it lacks the next writes
 	c.ready(1)
 	c.fence(4, 5)
-	if at := c.image.ByID.Get(meta.UUID{2}).Replicas[0]; at.Leader != meta.NoBroker {
+	if at := c.image.ByID.Get(meta.UUID{2}).Replicas.At(0); at.Leader != meta.NoBroker {
 		t.Fatalf("%+v", at)
 	}
 	if err := c.propose(2, 3, 1); err != nil {

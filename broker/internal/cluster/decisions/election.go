@@ -69,7 +69,7 @@ func ComparesLogs(i *meta.Image) bool { return len(i.Lacking(meta.LogElections))
 func (c *change) endSurveys(registering int32) {
 	c.compares, c.surveysEnded = false, true
 	for t := range c.image.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if at.Leader == meta.NoBroker && !slices.Contains(at.Brokers, registering) {
 				c.set(t, int32(p), at)
 			}
@@ -86,7 +86,7 @@ func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadershi
 	}
 	candidate := func(b int32) bool { return b == unfencing || c.alive(b) }
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if at.Leader != meta.NoBroker || len(at.Brokers) == 1 || !slices.ContainsFunc(at.Brokers, candidate) {
 				continue
 			}
@@ -101,7 +101,7 @@ func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadershi
 // elect chooses the leader of a partition without a live ISR, or NoBroker. complete are the replicas that should have
 // all committed records; it returns those of which that still holds.
 func (c *change) elect(t *meta.Topic, partition int32, r meta.Replicas, complete []int32) (leader int32, _ []int32, unclean bool) {
-	old := t.Replicas[partition]
+	old := t.Replicas.At(int(partition))
 	if !c.compares || len(r.Brokers) == 1 {
 		offline := c.offlineReplicas(old)
 		if leader = c.first(r.Brokers, minus(complete, offline)); leader != meta.NoBroker || !c.policy.Unclean(t) {

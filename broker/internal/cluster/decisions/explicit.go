@@ -47,14 +47,14 @@ func RecordRequest(i *meta.Image, targets map[Partition][]int32, explicit bool) 
 		counts[id] = c.Replicas
 	}
 	for _, p := range i.Reassigning() {
-		for _, id := range i.ByID.Get(p.Topic).Replicas[p.Index].Removing {
+		for _, id := range i.ByID.Get(p.Topic).Replicas.At(int(p.Index)).Removing {
 			counts[id]--
 		}
 	}
 	pins := map[string]bool{}
 	for p, to := range targets {
 		t := i.ByID.Get(p.Topic)
-		at, chosen := t.Replicas[p.Index], explicit && to != nil
+		at, chosen := t.Replicas.At(int(p.Index)), explicit && to != nil
 		if to == nil {
 			to = minus(at.Brokers, at.Adding)
 		}

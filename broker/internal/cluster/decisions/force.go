@@ -25,7 +25,7 @@ func (r Policy) ForceQuorum(i *meta.Image, id int32) []meta.Change {
 		first = append(first, meta.ChangeBroker(b.ID, b.ID != id, false))
 	}
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if slices.Contains(at.ISR, id) || slices.Contains(at.Eligible, id) {
 				at.ISR, at.Eligible, at.Leader = []int32{id}, nil, id
 			}

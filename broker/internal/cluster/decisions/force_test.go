@@ -40,11 +40,11 @@ func TestSurvive(t *testing.T) {
 		t.Errorf("%+v", at)
 	}
 	c.ready(2)
-	if at := c.image.ByID.Get(meta.UUID{2}).Replicas[0]; at.Leader != 2 {
+	if at := c.image.ByID.Get(meta.UUID{2}).Replicas.At(0); at.Leader != 2 {
 		t.Errorf("broker 2 is back and does not lead the partition that only it has: %+v", at)
 	}
 	for id, topic := range c.image.ByID.All() {
-		if mine, theirs := topic.Replicas[0].Epoch, others.image.ByID.Get(id).Replicas[0].Epoch; theirs == 0 || mine <= theirs {
+		if mine, theirs := topic.Replicas.At(0).Epoch, others.image.ByID.Get(id).Replicas.At(0).Epoch; theirs == 0 || mine <= theirs {
 			t.Errorf("%s: epoch %d here, and up to %d there", topic.Name, mine, theirs)
 		}
 	}

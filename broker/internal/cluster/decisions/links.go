@@ -19,12 +19,12 @@ func (r Policy) Bypass(i *meta.Image, links []Link) []meta.Change {
 	links = slices.DeleteFunc(slices.Clone(links), func(l Link) bool { return l.From == l.To || !c.alive(l.From) || !c.alive(l.To) })
 	bypassed := coverLinks(links)
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if slices.Contains(bypassed, at.Leader) {
 				at.Leader = c.bestConnected(at, bypassed, links)
 			}
 			cutOff := slices.DeleteFunc(slices.Clone(at.ISR), func(b int32) bool { return !slices.Contains(links, Link{b, at.Leader}) })
-			if at.Leader != t.Replicas[p].Leader || len(cutOff) > 0 {
+			if at.Leader != t.Replicas.At(p).Leader || len(cutOff) > 0 {
 				at.ISR, at.Eligible = minus(at.ISR, cutOff), append(slices.Clone(at.Eligible), cutOff...)
 				c.set(t, int32(p), at)
 			}

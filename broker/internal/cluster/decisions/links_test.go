@@ -29,7 +29,7 @@ func TestBypass(t *testing.T) {
 		cl.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(cl.image, 0, c.replicas)), nil)
 		cl.fence(c.fenced...)
 		cl.do(cl.policy.Bypass(cl.image, c.links), nil)
-		at := cl.image.Topics.Get("b").Replicas[0]
+		at := cl.image.Topics.Get("b").Replicas.At(0)
 		if got := fmt.Sprintf("leader %d, ISR %v", at.Leader, at.ISR); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}

@@ -54,7 +54,7 @@ func (r Policy) on(i *meta.Image) *change {
 // set records a partition's new state. It elects the leader, normalizes the lists and bumps the partition epoch, so that no
 // decision can forget to.
 func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
-	old := t.Replicas[partition]
+	old := t.Replicas.At(int(partition))
 	r = c.settle(t, partition, r)
 	if r.Equal(old) {
 		return
@@ -68,7 +68,7 @@ func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 
 // settle elects a leader if needed (C1 to C4), and updates the eligible leader replicas.
 func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Replicas {
-	old := t.Replicas[partition]
+	old := t.Replicas.At(int(partition))
 	complete := append(slices.Clone(r.ISR), r.Eligible...) // these have all committed records
 	r.ISR = slices.DeleteFunc(slices.Clone(r.ISR), func(b int32) bool { return !c.alive(b) || !slices.Contains(r.Brokers, b) })
 	leader := r.Leader
@@ -132,7 +132,7 @@ func EffectiveMinISR(at meta.Replicas, minISR int) int {
 func (r Policy) Reconcile(i *meta.Image) []meta.Change {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if !c.alive(at.Leader) || canFinish(at) ||
 				len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= min(r.MinISR(t), at.Factor()) {
 				c.set(t, int32(p), at)
@@ -161,7 +161,7 @@ func (c *change) first(brokers, some []int32) int32 {
 // each calls f for every partition with a replica on a broker.
 func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r meta.Replicas)) {
 	for t := range c.image.Topics.Values() {
-		for p, r := range t.Replicas {
+		for p, r := range t.Replicas.All() {
 			if slices.Contains(r.Brokers, broker) {
 				f(t, int32(p), r)
 			}
@@ -176,7 +176,7 @@ func (c *change) changes() (out []meta.Change) {
 		out = append(out, meta.Place(t.ID, c.moved[t]...)...)
 		for _, p := range c.moved[t] {
 			if c.policy.Trace != nil {
-				c.policy.Trace(Transition{t.Name, p.Partition, t.Replicas[p.Partition], p.Replicas})
+				c.policy.Trace(Transition{t.Name, p.Partition, t.Replicas.At(int(p.Partition)), p.Replicas})
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 		if err != nil {
 			return nil, err
 		}
-		out[n] = Assigned(i, int32(len(of.Replicas)+n), brokers)
+		out[n] = Assigned(i, int32(of.Replicas.Len()+n), brokers)
 	}
 	return out, nil
 }
@@ -83,7 +83,7 @@ func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 func planner(i *meta.Image, brokers []placement.Broker, seed uint64, topics ...*meta.Topic) *placement.Planner {
 	p := placement.New(brokers, placement.Options{Seed: seed})
 	for _, t := range topics {
-		for _, at := range t.Replicas {
+		for _, at := range t.Replicas.All() {
 			p.Add(placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers})
 		}
 	}
@@ -133,7 +133,7 @@ func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic)
 	c, p := r.on(i), planner(i, r.candidates(i, largest), 0, growing...)
 	for _, t := range growing {
 		factor := want(t)
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			if len(at.Brokers) >= factor || len(at.Adding)+len(at.Removing) > 0 || at.Leader == meta.NoBroker {
 				continue
 			}

@@ -51,7 +51,7 @@ func CheckReplicas(i *meta.Image, brokers []int32, current ...int32) error {
 // keeps leading until all target replicas are in sync and it has transferred its leadership (AwaitingTransfer). Errors:
 // ErrAssignment, ErrNoReassignment.
 func (r Policy) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers []int32) ([]meta.Change, error) {
-	at := t.Replicas[partition]
+	at := t.Replicas.At(int(partition))
 	original, cancel := minus(at.Brokers, at.Adding), brokers == nil
 	if cancel {
 		if len(at.Adding) == 0 && len(at.Removing) == 0 {
@@ -127,7 +127,7 @@ func finish(at meta.Replicas) meta.Replicas {
 func (r Policy) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if len(out) < most && targetInSync(at) && !canFinish(at) && !c.keepsRemoved(t, int32(p), at) {
 				out = append(out, Partition{t.ID, int32(p)})
 			}
@@ -139,7 +139,7 @@ func (r Policy) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
 // Elect makes the preferred replica the leader. With unclean it gives an offline partition any live replica, which
 // loses the records that only others have. Errors: ErrNoElection, ErrNoPreferred, ErrNoLeader.
 func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool) ([]meta.Change, error) {
-	at, c := t.Replicas[partition], r.on(i)
+	at, c := t.Replicas.At(int(partition)), r.on(i)
 	switch preferred := c.preferred(at); {
 	case unclean && at.Leader != meta.NoBroker, !unclean && at.Leader == preferred:
 		return nil, fmt.Errorf("%w: broker %d leads %s-%d", ErrNoElection, at.Leader, t.Name, partition)
@@ -171,7 +171,7 @@ func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 		behind[id] = i.Demoted(id) || r.Reported.Brokers[id].Flapping
 	}
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			if at.Leader == meta.NoBroker { // there is no leader to catch up with
 				continue
 			}
@@ -181,7 +181,7 @@ func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 		}
 	}
 	for t := range i.Topics.Values() {
-		for p, at := range t.Replicas {
+		for p, at := range t.Replicas.All() {
 			preferred := at.Brokers[0]
 			if len(out) < most && at.Leader != preferred && slices.Contains(at.ISR, preferred) && !behind[preferred] &&
 				c.alive(preferred) && !c.exhausted(preferred) {
@@ -206,10 +206,10 @@ func LeadershipOf(p Partition, at meta.Replicas) Leadership {
 
 // current returns the partition's topic, and whether the Leadership is still valid.
 func (p Leadership) current(i *meta.Image) (t *meta.Topic, ok bool) {
-	if t = i.ByID.Get(p.Topic); t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
+	if t = i.ByID.Get(p.Topic); t == nil || p.Index < 0 || int(p.Index) >= t.Replicas.Len() {
 		return nil, false
 	}
-	at := t.Replicas[p.Index]
+	at := t.Replicas.At(int(p.Index))
 	return t, at.Epoch == p.Epoch && (p.Until == 0 || at.PartitionEpoch < p.Until)
 }
 
@@ -227,10 +227,10 @@ func (r Policy) ResignTo(i *meta.Image, id int32, epoch int64, all []Leadership,
 	c := r.on(i)
 	for _, p := range all {
 		t, ok := p.current(i)
-		if !ok || t.Replicas[p.Index].Leader != id {
+		if !ok || t.Replicas.At(int(p.Index)).Leader != id {
 			continue
 		}
-		at := t.Replicas[p.Index]
+		at := t.Replicas.At(int(p.Index))
 		successors := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return to != meta.NoBroker && b != to })
 		if next := c.first(at.Brokers, successors); next != meta.NoBroker {
 			at.Leader = next

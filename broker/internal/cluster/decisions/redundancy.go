@@ -21,7 +21,7 @@ func (r Policy) Redundancy(i *meta.Image, least func(*meta.Topic) int) (n Redund
 	racks := placement.RacksOf(r.Brokers(i))
 	for t := range i.Topics.Values() {
 		want := max(r.MinISR(t)+1, least(t))
-		for _, at := range t.Replicas {
+		for _, at := range t.Replicas.All() {
 			target := at.Brokers
 			if len(at.Adding)+len(at.Removing) > 0 {
 				target = minus(at.Brokers, at.Removing)

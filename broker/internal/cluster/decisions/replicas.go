@@ -14,7 +14,7 @@ func (r Policy) CanLeaveISR(i *meta.Image, id int32, p Leadership) bool {
 	if !ok {
 		return false
 	}
-	at, c := t.Replicas[p.Index], r.on(i)
+	at, c := t.Replicas.At(int(p.Index)), r.on(i)
 	others := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
 	remaining := len(without(minus(at.Brokers, at.Adding), id))
 	if !slices.Contains(at.ISR, id) && !slices.Contains(at.Eligible, id) {
@@ -35,7 +35,7 @@ func (r Policy) LeaveISR(i *meta.Image, id int32, epoch int64, all []Leadership)
 			continue
 		}
 		t := i.ByID.Get(p.Topic)
-		at := t.Replicas[p.Index]
+		at := t.Replicas.At(int(p.Index))
 		at.ISR, at.Eligible = without(at.ISR, id), without(at.Eligible, id)
 		at.Epoch++
 		c.set(t, p.Index, at)
@@ -53,8 +53,8 @@ func (r Policy) ReportOffline(i *meta.Image, id int32, epoch int64, all []Leader
 	others := c.alive
 	c.alive = func(b int32) bool { return b != id && others(b) }
 	for _, p := range all {
-		if t, ok := p.current(i); ok && t.Replicas[p.Index].Leader == id {
-			c.set(t, p.Index, t.Replicas[p.Index])
+		if t, ok := p.current(i); ok && t.Replicas.At(int(p.Index)).Leader == id {
+			c.set(t, p.Index, t.Replicas.At(int(p.Index)))
 		}
 	}
 	return c.changes(), nil
@@ -67,7 +67,7 @@ func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) 
 	if len(at.Removing) == 0 {
 		return false
 	}
-	old, staying := t.Replicas[partition], minus(at.Brokers, at.Removing)
+	old, staying := t.Replicas.At(int(partition)), minus(at.Brokers, at.Removing)
 	term := Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}
 	if c.image.Registered[at.Leader].Has(meta.ReplicaVerification) && !c.policy.Reported.verified(term, staying) {
 		return true

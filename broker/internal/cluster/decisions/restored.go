@@ -2,7 +2,6 @@ package decisions
 
 import (
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -52,7 +51,7 @@ func ProgressOfRestore(i *meta.Image) (p RestoreProgress, ok bool) {
 	}
 	for t := range i.Topics.Values() {
 		factor := RestoredFactor(t)
-		for _, at := range t.Replicas {
+		for _, at := range t.Replicas.All() {
 			if p.Partitions++; at.Factor() < factor {
 				p.Short++
 			}
@@ -65,7 +64,7 @@ func ProgressOfRestore(i *meta.Image) (p RestoreProgress, ok bool) {
 func (r Policy) ForgetRestoredFactors(i *meta.Image) (changes []meta.Change) {
 	for t := range i.Topics.Values() {
 		factor := RestoredFactor(t)
-		if factor > 0 && !slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return at.Factor() < factor }) {
+		if factor > 0 && !t.Replicas.ContainsFunc(func(at meta.Replicas) bool { return at.Factor() < factor }) {
 			changes = append(changes, meta.SetTopicSettings(t.ID, meta.WithoutSetting(t.Settings, RestoredFactorKey)))
 		}
 	}
@@ -85,7 +84,7 @@ func restoreAwaitsBalance(i *meta.Image, brokers []placement.Broker) bool {
 		return false
 	}
 	for t := range i.Topics.Values() {
-		if RestoredFactor(t) > 0 || slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return at.Leader == meta.NoBroker }) {
+		if RestoredFactor(t) > 0 || t.Replicas.ContainsFunc(func(at meta.Replicas) bool { return at.Leader == meta.NoBroker }) {
 			return false
 		}
 	}

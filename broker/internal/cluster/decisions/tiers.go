@@ -54,10 +54,10 @@ func CommitPointers(i *meta.Image, all []PointerCommit) (changes []meta.Change, 
 
 // LeaderEpoch returns a partition's leader epoch, in a cluster or on a standalone broker.
 func LeaderEpoch(i *meta.Image, t *meta.Topic, partition int32) batch.Epoch {
-	if len(t.Replicas) == 0 {
+	if t.Replicas.Len() == 0 {
 		return i.Epoch(t)
 	}
-	return t.Replicas[partition].Epoch
+	return t.Replicas.At(int(partition)).Epoch
 }
 
 // apply returns the pointer after the commit. live says that old describes remote records.

@@ -51,8 +51,8 @@ type Objection struct {
 func Disputed(i *meta.Image, all []Objection) map[int32][]Leadership {
 	out := map[int32][]Leadership{}
 	for _, o := range all {
-		if t, ok := o.current(i); ok && t.Replicas[o.Index].Leader != meta.NoBroker {
-			at := t.Replicas[o.Index]
+		if t, ok := o.current(i); ok && t.Replicas.At(int(o.Index)).Leader != meta.NoBroker {
+			at := t.Replicas.At(int(o.Index))
 			out[at.Leader] = append(out[at.Leader], LeadershipOf(o.Partition, at))
 		}
 	}
@@ -72,7 +72,7 @@ func (r Policy) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (c
 		if !ok {
 			continue
 		}
-		at := t.Replicas[o.Index]
+		at := t.Replicas.At(int(o.Index))
 		switch leader, surveyed := r.Survey.logs[LeadershipOf(o.Partition, at)][at.Leader]; {
 		case !surveyed || at.Leader == id || !slices.Contains(at.Brokers, id):
 		case leader.Committed > o.Diverges:

@@ -51,10 +51,10 @@ func (l Locator) LeaderOf(t *meta.Topic, index int32) int32 {
 	switch {
 	case l.Standalone:
 		return l.Node
-	case t == nil || int(index) >= len(t.Replicas):
+	case t == nil || int(index) >= t.Replicas.Len():
 		return meta.NoBroker
 	}
-	return t.Replicas[index].Leader
+	return t.Replicas.At(int(index)).Leader
 }
 
 // IsCoordinator returns coordinators.Options.IsCoordinator for an internal topic.

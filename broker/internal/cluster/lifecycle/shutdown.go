@@ -161,7 +161,7 @@ func (l *Lifecycle) transferable(i *meta.Image) (terms []decisions.Leadership) {
 		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].ShuttingDown
 	}
 	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
-		for index, r := range i.ByID.Get(id).Replicas {
+		for index, r := range i.ByID.Get(id).Replicas.All() {
 			p := decisions.Partition{Topic: id, Index: int32(index)}
 			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Writable(p) {
 				terms = append(terms, decisions.Leadership{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})

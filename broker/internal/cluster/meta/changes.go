@@ -32,17 +32,11 @@ func (i *Image) RolesUnchanged(before *Image) bool {
 // ChangedPartitions iterates in order over the partitions whose Replicas differ from those in an earlier Image, or over all
 // if that is nil or lacks the topic.
 func (t *Topic) ChangedPartitions(before *Image) iter.Seq[int] {
-	var old []Replicas
+	var old immutable.List[Replicas]
 	if before != nil && before.ByID.Get(t.ID) != nil {
 		old = before.ByID.Get(t.ID).Replicas
 	}
-	return func(yield func(int) bool) {
-		for n := range t.Replicas {
-			if (n >= len(old) || !t.Replicas[n].equal(&old[n])) && !yield(n) {
-				return
-			}
-		}
-	}
+	return t.Replicas.ChangedSince(old, Replicas.Equal)
 }
 
 // PartitionID identifies a partition.

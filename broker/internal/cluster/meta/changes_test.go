@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -26,7 +27,7 @@ func TestChangesAgreeWithScan(t *testing.T) {
 		t.Fatalf("changed partitions of a new topic: %v", got)
 	}
 	for range 200 {
-		before, old := image, slices.Clone(image.ByID.Get(id).Replicas)
+		before, old := image, maps.Collect(image.ByID.Get(id).Replicas.All())
 		var changes []Change
 		for range 1 + r.IntN(3) {
 			at := Replicas{Brokers: []int32{1, 2}, Adding: []int32{2}[:r.IntN(2)], Removing: []int32{1}[:r.IntN(2)]}
@@ -35,7 +36,7 @@ func TestChangesAgreeWithScan(t *testing.T) {
 		image = with(before, changes...)
 		var changed []int
 		var reassigning []PartitionID
-		for n, at := range image.ByID.Get(id).Replicas {
+		for n, at := range image.ByID.Get(id).Replicas.All() {
 			if len(at.Brokers) != len(old[n].Brokers) || len(at.Adding) != len(old[n].Adding) || len(at.Removing) != len(old[n].Removing) {
 				changed = append(changed, n)
 			}

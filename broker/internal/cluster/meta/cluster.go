@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -68,16 +69,10 @@ type Replicas struct {
 func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
 
 // Equal compares all fields.
-func (r Replicas) Equal(o Replicas) bool { return r.equal(&o) }
-
-func (r *Replicas) equal(o *Replicas) bool {
-	return r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch && sameIDs(r.Brokers, o.Brokers) &&
-		sameIDs(r.ISR, o.ISR) && sameIDs(r.Eligible, o.Eligible) && sameIDs(r.Adding, o.Adding) && sameIDs(r.Removing, o.Removing)
-}
-
-// sameIDs is slices.Equal, but does not read a list that two images share.
-func sameIDs(a, b []int32) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+func (r Replicas) Equal(o Replicas) bool {
+	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) &&
+		slices.Equal(r.Adding, o.Adding) &&
+		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch
 }
 
 // Placement is the new state of one partition.
@@ -157,8 +152,8 @@ func (i *Image) asCluster(node int32) *Image {
 	n.clustered, n.index, n.Deleted, n.features = true, 1, nil, i.initialLevels()
 	for t := range i.Topics.Values() {
 		own := *t
-		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node,
-			Epoch: i.Epoch(t) + 1}}, t.Partitions)
+		own.Replicas = immutable.ListOf(slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node,
+			Epoch: i.Epoch(t) + 1}}, t.Partitions)...)
 		n.setTopic(&own)
 		n.countReplicas([]int32{node}, t.Partitions)
 	}

@@ -14,9 +14,8 @@ import (
 // draft is an Image under construction. It must not be modified once its Image is published (M5).
 type draft struct {
 	Image
-	unshared bool          // it started empty, so it shares no map with a published Image
-	copied   []any         // the fields whose maps it has already copied
-	placed   map[UUID]bool // the topics whose Replicas it has already copied
+	unshared bool  // it started empty, so it shares no map with a published Image
+	copied   []any // the fields whose maps it has already copied
 }
 
 // applyAll returns a new Image with the records applied.
@@ -153,7 +152,7 @@ func (d *draft) alter(r record) error {
 	switch r.kind {
 	case topicDeleted:
 		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
-		for n, at := range t.Replicas {
+		for n, at := range t.Replicas.All() {
 			d.derive(PartitionID{t.ID, int32(n)}, at, Replicas{})
 		}
 		d.deleteTiers(old)
@@ -242,25 +241,27 @@ func (d *draft) place(r record) error {
 		return fmt.Errorf("%w: replicas of unknown topic %v", errRecord, r.id)
 	}
 	t := *old
-	if !d.placed[t.ID] || len(t.Replicas) != t.Partitions {
-		t.Replicas = make([]Replicas, t.Partitions)
-		for n := copy(t.Replicas, old.Replicas); n < len(old.Replicas); n++ {
-			d.derive(PartitionID{t.ID, int32(n)}, old.Replicas[n], Replicas{})
-		}
-		own(d, &d.placed)
-		d.placed[t.ID] = true
+	for n := t.Partitions; n < old.Replicas.Len(); n++ {
+		d.derive(PartitionID{t.ID, int32(n)}, old.Replicas.At(n), Replicas{})
 	}
+	placed := make(map[int]Replicas, len(r.placed))
 	for _, p := range r.placed {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
 			return fmt.Errorf("%w: topic %q: partition %d does not exist or has no replicas", errRecord, t.Name, p.Partition)
 		}
-		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
+		n := int(p.Partition)
+		was, again := placed[n]
+		if !again && n < old.Replicas.Len() {
+			was = old.Replicas.At(n)
+		}
+		if was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
 			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord,
 				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
 		}
-		d.derive(PartitionID{t.ID, p.Partition}, t.Replicas[p.Partition], p.Replicas)
-		t.Replicas[p.Partition] = p.Replicas
+		d.derive(PartitionID{t.ID, p.Partition}, was, p.Replicas)
+		placed[n] = p.Replicas
 	}
+	t.Replicas = old.Replicas.With(t.Partitions, maps.All(placed))
 	d.setTopic(&t)
 	return nil
 }

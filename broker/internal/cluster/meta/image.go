@@ -11,9 +11,9 @@ type Topic struct {
 	ID             UUID
 	Name           string
 	Partitions     int
-	Settings       map[string]string // overrides of the broker's defaults
-	Replicas       []Replicas        // by partition; only in a cluster
-	createdAtStart int               // the broker's start count when the topic was created
+	Settings       map[string]string        // overrides of the broker's defaults
+	Replicas       immutable.List[Replicas] // by partition; only in a cluster
+	createdAtStart int                      // the broker's start count when the topic was created
 }
 
 // Image is an immutable snapshot of the metadata (M5). The zero Image is that of an empty log. Its maps may be nil.

@@ -57,7 +57,7 @@ func TestStandaloneBootstrapsCluster(t *testing.T) {
 	orders := i.Topics.Get("orders")
 	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics.Get("orders")) + 1}
 	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings.Get("g")["k"] != "v" ||
-		len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
+		orders.Replicas.Len() != 2 || !orders.Replicas.At(1).Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
 	if hosted, _ := s.Member().Hosted(t.Context()); hosted.Len() != 2 || hosted.Get(gone.ID) != "gone" || hosted.Get(orders.ID) != "orders" {
@@ -231,8 +231,8 @@ func TestChangesLargerThanAnEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, topic := range s.Image().Topics.All() {
-		if len(topic.Replicas) != 1000 {
-			t.Errorf("%s has %d partitions", name, len(topic.Replicas))
+		if topic.Replicas.Len() != 1000 {
+			t.Errorf("%s has %d partitions", name, topic.Replicas.Len())
 		}
 	}
 	if n := s.Image().Topics.Len(); n != 30 {

@@ -31,7 +31,7 @@ func TestReplicaCountsFollowTopics(t *testing.T) {
 		for n, i := range images {
 			want := map[int32]ReplicaCount{}
 			for topic := range i.Topics.Values() {
-				for _, at := range topic.Replicas {
+				for _, at := range topic.Replicas.All() {
 					for rank, id := range at.Brokers {
 						count := want[id]
 						if count.Replicas++; rank == 0 {

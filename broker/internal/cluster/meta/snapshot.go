@@ -39,8 +39,8 @@ func (i *Image) records() []record {
 			kind: topicState, id: t.ID, name: t.Name, partitions: uint32(t.Partitions), settings: t.Settings,
 			starts: uint32(t.createdAtStart), deleted: deleted,
 		})
-		placed := make([]Placement, len(t.Replicas))
-		for p, r := range t.Replicas {
+		placed := make([]Placement, t.Replicas.Len())
+		for p, r := range t.Replicas.All() {
 			placed[p] = Placement{int32(p), r}
 		}
 		out = append(out, placedRecords(t.ID, placed)...)

@@ -20,7 +20,7 @@ const (
 // sources returns the other copies of a partition: every replica, in sync or not, and then the bucket.
 func (r *Repairer) sources(ctx context.Context, t *topics.Topic, at decisions.Partition, p *partition.Partition) (all []engine.Source) {
 	if r.o.Cluster != nil {
-		for _, b := range t.Replicas[at.Index].Brokers {
+		for _, b := range t.Replicas.At(int(at.Index)).Brokers {
 			if b == r.o.Node {
 				continue
 			}

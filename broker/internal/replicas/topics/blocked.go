@@ -20,7 +20,7 @@ func (m *Manager) Blocked() (b Blocked) {
 	node := m.reconciler.replicas.Node
 	for t := range m.reconciler.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
-			switch at := t.Replicas[n]; {
+			switch at := t.Replicas.At(n); {
 			case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node), slices.Contains(at.Adding, node):
 			case errors.Is(s.err, engine.ErrNoRoomForCopy):
 				b.NoRoom = append(b.NoRoom, logName(t.Name, n))

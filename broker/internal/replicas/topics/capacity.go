@@ -14,7 +14,7 @@ func (m *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error 
 		return nil
 	}
 	factor := 1
-	if len(t.Replicas) > 0 {
+	if t.Replicas.Len() > 0 {
 		factor = targetFactor(t.Topic)
 	}
 	return m.checkRoom(t.Topic, total-t.Partitions, factor, assignments)
@@ -32,4 +32,6 @@ func (m *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments 
 }
 
 // targetFactor returns the replication factor of a topic in a cluster; during a reassignment, the target.
-func targetFactor(t *meta.Topic) int { return len(t.Replicas[0].Brokers) - len(t.Replicas[0].Removing) }
+func targetFactor(t *meta.Topic) int {
+	return len(t.Replicas.At(0).Brokers) - len(t.Replicas.At(0).Removing)
+}

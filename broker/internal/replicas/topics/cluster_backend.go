@@ -81,8 +81,8 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 	}
 	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placement, error) {
 		now := i.ByID.Get(old.ID)
-		if len(now.Replicas) != old.Partitions { // the previous controller added partitions
-			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, len(now.Replicas))
+		if now.Replicas.Len() != old.Partitions { // the previous controller added partitions
+			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, now.Replicas.Len())
 		}
 		if assignments != nil {
 			return assigned(i, old.Partitions, assignments), nil

@@ -146,7 +146,7 @@ func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := a.Replicas[0]
+	next := a.Replicas.At(0)
 	next.Epoch, next.PartitionEpoch = next.Epoch+1, next.PartitionEpoch+1
 	if err := r.Store().Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
 		return meta.Place(a.ID, meta.Placement{Replicas: next}), nil

@@ -17,7 +17,7 @@ import (
 
 // Remove implements reconcile.Replica.
 func (r *localReplica) Remove(removal reconcile.Removal) error {
-	m, to := r.m, r.topic.Replicas[r.index]
+	m, to := r.m, r.topic.Replicas.At(r.index)
 	if r.p != nil && !removal.Replaced {
 		m.StopFetching(r.p, nil) // the removal ends a truncation that is waiting for disk space
 	}

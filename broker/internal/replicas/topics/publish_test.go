@@ -33,7 +33,7 @@ func TestTopicsChangeTogether(t *testing.T) {
 	})
 	led := func() (n int) {
 		for _, t := range r.All() {
-			if t.Replicas[0].Leader == 1 {
+			if t.Replicas.At(0).Leader == 1 {
 				n++
 			}
 		}

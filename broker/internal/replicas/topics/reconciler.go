@@ -112,7 +112,7 @@ func (r *reconciler) tick(now time.Time) {
 			if s.p == nil {
 				continue
 			}
-			tick(s.p, t.Replicas[n])
+			tick(s.p, t.Replicas.At(n))
 			if by := (partition.Leader{Partition: s.p}).StalledBy(now); by != nil {
 				r.stalls.add(logName(t.Name, n), by)
 			}
@@ -238,7 +238,7 @@ func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
 		n := p.affected[k]
 		p.slots[n], p.roleChanged[k], err = r.replicas.apply(i, next, n, p.slots[n])
 		if s := p.slots[n]; !p.whole && err == nil && s.p != nil && s.err == nil {
-			tick(s.p, t.Replicas[n]) // the ISR may be due for its next change
+			tick(s.p, t.Replicas.At(n)) // the ISR may be due for its next change
 		}
 		return err
 	})

@@ -34,11 +34,11 @@ type replicaManager struct {
 
 // apply opens, updates or removes the local replica of one partition. changed is reconcile.Result.Changed.
 func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now slot, changed bool, err error) {
-	if refill, ok := was.err.(*partition.Refill); ok && (refill.Epoch != t.Replicas[n].Epoch || !t.Tier.Compact) {
+	if refill, ok := was.err.(*partition.Refill); ok && (refill.Epoch != t.Replicas.At(n).Epoch || !t.Tier.Compact) {
 		refill.Cancel()
 	}
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
-	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], effectiveMinISR(r.live.View(), t.Topic, t.Replicas[n]), was.err)
+	result, err := reconcile.Partition(local, r.Node, t.Replicas.At(n), effectiveMinISR(r.live.View(), t.Topic, t.Replicas.At(n)), was.err)
 	if local.failed && err == nil {
 		r.logOffline(local.name(), was.err, result.Offline)
 	}
@@ -102,11 +102,11 @@ func (r *localReplica) Open(role partition.Role) error {
 }
 
 func (r *localReplica) Verdict() reconcile.Verdict {
-	return r.m.verdict(r.id(), r.topic.Replicas[r.index])
+	return r.m.verdict(r.id(), r.topic.Replicas.At(r.index))
 }
 
 func (r *localReplica) Log() reconcile.LogState {
-	s, leader := logState(r.p), r.image.Registered[r.topic.Replicas[r.index].Leader]
+	s, leader := logState(r.p), r.image.Registered[r.topic.Replicas.At(r.index).Leader]
 	s.Compact, s.OldLeader = r.topic.options.Compact, !leader.Has(meta.ReplicaVerification) // one release added it and engine.Erased
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	return s

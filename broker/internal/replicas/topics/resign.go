@@ -54,8 +54,8 @@ func (r *reconciler) stuck() map[decisions.Leadership]bool {
 	stuck := map[decisions.Leadership]bool{}
 	for _, t := range r.catalog.All() {
 		for n, s := range t.slots {
-			if s.err != nil && !t.Corrupt(n) && slices.Contains(t.Replicas[n].ISR, r.replicas.Node) {
-				stuck[decisions.Leadership{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Epoch: t.Replicas[n].Epoch}] = true
+			if s.err != nil && !t.Corrupt(n) && slices.Contains(t.Replicas.At(n).ISR, r.replicas.Node) {
+				stuck[decisions.Leadership{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Epoch: t.Replicas.At(n).Epoch}] = true
 			}
 		}
 	}

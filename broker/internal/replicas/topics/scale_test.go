@@ -47,7 +47,7 @@ func (f follower) commit(changes ...meta.Change) {
 
 // move moves the replica of a partition to broker 3, or back.
 func (f follower) move(n int32) {
-	at := f.ByID(f.id).Replicas[n]
+	at := f.ByID(f.id).Replicas.At(int(n))
 	at.Brokers = []int32{2, 4 - at.Brokers[1]}
 	at.ISR, at.Epoch, at.PartitionEpoch = at.Brokers, at.Epoch+1, at.PartitionEpoch+1
 	f.commit(meta.Place(f.id, meta.Placement{Partition: n, Replicas: at})...)

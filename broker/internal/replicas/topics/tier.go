@@ -93,8 +93,8 @@ func (m *Manager) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (
 
 func (c *Configs) leaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
 	start, stable, err = c.catalog.LocalOffsets(topic, n)
-	if t := c.store.Image().ByID.Get(topic); err != nil && t != nil && int(n) < len(t.Replicas) && c.askOffsets != nil {
-		return c.askOffsets(ctx, t.Replicas[n].Leader, topic, n)
+	if t := c.store.Image().ByID.Get(topic); err != nil && t != nil && int(n) < t.Replicas.Len() && c.askOffsets != nil {
+		return c.askOffsets(ctx, t.Replicas.At(int(n)).Leader, topic, n)
 	}
 	return start, stable, err
 }

@@ -134,7 +134,7 @@ func (t *Topic) staleMinISR(v *config.View) bool {
 }
 
 func (s slot) staleMinISR(v *config.View, t *meta.Topic, n int) bool {
-	return s.p != nil && s.p.Role().MinISR != effectiveMinISR(v, t, t.Replicas[n])
+	return s.p != nil && s.p.Role().MinISR != effectiveMinISR(v, t, t.Replicas.At(n))
 }
 
 func (t *Topic) close() { closeAll(t.slots) }

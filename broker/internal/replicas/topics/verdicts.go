@@ -23,7 +23,7 @@ func (r *replicaManager) verdict(p decisions.Partition, at meta.Replicas) (v rec
 
 // anyAbandoned reports whether a replica of a topic is to be set aside although its metadata has not changed.
 func (r *replicaManager) anyAbandoned(t *meta.Topic) bool {
-	for n, at := range t.Replicas {
+	for n, at := range t.Replicas.All() {
 		if r.verdict(decisions.Partition{Topic: t.ID, Index: int32(n)}, at).Cause == reconcile.Abandoned {
 			return true
 		}
@@ -51,11 +51,11 @@ func (m *Manager) Condemn(p decisions.Partition, v reconcile.Verdict) error {
 // has agreed to lose them, so the replica is set aside and replicated again. Otherwise it is kept, and Conflicts names it.
 func (m *Manager) ResolveConflict(o decisions.Objection) {
 	r, t := m.reconciler.replicas, m.ByID(o.Topic)
-	if t == nil || int(o.Index) >= len(t.Replicas) || t.Replicas[o.Index].Epoch != o.Epoch {
+	if t == nil || int(o.Index) >= t.Replicas.Len() || t.Replicas.At(int(o.Index)).Epoch != o.Epoch {
 		return
 	}
-	v := reconcile.Verdict{Leader: t.Replicas[o.Index].Leader, Epoch: o.Epoch}
-	if t.options.Durability != engine.Fsync && !reconcile.Electable(t.Replicas[o.Index], r.Node) {
+	v := reconcile.Verdict{Leader: t.Replicas.At(int(o.Index)).Leader, Epoch: o.Epoch}
+	if t.options.Durability != engine.Fsync && !reconcile.Electable(t.Replicas.At(int(o.Index)), r.Node) {
 		v.Cause = reconcile.Abandoned
 	}
 	var news bool

@@ -84,7 +84,7 @@ func (c *Core) followTopic(now time.Time, id meta.UUID, before *meta.Image) (awa
 		return false
 	}
 	for n := range topic.ChangedPartitions(before) {
-		p, at := decisions.Partition{Topic: id, Index: int32(n)}, topic.Replicas[n]
+		p, at := decisions.Partition{Topic: id, Index: int32(n)}, topic.Replicas.At(n)
 		if !slices.Contains(at.Brokers, c.node) {
 			delete(c.findings[id], p.Index)
 		}

@@ -44,10 +44,10 @@ func (c *Core) replicas(p decisions.Partition) (at meta.Replicas, ok bool) {
 		return at, false
 	}
 	t := c.image.ByID.Get(p.Topic)
-	if t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
+	if t == nil || p.Index < 0 || int(p.Index) >= t.Replicas.Len() {
 		return at, false
 	}
-	return t.Replicas[p.Index], true
+	return t.Replicas.At(int(p.Index)), true
 }
 
 // Remedy is what a replica does about a difference.
@@ -124,7 +124,7 @@ func (c *Core) Remedies(now time.Time, minISR func(*meta.Topic) int) (all []Outv
 // Left takes the image that followed the request of a Replace.
 func (c *Core) Left(now time.Time, x Outvoted, i *meta.Image) {
 	t := i.ByID.Get(x.Topic)
-	if t != nil && t.Replicas[x.Index].Epoch == x.Epoch+1 && !reconcile.Electable(t.Replicas[x.Index], c.node) {
+	if t != nil && t.Replicas.At(int(x.Index)).Epoch == x.Epoch+1 && !reconcile.Electable(t.Replicas.At(int(x.Index)), c.node) {
 		c.replaced[x.Partition] = now
 	}
 }

@@ -13,10 +13,10 @@ import (
 // rate at which a new replica was copied. It is negative for no limit, and for any other comparison.
 func moveRate(i *meta.Image, p decisions.Partition, copyRate func(*meta.Image, int32, decisions.Partition) int64) int64 {
 	lowest, t := int64(-1), i.ByID.Get(p.Topic)
-	if t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) || !awaitsComparison(t.Replicas[p.Index]) {
+	if t == nil || p.Index < 0 || int(p.Index) >= t.Replicas.Len() || !awaitsComparison(t.Replicas.At(int(p.Index))) {
 		return lowest
 	}
-	for _, id := range t.Replicas[p.Index].Adding {
+	for _, id := range t.Replicas.At(int(p.Index)).Adding {
 		if rate := copyRate(i, id, p); rate >= 0 && (lowest < 0 || rate < lowest) {
 			lowest = rate
 		}

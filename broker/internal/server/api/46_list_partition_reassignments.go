@@ -28,7 +28,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 	show := func(topic string, only map[int32]bool) {
 		out := wire.ListPartitionReassignmentsResponseTopic{Name: topic}
 		for _, n := range reassigning[topic] {
-			if at := image.Topics.Get(topic).Replicas[n]; only == nil || only[n] {
+			if at := image.Topics.Get(topic).Replicas.At(int(n)); only == nil || only[n] {
 				out.Partitions = append(out.Partitions, wire.ListPartitionReassignmentsResponsePartition{
 					PartitionIndex: n, Replicas: at.Brokers, AddingReplicas: at.Adding, RemovingReplicas: at.Removing,
 				})

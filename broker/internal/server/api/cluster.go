@@ -67,7 +67,7 @@ type member struct {
 // Elect refuses an unclean election that could lose schemas, and asks the controller for the others.
 func (m member) Elect(ctx context.Context, all []controller.Election, unclean bool) ([]error, error) {
 	t := m.view.store.Image().Topics.Get(topics.SchemasTopic)
-	if !unclean || t == nil || !topics.Managed(m.view.topics.Live().View(), t) || t.Replicas[0].Leader != meta.NoBroker {
+	if !unclean || t == nil || !topics.Managed(m.view.topics.Live().View(), t) || t.Replicas.At(0).Leader != meta.NoBroker {
 		return m.Controller.Elect(ctx, all, unclean)
 	}
 	refused := func(e controller.Election) bool { return e.Topic == t.Name }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -199,7 +200,7 @@ func TestDuplicateTopicsAreScannedOnce(t *testing.T) {
 	name := "a-topic-of-many-partitions"
 	f.create(t, name)
 	const many = 300_000
-	f.Store.Image().Topics.Get(name).Replicas = make([]meta.Replicas, many)
+	f.Store.Image().Topics.Get(name).Replicas = immutable.ListOf(make([]meta.Replicas, many)...)
 	frame := frameOf(9, &wire.MetadataRequest{Topics: slices.Repeat([]wire.MetadataRequestTopic{{Name: &name}}, many)})
 	done := make(chan bool, 1)
 	go func() {

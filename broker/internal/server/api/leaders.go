@@ -76,7 +76,7 @@ func (l *metadataView) leadersOf(requested []wire.MetadataRequestTopic) (out []i
 			known = false
 			continue
 		}
-		for _, r := range t.Replicas {
+		for _, r := range t.Replicas.All() {
 			if r.Leader != meta.NoBroker && r.Leader != l.node && !slices.Contains(out, r.Leader) {
 				out = append(out, r.Leader)
 			}

@@ -60,10 +60,10 @@ func (l *metadataView) exists(topic string, partition int32) error {
 // broker's metadata has none; placement covers both.
 func (l *metadataView) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
 	newest := l.store.Image().ByID.Get(t.ID)
-	if newest == nil || index < 0 || int(index) >= len(newest.Replicas) {
+	if newest == nil || index < 0 || int(index) >= newest.Replicas.Len() {
 		return meta.Replicas{}, false
 	}
-	at := newest.Replicas[index]
+	at := newest.Replicas.At(int(index))
 	p, offline := t.Local(int(index))
 	if at.Leader == l.node && (offline || p != nil && p.Role().Deposed && p.Epoch() == at.Epoch) {
 		at.Leader = meta.NoBroker // this broker is the assigned leader but cannot lead

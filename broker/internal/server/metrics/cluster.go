@@ -86,8 +86,8 @@ func underReplicated(t *topics.Topic, i int, r *partition.Role) bool {
 // yet.
 func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 	var adding []int32
-	if i < len(t.Replicas) {
-		adding = t.Replicas[i].Adding
+	if i < t.Replicas.Len() {
+		adding = t.Replicas.At(i).Adding
 	}
 	for _, b := range r.Replicas {
 		if slices.Contains(r.ISR, b) || !slices.Contains(adding, b) {
@@ -139,8 +139,8 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	c.topics = i.Topics.Len()
 	for t := range i.Topics.Values() {
 		c.partitions += t.Partitions
-		for n := range t.Replicas {
-			if leader := t.Replicas[n].Leader; leader == meta.NoBroker || c.standsIn && r.Cluster.reachable(leader) == 0 {
+		for n := range t.Replicas.Len() {
+			if leader := t.Replicas.At(n).Leader; leader == meta.NoBroker || c.standsIn && r.Cluster.reachable(leader) == 0 {
 				c.leaderless++
 			}
 		}

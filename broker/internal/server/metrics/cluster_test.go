@@ -3,6 +3,7 @@ package metrics
 import (
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -76,7 +77,7 @@ func TestUnderReplicated(t *testing.T) {
 		{[]int32{1, 2, 3}, []int32{1, 3}, []int32{3}, true},
 		{[]int32{1}, []int32{1}, nil, false},
 	} {
-		in := &topics.Topic{Topic: &meta.Topic{Replicas: []meta.Replicas{{Adding: c.adding}}}}
+		in := &topics.Topic{Topic: &meta.Topic{Replicas: immutable.ListOf(meta.Replicas{Adding: c.adding})}}
 		if got := underReplicated(in, 0, &partition.Role{Replicas: c.brokers, ISR: c.isr}); got != c.want {
 			t.Errorf("ISR %v, replicas %v, adding %v: got %v", c.isr, c.brokers, c.adding, got)
 		}

@@ -96,10 +96,10 @@ func localHighWatermark(r *Sources, at group.TopicPartition) (end batch.Offset, 
 		}
 		return p.HighWatermark(), meta.NoBroker
 	}
-	if int(at.Partition) >= len(t.Replicas) || t.Replicas[at.Partition].Leader == r.NodeID {
+	if int(at.Partition) >= t.Replicas.Len() || t.Replicas.At(int(at.Partition)).Leader == r.NodeID {
 		return batch.NoOffset, meta.NoBroker
 	}
-	return batch.NoOffset, t.Replicas[at.Partition].Leader
+	return batch.NoOffset, t.Replicas.At(int(at.Partition)).Leader
 }
 
 // askLeaders sends one request to each leader concurrently and waits at most leaderTimeout.

@@ -134,7 +134,7 @@ func (p *Plan) Brokers() int {
 // formerFactor is Brokers for a topic's replication factor.
 func formerFactor(t *meta.Topic) int {
 	factor := max(decisions.RestoredFactor(t), 1)
-	for _, at := range t.Replicas {
+	for _, at := range t.Replicas.All() {
 		factor = max(factor, at.Factor())
 	}
 	return factor

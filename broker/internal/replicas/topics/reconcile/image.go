@@ -66,7 +66,7 @@ func Image(ctx context.Context, b Broker, h Hosted, node int32, before, i *meta.
 
 // hosts reports whether a broker is a replica of any partition of a topic.
 func hosts(t *meta.Topic, node int32) bool {
-	return slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return slices.Contains(at.Brokers, node) })
+	return t.Replicas.ContainsFunc(func(at meta.Replicas) bool { return slices.Contains(at.Brokers, node) })
 }
 
 // ChangedOr iterates over the topics that differ between two images, or over all if there is no earlier image.
@@ -115,5 +115,5 @@ func deleteTopics(ctx context.Context, b Broker, h Hosted, before, i *meta.Image
 // down, or just before it stopped. hosted has the topics of which it had replicas then.
 func WasReassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string], node int32, topic string, partition int) bool {
 	t := i.Topics.Get(topic)
-	return t != nil && hosted.Get(t.ID) != "" && partition < len(t.Replicas) && !slices.Contains(t.Replicas[partition].Brokers, node)
+	return t != nil && hosted.Get(t.ID) != "" && partition < t.Replicas.Len() && !slices.Contains(t.Replicas.At(int(partition)).Brokers, node)
 }

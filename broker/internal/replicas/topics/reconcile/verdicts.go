@@ -54,10 +54,10 @@ func (all Verdicts) Removed(p decisions.Partition, at meta.Replicas) {
 func (all Verdicts) Conflicts(i *meta.Image, node int32) (kept []decisions.Partition) {
 	maps.DeleteFunc(all, func(p decisions.Partition, v Verdict) bool {
 		t := i.ByID.Get(p.Topic)
-		if t == nil || int(p.Index) >= len(t.Replicas) {
+		if t == nil || int(p.Index) >= t.Replicas.Len() {
 			return true
 		}
-		at := t.Replicas[p.Index]
+		at := t.Replicas.At(int(p.Index))
 		if v.Cause != 0 || v.done {
 			return at.Epoch > v.Epoch+1 // the local replica may not have applied this image yet
 		}
