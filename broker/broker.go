@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -185,6 +186,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: decisions.MaxClockSkew,
+		MaxProducers: int(min(b.capacity.MemoryBytes/bytesPerProducer, math.MaxInt32)),
 	})
 	if err != nil {
 		return err

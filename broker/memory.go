@@ -17,6 +17,9 @@ import (
 // cacheBytes and coldReadBytes are the engine's defaults, used if memory allows.
 const cacheBytes, coldReadBytes = 64 << 20, 128 << 20
 
+// bytesPerProducer is how much of the memory limit allows one producer in one partition.
+const bytesPerProducer = 1 << 10
+
 // responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
 const responseBytes = 4 << 30
 

@@ -191,7 +191,7 @@ func TestProducersAreBounded(t *testing.T) {
 	testenv.SkipSlowRace(t)
 	const most, logs, minutes = 1000, 10, 24 * 60
 	o := smallOptions(disk.NewMem(), "/d")
-	o.TidyInterval, o.maxProducers = time.Hour, most
+	o.TidyInterval, o.MaxProducers = time.Hour, most
 	e := mustOpen(t, o)
 	var open []*Log
 	for i := range logs {

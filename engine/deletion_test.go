@@ -77,7 +77,7 @@ func TestTruncationKeepsEarlierAborts(t *testing.T) {
 // However many producers there are, none expires while its client may still retry.
 func TestTooManyProducersOutliveTheirRetries(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
-	o.maxProducers = 1
+	o.MaxProducers = 1 // with its reserve, 2
 	e, w := mustOpen(t, o), newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 	e.SetProducerExpiration(6 * time.Minute)
@@ -86,7 +86,7 @@ func TestTooManyProducersOutliveTheirRetries(t *testing.T) {
 	for _, c := range []struct {
 		idle  time.Duration
 		known int
-	}{{minProducerExpiration - 10*time.Second, 2}, {minProducerExpiration + 10*time.Second, 0}} {
+	}{{MinProducerExpiration - 10*time.Second, 2}, {MinProducerExpiration + 10*time.Second, 0}} {
 		if e.housekeeper.expireProducers(c.idle); len(l.Producers()) != c.known {
 			t.Errorf("after %v, %d producers are known", c.idle, len(l.Producers()))
 		}

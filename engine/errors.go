@@ -52,4 +52,7 @@ var (
 	// ErrTooManyTransactions means that the batch would exceed the log's limit of open transactions. Nothing was
 	// appended, and a retry succeeds once others have ended.
 	ErrTooManyTransactions = fault.ErrTooManyTransactions
+	// ErrTooManyProducers means that a new producer would displace one that may still retry (ProducerPool). Nothing was
+	// appended, and a retry succeeds once others have been idle for MinProducerExpiration.
+	ErrTooManyProducers = errors.New("too many producers")
 )

@@ -71,7 +71,7 @@ func (x *opener) loadOrCreate() (*Log, error) {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
 	// new producers age from now, whatever their record timestamps
-	l.state.Producers.SetTime(x.e.vol.WallTime(x.e.vol.Elapsed()))
+	l.state.Producers.SetTime(x.e.producers.setClock(x.e.vol.Elapsed()))
 	x.e.watermarks.restore(l)
 	if err := x.e.names.withDiskSlot(func() error { return l.loadErased(exists) }); err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())

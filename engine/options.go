@@ -46,10 +46,10 @@ type Options struct {
 	Salvage             Salvage          // what Open may give up in a damaged directory; default nothing
 	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
 	ProducerExpiration time.Duration
+	MaxProducers       int // limit on producer states over all logs, of 70 to 150 bytes each (ProducerPool); default 2 << 20
 	// free space kept for LogOptions.Reserve and Metadata, and for freeing space (ErrFull); default 64 MiB; -1 = none
 	ReserveBytes int64
 
-	maxProducers int           // limit on producer states over all logs; default 2 << 20; for tests
 	retryBackoff time.Duration // backoff between retries while a resource is exhausted; default 1 s
 
 	closeTimeout time.Duration // how long Close waits for an exhausted resource; default 10 s
@@ -83,7 +83,7 @@ func (o *Options) defaults() {
 	setDefault(&o.TidyInterval, 30*time.Second)
 	setDefault(&o.WatermarkInterval, 5*time.Second)
 	setDefault(&o.ProducerExpiration, 24*time.Hour)
-	setDefault(&o.maxProducers, 2<<20)
+	setDefault(&o.MaxProducers, 2<<20)
 	wall := o.Now
 	if wall == nil {
 		wall = time.Now

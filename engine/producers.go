@@ -82,15 +82,12 @@ func parseProducers(snapshot []byte) (producer.Table, error) {
 	return producers, nil
 }
 
-// minProducerExpiration bounds early expiration. All logs together keep at most Options.maxProducers producers, which
-// take 140 MiB if each wrote once and 300 MiB if each keeps writing. Beyond that, producers expire early, but not
-// before clients stop retrying, which is after two minutes by default (delivery.timeout.ms).
-const minProducerExpiration = 5 * time.Minute
-
 // Expiration runs every ten minutes, as in Kafka, or after a fraction of the expiration time if that is shorter.
 const (
 	expiryInterval = 10 * time.Minute
 	expiryDivisor  = 16
+
+	crowdedExpiryInterval = 10 * time.Second // while new producers arrive beyond Options.MaxProducers
 )
 
 // SetProducerExpiration sets how long each log keeps an idle idempotent producer's state, which it needs to recognize
@@ -101,21 +98,22 @@ func (e *Engine) SetProducerExpiration(d time.Duration) { e.housekeeper.expirati
 // plus the monotonic time since, so a wall clock jump makes no producer older.
 func (x *housekeeper) expireProducers(elapsed time.Duration) {
 	e := x.e
-	logs, known, now, after := e.catalog.open(), 0, e.vol.WallTime(elapsed), time.Duration(x.expiration.Load())
+	logs, known, now, after := e.catalog.open(), 0, e.producers.setClock(elapsed), time.Duration(x.expiration.Load())
 	for _, l := range logs {
 		l.mu.Lock()
 		l.state.Producers.SetTime(now)
 		known += l.state.Producers.Len()
 		l.mu.Unlock()
 	}
-	if known <= e.o.maxProducers && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
+	defer func() { e.producers.known.Store(int64(known)) }()
+	if known <= e.o.MaxProducers && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
 		return
 	}
 	x.lastExpiry = elapsed
 	if lag := now.Sub(e.vol.SteadyTime()); lag > e.o.MaxClockJump { // downtime counts only once it is accepted
 		after = max(after, after+lag) // the sum may overflow
 	}
-	for asked := after; ; after = max(after/2, minProducerExpiration) {
+	for asked := after; ; after = max(after/2, MinProducerExpiration) {
 		known = 0
 		for _, l := range logs {
 			l.mu.Lock()
@@ -123,7 +121,7 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 			known += l.state.Producers.Len()
 			l.mu.Unlock()
 		}
-		if known > e.o.maxProducers && after > minProducerExpiration {
+		if known > e.o.MaxProducers && after > MinProducerExpiration {
 			continue
 		}
 		if after < asked {

@@ -28,6 +28,10 @@ func (x *housekeeper) run() {
 			return
 		case <-e.vol.Failed():
 			return
+		case <-e.producers.crowded:
+			if elapsed := e.vol.Elapsed(); elapsed-x.lastExpiry >= crowdedExpiryInterval {
+				x.expireProducers(elapsed)
+			}
 		case <-tick.C:
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()

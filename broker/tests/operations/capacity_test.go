@@ -11,7 +11,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -133,5 +135,35 @@ func TestClusterAdmitsByCapacity(t *testing.T) {
 	if want := "broker 3 would have 20 replicas, but its open-file and memory limits allow 19\nnothing was moved"; err == nil ||
 		!strings.Contains(err.Error(), want) {
 		t.Errorf("a command's plan: %v", err)
+	}
+}
+
+// New producers are refused before another producer's retry could be appended twice.
+func TestProducerCapacity(t *testing.T) {
+	b := harness.StartOverridden(t, override.Parts{Capacity: &meta.Capacity{MemoryBytes: 256 << 10}}, broker.Options{},
+		harness.MemDir(t), "http.listeners=http://127.0.0.1:0")
+	c := harness.Dial(t, b.Endpoint)
+	c.CreateTopic("t", 1)
+	produce := func(id batch.ProducerID, sequence batch.Sequence) wire.ProduceResponsePartition {
+		var resp wire.ProduceResponse
+		c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(id, 0, sequence, "v")), &resp)
+		return resp.Topics[0].Partitions[0]
+	}
+	for id := range batch.ProducerID(256) {
+		if got := produce(id, 0); got.ErrorCode != wire.CodeNone {
+			t.Fatalf("producer %d: %v", id, got.ErrorCode)
+		}
+	}
+	for sequence := range batch.Sequence(2) { // the second batch must not overtake the first
+		if got := produce(256, sequence); got.ErrorCode != wire.CodeNotEnoughReplicas || !strings.Contains(*got.ErrorMessage, "reuse producers") {
+			t.Errorf("batch %d of one more producer: %v", sequence, got.ErrorCode)
+		}
+	}
+	if got := produce(0, 0); got.ErrorCode != wire.CodeNone || got.BaseOffset != 0 {
+		t.Errorf("a retry: %+v", got)
+	}
+	b.WantLog("refusing new producers", "largest_holder=127.0.0.1")
+	if _, text := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); harness.Sample(t, text, `streambus_capacity_used{resource="producers"}`) != "256" {
+		t.Error("the metric does not count 256 producers")
 	}
 }

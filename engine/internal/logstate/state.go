@@ -94,6 +94,10 @@ func (m *State) Apply(b batch.Batch) (a txn.Aborted, aborted bool) {
 // transaction has bumped that epoch, so sequence 0 follows. Without an open transaction, the producer may have begun the
 // epoch itself, in batches that compaction removed after it had expired.
 func (m *State) updateProducer(b batch.Batch) {
+	if b.ProducerID() == batch.NoProducerID {
+		return
+	}
+	m.Producers.MakeRoom(b.ProducerID(), m.inTransaction)
 	if !b.Control() {
 		m.Producers.Update(b)
 		return
@@ -121,11 +125,16 @@ func (m *State) Trim(start batch.Offset) {
 }
 
 // ExpireProducers removes producers that have been idle for the given time and have no open transaction.
-func (m *State) ExpireProducers(after time.Duration) {
-	m.Producers.Expire(after, func(id batch.ProducerID) bool {
-		_, open := m.Txns.Of(id)
-		return open
-	})
+func (m *State) ExpireProducers(after time.Duration) { m.Producers.Expire(after, m.inTransaction) }
+
+// RecentProducers is producer.Table.Recent for the producers that ExpireProducers would keep.
+func (m *State) RecentProducers(within time.Duration, enough int) int {
+	return m.Producers.Recent(within, enough, m.inTransaction)
+}
+
+func (m *State) inTransaction(id batch.ProducerID) bool {
+	_, open := m.Txns.Of(id)
+	return open
 }
 
 // EncodeProducers encodes the producer and transaction state for a snapshot.

@@ -12,8 +12,8 @@
 //	    begin an epoch.
 //	I2  A batch with the same epoch and sequences as one of the last Window batches is a duplicate, and gets that
 //	    batch's offsets.
-//	I3  At most MaxProducers are tracked; beyond that the least recent writers are evicted. Expire removes idle
-//	    producers (KIP-854).
+//	I3  At most MaxProducers are tracked. Update never refuses one: MakeRoom evicts all but the MaxKept latest
+//	    writers. Expire removes idle producers (KIP-854).
 //	I4  A marker has no sequence: it can be fenced, but is never a duplicate or out of order, and does not change
 //	    its epoch's sequences. The same holds for a batch without sequences, such as the group coordinator's
 //	    transactional offsets.
@@ -26,6 +26,7 @@
 package producer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -43,6 +44,9 @@ const Window = 5
 // MaxProducers bounds the memory of a Table to about 9 MiB.
 const MaxProducers = 1 << 16
 
+// MaxKept is how many producers survive an eviction.
+const MaxKept = MaxProducers / 8 * 7
+
 // The reasons for rejecting a batch.
 var (
 	ErrOutOfOrder = errors.New("sequence is out of order")
@@ -55,6 +59,10 @@ type Table struct {
 	of   map[batch.ProducerID]*state
 	peak int   // peak size of the map since it was allocated, because maps do not shrink
 	now  stamp // 0 until SetTime
+
+	// recent is at least the number of producers that are busy or have written after recentAfter, unless that is 0.
+	recent      int
+	recentAfter stamp
 
 	coordinators map[batch.ProducerID]lastMarker // the last marker of each tracked producer, if any
 }
@@ -178,13 +186,14 @@ func (t *Table) Update(h batch.Batch) {
 		if t.of == nil {
 			t.of = make(map[batch.ProducerID]*state)
 		}
-		if len(t.of) >= MaxProducers {
-			t.evict()
-		}
+		t.MakeRoom(id, func(batch.ProducerID) bool { return false })
 		s = newState(h)
 		s.newest.first = anySequence
 		t.of[id] = s
 		t.peak = max(t.peak, len(t.of))
+	}
+	if s.seen <= t.recentAfter {
+		t.recent++
 	}
 	if s.epoch != h.ProducerEpoch() {
 		*s = *newState(h)
@@ -312,19 +321,46 @@ func (e sent) end() batch.Offset {
 	return e.base + batch.Offset(records)
 }
 
-// evict removes the less recently active half of the producers.
-func (t *Table) evict() {
-	ats := make([]batch.Offset, 0, len(t.of))
-	for _, s := range t.of {
-		ats = append(ats, s.newest.base)
+// MakeRoom evicts producers if the table is full and does not track id. It keeps MaxKept: the busy ones, and then those
+// that have written last. It needs no clock, so that followers and recovery keep what the leader has kept.
+func (t *Table) MakeRoom(id batch.ProducerID, busy func(batch.ProducerID) bool) {
+	if len(t.of) < MaxProducers || t.of[id] != nil {
+		return
 	}
-	slices.Sort(ats)
-	limit := ats[len(ats)/2]
+	type candidate struct {
+		id   batch.ProducerID
+		rank uint64
+	}
+	all := make([]candidate, 0, len(t.of))
 	for id, s := range t.of {
-		if s.newest.base < limit {
-			t.drop(id)
+		c := candidate{id, uint64(s.newest.base)}
+		if busy(id) {
+			c.rank |= 1 << 63
+		}
+		all = append(all, c)
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	for _, c := range all[:len(all)-MaxKept] {
+		t.drop(c.id)
+	}
+}
+
+// Recent returns the number of producers that are busy or have written within a duration. Below enough it may return more,
+// and so it visits the producers at most once a second, and only if that many may be recent.
+func (t *Table) Recent(within time.Duration, enough int, busy func(batch.ProducerID) bool) int {
+	if len(t.of) < enough {
+		return len(t.of)
+	}
+	after := stamp(max(int64(t.now)-int64(within/time.Second), 1))
+	if t.recentAfter == 0 || t.recent >= enough && after != t.recentAfter {
+		t.recent, t.recentAfter = 0, after
+		for id, s := range t.of {
+			if s.seen > after || busy(id) {
+				t.recent++
+			}
 		}
 	}
+	return t.recent
 }
 
 // SetTime sets the time recorded for later writes. It should not jump.

@@ -52,8 +52,13 @@ const reserveDivisor = 4
 // times what remains of the reserve, as with the dynamic thresholds of a switch's shared buffer. So beside a holder of
 // the whole limit, the next gets a fifth of it, and the one after that a twenty-fifth.
 func (l *Ledger) Admits(holder string, n, limit int64) bool {
-	over := l.used + n - limit
-	return over <= 0 || l.held[holder]+n+reserveDivisor*(over-1) < limit
+	return Admits(l.held[holder], l.used, n, limit)
+}
+
+// Admits is Ledger.Admits for a pool whose total is counted elsewhere. held is what the holder has.
+func Admits(held, used, n, limit int64) bool {
+	over := used + n - limit
+	return over <= 0 || held+n+reserveDivisor*(over-1) < limit
 }
 
 // Displaces returns the holder that must give way so that another can take n more of a full pool. That is the largest,

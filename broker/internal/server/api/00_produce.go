@@ -445,6 +445,9 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		!engine.ReplicaOf(to.Log()).HasSequence(b.ProducerID()) {
 		return reason
 	}
+	if err := admitProducer(r, to.Log(), b); err != nil {
+		return err
+	}
 	sent := b
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)

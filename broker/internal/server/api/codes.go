@@ -51,6 +51,7 @@ var codes = []struct {
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},
 	{engine.ErrTooManyTransactions, wire.CodeNotEnoughReplicas}, // retriable: other transactions will end
+	{engine.ErrTooManyProducers, wire.CodeNotEnoughReplicas},    // retriable: other producers will expire
 	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // deleted or shutting down; a metadata refresh shows which
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},

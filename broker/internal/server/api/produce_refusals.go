@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"time"
 
@@ -14,7 +15,11 @@ import (
 // retriable error. The batches pipelined behind it are out of sequence, but saying so would fail the producer, or make
 // it reset its sequence and write duplicates. They get the first batch's error instead, and the producer retries them
 // all in order. Only the connection's reader uses it.
-type refusedBatches map[refusalKey]refusal
+type refusedBatches struct {
+	of       map[refusalKey]refusal
+	overflow refusal // the latest that did not fit
+	purged   time.Time
+}
 
 type refusalKey struct {
 	name     string
@@ -38,11 +43,14 @@ const maxRefusals = 1000
 
 // predecessorError returns the error of a refused batch that precedes b, or nil. A log that does not know the producer
 // yet would accept b, and then never accept its predecessor.
-func (x refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int32, b batch.Batch) error {
-	if len(x) == 0 || b.ProducerID() == batch.NoProducerID {
+func (x *refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int32, b batch.Batch) error {
+	if len(x.of) == 0 && x.overflow.err == nil || b.ProducerID() == batch.NoProducerID {
 		return nil
 	}
-	old, known := x[refusalKey{string(t.Name), t.TopicID, index, b.ProducerID()}]
+	old, known := x.of[refusalKey{string(t.Name), t.TopicID, index, b.ProducerID()}]
+	if !known && b.BaseSequence() != 0 && time.Since(x.overflow.at) < refusalWindow { // its predecessor may be among those
+		return x.overflow.err
+	}
 	ahead := (b.BaseSequence() - old.sequence) & math.MaxInt32 // sequences wrap around
 	if !known || old.epoch != b.ProducerEpoch() || time.Since(old.at) >= refusalWindow || ahead == 0 || ahead > math.MaxInt32/2 {
 		return nil
@@ -52,7 +60,7 @@ func (x refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int3
 
 // record notes a batch's append result, and returns the error for the client.
 func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, err error) error {
-	if err == nil && len(*x) == 0 {
+	if err == nil && len(x.of) == 0 {
 		return nil
 	}
 	b, bad := batch.First(part.Records)
@@ -60,22 +68,35 @@ func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wi
 		return err
 	}
 	at := refusalKey{string(t.Name), t.TopicID, part.PartitionIndex, b.ProducerID()}
-	old, known := (*x)[at]
+	old, known := x.of[at]
 	known = known && old.epoch == b.ProducerEpoch() && time.Since(old.at) < refusalWindow
 	switch {
 	case err == nil:
-		delete(*x, at)
+		delete(x.of, at)
 	case errors.Is(err, engine.ErrOutOfOrderSequence):
 		if known && old.sequence != b.BaseSequence() {
 			return old.err
 		}
 	case (!known || old.sequence == b.BaseSequence()) && retriable(produceCode(s, err)):
-		if *x == nil || !known && len(*x) >= maxRefusals {
-			*x = refusedBatches{}
-		}
-		(*x)[at] = refusal{b.ProducerEpoch(), b.BaseSequence(), err, time.Now()}
+		x.add(at, refusal{b.ProducerEpoch(), b.BaseSequence(), err, time.Now()})
 	}
 	return err
+}
+
+// add keeps a refusal, or notes that it could not. It never forgets one within its window.
+func (x *refusedBatches) add(at refusalKey, r refusal) {
+	if x.of == nil {
+		x.of = map[refusalKey]refusal{}
+	}
+	if len(x.of) >= maxRefusals && r.at.Sub(x.purged) >= refusalWindow/8 {
+		x.purged = r.at
+		maps.DeleteFunc(x.of, func(_ refusalKey, old refusal) bool { return r.at.Sub(old.at) >= refusalWindow })
+	}
+	if _, known := x.of[at]; known || len(x.of) < maxRefusals {
+		x.of[at] = r
+	} else {
+		x.overflow = r
+	}
 }
 
 // retriable reports whether a producer resends the same batch after this code.

@@ -92,3 +92,31 @@ func TestRepeatedRefusalExtendsWindow(t *testing.T) {
 		}
 	})
 }
+
+// However many batches a connection has refused, the batch behind any of them is refused too.
+func TestNoRefusalIsForgottenWithinItsWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var refused refusedBatches
+		topic := &wire.ProduceRequestTopic{Name: []byte("t")}
+		batchAt := func(sequence batch.Sequence) batch.Batch {
+			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
+			b.Add(time.UnixMilli(1), nil, nil)
+			return b.Batch()
+		}
+		for round := range int32(2) {
+			for i := range int32(3 * maxRefusals) {
+				_ = refused.record(new(Server), topic, &wire.ProduceRequestPartition{PartitionIndex: i, Records: batchAt(0)},
+					engine.ErrTooManyProducers)
+			}
+			for i := range int32(3 * maxRefusals) {
+				if refused.predecessorError(topic, i, batchAt(1)) == nil || refused.predecessorError(topic, i, batchAt(0)) != nil {
+					t.Fatalf("round %d, partition %d: the next batch passes, or the retry does not", round, i)
+				}
+			}
+			time.Sleep(refusalWindow)
+			if err := refused.predecessorError(topic, 2*maxRefusals, batchAt(1)); err != nil || len(refused.of) > maxRefusals {
+				t.Errorf("after the window: %v, with %d entries", err, len(refused.of))
+			}
+		}
+	})
+}

@@ -101,6 +101,7 @@ type Server struct {
 	lastIdentity   atomic.Pointer[Identity] // see initialIdentity
 	started        time.Time                // the origin for monotonic times
 	failures       *authFailures
+	newProducers   newProducers
 	userConns      *userConns
 	forwards       *memory.Budget             // of requests in flight to the controller
 	listings       map[wire.Key]chan struct{} // slots for listing the broker's state

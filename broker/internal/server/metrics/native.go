@@ -160,6 +160,8 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
 	mappings, mapBudget := disk.MapBudget()
 	report("mappings", mappings, mapBudget)
+	producers := r.Engine.ProducerPool()
+	report("producers", producers.Used, producers.Limit)
 	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
 	b := r.Budgets
 	report("group_bytes", b.Groups.Used(), b.Groups.Limit)

@@ -1,0 +1,35 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/engine"
+)
+
+func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {
+	var x newProducers
+	now, pools := time.Now(), []engine.ProducerPool{{Limit: 1 << 20}, {Limit: 1000}}
+	add := func(holder string) (n int) {
+		for ; n < 10_000; n++ {
+			if _, ok := x.admit(holder, pools, now); !ok {
+				break
+			}
+			pools[1].Used++
+		}
+		return n
+	}
+	if flood, other := add("careless"), add("careful"); flood != 1000 || other < 190 || pools[1].Used > 1250 {
+		t.Fatalf("the first user adds %d producers, and the second %d", flood, other)
+	}
+	now, pools[1].Used = now.Add(engine.MinProducerExpiration), 1000
+	if n := add("careless"); n > 0 {
+		t.Errorf("a new period admits %d more to a full pool", n)
+	}
+	if holder, added := x.largest(); holder != "careless" || added != 1000 {
+		t.Errorf("the largest holder is %q with %d", holder, added)
+	}
+	if now = now.Add(engine.MinProducerExpiration); add("careless") == 0 {
+		t.Error("a user that has stopped is still refused")
+	}
+}
