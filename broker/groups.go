@@ -23,6 +23,8 @@ func (c *coordination) openGroups(ctx context.Context) error {
 			if err != nil {
 				return nil, err
 			}
+			limits := limits
+			limits.MaxBatchBytes = log.Log().MaxBatchBytes
 			return group.Start(limits, offsets), nil
 		}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) {
@@ -90,6 +92,7 @@ func (c *coordination) groupSettings(id string) group.Settings {
 	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings.Get(id)
 	return group.Settings{
 		Session: groupMillis(v, own, "consumer.session.timeout.ms"), Heartbeat: groupMillis(v, own, "consumer.heartbeat.interval.ms"),
+		Assignment: groupMillis(v, own, "consumer.assignment.interval.ms"),
 	}
 }
 

@@ -18,6 +18,9 @@ var coordinatorDefs = []Def{
 		DefaultReason: "Kafka's 50 spread groups over many brokers. All partitions of a broker share one flush here, so more of them add no throughput, and cost open files and startup time."},
 	{Name: "group.consumer.assignors", Kind: List, Default: "uniform,range", Check: checkAssignors,
 		Doc: "The server-side assignors for groups of the consumer protocol (KIP-848). The first is the default."},
+	{Name: "group.consumer.assignment.interval.ms", Kind: Int, Default: "1000", Lo: 0, Hi: maxInt32, Dynamic: true,
+		Doc: "The longest time for which a consumer group batches joins and leaves into one assignment. A group of fewer than 32 " +
+			"members never waits, and a larger one assigns sooner if many change. Default for consumer.assignment.interval.ms of groups."},
 	{Name: "group.consumer.heartbeat.interval.ms", Kind: Int, Default: "5000", Lo: 1, Hi: maxInt32,
 		Doc: "The heartbeat interval of consumer group members. Default for consumer.heartbeat.interval.ms of groups."},
 	{Name: "group.consumer.max.heartbeat.interval.ms", Kind: Int, Default: "15000", Lo: 1, Hi: maxInt32,
@@ -88,8 +91,8 @@ var groupBounds = []struct{ name, lo, hi string }{
 
 var consumerGroupDefs = []Def{
 	{Name: "consumer.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32,
-		Broker: "group.consumer.assignment.interval.ms", NoEffect: "the group coordinator neither batches writes nor delays assignments",
-		Doc: "The minimum time between two assignments of this consumer group."},
+		Broker: "group.consumer.assignment.interval.ms",
+		Doc:    "The longest time for which this consumer group (KIP-848) batches joins and leaves into one assignment."},
 	{Name: "consumer.heartbeat.interval.ms", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "group.consumer.heartbeat.interval.ms",
 		Doc: "The heartbeat interval of this consumer group (KIP-848)."},
 	{Name: "consumer.session.timeout.ms", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "group.consumer.session.timeout.ms",

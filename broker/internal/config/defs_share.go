@@ -49,7 +49,7 @@ var shareGroupDefs = []Def{
 	{Name: "errors.deadletterqueue.topic.name", Kind: String, Check: checkDeadLetterTopic,
 		Doc: "The topic that receives a dead letter for each record that is rejected or reaches the delivery limit. It needs errors.deadletterqueue.group.enable=true and a name that starts with errors.deadletterqueue.topic.name.prefix, or the broker refuses the setting. Empty discards such records."},
 	{Name: "share.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32, Broker: "group.share.assignment.interval.ms",
-		NoEffect: "the group coordinator neither batches writes nor delays assignments",
+		NoEffect: "share groups have one assignor, which runs on every change",
 		Doc:      "The minimum time between two assignments of this share group."},
 	{Name: "share.auto.offset.reset", Kind: String, Default: "latest", Check: checkOffsetReset,
 		Doc: "Where this share group starts in a topic that it has not consumed before: latest, earliest, or by_duration: and an ISO 8601 duration, as in by_duration:PT1H."},

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
@@ -104,7 +105,7 @@ func (c *core) admitHeartbeat(ident Identity, holder string, epoch int32, size i
 	return c.admitGrowth(size-has, has == 0)
 }
 
-// refuse returns the response to a classic-protocol event that the budget does not admit, or nil.
+// refuse returns the response to a classic-protocol event that the budget or the log does not admit, or nil.
 func (c *core) refuse(ev Event) []Effect {
 	switch ev := ev.(type) {
 	case Join:
@@ -113,7 +114,8 @@ func (c *core) refuse(ev Event) []Effect {
 		if has == 0 && ev.Identity.Member != "" && c.consumer == nil { // the group rejects it; see joinConsumer otherwise
 			return nil
 		}
-		if err := c.admitGrowth(bytesOfClassic(ev.Identity.Instance, ev.ClientID, ev.Protocols)-has, has == 0); err != nil {
+		growth := bytesOfClassic(ev.Identity.Instance, ev.ClientID, ev.Protocols) - has
+		if err := cmp.Or(c.admitGrowth(growth, has == 0), c.admitJoinRecord(ev)); err != nil {
 			if c.classic != nil {
 				delete(c.classic.members.pending, ev.Identity.Member) // or the rebalance would wait for it
 			}
@@ -127,7 +129,7 @@ func (c *core) refuse(ev Event) []Effect {
 		for _, m := range c.classic.members.order {
 			growth += len(ev.Assignments[m.Member]) - len(m.assignment)
 		}
-		if err := c.admitGrowth(int64(growth), false); err != nil {
+		if err := cmp.Or(c.admitGrowth(int64(growth), false), c.admitSyncRecord(ev)); err != nil {
 			return []Effect{{ev.Ticket, SyncResult{Err: err}}}
 		}
 	}

@@ -70,7 +70,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if e.closed {
 		e.mu.Unlock()
 		if ticket != 0 {
-			respond(nil)
+			respond(ErrNotAvailable)
 		}
 		return true
 	}
@@ -155,13 +155,15 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
 	if len(j.Protocols) > maxProtocols {
 		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
 	}
+	failed := func(err error) JoinResult {
+		return JoinResult{Err: err, Generation: NoGeneration, Member: j.Identity.Member}
+	}
 	if err != nil {
 		r := newReply[JoinResult]()
-		r.complete(JoinResult{Err: err, Generation: NoGeneration, Member: j.Identity.Member})
+		r.complete(failed(err))
 		return r
 	}
-	closing := JoinResult{Err: ErrNotAvailable, Generation: NoGeneration, Member: j.Identity.Member}
-	return request(c, id, closing, missing, func(t Ticket) Event { j.Ticket = t; return j })
+	return request(c, id, failed, missing, func(t Ticket) Event { j.Ticket = t; return j })
 }
 
 // checkNames rejects names too long for a record; compact strings on the wire can be longer. Errors: ErrInvalidGroup.
@@ -180,7 +182,8 @@ func noGroup(err error, id string) error { return fmt.Errorf("%w: group %q does 
 // Sync handles SyncGroup.
 func (c *Coordinator) Sync(id string, s Sync) *Reply[SyncResult] {
 	missing := SyncResult{Err: noGroup(ErrUnknownMember, id)}
-	return request(c, id, SyncResult{Err: ErrNotAvailable}, &missing, func(t Ticket) Event { s.Ticket = t; return s })
+	failed := func(err error) SyncResult { return SyncResult{Err: err} }
+	return request(c, id, failed, &missing, func(t Ticket) Event { s.Ticket = t; return s })
 }
 
 // Heartbeat renews a member's session. It blocks for at most one flush.
@@ -191,7 +194,8 @@ func (c *Coordinator) Heartbeat(id string, ident Identity, g Generation) error {
 // HeartbeatAsync is the non-blocking form of Heartbeat. The result is immediate unless the group has a write in flight.
 func (c *Coordinator) HeartbeatAsync(id string, ident Identity, g Generation) *Reply[ErrResult] {
 	missing := ErrResult{noGroup(ErrUnknownMember, id)}
-	return request(c, id, ErrResult{ErrNotAvailable}, &missing, func(t Ticket) Event { return Heartbeat{t, ident, g} })
+	failed := func(err error) ErrResult { return ErrResult{err} }
+	return request(c, id, failed, &missing, func(t Ticket) Event { return Heartbeat{t, ident, g} })
 }
 
 // Leave removes members and returns an error or nil for each. It blocks for at most one flush.
@@ -209,7 +213,7 @@ func (c *Coordinator) LeaveAsync(id string, members []Identity, reasons ...strin
 		return LeaveResult{errs}
 	}
 	missing := same(noGroup(ErrUnknownMember, id))
-	return request(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
+	return request(c, id, same, &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
 }
 
 // restore rebuilds the loaded groups.
@@ -268,8 +272,9 @@ type HeartbeatResult struct {
 	Err      error
 }
 
-// ConsumerHeartbeat handles a ConsumerGroupHeartbeat, with which a member joins, stays or leaves. It fills in h.Session
-// and h.NewID. h.Owned and the result use topic IDs, which Image resolves. A joining member converts a classic group if
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat, with which a member joins, stays or leaves. It fills in h.Session,
+// h.AssignmentInterval and h.NewID.
+// h.Owned and the result use topic IDs, which Image resolves. A joining member converts a classic group if
 // the group is empty, or if it consists of consumers and Limits.Migration allows the upgrade.
 //
 // Errors: ErrInvalidRequest, ErrNotFound, ErrUnknownMember, ErrFencedEpoch, ErrUnreleasedInstance, ErrFencedInstance,
@@ -277,7 +282,7 @@ type HeartbeatResult struct {
 func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[HeartbeatResult] {
 	r := newReply[HeartbeatResult]()
 	s := c.limits.settings(id)
-	h.Session, h.NewID = s.Session, rand.Text()
+	h.Session, h.AssignmentInterval, h.NewID = s.Session, s.Assignment, rand.Text()
 	names := append([]string{id, h.Member, h.Instance, h.ClientID, h.ClientHost}, h.Topics...)
 	if h.Rack != nil {
 		names = append(names, *h.Rack)
@@ -323,7 +328,7 @@ func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, respond fu
 	result := HeartbeatResult{Result: a, Err: err}
 	e.save(c.Offsets, kvs, func(writeErr error) {
 		if writeErr != nil {
-			result = HeartbeatResult{Err: ErrNotAvailable}
+			result = HeartbeatResult{Err: clientError(writeErr)}
 		}
 		respond(result)
 	})

@@ -23,6 +23,7 @@ type core struct {
 
 	reported       phase     // as of the last call of transitions
 	rebalanceBegan time.Time // of the rebalance in progress
+	warned         time.Time // when tooLarge last logged
 }
 
 // updateEmptySince tracks when a consumer group became empty, which consumer.Group does not record.

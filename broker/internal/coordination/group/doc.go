@@ -24,6 +24,7 @@
 //	shares.go             Shares: all requests for share groups.
 //	admin.go              Admin: administrative requests and metrics (stats.go); inspect.go: a group for the console.
 //	budget.go             the memory of groups, offsets and members.
+//	oversized.go          groups that are too large to store.
 //	rebalance_log.go      RebalanceLog: logs transitions at a bounded rate.
 //	expire.go             expirer: deletes expired offsets and groups.
 //	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses.

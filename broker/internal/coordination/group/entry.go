@@ -16,11 +16,12 @@ import (
 type entry struct {
 	mu        sync.Mutex
 	group     core
-	parked    map[Ticket]func(result any) // must not block; a nil result means that the coordinator is unavailable
+	parked    map[Ticket]func(result any) // must not block; the result is an error if the step could not be stored
 	closed    bool                        // no further requests may be parked
 	deleted   bool                        // removed from the table; the caller must look the ID up again
 	armed     time.Time                   // when the group's timer fires; zero if it is not set
 	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
+	refused   refusal                     // of unsaved
 	responses queue                       // responses that wait for earlier records to become durable
 
 	ownCharge, membersCharge memory.Charge // of Limits.Budget and Limits.MemberBudget
@@ -54,7 +55,7 @@ func (e *entry) close() {
 	e.mu.Unlock()
 	e.responses.failAll(ErrNotAvailable)
 	for _, f := range parked {
-		f(nil)
+		f(ErrNotAvailable)
 	}
 }
 
@@ -70,7 +71,7 @@ func (e *entry) execute(o *Offsets, fx []Effect, kvs []keyValue) {
 		delete(e.parked, f.Ticket)
 		responses = append(responses, func(err error) {
 			if err != nil {
-				respond(nil)
+				respond(clientError(err))
 				return
 			}
 			respond(f.Result)
@@ -92,6 +93,10 @@ func (e *entry) save(o *Offsets, kvs []keyValue, respond func(err error)) {
 	a := &delayedResponse{respond: respond}
 	t := e.responses.add(a.deliver)
 	a.onTimeout = func() { e.responses.remove(t) }
+	if len(kvs) == 0 && e.refused.err != nil && e.refused.limit == e.group.limits.MaxBatchBytes() {
+		t.Done(e.refused.err) // a retry would encode the same batch
+		return
+	}
 	kvs = merge(e.unsaved, kvs)
 	if len(kvs) == 0 {
 		if t.Done(nil); !e.responses.empty() {
@@ -117,7 +122,7 @@ func (e *entry) save(o *Offsets, kvs []keyValue, respond func(err error)) {
 	case !errors.Is(err, record.ErrRecord): // an unencodable record is never retried (checkNames prevents it)
 		e.unsaved = kvs
 	}
-	if err != nil {
+	if err = e.noteRefusal(err); err != nil {
 		t.Done(err)
 	}
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
@@ -34,6 +35,9 @@ type Limits struct {
 
 	CommitTimeout time.Duration // how long a response waits for replication; 0 waits indefinitely
 
+	// MaxBatchBytes returns the largest batch that the log accepts; nil: any. It must not block.
+	MaxBatchBytes func() int
+
 	Log *RebalanceLog // nil: rebalances are not logged
 
 	// Budget limits the memory of groups and committed offsets, and MemberBudget that of members. nil: no limit.
@@ -59,6 +63,9 @@ func (l *Limits) defaults() {
 	if l.Retention == nil {
 		l.Retention = func() time.Duration { return 7 * 24 * time.Hour }
 	}
+	if l.MaxBatchBytes == nil {
+		l.MaxBatchBytes = func() int { return math.MaxInt }
+	}
 	if l.CheckInterval == 0 {
 		l.CheckInterval = 10 * time.Minute
 	}
@@ -82,8 +89,9 @@ func (l *Limits) wall(step time.Time) time.Time {
 
 // Settings are the group configs of one consumer or share group. A zero value selects the default shown.
 type Settings struct {
-	Session   time.Duration // consumer.session.timeout.ms; default 45 s
-	Heartbeat time.Duration // consumer.heartbeat.interval.ms; default 5 s
+	Session    time.Duration // consumer.session.timeout.ms; default 45 s
+	Heartbeat  time.Duration // consumer.heartbeat.interval.ms; default 5 s
+	Assignment time.Duration // consumer.assignment.interval.ms; 0 assigns after every change
 }
 
 func (l *Limits) consumers() consumer.Limits {

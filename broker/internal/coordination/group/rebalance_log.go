@@ -76,6 +76,12 @@ func (l *RebalanceLog) record(now time.Time, t transition) {
 	}
 }
 
+func (l *RebalanceLog) warn(message, group string, err error) {
+	if l != nil {
+		l.log.Warn(message, "group", fmt.Sprintf("%.255s", group), "err", err)
+	}
+}
+
 func (l *RebalanceLog) write(t transition) {
 	if t.to.share {
 		l.log.Info("share group rebalanced", "group", t.group, "state", t.to.state, "epoch", t.to.epoch, "members", t.to.members,

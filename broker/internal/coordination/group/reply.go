@@ -27,24 +27,24 @@ func (r *Reply[T]) Wait(ctx context.Context) (t T, err error) {
 
 func (r *Reply[T]) complete(t T) { r.c <- t } // never blocks: every ticket gets one response (G4)
 
-// request sends one event to a group. closing is the result if the coordinator is unavailable. missing is the result if
+// request sends one event to a group. failed makes the result of an error of the coordinator. missing is the result if
 // the group does not exist; nil creates the group instead.
-func request[T any](c *Coordinator, id string, closing T, missing *T, event func(Ticket) Event) *Reply[T] {
+func request[T any](c *Coordinator, id string, failed func(error) T, missing *T, event func(Ticket) Event) *Reply[T] {
 	r := newReply[T]()
 	ticket := Ticket(c.tickets.Add(1))
 	for {
 		e, open := c.groups.find(id, missing == nil)
 		switch {
 		case !open:
-			r.complete(closing)
+			r.complete(failed(ErrNotAvailable))
 			return r
 		case e == nil:
 			r.complete(*missing)
 			return r
 		}
 		respond := func(a any) {
-			if a == nil {
-				r.complete(closing)
+			if err, ok := a.(error); ok {
+				r.complete(failed(err))
 				return
 			}
 			r.complete(a.(T))

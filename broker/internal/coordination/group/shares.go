@@ -62,7 +62,7 @@ func changeShareIf[T any](c *Coordinator, id, holder string, create bool, admit 
 	}
 	e.save(c.Offsets, e.group.keyValues(append(records, more...)), func(writeErr error) {
 		if writeErr != nil {
-			r.complete(Result[T]{Err: ErrNotAvailable})
+			r.complete(Result[T]{Err: clientError(writeErr)})
 			return
 		}
 		r.complete(Result[T]{value, err})

@@ -34,12 +34,13 @@ type uniform struct {
 	taken       map[TopicPartition]bool
 	previous    map[TopicPartition]int // previous owner, if it is still eligible
 	total       int
+	cursors     map[ID]cursor // of leastLoaded; valid while no member loses a partition
 }
 
 func newUniform(members []Member, partitions map[ID]int32) *uniform {
 	u := &uniform{
 		members: slices.Clone(members), partitions: partitions, assignment: make([][]TopicPartition, len(members)),
-		taken: map[TopicPartition]bool{}, previous: map[TopicPartition]int{},
+		taken: map[TopicPartition]bool{}, previous: map[TopicPartition]int{}, cursors: map[ID]cursor{},
 	}
 	slices.SortFunc(u.members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
 	u.subscribers = subscribers(u.members, partitions)
@@ -53,7 +54,8 @@ func newUniform(members []Member, partitions map[ID]int32) *uniform {
 func (u *uniform) keep() {
 	for i, m := range u.members {
 		for _, tp := range m.Current {
-			if tp.Partition >= 0 && tp.Partition < u.partitions[tp.Topic] && !u.taken[tp] && slices.Contains(u.subscribers[tp.Topic], i) {
+			_, subscribes := slices.BinarySearch(u.subscribers[tp.Topic], i)
+			if subscribes && tp.Partition >= 0 && tp.Partition < u.partitions[tp.Topic] && !u.taken[tp] {
 				u.taken[tp] = true
 				u.previous[tp] = i
 				u.assignment[i] = append(u.assignment[i], tp)
@@ -109,9 +111,22 @@ func (u *uniform) fill() {
 	}
 }
 
-// leastLoaded returns the topic's first subscriber with the fewest partitions.
+// cursor is a position among a topic's subscribers. None has fewer partitions than least, and those before at have more.
+type cursor struct{ least, at int }
+
+// leastLoaded returns the topic's first subscriber with the fewest partitions. It resumes its last search.
 func (u *uniform) leastLoaded(t ID) int {
-	return slices.MinFunc(u.subscribers[t], func(a, b int) int { return cmp.Compare(len(u.assignment[a]), len(u.assignment[b])) })
+	all, load := u.subscribers[t], func(member int) int { return len(u.assignment[member]) }
+	c := u.cursors[t]
+	for c.at < len(all) && load(all[c.at]) > c.least {
+		c.at++
+	}
+	if c.at == len(all) {
+		first := slices.MinFunc(all, func(a, b int) int { return cmp.Compare(load(a), load(b)) })
+		c = cursor{load(first), slices.Index(all, first)}
+	}
+	u.cursors[t] = c
+	return all[c.at]
 }
 
 // balance moves single partitions, most recently assigned first, until A2 and A4 hold. It terminates because each move
@@ -126,6 +141,7 @@ func (u *uniform) balance() {
 					u.assignment[i] = slices.Delete(u.assignment[i], at, at+1)
 					u.assignment[to] = append(u.assignment[to], tp)
 					moved = true
+					clear(u.cursors)
 				}
 			}
 		}

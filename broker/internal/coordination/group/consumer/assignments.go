@@ -26,6 +26,8 @@ type assignments struct {
 	target      map[string][]TopicPartition // by member ID; sorted
 	targetEpoch int32                       // the assignment epoch
 	owners      map[TopicPartition]string   // C1
+	targeted    int                         // partitions in target
+	assignedAt  time.Time                   // of the last updateTarget; zero if another coordinator made it
 }
 
 // reconcile advances a member towards its target after a heartbeat. owned is valid only if hasOwned is set.
@@ -120,6 +122,23 @@ func (a *assignments) blocked(m *Member) bool {
 	return true
 }
 
+func (a *assignments) setTarget(member string, all []TopicPartition) {
+	a.targeted += len(all) - len(a.target[member])
+	a.target[member] = all
+}
+
+const (
+	minBatchingMembers = 32 // a smaller group assigns after every change
+	visitsPerChange    = 32 // how many members and partitions an assignment may visit for each join or leave
+)
+
+// canWait reports whether the target assignment may stay behind the group epoch for now. An assignment visits all members
+// and partitions, so a large group collects changes in proportion to its size, until interval has passed since the last one.
+func (a *assignments) canWait(epoch int32, members int, interval time.Duration) bool {
+	return members >= minBatchingMembers && int(epoch-a.targetEpoch) < (members+a.targeted)/visitsPerChange &&
+		a.now.Sub(a.assignedAt) < interval
+}
+
 // updateTarget recomputes the target assignment if the group epoch has passed the assignment epoch.
 func (a *assignments) updateTarget(epoch int32, subs *subscriptions, assignors []string) {
 	if epoch == a.targetEpoch {
@@ -143,10 +162,10 @@ func (a *assignments) updateTarget(epoch int32, subs *subscriptions, assignors [
 		if had && slices.Equal(old, computed[one.ID]) {
 			continue
 		}
-		a.target[one.ID] = computed[one.ID]
+		a.setTarget(one.ID, computed[one.ID])
 		a.emit(record.MemberTarget, one.ID, targetValue(computed[one.ID]))
 	}
-	a.targetEpoch = epoch
+	a.targetEpoch, a.assignedAt = epoch, a.now
 	a.emit(record.Target, "", &record.TargetValue{Epoch: epoch, TimestampMs: a.now.UnixMilli()})
 }
 
@@ -167,6 +186,7 @@ func (a *assignments) rejoinStatic(m *Member, old string) {
 // remove deletes a member and releases its partitions.
 func (a *assignments) remove(m *Member) {
 	a.release(m)
+	a.setTarget(m.id, nil)
 	delete(a.target, m.id)
 	a.emitTombstones(m.id)
 }

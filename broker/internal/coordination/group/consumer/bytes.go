@@ -58,9 +58,7 @@ func (m *Member) bytes() int64 {
 
 // Bytes estimates the memory of the members, their assignments and their compiled regular expressions.
 func (g *Group) Bytes() (n int64) {
-	for id, m := range g.members.byID {
-		n += m.bytes() + int64(partitionBytes*len(g.assignments.target[id]))
-	}
+	n = g.members.bytes + int64(partitionBytes*g.assignments.targeted)
 	for _, re := range g.subscriptions.regexes {
 		n += re.bytes
 	}

@@ -55,9 +55,10 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 		return ClassicJoined{}, nil, err
 	}
 	m, joined := g.enter(p)
+	defer g.members.recount(m)
 	was := m.value()
 	m.updateClassic(j)
-	g.advance(m, joined, g.emitMember(m, was), j.Owned, true)
+	g.advance(m, joined, g.emitMember(m, was), j.Owned, true, 0)                     // it would rejoin until its epoch is the group's
 	m.deadline, m.classicBy = now.Add(m.sessionTimeout), now.Add(m.rebalanceTimeout) // the deadline for SyncGroup
 	return ClassicJoined{m.id, m.epoch, j.Protocols[0].Name}, g.records, nil
 }
@@ -71,6 +72,7 @@ func (g *Group) Sync(now time.Time, id, instance string, epoch int32,
 	if err != nil {
 		return nil, nil, "", err
 	}
+	defer g.members.recount(m)
 	switch {
 	case epoch != m.epoch:
 		return nil, nil, "", fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
@@ -95,6 +97,7 @@ func (g *Group) ClassicHeartbeat(now time.Time, image *Image, id, instance strin
 	if epoch != m.epoch {
 		return nil, fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
 	}
+	defer g.members.recount(m)
 	m.deadline = now.Add(m.sessionTimeout)
 	*g.step = step{now: now, image: image}
 	if g.subscriptions.refresh(false) { // do not rely on consumer-protocol heartbeats to notice topic changes
@@ -143,12 +146,13 @@ func FromClassic(l Limits, now time.Time, generation int32, members []ClassicMem
 		m.assigned = g.assignments.unowned(flatten(byTopic(c.Assigned)))
 		g.members.add(m)
 		g.assignments.own(m)
-		g.assignments.target[m.id] = m.assigned
+		g.assignments.setTarget(m.id, m.assigned)
 	}
 	for _, c := range members {
 		g.assignments.revokeUnassigned(g.members.byID[c.Member], c.Owned)
 	}
 	for _, m := range g.members.sorted() {
+		g.members.recount(m)
 		g.emit(record.Member, m.id, m.value())
 		g.emit(record.MemberTarget, m.id, targetValue(m.assigned))
 		g.emit(record.Current, m.id, m.current())

@@ -9,6 +9,7 @@
 //	member.go           memberSet: the members and join validation;
 //	subscriptions.go    subscriptions: the subscribed topics, by name or regular expression;
 //	assignments.go      assignments: the target assignment and reconciliation.
+//	totals.go         sums over the members, and their deadlines in order
 //	classic.go        classic members, and conversion from and to a classic group
 //	restore.go        records -> Group
 //	describe.go       ConsumerGroupDescribe
@@ -19,7 +20,7 @@
 // # The three epochs
 //
 //	group epoch       bumped when members, subscriptions or subscribed topics change
-//	assignment epoch  the group epoch for which the target assignment was computed
+//	assignment epoch  the group epoch for which the target assignment was computed; a large group lets it lag
 //	member epoch      the assignment epoch that a member has reached
 //
 // Member states:

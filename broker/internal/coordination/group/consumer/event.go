@@ -30,24 +30,26 @@ const (
 
 // Heartbeat is a ConsumerGroupHeartbeat request. A nil or negative field means unchanged.
 type Heartbeat struct {
-	Member          string
-	Instance        string // empty means none, as for Rack and Assignor
-	Epoch           int32
-	Rack            *string
-	RebalanceMs     int32 // -1 if unchanged
-	Topics          []string
-	HasTopics       bool // Topics is not null
-	Regex           *string
-	Filter          TopicFilter // nil if the member may describe all topics
-	Assignor        *string
-	Owned           []TopicPartition
-	HasOwned        bool // Owned is not null
-	ClientID        string
-	ClientHost      string
-	Holder          string        // to which the coordinator charges the memory of the group
-	Session         time.Duration // the session timeout
-	RequireMemberID bool          // version 1: the client generates its member ID
-	NewID           string        // the member ID to assign if Member is empty; keeps the core deterministic
+	Member      string
+	Instance    string // empty means none, as for Rack and Assignor
+	Epoch       int32
+	Rack        *string
+	RebalanceMs int32 // -1 if unchanged
+	Topics      []string
+	HasTopics   bool // Topics is not null
+	Regex       *string
+	Filter      TopicFilter // nil if the member may describe all topics
+	Assignor    *string
+	Owned       []TopicPartition
+	HasOwned    bool // Owned is not null
+	ClientID    string
+	ClientHost  string
+	Holder      string        // to which the coordinator charges the memory of the group
+	Session     time.Duration // the session timeout
+	// AssignmentInterval is the longest time for which a large group batches joins and leaves; see canWait.
+	AssignmentInterval time.Duration
+	RequireMemberID    bool   // version 1: the client generates its member ID
+	NewID              string // the member ID to assign if Member is empty; keeps the core deterministic
 }
 
 // Check validates a heartbeat independently of the group's state. Errors: ErrInvalidRequest.

@@ -48,7 +48,7 @@ func New(l Limits) *Group {
 		l.Assignors = assign.Names()
 	}
 	s := new(step)
-	members := &memberSet{maxSize: l.MaxSize, byID: map[string]*Member{}, static: map[string]*Member{}}
+	members := &memberSet{maxSize: l.MaxSize, byID: map[string]*Member{}, static: map[string]*Member{}, totals: newTotals()}
 	return &Group{
 		step: s, assignors: l.Assignors, members: members,
 		subscriptions: &subscriptions{step: s, members: members, regexes: map[string]*regex{}},
@@ -64,11 +64,8 @@ func (g *Group) State() State {
 		return Empty
 	case g.epoch > target:
 		return Assigning
-	}
-	for _, m := range g.members.byID {
-		if m.state != stable || m.epoch != target {
-			return Reconciling
-		}
+	case g.members.stable[target] < len(g.members.byID):
+		return Reconciling
 	}
 	return Stable
 }
@@ -109,6 +106,7 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Result, []R
 		return Result{}, nil, err
 	}
 	m, joined := g.enter(p)
+	defer g.members.recount(m)
 	before, was := m.assigned, m.value()
 	m.update(e)
 	if compiled != nil {
@@ -116,7 +114,7 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Result, []R
 	}
 	changed := g.emitMember(m, was)
 	g.subscriptions.setFilter(m, e.Filter)
-	g.advance(m, joined, changed, e.Owned, e.HasOwned || e.Epoch == JoinEpoch) // a joining member owns nothing
+	g.advance(m, joined, changed, e.Owned, e.HasOwned || e.Epoch == JoinEpoch, e.AssignmentInterval) // a joining member owns nothing
 	m.sessionTimeout = e.Session
 	m.deadline = now.Add(m.sessionTimeout)
 	a := Result{Member: m.id, Epoch: m.epoch, Assigned: m.assigned}
@@ -143,16 +141,22 @@ func (g *Group) enter(p slot) (m *Member, changed bool) {
 }
 
 // advance bumps the group epoch if members or topics changed, updates the target assignment, and reconciles m.
-func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, hasOwned bool) {
+// interval is Heartbeat.AssignmentInterval.
+func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, hasOwned bool, interval time.Duration) {
+	g.members.recount(m)
 	switch bump := g.subscriptions.refresh(joined || changed); {
 	case joined:
 		g.bump(m.label() + " joined")
 	case changed:
 		g.bump(m.label() + " changed its subscription, assignor or rack")
+		interval = 0
 	case bump:
 		g.bump(topicsChanged)
+		interval = 0
 	}
-	g.assignments.updateTarget(g.epoch, g.subscriptions, g.assignors)
+	if !g.assignments.canWait(g.epoch, g.Len(), interval) {
+		g.assignments.updateTarget(g.epoch, g.subscriptions, g.assignors)
+	}
 	g.assignments.reconcile(m, owned, hasOwned)
 }
 
@@ -179,6 +183,7 @@ func (g *Group) leave(e Heartbeat) error {
 	}
 	m.revokeBy = time.Time{}
 	g.assignments.setCurrent(m, stable, LeaveStaticEpoch, m.assigned, nil) // leaving completes any pending revocation
+	g.members.recount(m)
 	return nil
 }
 
@@ -194,13 +199,13 @@ func (g *Group) remove(m *Member, cause string) {
 func (g *Group) Tick(now time.Time) []Record {
 	*g.step = step{now: now}
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
-	for _, m := range g.members.sorted() {
-		switch {
+	for at, ok := g.Deadline(); ok && due(at); at, ok = g.Deadline() {
+		switch m := g.members.due[0]; {
 		case due(m.deadline):
 			g.remove(m, fmt.Sprintf("timed out: no heartbeat within the session timeout of %v", m.sessionTimeout))
 		case due(m.revokeBy):
 			g.remove(m, fmt.Sprintf("timed out: it did not revoke its partitions within the rebalance timeout of %v", m.rebalanceTimeout))
-		case due(m.classicBy):
+		default:
 			g.remove(m, fmt.Sprintf("timed out: it did not rejoin or sync within the rebalance timeout of %v", m.rebalanceTimeout))
 		}
 	}
@@ -209,14 +214,10 @@ func (g *Group) Tick(now time.Time) []Record {
 
 // Deadline returns when the next Tick is due; ok is false if no timer is needed.
 func (g *Group) Deadline() (at time.Time, ok bool) {
-	for _, m := range g.members.byID {
-		for _, t := range m.deadlines() {
-			if !t.IsZero() && (!ok || t.Before(at)) {
-				at, ok = t, true
-			}
-		}
+	if len(g.members.due) == 0 {
+		return at, false
 	}
-	return at, ok
+	return g.members.due[0].counted.due, true
 }
 
 // Tombstones returns the records that delete the group.

@@ -33,6 +33,9 @@ type Member struct {
 
 	deadline time.Time // session expiry
 	revokeBy time.Time // when revocation must be complete; zero if none is pending
+
+	counted contribution
+	queued  int // index in the dueQueue
 }
 
 // value returns the member's metadata record.
@@ -178,6 +181,7 @@ type memberSet struct {
 	maxSize int
 	byID    map[string]*Member
 	static  map[string]*Member // by instance ID
+	totals
 }
 
 // slot is the membership that a request resolves to.
@@ -200,6 +204,7 @@ func (r *memberSet) add(m *Member) {
 }
 
 func (r *memberSet) remove(m *Member) {
+	r.replace(m, contribution{})
 	delete(r.byID, m.id)
 	if m.instance != "" {
 		delete(r.static, m.instance)
@@ -207,6 +212,7 @@ func (r *memberSet) remove(m *Member) {
 }
 
 func (r *memberSet) rename(m *Member, id string) {
+	r.replace(m, contribution{}) // the ID orders the queue
 	delete(r.byID, m.id)
 	m.id = id
 	r.byID[id] = m

@@ -125,6 +125,7 @@ func (m *model) check(t fatal) {
 		had += len(mem.assigned) + len(mem.revoking)
 	}
 	if m.steps++; m.steps%m.restoreEvery == 0 {
+		checkTotals(t, m.g)
 		m.checkRestore(t)
 	}
 	maps.DeleteFunc(m.epochs, func(id string, _ int32) bool { return m.g.members.byID[id] == nil })
@@ -143,6 +144,7 @@ func (m *model) checkRestore(t fatal) {
 		return
 	}
 	again := m.stored.Restore(Limits{MaxSize: 200}, m.now, session)
+	checkTotals(t, again)
 	if want, got := dump(m.g), dump(again); want != got {
 		t.Fatalf("C4: after a restart:\n%s", cmp.Diff(want, got))
 	}

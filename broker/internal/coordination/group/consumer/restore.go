@@ -93,7 +93,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 	}
 	for id, v := range s.targets {
 		if g.members.byID[id] != nil {
-			g.assignments.target[id] = flatten(v.Topics)
+			g.assignments.setTarget(id, flatten(v.Topics))
 		}
 	}
 	for text, v := range s.regexes {
@@ -106,6 +106,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 		if v := s.currents[m.id]; v != nil {
 			g.assignments.restore(m, v, now)
 		}
+		g.members.recount(m)
 	}
 	return g
 }

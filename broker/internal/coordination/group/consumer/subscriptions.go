@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/internal/pattern"
 )
@@ -18,6 +19,8 @@ type regex struct {
 	re       *regexp.Regexp
 	bytes    int64       // estimated memory of re
 	topics   []string    // sorted
+	matched  []string    // the topics of image that match, whatever the filter allows; sorted
+	image    Image       // zero before the first match
 	version  int64       // version of the resolved image; 0 if never resolved, -1 if stale
 	resolver string      // the member whose ACLs resolve it for all subscribers, as in Kafka; empty after a restart
 	filter   TopicFilter // that member's filter at its last heartbeat
@@ -85,18 +88,35 @@ func (s *subscriptions) setFilter(m *Member, filter TopicFilter) {
 	re.resolver, re.filter = m.id, filter
 }
 
-// resolve matches a regular expression against the image.
+// match brings matched up to date. It visits only the topics that have changed since the last call, and reports whether any
+// of them matches.
+func (re *regex) match(now *Image) (changed bool) {
+	for name := range immutable.Changed(re.image.byName, now.byName) {
+		if !re.re.MatchString(name) {
+			continue
+		}
+		if _, existed := re.image.Topic(name); !existed {
+			re.matched = append(re.matched, name)
+		}
+		changed = true
+	}
+	if re.image = *now; changed {
+		re.matched = slices.DeleteFunc(re.matched, func(name string) bool { _, exists := now.Topic(name); return !exists })
+		slices.Sort(re.matched)
+	}
+	return changed
+}
+
+// resolve updates the topics of a regular expression for the image and the filter.
 func (s *subscriptions) resolve(text string, re *regex) {
 	if re.version == s.image.version || re.resolver == "" {
 		return
 	}
-	var topics []string
-	for name := range s.image.byName.Keys() {
-		if re.re.MatchString(name) && (re.filter == nil || re.filter.Allows(name)) {
-			topics = append(topics, name)
-		}
+	if !re.match(s.image) && re.version > 0 {
+		re.version = s.image.version
+		return
 	}
-	slices.Sort(topics)
+	topics := slices.DeleteFunc(slices.Clone(re.matched), func(name string) bool { return re.filter != nil && !re.filter.Allows(name) })
 	first := re.version == 0
 	re.version = s.image.version
 	if first || !slices.Equal(topics, re.topics) {
@@ -108,11 +128,7 @@ func (s *subscriptions) resolve(text string, re *regex) {
 // dropRegexes deletes the regular expressions that no member subscribes to.
 func (s *subscriptions) dropRegexes() {
 	for _, text := range slices.Sorted(maps.Keys(s.regexes)) {
-		used := false
-		for _, m := range s.members.byID {
-			used = used || m.regex == text
-		}
-		if !used {
+		if s.members.regexes[text] == 0 {
 			delete(s.regexes, text)
 			s.emit(record.Regex, text, nil)
 		}
@@ -132,12 +148,12 @@ func (s *subscriptions) topicsOf(m *Member) []string {
 
 // isSubscribed reports whether any member subscribes to a topic.
 func (s *subscriptions) isSubscribed(topic string) bool {
-	for _, m := range s.members.byID {
-		if _, found := slices.BinarySearch(s.topicsOf(m), topic); found {
+	for text, re := range s.regexes {
+		if _, found := slices.BinarySearch(re.topics, topic); found && s.members.regexes[text] > 0 {
 			return true
 		}
 	}
-	return false
+	return s.members.topics[topic] > 0
 }
 
 // refresh resolves the subscriptions against the current image. It reports whether the group epoch must be bumped
@@ -148,16 +164,13 @@ func (s *subscriptions) refresh(changed bool) (bump bool) {
 	}
 	s.imageVersion = s.image.version
 	s.dropRegexes()
+	names := slices.Collect(maps.Keys(s.members.topics))
 	for _, text := range slices.Sorted(maps.Keys(s.regexes)) {
 		s.resolve(text, s.regexes[text])
+		names = append(names, s.regexes[text].topics...)
 	}
-	names := map[string]bool{}
-	for _, m := range s.members.byID {
-		for _, name := range s.topicsOf(m) {
-			names[name] = true
-		}
-	}
-	hash := s.image.hash(slices.Sorted(maps.Keys(names)))
+	slices.Sort(names)
+	hash := s.image.hash(slices.Compact(names))
 	if hash == s.hash && !changed {
 		return false
 	}
