@@ -149,3 +149,14 @@ func (c *catalog) capture(p *commit.Checkpoint, clean bool) (work []checkpointWo
 	}
 	return work
 }
+
+// captureLog is capture for one log. ok is false if the log is no longer open.
+func (c *catalog) captureLog(l *Log) (s commit.LogState, work checkpointWork, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.known[l.id]; !known || c.logs[l.name] != l {
+		return s, work, false
+	}
+	s, work = l.ckpt.capture(false)
+	return s, work, true
+}

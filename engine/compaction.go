@@ -80,7 +80,7 @@ func (x maintenanceLock) compact(c *compaction) error {
 	// the last snapshot may end in a segment that is about to be replaced
 	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, snapshotBytes)
 	l.mu.Unlock()
-	if err := l.e.checkpoints.await(); err != nil {
+	if err := l.e.checkpoints.awaitLog(l); err != nil {
 		return err
 	}
 	if l.replica.replicated { // or after a crash it might truncate the records that have replaced committed ones

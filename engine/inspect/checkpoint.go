@@ -4,14 +4,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
 )
 
 var le = binary.LittleEndian
 
-// The checkpoint format; see engine/internal/commit/checkpoint.go.
+// The checkpoint format; see engine/internal/commit/checkpoint.go and amendment.go.
 const (
 	checkpointMagic  = "SBCHKPT3"
 	checkpointHeader = 40
@@ -22,11 +24,12 @@ const (
 
 // checkpointState is the content of a checkpoint.
 type checkpointState struct {
-	lsn   uint64
-	next  uint64 // log id
-	clean bool
-	file  uint32 // sequence of the newest commit log file in use, plus 1; 0 if there is none
-	logs  map[uint64]*logState
+	lsn    uint64
+	next   uint64 // log id
+	clean  bool
+	file   uint32 // sequence of the newest commit log file in use, plus 1; 0 if there is none
+	logs   map[uint64]*logState
+	marked bool // it has an amendment
 }
 
 // logState is one log as of the checkpoint.
@@ -82,6 +85,9 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err
 		}
 		pos += size
 	}
+	if k.marked {
+		pos++
+	}
 	if pos != w.size {
 		good = false
 		err = r.corrupt(at(name, pos, w.size), "%d bytes after the last of %d logs", w.size-pos, n)
@@ -89,6 +95,24 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err
 	if !good {
 		return nil, err
 	}
+	if k.marked {
+		return r.amend(name+commit.AmendmentSuffix, k, keep)
+	}
+	return k, err
+}
+
+// amend reads the amendment of a checkpoint, and returns the result of both, or nil if it is invalid.
+func (r checkpoints) amend(name string, k *checkpointState, keep bool) (*checkpointState, error) {
+	newer, err := r.checkpoint(name, keep)
+	switch {
+	case isMissing(err):
+		return nil, r.corrupt(at(name, 0, 0), "missing, but the checkpoint needs it; restore the data directory from a backup")
+	case newer == nil:
+		return nil, err
+	case newer.lsn != k.lsn || newer.next != k.next || newer.file != k.file:
+		return nil, r.corrupt(at(name, 0, 0), "it amends another checkpoint; restore the data directory from a backup")
+	}
+	maps.Copy(k.logs, newer.logs)
 	return k, err
 }
 
@@ -110,7 +134,13 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 		return false, -1, r.unreadable(w, 0, err)
 	}
 	got := crc32.Update(rest, castagnoli, []byte(checkpointMagic))
-	good = got == crc
+	if got != crc && w.size > checkpointHeader {
+		if rest, err = w.crc(12, w.size-1); err != nil {
+			return false, -1, r.unreadable(w, 0, err)
+		}
+		k.marked = crc32.Update(rest, castagnoli, []byte(checkpointMagic)) == crc
+	}
+	good = got == crc || k.marked
 	if !good {
 		if err := r.corrupt(at(w.name, 0, w.size),
 			"checksum is %s, but the header says %s; restore the file or the data directory from a backup", hex32(got),

@@ -25,6 +25,7 @@ const (
 	setAsideName   = "set-aside"   // logs that the broker has replaced
 	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
+	amendmentName  = checkpointName + commit.AmendmentSuffix
 	watermarkName  = "checkpoint.hwm"
 	remoteName     = "checkpoint.remote"    // what the broker knows about tiered records
 	keyringName    = "inter-broker.keyring" // the broker's key from a replaced CA
@@ -141,7 +142,7 @@ func (r *run) fileOf(name, base string) error {
 		return checkpoints{r}.line(name, "scrub", "rounds")
 	case base == logdir.ClockFile:
 		return checkpoints{r}.line(name, "clock", "state")
-	case base == checkpointName:
+	case base == checkpointName, base == amendmentName:
 		_, err := checkpoints{r}.checkpoint(name, false)
 		return err
 	case base == watermarkName:

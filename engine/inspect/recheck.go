@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
 )
 
 const (
@@ -129,8 +130,13 @@ func (r *run) stampOf(checkpoint, dir string) func() (string, error) {
 	}
 }
 
-// markOf identifies a checkpoint by its header. It returns "" if that cannot be read.
+// markOf identifies a checkpoint and its amendment.
 func (r *run) markOf(checkpoint string) string {
+	return r.headerOf(checkpoint) + r.headerOf(checkpoint+commit.AmendmentSuffix)
+}
+
+// headerOf returns the header and the size of a checkpoint, or "" if they cannot be read.
+func (r *run) headerOf(checkpoint string) string {
 	w, err := r.quietly().open(checkpoint)
 	if err != nil {
 		return ""
@@ -140,5 +146,5 @@ func (r *run) markOf(checkpoint string) string {
 	if err := disk.ReadFull(w.f, b, 0); err != nil {
 		return ""
 	}
-	return string(b)
+	return string(b) + strconv.FormatInt(w.size, 10)
 }

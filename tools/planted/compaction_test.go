@@ -24,6 +24,8 @@ var compaction = slices.Concat(
 			never("notUploaded(b)")},
 		guard{"the segment that the checkpoint names is compacted", "TestLastSegmentWithRecordsIsNotCompacted",
 			never("i >= last")},
+		guard{"compaction starts before the log's state is durable", "TestAmendedCheckpoint",
+			replace("l.e.checkpoints.awaitLog(l)", "l.e.Err()")},
 		guard{"a corrupt segment is compacted", "TestCompactionStopsAtACorruptSegment", never("len(p.corrupt) > 0")},
 		guard{"a round continues after a part of a group was trimmed", "TestTrimBesideACompaction",
 			never("x.l.segments.has(group[len(group)-1])")},

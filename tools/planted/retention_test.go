@@ -103,7 +103,7 @@ var retention = slices.Concat(
 	),
 	guardsOf("engine/checkpoint.go",
 		guard{"a checkpoint releases the commit log after a failure", "TestNoCheckpointAfterAConcurrentFailure",
-			never("if «err == nil» {\n\t\terr = e.Err()")},
+			never("if «err == nil» {\n\t\terr = c.e.Err()")},
 		guard{"a failed checkpoint releases the commit log", "TestCheckpointSeesTheErrorOfAConcurrentSync",
 			never("if «err != nil» {\n\t\tfor _, d := range work")},
 		guard{"a checkpoint releases frames whose batches are in no segment", "TestCheckpointKeepsFramesThatAreInNoSegment",

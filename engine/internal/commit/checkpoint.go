@@ -222,7 +222,7 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 	return l, b, true
 }
 
-// ReadCheckpoint loads a checkpoint file. Errors: fs.ErrNotExist, ErrCorrupt, I/O errors.
+// ReadCheckpoint loads a checkpoint file, with its amendment. Errors: fs.ErrNotExist, ErrCorrupt, I/O errors.
 func ReadCheckpoint(d disk.FS, name string) (*Checkpoint, error) {
 	b, err := disk.ReadFile(d, name, maxCheckpoint)
 	if errors.Is(err, disk.ErrOversized) {
@@ -230,7 +230,10 @@ func ReadCheckpoint(d disk.FS, name string) (*Checkpoint, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	c, err := ParseCheckpoint(b)
+	c, marked, err := parseMarked(b)
+	if marked {
+		err = c.readAmendment(d, name+AmendmentSuffix)
+	}
 	if err != nil {
 		if errors.Is(err, ErrCorrupt) {
 			err = fmt.Errorf("%w; restore the file or the data directory from a backup", err)
