@@ -43,8 +43,10 @@ func populated(t testing.TB, n int) (*harness.Visitor, *admin.Client) {
 	for i := range names {
 		names[i] = fmt.Sprintf("checkout.order-events.%04d", i)
 	}
-	if _, err := root.CreateTopics(t.Context(), admin.NewTopic{Partitions: 1, Replication: 1}, names...); err != nil {
-		t.Fatal(err)
+	for some := range slices.Chunk(names, 1000) {
+		if _, err := root.CreateTopics(t.Context(), admin.NewTopic{Partitions: 1, Replication: 1}, some...); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, name := range names {
 		if err := root.ResetOffsets(t.Context(), "reader-of-"+name, []admin.OffsetReset{{Topic: name}}); err != nil {
@@ -102,6 +104,23 @@ func BenchmarkConsole_Pages(b *testing.B) {
 				if p := v.Get("/console" + page[1]); p.StatusCode != http.StatusOK {
 					b.Fatal(p.Status)
 				}
+			}
+		})
+	}
+}
+
+// BenchmarkScale_Lists lists all topics or groups, at two sizes of each.
+func BenchmarkScale_Lists(b *testing.B) {
+	for _, n := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
+			v, _ := populated(b, n)
+			for _, page := range []string{"topics", "groups"} {
+				b.Run(page, func(b *testing.B) {
+					b.ReportAllocs()
+					for b.Loop() {
+						v.Get("/console/" + page).Want(http.StatusOK)
+					}
+				})
 			}
 		})
 	}

@@ -91,10 +91,11 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 		resp.ClusterAuthorizedOperations = r.clusterOperations()
 	}
 	if req.AllTopics(r.version) {
-		for _, t := range r.s.Topics.All() {
-			if r.allowed(acl.Describe, acl.Topic, t.Name) {
-				resp.Topics = append(resp.Topics, r.s.metadata.describe(t))
-			}
+		hidden := func(t *topics.Topic) bool { return !r.allowed(acl.Describe, acl.Topic, t.Name) }
+		visible := slices.DeleteFunc(slices.Clone(r.s.Topics.All()), hidden)
+		resp.Topics = slices.Grow(resp.Topics, len(visible))
+		for _, t := range visible {
+			resp.Topics = append(resp.Topics, r.s.metadata.describe(t))
 		}
 	} else {
 		for _, t := range req.Topics {

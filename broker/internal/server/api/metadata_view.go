@@ -59,6 +59,9 @@ func (l *metadataView) exists(topic string, partition int32) error {
 // replicas returns a partition's assignment from the latest metadata, which may be slightly ahead of t. A standalone
 // broker's metadata has none; placement covers both.
 func (l *metadataView) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
+	if t.Replicas.Len() == 0 {
+		return meta.Replicas{}, false
+	}
 	newest := l.store.Image().ByID.Get(t.ID)
 	if newest == nil || index < 0 || int(index) >= newest.Replicas.Len() {
 		return meta.Replicas{}, false
