@@ -108,7 +108,7 @@ func consolePaths(ordersID string) []string {
 		"/topics/orders/records/0/5", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/settings",
 		"/topics/orders/access", "/topics/warehouse.inventory.stock-levels.compacted.v2", "/topics/missing", "/groups",
 		"/schemas", "/topics/shipments/schema", "/schema?subject=shipments-value", "/schema/check?subject=shipments-value",
-		"/group?name=billing", "/clients", "/clients/refused", "/access", "/access/users", "/access/quotas",
+		"/group?name=billing", "/clients", "/clients/load", "/clients/refused", "/access", "/access/users", "/access/quotas",
 		"/access/check?user=*&operation=read&resource=topic&name=orders",
 		"/forms/create-topic", "/forms/topic-setting" + orders + "&key=retention.ms", "/forms/add-partitions" + orders,
 		"/forms/trim-topic" + orders, "/forms/delete-topic" + orders, "/forms/produce?topic=orders",

@@ -85,6 +85,7 @@ func TestConsolePermissions(t *testing.T) {
 		{pattern: "POST /schema/check", url: "/console/schema/check", fields: []string{"subject", "orders-value", "schema", `"int"`},
 			shows: "OrderID", needs: []string{describeTopic}},
 		page("/clients", "/clients", "streambus-cli", describe),
+		page("/clients/load", "/clients/load", "streambus-cli", describe),
 		page("/clients/refused", "/clients/refused", "User:lacking", describe),
 		page("/access", "/access?q=ledger", "User:victim", describe),
 		page("/access/users", "/access/users", "victim", describe),

@@ -161,8 +161,8 @@ func TestConsoleSearchQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := b.Login("slow", "allow read topic logs")
-	p := v.Get("/console/topics/logs?q=absent&order=oldest").Want(200, "0 matches so far", "Searched 1 of 3 offsets", "fetch quota delays")
-	v.Get(p.Link(moreLink)).Want(200, "Searched 1 of 3 offsets", "fetch quota delays")
+	p := v.Get("/console/topics/logs?q=absent&order=oldest").Want(200, "0 matches so far", "Searched 1 of 3 offsets", "quota delays")
+	v.Get(p.Link(moreLink)).Want(200, "Searched 1 of 3 offsets", "quota delays")
 	wantFound(b.Visitor(), "/console/topics/logs?q=absent").Want(200, "No matches")
 }
 

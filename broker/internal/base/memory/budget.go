@@ -31,15 +31,17 @@ func NewBudget(bytes int64) *Budget {
 
 // Acquire takes n bytes, waiting until they are free or ctx ends. A claim larger than the budget waits until all of it
 // is free.
-func (b *Budget) Acquire(ctx context.Context, n int64) error { return b.acquire(ctx, n, nil, nil) }
+func (b *Budget) Acquire(ctx context.Context, n int64) error {
+	return b.acquire(ctx, n, func() {}, nil, nil)
+}
 
-// acquire is Acquire that calls onTick at every tick while it waits, without losing its place in the queue.
-func (b *Budget) acquire(ctx context.Context, n int64, ticks <-chan time.Time, onTick func()) error {
+// acquire is Acquire that calls onQueued when it begins to wait, and onTick at every tick, without losing its place.
+func (b *Budget) acquire(ctx context.Context, n int64, onQueued func(), ticks <-chan time.Time, onTick func()) error {
 	c, ok := b.claim(n)
 	if ok {
 		return nil
 	}
-	for {
+	for onQueued(); ; {
 		select {
 		case <-c.granted:
 			return nil

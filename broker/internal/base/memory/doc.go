@@ -19,4 +19,5 @@
 //	M2  Idle buffers stay resident only within the free part of their budget.
 //	M3  Leases never wait for each other in a cycle: a lease waits only for a higher tier than it holds.
 //	M4  A request waits for memory for at most MaxWait. Meanwhile stalled leases are evicted, the largest first.
+//	M5  No request waits for memory that a parked lease holds. The largest holder gives way first.
 package memory

@@ -104,10 +104,14 @@ type Account struct {
 	pool  *Pool
 	evict func(bytes int64)
 	used  atomic.Int64 // of the allowance
+
+	giveWay chan struct{} // see Lease.Park
 }
 
 // Account opens an account. evict must make the connection release its leases soon, and must not block.
-func (p *Pool) Account(evict func(bytes int64)) *Account { return &Account{pool: p, evict: evict} }
+func (p *Pool) Account(evict func(bytes int64)) *Account {
+	return &Account{pool: p, evict: evict, giveWay: make(chan struct{}, 1)}
+}
 
 // Lease is the memory of one request. One goroutine at a time may use it.
 type Lease struct {
@@ -116,6 +120,10 @@ type Lease struct {
 	tier    int
 	size    int64
 	stalls  atomic.Int64 // when it may be evicted, in nanoseconds since Pool.began; 0: not yet known
+
+	// Guarded by the mutex of its tier.
+	state  leaseState
+	holder string
 }
 
 // Class selects the tiers of a lease.
@@ -281,7 +289,7 @@ func (l *Lease) await(ctx context.Context, to int, n int64) error {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	t := &p.tiers[to]
-	if err := t.acquire(ctx, l.charge(to, n), ticker.C, func() { p.sweep(t) }); err != nil {
+	if err := t.acquire(ctx, l.charge(to, n), t.reclaim, ticker.C, func() { p.sweep(t) }); err != nil {
 		if errors.Is(err, ErrExhausted) {
 			p.Refused()
 		}
@@ -303,7 +311,7 @@ func (p *Pool) sweep(t *tier) {
 	if now.Sub(t.swept) >= sweepInterval {
 		t.swept = now
 		for l, bytes := range t.leases {
-			if at := l.stalls.Load(); at != 0 && at <= int64(now.Sub(p.began)) {
+			if at := l.stalls.Load(); l.state == running && at != 0 && at <= int64(now.Sub(p.began)) {
 				stalled = append(stalled, victim{l, bytes})
 			}
 		}

@@ -116,6 +116,7 @@ type Clients struct {
 	Connections []Connection // sorted by client, then by broker
 	Omitted     int          // connections that did not fit
 	Refusals    []Refusal    // the latest first
+	Load        []Load       // by client and broker
 	Missing     []Missing
 }
 
@@ -132,7 +133,7 @@ func (c Client) Clients(ctx context.Context) (out Clients, err error) {
 			x.Broker = id
 			out.Refusals = append(out.Refusals, x)
 		}
-		out.Omitted += r.Omitted
+		out.Omitted, out.Load = out.Omitted+r.Omitted, append(out.Load, r.Load...)
 	}
 	slices.SortFunc(out.Connections, func(a, b Connection) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host),

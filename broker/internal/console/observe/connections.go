@@ -19,6 +19,7 @@ type Peer struct {
 type Conn struct {
 	Peer              atomic.Pointer[Peer] // must be set before Connections.Add
 	Produced, Fetched atomic.Int64         // bytes
+	Requests, Work    atomic.Int64         // since TakeLoad; Work is in nanoseconds
 	Throttled         atomic.Int64         // nanoseconds in total
 	FetchThrottled    atomic.Int64         // Unix nanoseconds at which its last fetch throttling ends
 }
@@ -28,8 +29,9 @@ const maxConnectionRows = 2000
 
 // Connections is the set of a broker's client connections. The zero value is empty. It is safe for concurrent use.
 type Connections struct {
-	mu   sync.Mutex
-	open map[*Conn]time.Time
+	mu    sync.Mutex
+	open  map[*Conn]time.Time
+	loads loads
 }
 
 // Add adds a connection.

@@ -29,6 +29,7 @@ type Report struct {
 	Connections []Connection   `json:"Connections,omitzero"`
 	Omitted     int            `json:"Omitted,omitzero"` // connections beyond maxConnectionRows
 	Refusals    []Refusal      `json:"Refusals,omitzero"`
+	Load        []Load         `json:"Load,omitzero"`
 	Loading     bool           `json:"Loading,omitzero"` // a group coordinator is loading, so Groups may be incomplete
 }
 
@@ -166,6 +167,17 @@ type Connection struct {
 	Produced  int64         `json:"Produced"`  // bytes
 	Fetched   int64         `json:"Fetched"`   // bytes
 	Throttled time.Duration `json:"Throttled"` // in total, by quotas
+}
+
+// Load is the work that one client has recently caused on one broker.
+type Load struct {
+	Principal   string        `json:"Principal"`
+	ClientID    string        `json:"ClientID"`
+	Host        string        `json:"Host"`
+	Period      time.Duration `json:"Period"` // that the counts cover
+	Requests    int64         `json:"Requests"`
+	Work        time.Duration `json:"Work"` // as the request quota counts it
+	Disconnects int64         `json:"Disconnects"`
 }
 
 // RefusalKind says at which point a client was refused.

@@ -16,7 +16,7 @@ const SearchWait = 2 * time.Second
 type Step struct {
 	Records  []search.Record
 	Reached  time.Time     // every unfinished partition has been searched up to this timestamp; zero: unknown
-	Throttle time.Duration // the fetch quota allows the next step only after this time
+	Throttle time.Duration // a quota allows the next step only after this time
 	Failures []Failure     // sorted
 	Stalled  bool          // there are Failures, and no other partition is left to search
 }

@@ -49,7 +49,7 @@ type Result struct {
 	Parts      []Part `json:"Parts"`      // one for each Range
 	Bytes      int64  `json:"Bytes"`      // searched, after decompression
 	ReadBytes  int64  `json:"ReadBytes"`  // as stored
-	ThrottleMs int64  `json:"ThrottleMs"` // the fetch quota allows the next step only after this time
+	ThrottleMs int64  `json:"ThrottleMs"` // a quota allows the next step only after this time
 	Undecoded  bool   `json:"Undecoded"`  // data that may have a schema was searched only as bytes
 }
 

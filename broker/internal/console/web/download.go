@@ -18,19 +18,17 @@ type attachment struct {
 // download returns the response that sends a file. It is built and sent in one of a few slots, because a slow client
 // holds it in memory.
 func (r *request) download(build func() (*attachment, error)) (any, error) {
-	select {
-	case r.console.downloads <- struct{}{}:
-	default:
+	if !r.console.downloads.TryAcquire(r.holder) {
 		return nil, statusError{http.StatusServiceUnavailable,
 			fmt.Sprintf("This broker is already sending %d downloads. Try again in a moment.", maxDownloads)}
 	}
 	file, err := build()
 	if err != nil {
-		<-r.console.downloads
+		r.console.downloads.Release(r.holder)
 		return nil, err
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		defer func() { <-r.console.downloads }()
+		defer r.console.downloads.Release(r.holder)
 		w.Header().Set("Content-Type", file.contentType)
 		w.Header().Set("Content-Length", strconv.Itoa(len(file.body)))
 		w.Header().Set("Content-Disposition", `attachment; filename="`+file.name+`"`)

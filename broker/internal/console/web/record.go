@@ -77,7 +77,7 @@ func (r *request) readRecord(partition int32, offset int64, fieldBytes int) (rec
 			return record, statusError{http.StatusServiceUnavailable, "The partition cannot be read now: " + step.Failures[0].Reason + "."}
 		case step.Throttle > 0 && len(cursor.Pending()) > 0:
 			return record, statusError{http.StatusServiceUnavailable,
-				"Your fetch quota is used up. Try again in " + formatDuration(step.Throttle) + "."}
+				"Your quota is used up. Try again in " + formatDuration(step.Throttle) + "."}
 		}
 	}
 	return record, statusError{http.StatusNotFound, fmt.Sprintf("Partition %d has no record at or after offset %d.", partition, offset)}

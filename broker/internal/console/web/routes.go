@@ -30,6 +30,7 @@ var routes = []route{
 	{"GET /schema/check", "Schemas", "form", checkSchemaPage},
 	{"POST /schema/check", "Schemas", "form", checkSchemaPage},
 	{"GET /clients", "Clients", "clients", clientsPage},
+	{"GET /clients/load", "Clients", "load", loadPage},
 	{"GET /clients/refused", "Clients", "refused", refusedPage},
 	{"GET /access", "Access", "acls", aclsPage},
 	{"GET /access/users", "Access", "users", usersPage},

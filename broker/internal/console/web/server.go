@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -51,13 +53,14 @@ const (
 // console serves all paths below prefix.
 type console struct {
 	Options
-	slots     chan struct{} // one per request in progress
-	downloads chan struct{} // one per file that is being built or sent
+	slots     *fair.Slots  // one per request in progress
+	downloads *fair.Slots  // one per file that is being built or sent
+	warned    atomic.Int64 // the minute of the last warning about slots
 }
 
 // New returns the handler of the console.
 func New(o Options) http.Handler {
-	c := &console{Options: o, slots: make(chan struct{}, maxRequests), downloads: make(chan struct{}, maxDownloads)}
+	c := &console{Options: o, slots: fair.NewSlots(maxRequests), downloads: fair.NewSlots(maxDownloads)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+prefix+"/assets/{name}", serveAsset)
 	for _, rt := range allRoutes(o.ReadOnly) {
@@ -79,7 +82,7 @@ func (c *console) handler(rt route) http.Handler {
 		ctx, cancel := context.WithTimeout(hr.Context(), requestTimeout)
 		defer cancel()
 		r := &request{Request: hr.WithContext(ctx), console: c, ctx: ctx, query: hr.URL.Query(), status: http.StatusOK,
-			Section: rt.section, permissions: c.Permissions(ctx)}
+			Section: rt.section, permissions: c.Permissions(ctx), holder: holderOf(httpd.CallerOf(ctx))}
 		optional, giveUp := context.WithCancel(ctx)
 		defer giveUp()
 		r.optional, r.cluster = optional, &watchedCluster{Cluster: c.Observer(ctx).Cluster, onTimeout: giveUp}
@@ -92,6 +95,14 @@ func (c *console) handler(rt route) http.Handler {
 	})
 }
 
+// holderOf names a client for package fair.
+func holderOf(c httpd.Caller) string {
+	if c.Mechanism == "" {
+		return c.Host.String()
+	}
+	return c.Principal
+}
+
 // run calls a handler in one of the slots. The body is read before and the response is written after, so a slow client
 // holds none.
 func (r *request) run(handle func(*request) (any, error)) (data any, err error) {
@@ -101,13 +112,15 @@ func (r *request) run(handle func(*request) (any, error)) (data any, err error) 
 	} else if err != nil {
 		return nil, invalid("The request is malformed.")
 	}
-	select {
-	case r.console.slots <- struct{}{}:
-		defer func() { <-r.console.slots }()
-	default:
+	if !r.console.slots.TryAcquire(r.holder) {
+		if now := time.Now().Unix() / 60; r.console.warned.Swap(now) != now {
+			r.console.Logger.Warn("refusing console requests: too many are in progress", "refused", r.holder,
+				"largest_holder", r.console.slots.Largest())
+		}
 		r.status = http.StatusServiceUnavailable
 		return nil, statusError{r.status, fmt.Sprintf("This broker is already serving %d console requests. Try again in a moment.", maxRequests)}
 	}
+	defer r.console.slots.Release(r.holder)
 	r.admin, err = admin.Connect(admin.Options{
 		Dial: func(context.Context) (net.Conn, error) {
 			c := r.console.Dial(r.ctx)
@@ -133,7 +146,8 @@ type request struct {
 	query       url.Values
 	admin       *admin.Client // acts as the user; valid while the handler runs
 	permissions *acl.View
-	status      int // of a page that has no error
+	holder      string // of its slots
+	status      int    // of a page that has no error
 
 	Section string
 	Topic   admin.TopicHealth // set by loadTopic

@@ -20,9 +20,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/wire/schema"
 )
 
@@ -164,7 +166,7 @@ func TestParseEntity(t *testing.T) {
 func TestTooManyRequests(t *testing.T) {
 	c := &console{Options: Options{Permissions: func(context.Context) *acl.View { return acl.AllowAll }, Logger: slog.New(slog.DiscardHandler),
 		Observer: func(context.Context) observe.Client { return observe.Client{} }},
-		slots: make(chan struct{}, maxRequests)}
+		slots: fair.NewSlots(maxRequests)}
 	entered, release := make(chan struct{}, maxRequests+1), make(chan struct{})
 	h := c.handler(route{handle: func(*request) (any, error) {
 		entered <- struct{}{}
@@ -184,6 +186,15 @@ func TestTooManyRequests(t *testing.T) {
 	if w := get(); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" || !strings.Contains(w.Body.String(), "already serving 16") {
 		t.Errorf("over the limit: %d %s", w.Code, w.Body)
 	}
+	wg.Go(func() { // another user still gets a slot
+		admin := httpd.WithCaller(t.Context(), httpd.Caller{Principal: "User:admin", Mechanism: "PLAIN"})
+		w := httptest.NewRecorder()
+		if h.ServeHTTP(w, httptest.NewRequestWithContext(admin, "GET", "/console/", nil)); w.Code != http.StatusSeeOther {
+			t.Errorf("another user: %d", w.Code)
+			entered <- struct{}{}
+		}
+	})
+	<-entered
 	close(release)
 	wg.Wait()
 	if w := get(); w.Code != http.StatusSeeOther {

@@ -15,8 +15,9 @@ type FetchOptions struct {
 	MaxRecords, BatchSize int
 	Exact                 bool // record-limit mode (KIP-1206)
 	MaxBytes              int
-	Deadline              time.Time       // of the long poll
-	Stop                  <-chan struct{} // ends the long poll early; may be nil
+	Deadline              time.Time           // of the long poll
+	Stop, GiveWay         <-chan struct{}     // either ends the long poll early; may be nil
+	Worked                func(time.Duration) // is told the duration of each attempt; may be nil
 	// Resolve returns a partition of the session, or why the client cannot read it here. It is called before every
 	// attempt, so that a change of ACLs or leadership takes effect during the long poll.
 	Resolve func(TopicPartition) (Source, error)
@@ -93,8 +94,11 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 	r.mu.Unlock()
 
 	for began := time.Now(); ctx.Err() == nil; {
+		attempted := time.Now()
 		f.attempt(ctx, entries, first)
-		f.passOn()
+		if f.passOn(); o.Worked != nil {
+			o.Worked(time.Since(attempted))
+		}
 		if len(f.results) > 0 && f.Deadline.Sub(began) > repeatedErrorDelay {
 			f.Deadline = began.Add(repeatedErrorDelay)
 		}
@@ -166,6 +170,7 @@ func (f *fetch) wait(ctx context.Context, w *waiter, left time.Duration, superse
 		again = retry
 	case <-superseded:
 	case <-f.Stop:
+	case <-f.GiveWay:
 	case <-ctx.Done():
 	}
 	for _, at := range f.idle {

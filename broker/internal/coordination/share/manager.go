@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
@@ -73,13 +74,14 @@ type Manager struct {
 	cachedBytes  atomic.Int64 // of the share partitions' cached batches
 	backlogBytes atomic.Int64 // of their windows
 
-	mu         sync.Mutex
-	sessions   map[SessionID]*Session
-	partitions map[state.Key]*sharePartition
-	entries    int // of all sessions
-	lastOwner  window.Owner
-	draining   bool
-	closed     bool
+	mu            sync.Mutex
+	sessions      map[SessionID]*Session
+	partitions    map[state.Key]*sharePartition
+	held, entries fair.Ledger // the sessions and their partitions, by principal
+	warned        time.Time   // of the last warning about them
+	lastOwner     window.Owner
+	draining      bool
+	closed        bool
 }
 
 // New returns a Manager. The caller must Close it.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 )
@@ -59,30 +60,62 @@ const unboundTimeout = 2 * time.Minute
 // its connection ends, or when it is idle if another broker relays its requests. Errors: ErrSessionLimit.
 func (m *Manager) Open(conn context.Context, id SessionID, relayed bool) (Request, error) {
 	for {
-		s, err := m.session(id)
+		s, displaced, err := m.session(id)
 		if err != nil {
 			return Request{}, err
 		}
-		if r, ok := s.open(conn, relayed); ok {
+		if displaced {
+			s.Close()
+		} else if r, ok := s.open(conn, relayed); ok {
 			return r, nil
 		}
 	}
 }
 
-// session finds or creates a session.
-func (m *Manager) session(id SessionID) (*Session, error) {
+// session finds or creates a session. At the limit it may instead return one that must give way, whose member loses its
+// locks as it does with a connection.
+func (m *Manager) session(id SessionID) (_ *Session, displaced bool, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.sessions[id]
 	if s == nil {
 		if len(m.sessions) >= m.o.MaxSessions {
-			return nil, fmt.Errorf("%w: group.share.max.share.sessions is %d", ErrSessionLimit, m.o.MaxSessions)
+			m.warnOfLimit(&m.held)
+			if s = m.displacedBy(id.Principal); s != nil {
+				return s, true, nil
+			}
+			return nil, false, fmt.Errorf("%w: group.share.max.share.sessions is %d", ErrSessionLimit, m.o.MaxSessions)
 		}
+		m.held.Add(id.Principal, 1)
 		m.lastOwner++
 		s = &Session{m: m, id: id, owner: m.lastOwner, entries: map[TopicPartition]*entry{}}
 		m.sessions[id] = s
 	}
-	return s, nil
+	return s, false, nil
+}
+
+// displacedBy returns the newest session of the principal that must give way to another, or nil. The caller holds mu.
+func (m *Manager) displacedBy(principal string) (newest *Session) {
+	largest, ok := m.held.Displaces(principal, 1)
+	if !ok {
+		return nil
+	}
+	for _, s := range m.sessions {
+		if s.id.Principal == largest && (newest == nil || s.owner > newest.owner) {
+			newest = s
+		}
+	}
+	return newest
+}
+
+// warnOfLimit logs the largest holder of a full pool, once a minute. The caller holds mu.
+func (m *Manager) warnOfLimit(pool *fair.Ledger) {
+	if time.Since(m.warned) >= time.Minute {
+		m.warned = time.Now()
+		largest, _ := pool.Largest()
+		m.o.Logger.Warn("share sessions have reached a limit", "largest_holder", largest, "sessions", m.held.Held(largest),
+			"partitions", m.entries.Held(largest))
+	}
 }
 
 // open fails if the session has been closed.
@@ -164,7 +197,7 @@ func (s *Session) update(add, forget []TopicPartition) error {
 	for _, at := range add {
 		e := s.entries[at]
 		if e == nil {
-			if !s.m.countEntries(1) {
+			if !s.m.countEntries(s.id.Principal, 1) {
 				return fmt.Errorf("%w: the sessions of this broker have %d partitions", ErrSessionLimit, maxEntries)
 			}
 			e = &entry{TopicPartition: at}
@@ -185,14 +218,15 @@ func (s *Session) update(add, forget []TopicPartition) error {
 	return nil
 }
 
-// countEntries adds n to the partitions of all sessions, unless that exceeds the limit.
-func (m *Manager) countEntries(n int) bool {
+// countEntries adds n to the partitions of all sessions, unless the principal has had its share.
+func (m *Manager) countEntries(principal string, n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.entries+n > maxEntries {
+	if n > 0 && !m.entries.Admits(principal, n, maxEntries) {
+		m.warnOfLimit(&m.entries)
 		return false
 	}
-	m.entries += n
+	m.entries.Add(principal, n)
 	return true
 }
 
@@ -204,7 +238,7 @@ func (s *Session) forget(e *entry) {
 	}
 	if e.active, e.attached = false, false; !locks {
 		delete(s.entries, e.TopicPartition)
-		s.m.countEntries(-1)
+		s.m.countEntries(s.id.Principal, -1)
 	}
 }
 
@@ -246,13 +280,16 @@ func (s *Session) close(opens int) {
 		s.mu.Unlock()
 		return
 	}
-	s.unbind()
-	close(s.latest)
+	if s.opens > 0 { // otherwise it is displaced before its first request
+		s.unbind()
+		close(s.latest)
+	}
 	entries := s.entries
 	s.entries, s.active = nil, nil
 	s.m.mu.Lock()
 	delete(s.m.sessions, s.id)
-	s.m.entries -= len(entries)
+	s.m.held.Add(s.id.Principal, -1)
+	s.m.entries.Add(s.id.Principal, -int64(len(entries)))
 	draining := s.m.draining
 	s.m.mu.Unlock()
 	s.mu.Unlock()

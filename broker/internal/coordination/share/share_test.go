@@ -77,10 +77,31 @@ func TestSessions(t *testing.T) {
 			for i := range n.o.MaxSessions {
 				n.join(fmt.Sprint(i), 0)
 			}
-			_, err := n.Open(n.t.Context(), SessionID{Member: "more"}, false)
+			_, err := n.Open(n.t.Context(), SessionID{Principal: "User:u", Member: "more"}, false)
 			n.fails("one more", err, ErrSessionLimit)
 			n.join("0", 0).Close()
 			n.join("more", 0)
+		},
+		"the user that has all sessions loses its newest to another": func(n *node) {
+			var newest *member
+			for i := range n.o.MaxSessions {
+				newest = n.join(fmt.Sprint(i), 1)
+			}
+			_, err := n.Open(n.t.Context(), SessionID{Principal: "User:other"}, false)
+			n.fails("another user", err, nil)
+			_, err = n.Continue(newest.id, 1)
+			n.fails("the newest session", err, ErrSessionNotFound)
+			_, err = n.Open(n.t.Context(), newest.id, false)
+			n.fails("opening it again", err, ErrSessionLimit)
+			n.equal("sessions", n.Stats().Sessions, fmt.Sprint(n.o.MaxSessions))
+		},
+		"a waiting fetch gives way": func(n *node) {
+			a, giveWay := n.join("a", 1), make(chan struct{})
+			o, began := a.options(10, time.Hour), time.Now()
+			o.GiveWay = giveWay
+			time.AfterFunc(time.Second, func() { close(giveWay) })
+			a.Fetch(n.t.Context(), o)
+			n.equal("the wait", time.Since(began), "1s")
 		},
 		"a relayed session ends when it is idle": func(n *node) {
 			request, done := context.WithCancel(n.t.Context())
@@ -102,7 +123,7 @@ func TestSessions(t *testing.T) {
 			a.disconnect()
 			time.Sleep(3 * tickInterval)
 			synctest.Wait()
-			n.equal("sessions, entries and share partitions", []int{n.Stats().Sessions, n.entries, len(n.partitions)}, "[0 0 0]")
+			n.equal("sessions, entries and share partitions", []int{n.Stats().Sessions, int(n.entries.Used()), len(n.partitions)}, "[0 0 0]")
 			n.join("b", 1).fetch(10, "0-1#2") // KAFKA-19972: the attempt was saved
 		},
 	})

@@ -43,6 +43,7 @@ type pendingProduce struct {
 	corr         int32
 	version      int16
 	order        *requestOrder // the connection's; counts this request until it is flushed
+	work         *listen.Work  // the connection's
 	frame        *listen.Frame // backs the names in resp
 	resp         wire.ProduceResponse
 	acks         []ack
@@ -114,6 +115,7 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	if err != nil {
 		return err // p is not recycled: the engine may still complete its acks
 	}
+	defer p.work.Since(listen.Now())
 	for i := range p.acks {
 		if a := &p.acks[i]; !complete && a.to != nil && !a.done.Load() {
 			refuseBatch(p.s, a.part, a.timeoutError())
@@ -189,7 +191,7 @@ func (p *pendingProduce) addLeaderHints() {
 func (p *pendingProduce) recycle() {
 	p.resp.Reset()
 	clear(p.acks)
-	p.order, p.frame, p.throttleTime, p.deadline = nil, nil, 0, time.Time{}
+	p.order, p.work, p.frame, p.throttleTime, p.deadline = nil, nil, nil, 0, time.Time{}
 	p.settled.Store(false)
 	p.failed.Store(false)
 	if p.capacity <= maxPooled {
@@ -279,6 +281,7 @@ func produce(r *request) (listen.Pending, error) {
 	}
 	p := r.s.pendingProduces.Get().(*pendingProduce)
 	p.s, p.corr, p.version, p.order, p.frame, p.listener = r.s, r.corr, r.version, &r.session.order, r.frame, r.id.Listener
+	p.work = r.session.work
 	p.build(req)
 	p.remaining.Store(1)
 	p.order.produces.Add(1)

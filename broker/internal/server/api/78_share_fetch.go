@@ -131,8 +131,11 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 	if f.fetches {
 		debt := f.debt(quota.Fetch) // before acquiring: records that are locked must be sent
 		if f.throttle(debt); debt == 0 {
-			f.options.Resolve = f.resolve
+			f.options.Resolve, f.options.GiveWay, f.options.Worked = f.resolve, f.memory.lease.Park(f.holder), f.session.work.Add
 			results = f.share.Fetch(ctx, f.options)
+			if f.memory.lease.Unpark() && len(results) == 0 {
+				f.gaveWay(f.options.Deadline)
+			}
 		}
 	}
 	if ordered {
@@ -143,10 +146,13 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 			return err
 		}
 	}
+	begin := listen.Now()
 	resp, spans, size := f.response(results)
+	f.session.work.Since(begin)
 	if err := f.reserveSpans(ctx, spans); err != nil {
 		return err
 	}
+	defer f.session.work.Since(listen.Now())
 	if size > 0 {
 		f.throttle(f.charge(quota.Fetch, size))
 	}

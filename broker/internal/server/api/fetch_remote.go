@@ -69,10 +69,9 @@ func (f *pendingFetch) reserveRemote(bytes int) bool {
 
 // awaitRemoteMemory waits for the memory that a remote read lacked.
 func (f *pendingFetch) awaitRemoteMemory(ctx context.Context) error {
-	if err := f.memory.resize(ctx, f.memory.bytes+f.remote.lacking); err != nil {
+	if err := f.grow(ctx, f.remote.lacking); err != nil {
 		return err
 	}
 	f.remote.reserved += f.remote.lacking
-	f.memory.stallsAfter(memory.StallTime)
 	return nil
 }

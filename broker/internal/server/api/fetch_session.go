@@ -1,11 +1,13 @@
 package api
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -21,11 +23,13 @@ import (
 
 // fetchSessions is the broker's session cache. Lock order: its own, a session's, a partition's.
 type fetchSessions struct {
-	mu       sync.Mutex
-	slots    int // maximum sessions; 0 disables them
-	maxParts int // maximum partitions in all sessions
-	numParts int // partitions in all sessions
-	byID     map[int32]*fetchSession
+	mu              sync.Mutex
+	slots           int // maximum sessions; 0 disables them
+	maxParts        int // maximum partitions in all sessions
+	byID            map[int32]*fetchSession
+	sessions, parts fair.Ledger // by principal
+	logger          *slog.Logger
+	logged          logInterval
 }
 
 // maxSessionParts bounds the cache to about 100 MB. A low memory limit lowers it.
@@ -36,7 +40,8 @@ const maxSessionParts = 500_000
 const sessionIdle = 2 * time.Minute
 
 func newFetchSessions(slots int) *fetchSessions {
-	return &fetchSessions{slots: slots, maxParts: maxSessionParts, byID: map[int32]*fetchSession{}}
+	return &fetchSessions{slots: slots, maxParts: maxSessionParts, byID: map[int32]*fetchSession{},
+		logger: slog.New(slog.DiscardHandler)}
 }
 
 // get returns a principal's session, or nil.
@@ -86,14 +91,14 @@ func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool
 		s.end(f)
 		return nil, wire.CodeFetchSessionTopicIDError
 	}
-	s.numParts -= len(f.index)
-	f.update(r)
-	s.numParts += len(f.index)
-	if s.numParts > s.maxParts { // the client falls back to full fetches
+	before := len(f.index)
+	if f.update(r); len(f.index) != before {
+		s.parts.Add(owner, int64(len(f.index)-before))
+	}
+	if f.used = now; !s.makeSpace(&s.parts, s.maxParts, owner, 0, now) { // the client falls back to full fetches
 		s.end(f)
 		return nil, wire.CodeFetchSessionIDNotFound
 	}
-	f.used = now
 	return f, wire.CodeNone
 }
 
@@ -103,7 +108,8 @@ func nextEpoch(e int32) int32 { return max(e+1, 1) }
 func (s *fetchSessions) end(f *fetchSession) {
 	if f != nil && s.byID[f.id] == f {
 		delete(s.byID, f.id)
-		s.numParts -= len(f.index)
+		s.sessions.Add(f.owner, -1)
+		s.parts.Add(f.owner, -int64(len(f.index)))
 		f.close()
 	}
 }
@@ -118,31 +124,37 @@ func (s *fetchSessions) create(owner string, r *wire.FetchRequest, resp *wire.Fe
 	f.recordFull(resp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.makeSpace(now) || s.numParts+len(f.index) > s.maxParts {
+	if !s.makeSpace(&s.sessions, s.slots, owner, 1, now) || !s.makeSpace(&s.parts, s.maxParts, owner, len(f.index), now) {
 		return nil
 	}
 	for f.id == 0 || s.byID[f.id] != nil {
 		f.id = 1 + rand.Int32N(1<<31-1) // random, so that IDs cannot be guessed
 	}
 	s.byID[f.id] = f
-	s.numParts += len(f.index)
+	s.sessions.Add(owner, 1)
+	s.parts.Add(owner, int64(len(f.index)))
 	return f
 }
 
-// makeSpace reports whether another session fits, evicting an idle one if necessary.
-func (s *fetchSessions) makeSpace(now time.Time) bool {
-	if len(s.byID) < s.slots {
-		return true
-	}
-	var oldest *fetchSession
-	for _, f := range s.byID {
-		if oldest == nil || f.used.Before(oldest.used) {
-			oldest = f
+// makeSpace reports whether n more of a pool fit its limit. If necessary it evicts idle sessions, and those of a
+// principal that must give way. Their consumers go on with full fetches.
+func (s *fetchSessions) makeSpace(pool *fair.Ledger, limit int, owner string, n int, now time.Time) bool {
+	for pool.Used()+int64(n) > int64(limit) {
+		largest, displaces := pool.Displaces(owner, int64(n))
+		var oldest *fetchSession
+		for _, f := range s.byID {
+			if (now.Sub(f.used) >= sessionIdle || displaces && f.owner == largest) && (oldest == nil || f.used.Before(oldest.used)) {
+				oldest = f
+			}
 		}
+		if oldest == nil {
+			return false
+		}
+		if now.Sub(oldest.used) < sessionIdle && s.logged.due(time.Minute) {
+			s.logger.Warn("the fetch session cache is full, so the largest holder loses sessions and sends full fetches",
+				"largest_holder", largest, "sessions", s.sessions.Held(largest), "partitions", s.parts.Held(largest))
+		}
+		s.end(oldest)
 	}
-	if oldest == nil || now.Sub(oldest.used) < sessionIdle {
-		return false
-	}
-	s.end(oldest)
 	return true
 }

@@ -171,7 +171,7 @@ func (c *caller) report(ctx context.Context, q *observe.Query) (out *observe.Rep
 	}
 	if q.Clients {
 		out.Connections, out.Omitted = s.Console.Connections.List(time.Now())
-		out.Refusals = s.Console.Refusals.List()
+		out.Refusals, out.Load = s.Console.Refusals.List(), s.Console.Connections.Load(time.Now())
 	}
 	if q.Search != nil {
 		out.Search, err = c.search(ctx, *q.Search)
@@ -347,7 +347,8 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 	return samples
 }
 
-// search runs one step of an authorized search, in one of the broker's slots and within the caller's fetch quota.
+// search runs one step of an authorized search, in one of the broker's slots and within the caller's fetch and
+// request quotas.
 func (c *caller) search(ctx context.Context, req search.Request) (*search.Result, error) {
 	s := c.session.s
 	topic := s.Topics.Topic(req.Topic)
@@ -358,16 +359,19 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 	if req.TopicID != "" && req.TopicID != id {
 		return nil, errors.New("the topic was deleted and created again since the search began")
 	}
-	if debt := s.Quotas.Debt(time.Now(), quota.Fetch, c.id.User(), c.client); debt > 0 {
-		return &search.Result{TopicID: id, ThrottleMs: int64(throttleMs(debt))}, nil
+	queued, stop := context.WithTimeoutCause(ctx, observe.SearchWait,
+		fmt.Errorf("it is busy with other searches, of which it runs %d at a time", s.Console.searches.Limit()))
+	defer stop()
+	debt := c.searchDebt()
+	if debt == 0 {
+		if err := s.Console.searches.Acquire(queued, c.holder); err != nil {
+			return nil, err
+		}
+		defer s.Console.searches.Release(c.holder)
+		debt = c.searchDebt() // of the steps before it in the queue
 	}
-	select {
-	case s.Console.searches <- struct{}{}:
-		defer func() { <-s.Console.searches }()
-	case <-time.After(observe.SearchWait):
-		return nil, fmt.Errorf("it is busy with other searches, of which it runs %d at a time", cap(s.Console.searches))
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if debt > 0 {
+		return &search.Result{TopicID: id, ThrottleMs: int64(throttleMs(debt))}, nil
 	}
 	reads, cancel := context.WithTimeout(ctx, search.StepTime+time.Second) // bounds the waits for tiered storage
 	defer cancel()
@@ -388,13 +392,23 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 			return n <= held
 		}
 	}
+	begin := time.Now()
 	result, err := scanner.Scan(ctx, req)
+	took := min(time.Since(begin), search.StepTime)
+	s.Quotas.RecordTime(time.Now(), c.id.User(), c.client, took)
+	s.Console.addLoad(c, observe.Load{Requests: 1, Work: took})
 	if err != nil {
 		return nil, err
 	}
-	throttle := s.Quotas.Record(time.Now(), quota.Fetch, c.id.User(), c.client, float64(result.ReadBytes))
-	result.TopicID, result.ThrottleMs, result.Undecoded = id, int64(throttleMs(throttle)), decoder.Incomplete()
+	s.Quotas.Record(time.Now(), quota.Fetch, c.id.User(), c.client, float64(result.ReadBytes))
+	result.TopicID, result.ThrottleMs, result.Undecoded = id, int64(throttleMs(c.searchDebt())), decoder.Incomplete()
 	return result, nil
+}
+
+// searchDebt returns how long the caller's quotas delay its next search step.
+func (c *caller) searchDebt() time.Duration {
+	q, now := c.session.s.Quotas, time.Now()
+	return max(q.Debt(now, quota.Fetch, c.id.User(), c.client), q.Debt(now, quota.Request, c.id.User(), c.client))
 }
 
 // acls returns the ACLs that apply to the caller, or nil if none do.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -23,7 +24,7 @@ type Console struct {
 	// Decoder returns the decoder for one step of a client's search. acls is nil if the client may read every schema.
 	Decoder func(ctx context.Context, who audit.Actor, id *Identity, acls *acl.Set) Decoder
 
-	searches chan struct{} // one for each step in progress
+	searches *fair.Slots // one for each step in progress
 }
 
 // Decoder decodes records by their schemas.
@@ -34,7 +35,9 @@ type Decoder interface {
 
 // NewConsole returns an empty Console, whose Decoder the caller must set. Searches get at most a quarter of the processors.
 func NewConsole() *Console {
-	return &Console{History: observe.NewHistory(time.Now()), searches: make(chan struct{}, max(runtime.GOMAXPROCS(0)/4, 1))}
+	c := &Console{History: observe.NewHistory(time.Now()), searches: fair.NewSlots(max(runtime.GOMAXPROCS(0)/4, 1))}
+	c.Connections.SampleLoad(time.Now())
+	return c
 }
 
 // Denied records an authorization denial. Pass it to audit.Log.OnDenied.
@@ -155,6 +158,23 @@ func (c *session) track(ctx context.Context) {
 	}
 }
 
+// end keeps the load of a connection that has ended. t may be nil.
+func (t *tracked) end(c *session) {
+	if t == nil {
+		return
+	}
+	load := t.TakeLoad()
+	if c.caller.id.Listener != WebListener {
+		load.Disconnects = 1
+	}
+	c.s.Console.addLoad(&c.caller, load)
+}
+
+// addLoad counts load of the caller that no open connection counts.
+func (c *Console) addLoad(of *caller, load observe.Load) {
+	c.Connections.AddLoad(&observe.Peer{Principal: of.id.Principal, Host: of.id.address(), ClientID: observe.Clip(of.client)}, load)
+}
+
 func (t *tracked) publish() {
 	t.Peer.Store(&observe.Peer{Principal: t.id.Principal, Host: t.id.address(), Listener: t.id.Listener, Mechanism: t.id.Mechanism,
 		ClientID: observe.Clip(t.client), Library: t.library, Version: t.version})
@@ -199,4 +219,5 @@ func (s *Server) SampleHistory(ctx context.Context) {
 	}
 	sample.Groups = s.sampleGroups(ctx)
 	s.Console.History.Add(sample)
+	s.Console.Connections.SampleLoad(sample.Time)
 }

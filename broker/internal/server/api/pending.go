@@ -17,6 +17,7 @@ import (
 
 // readyResponse is a response that is already built.
 type readyResponse struct {
+	work         *listen.Work
 	s            *Server
 	corr         int32
 	version      int16
@@ -27,7 +28,7 @@ type readyResponse struct {
 }
 
 func (r *request) respond(m wire.Message) listen.Pending {
-	return &readyResponse{s: r.s, corr: r.corr, version: r.version, m: m}
+	return &readyResponse{s: r.s, work: r.session.work, corr: r.corr, version: r.version, m: m}
 }
 
 func (a *readyResponse) Ready() bool { return true }
@@ -35,6 +36,7 @@ func (a *readyResponse) Ready() bool { return true }
 func (a *readyResponse) throttle(d time.Duration) { a.throttleTime = d }
 
 func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
+	defer a.work.Since(listen.Now())
 	if a.throttleTime > 0 {
 		if at := throttleOf(a.m); at != nil {
 			*at = max(*at, throttleMs(a.throttleTime))
@@ -51,6 +53,7 @@ func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
 // delayedResponse is a response that wait produces later. The connection's writer waits for it, and so may its reader
 // (order.go).
 type delayedResponse struct {
+	work         *listen.Work
 	s            *Server
 	corr         int32
 	version      int16
@@ -66,7 +69,7 @@ type delayedResponse struct {
 }
 
 func (r *request) respondLater(ready func() bool, wait func(context.Context) (wire.Message, error)) listen.Pending {
-	return &delayedResponse{s: r.s, corr: r.corr, version: r.version, ready: ready, wait: wait}
+	return &delayedResponse{s: r.s, work: r.session.work, corr: r.corr, version: r.version, ready: ready, wait: wait}
 }
 
 // respondAfterReplication is respondLater for a request that waits only for a coordinator's records. If they are not
@@ -123,6 +126,6 @@ func (w *delayedResponse) Finish(ctx context.Context, o *listen.Out) error {
 	if err := w.memory.resize(ctx, total); err != nil {
 		return fmt.Errorf("%v %d: %w", m.Key(), w.version, err)
 	}
-	return (&readyResponse{s: w.s, corr: w.corr, version: w.version, m: m, throttleTime: w.throttleTime,
+	return (&readyResponse{s: w.s, work: w.work, corr: w.corr, version: w.version, m: m, throttleTime: w.throttleTime,
 		memory: w.memory, size: size}).Finish(ctx, o)
 }

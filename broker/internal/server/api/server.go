@@ -106,7 +106,8 @@ type Server struct {
 	forwards       *memory.Budget             // of requests in flight to the controller
 	listings       map[wire.Key]chan struct{} // slots for listing the broker's state
 	waitingBytes   atomic.Int64               // of requests that wait for response memory
-	evictionLogged atomic.Int64               // Unix seconds
+	evictionLogged logInterval
+	gaveWayLogged  logInterval
 	// Not a package variable, because its objects hold a channel and a timer, which must not leave a test's synctest bubble.
 	pendingProduces sync.Pool
 }
@@ -124,6 +125,7 @@ func New(o Options) *Server {
 		o.Quotas = quota.New(quota.Windows{})
 	}
 	sessions := newFetchSessions(o.Limits.FetchSessions)
+	sessions.logger = o.Logger
 	if o.Memory != nil {
 		sessions.maxParts = min(sessions.maxParts, int(o.Memory.Largest()/elementBytes))
 	}
@@ -159,7 +161,7 @@ func (e Endpoint) String() string { return net.JoinHostPort(e.Host, strconv.Itoa
 
 // Session returns the listen.Session of a new connection.
 func (s *Server) Session(peer listen.Peer) listen.Session {
-	c := &session{s: s, order: requestOrder{ready: peer.Ready}}
+	c := &session{s: s, order: requestOrder{ready: peer.Ready}, work: peer.Work}
 	if s.Memory != nil {
 		c.account = s.Memory.Account(func(bytes int64) { s.evict(peer, bytes) })
 	}

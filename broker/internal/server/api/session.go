@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// session is one connection. Only its reader uses it, except for muted, waiter and as requestOrder documents.
+// session is one connection. Only its reader uses it, except for muted, work, waiter and as requestOrder documents.
 type session struct {
 	s           *Server
 	caller      caller             // the current identity and permissions
@@ -22,6 +22,8 @@ type session struct {
 	order       requestOrder
 	muted       atomic.Int64 // end of throttling, in nanoseconds since Server.started
 	waiter      fetchWaiter  // owned by the writer
+	work        *listen.Work // not yet charged to the request quota; nil without a connection
+	charged     bool         // a request has been charged to the quota
 	feed        *feed        // set if the client is a follower
 	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
@@ -97,6 +99,7 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 
 func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (listen.Pending, error) {
 	if c.sasl != nil && c.sasl.exchange != nil && c.sasl.raw {
+		defer c.work.Since(listen.Now())
 		return c.serveRawSASL(ctx, f)
 	}
 	body, err := c.header.Decode(f.Body)
@@ -163,8 +166,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if row.ordering.delaysSerial() {
 		c.order.add(p)
 	}
-	r.applyThrottle(p, begin.Add(r.waited))
-	return p, nil
+	return r.applyThrottle(p, begin.Add(r.waited)), nil
 }
 
 // explain adds the client ID and advice to an unsupported-version error, since the client sees only a closed

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -16,7 +17,7 @@ import (
 // with ThrottleTimeMs, and the connection is muted for that long (listen.Muter). A client that obeys the throttle time
 // does not notice the muting.
 //
-//	request time   every request: the time that the connection's reader spent on it
+//	request time   every request: its handler's time, and the listen.Work since the connection's last request
 //	bytes          produce and fetch, by caller.charge
 //	mutations      partitions created and deleted, by request.chargeMutations
 
@@ -58,20 +59,65 @@ func (c *caller) debt(k quota.Kind) time.Duration {
 }
 
 // applyThrottle charges the request's time, and if necessary mutes the connection and sets the response's throttle
-// time. Brokers are exempt, since the controller depends on their calls.
-func (r *request) applyThrottle(p listen.Pending, begin time.Time) {
+// time. It returns the response to send. Brokers are exempt, since the controller depends on their calls.
+func (r *request) applyThrottle(p listen.Pending, begin time.Time) listen.Pending {
 	if r.id.Broker {
-		return
+		return p
 	}
-	now := time.Now()
-	d := max(r.throttleTime, r.s.Quotas.RecordTime(now, r.id.User(), r.client, now.Sub(begin)))
+	c, now := r.session, time.Now()
+	took := now.Sub(begin)
+	if c.sasl != nil && !c.charged {
+		if c.work.Add(took); c.sasl.user == "" {
+			return p // the user pays for its handshakes once it is known
+		}
+		took = 0
+		c.track(r.ctx)
+	}
+	first := !c.charged
+	owed := c.chargeTime(now, 1, took)
+	d := max(r.throttleTime, owed)
 	if d <= 0 {
-		return
+		return p
 	}
-	r.session.mute(d)
+	c.mute(d)
 	if t, ok := p.(throttled); ok {
 		t.throttle(d)
 	}
+	if first && owed > 0 && p != nil && (r.key == wire.KeyAPIVersions || r.key == wire.KeySASLAuthenticate) {
+		return &heldResponse{p, now.Add(owed)}
+	}
+	return p
+}
+
+// chargeTime charges took and the connection's work to its current user, and returns the throttle time.
+func (c *session) chargeTime(now time.Time, requests int64, took time.Duration) time.Duration {
+	took += c.work.Take()
+	if c.charged = true; c.tracked != nil {
+		c.tracked.Requests.Add(requests)
+		c.tracked.Work.Add(int64(took))
+	}
+	return c.s.Quotas.RecordTime(now, c.caller.id.User(), c.header.ClientID, took)
+}
+
+// End implements listen.Ender. It charges the work for the last responses.
+func (c *session) End() {
+	if c.charged {
+		c.chargeTime(time.Now(), 0, 0)
+		c.tracked.end(c)
+	}
+}
+
+// heldResponse delays the response that completes a connection's setup. Muting does not slow a client that reconnects.
+type heldResponse struct {
+	listen.Pending
+	until time.Time
+}
+
+func (*heldResponse) Ready() bool { return false }
+
+func (h *heldResponse) Finish(ctx context.Context, o *listen.Out) error {
+	_ = sleep(ctx, time.Until(h.until)) // Finish must run in any case
+	return h.Pending.Finish(ctx, o)
 }
 
 // chargeMutations charges the creation or deletion of n partitions. Versions from strict on are refused when over the

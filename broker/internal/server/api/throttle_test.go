@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"math"
 	"reflect"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -139,5 +141,55 @@ func TestForwardedThrottle(t *testing.T) {
 	frame := wire.AppendResponseFrame(nil, 1, &wire.CreateTopicsResponse{ThrottleTimeMs: 1 << 30}, r.version)
 	if _, err := decodeForwarded(r, frame[wire.SizePrefixBytes:], nil); err != nil || c.Muted() <= 0 {
 		t.Errorf("muted for %v, %v", c.Muted(), err)
+	}
+}
+
+// Building a response counts as work for its client.
+func TestResponsesAreCharged(t *testing.T) {
+	f := newFixture(t)
+	f.create(t, "t")
+	for _, s := range []sent{{12, wideFetch(100, 0)}, produceOf(-1, batch.Builder{}), commitOf(1), listOf(-1)} {
+		c := f.connect("ann")
+		if err := <-c.start(t.Context(), t, s.version, s.m); err != nil || c.session.(*session).work.Take() == 0 {
+			t.Errorf("%v: %v, or no work", s.m.Key(), err)
+		}
+	}
+}
+
+// Work outside the handlers reaches the quota with the next request, or at the end of the connection. A client in debt
+// waits for the first response of a new connection.
+func TestConnectionWorkIsCharged(t *testing.T) {
+	f := newFixture(t)
+	f.Quotas = quota.New(quota.Windows{Num: 1, Size: time.Hour})
+	f.limit(quota.RequestPercentage, 1) // a burst of 36 s
+	work := func(c *fixture) {
+		for range 400 {
+			c.session.(*session).work.Add(100 * time.Millisecond)
+		}
+	}
+	debt := func() time.Duration { return f.Quotas.Debt(time.Now(), quota.Request, "ann", "test") }
+	held := func(c *fixture) bool {
+		ctx, cancel := context.WithCancel(t.Context())
+		p, err := c.session.Serve(ctx, listen.NewFrame(frameOf(0, &wire.APIVersionsRequest{})))
+		if cancel(); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = p.Finish(ctx, new(listen.Out)) }()
+		return !p.Ready()
+	}
+	c := f.connect("ann")
+	if held(c) || debt() > 0 {
+		t.Fatalf("a debt of %v within the quota", debt())
+	}
+	if work(c); held(c) || debt() == 0 || c.session.(*session).Muted() <= 0 {
+		t.Errorf("a debt of %v after the next request", debt())
+	}
+	before := debt()
+	work(c)
+	if c.session.(*session).End(); debt() < before+time.Hour {
+		t.Errorf("a debt of %v before the end, and of %v after it", before, debt())
+	}
+	if !held(f.connect("ann")) {
+		t.Error("a new connection is served at once")
 	}
 }

@@ -34,6 +34,7 @@ type conn struct {
 	stopped   atomic.Bool  // draining: read no more, send the pending responses
 	active    atomic.Int64 // Server.Received at its last request, which orders connections by idleness
 	timeout   readDeadline
+	work      Work
 	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
@@ -85,6 +86,9 @@ func (c *conn) run() {
 	<-written
 	defer c.send.loans.endAllBut(0)
 	c.send.allowOrderlyClose()
+	if e, ok := c.session.(Ender); ok {
+		e.End()
+	}
 	if tcp, ok := c.nc.(*net.TCPConn); ok && errors.Is(err, ErrReset) {
 		_ = tcp.SetLinger(0) // fails only if it is closed already
 	} else if c.stopped.Load() || c.closing {
@@ -160,6 +164,7 @@ func (c *conn) report(what string, err error) {
 // read serves requests until the client disconnects, violates the protocol, or the connection drains.
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
+	in.tlsSocket, in.work = c.tlsSocket, &c.work
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
 	for dispatched := false; ; dispatched = true {
 		if err := c.applyRestrictions(&fr); err != nil {

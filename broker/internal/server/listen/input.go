@@ -14,12 +14,14 @@ import (
 // input is a buffered reader, so that the prefix and body of a small request take one system call. Large bodies bypass
 // the buffer. It holds a buffer only while there are unread bytes, so idle connections need none.
 type input struct {
-	conn     net.Conn
-	raw      syscall.RawConn // nil unless the connection is a bare socket
-	deadline *readDeadline
-	buf      *[readAhead]byte // pooled; nil if nothing is buffered
-	left     []byte           // the unread part of buf
-	first    [1]byte
+	conn      net.Conn
+	raw       syscall.RawConn // nil unless the connection is a bare socket
+	tlsSocket *tlsSocket      // nil: no TLS
+	work      *Work
+	deadline  *readDeadline
+	buf       *[readAhead]byte // pooled; nil if nothing is buffered
+	left      []byte           // the unread part of buf
+	first     [1]byte
 
 	// The callback of raw.Read with its argument and results, kept here so that a read allocates nothing.
 	callback func(uintptr) bool
@@ -73,10 +75,15 @@ func (in *input) Read(b []byte) (int, error) {
 // read waits for bytes until the deadline. If b is nil, it reads ahead.
 func (in *input) read(b []byte) (n int, err error) {
 	for {
-		if in.raw == nil {
-			n, err = in.conn.Read(b)
-		} else {
+		switch {
+		case in.raw != nil:
 			n, err = in.readSocket(b)
+		case in.tlsSocket != nil:
+			begin := in.tlsSocket.reading.now()
+			n, err = in.conn.Read(b)
+			in.work.Add(in.tlsSocket.reading.now() - begin)
+		default:
+			n, err = in.conn.Read(b)
 		}
 		if n > 0 || !in.deadline.extend(err) {
 			return n, err

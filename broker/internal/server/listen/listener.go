@@ -40,11 +40,12 @@ type Peer struct {
 	UID      int                  // of the client process on a Unix socket; otherwise -1
 	Close    func()               // closes the connection immediately; idempotent and safe for concurrent use
 	Ready    func()               // signals that an Inliner may be ready; safe for concurrent use, never waits for the client
+	Work     *Work                // that the Session has yet to charge, and may add to
 }
 
 // setUp performs the TLS handshake, if any, and creates the session.
 func (c *conn) setUp() (err error) {
-	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.listener.Name, UID: -1, Close: c.close, Ready: c.ready}
+	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.listener.Name, UID: -1, Close: c.close, Ready: c.ready, Work: &c.work}
 	if u, ok := c.nc.(*net.UnixConn); ok {
 		if peer.UID, err = peerUID(u); err != nil {
 			return err
@@ -69,7 +70,10 @@ func (c *conn) setUp() (err error) {
 	c.session = c.listener.NewSession(peer)
 	if c.send, err = newSender(c.stream, &c.s.Sent, c.s.o.WriteTimeout); err == nil {
 		c.send.scratch = &c.s.scratch
-		c.send.tlsSocket = c.tlsSocket
+		c.send.tlsSocket, c.send.work = c.tlsSocket, &c.work
+		if c.send.raw != nil {
+			c.send.raw = newTimedSocket(c.send.raw, &c.work)
+		}
 	}
 	return err
 }

@@ -34,6 +34,7 @@ type sender struct {
 	raw       syscall.RawConn // nil: everything is sent through memory (chunk.go)
 	tlsSocket *tlsSocket      // nil: no TLS
 	count     *Counters
+	work      *Work
 	timeout   time.Duration // per step; a peer that reads nothing for this long is disconnected (L3)
 	armed     bool          // the connection has a write deadline
 
@@ -69,12 +70,18 @@ func (s *sender) send(o *Out) error {
 	defer s.repay()
 	s.settleLoans()
 	if s.raw != nil && len(o.spans) > 0 && s.borrow(o.flatBytes(copyBelow)) {
-		if err := o.flattenBelow(copyBelow); err != nil {
+		begin := Now()
+		err := o.flattenBelow(copyBelow)
+		if s.work.Since(begin); err != nil {
 			return err
 		}
 	}
 	if !s.borrow(cap(o.buf) - len(o.buf)) {
 		o.buf = slices.Clone(o.buf)
+	}
+	if g := s.tlsSocket; g != nil {
+		begin := g.writing.now()
+		defer func() { s.work.Add(g.writing.now() - begin) }()
 	}
 	if s.raw == nil {
 		s.arm()

@@ -29,6 +29,12 @@ type Muter interface {
 	Muted() time.Duration
 }
 
+// Ender is a Session that is told when its connection has ended.
+type Ender interface {
+	// End is called by the reader, after every Pending has finished.
+	End()
+}
+
 // Pending is a response that may not be ready yet.
 type Pending interface {
 	// Ready reports whether Finish would not wait. Ready responses share a write.

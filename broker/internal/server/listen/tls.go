@@ -23,11 +23,13 @@ func (c *conn) handshake() (*tls.ConnectionState, error) {
 	t := tls.Server(c.tlsSocket, c.listener.TLS())
 	c.deadline(handshakeTimeout)
 	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // an error shows at the next write
+	begin := c.tlsSocket.reading.now()
 	if err := t.Handshake(); err != nil {
 		c.listener.failedHandshakes.Add(1)
 		c.linger() // so that the client receives the alert
 		return nil, c.explainHandshake(err)
 	}
+	c.work.Add(c.tlsSocket.reading.now() - begin)
 	c.listener.handshakes.Add(1)
 	c.stream = t
 	state := t.ConnectionState()
@@ -146,6 +148,8 @@ func (d *acceptor) silentClose() error {
 type tlsSocket struct {
 	net.Conn
 
+	reading, writing workClock
+
 	received bool    // the client has sent bytes
 	last     [7]byte // the last bytes read, enough for an unencrypted alert
 
@@ -155,7 +159,9 @@ type tlsSocket struct {
 
 // Read implements net.Conn.
 func (g *tlsSocket) Read(b []byte) (int, error) {
+	begin := Now()
 	n, err := g.Conn.Read(b)
+	g.reading.skip(begin, 0)
 	g.received = g.received || n > 0
 	if n >= len(g.last) {
 		copy(g.last[:], b[n-len(g.last):n])
@@ -174,7 +180,7 @@ func (g *tlsSocket) Write(b []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.held == nil {
-		return g.Conn.Write(b)
+		return g.write(b)
 	}
 	if len(g.held)+len(b) > cap(g.held) {
 		if err := g.flush(); err != nil {
@@ -183,6 +189,11 @@ func (g *tlsSocket) Write(b []byte) (int, error) {
 	}
 	g.held = append(g.held, b...)
 	return len(b), nil
+}
+
+func (g *tlsSocket) write(b []byte) (int, error) {
+	defer g.writing.skip(Now(), unblockedWrite)
+	return g.Conn.Write(b)
 }
 
 // hold starts batching writes in buf, which the caller lends until release.
@@ -206,7 +217,7 @@ func (g *tlsSocket) flush() error {
 	if len(g.held) == 0 {
 		return nil
 	}
-	_, err := g.Conn.Write(g.held)
+	_, err := g.write(g.held)
 	g.held = g.held[:0]
 	return err
 }
