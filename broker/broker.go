@@ -195,7 +195,8 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if b.failpoints != nil {
 		b.failpoints.CountRefusals(func() int64 { return b.engine.Stats().FullRefusals })
 	}
-	b.descriptors = &descriptors{capacity: b.capacity, segments: b.engine.OpenSegments, free: freeDescriptors, logger: b.o.Logger}
+	b.descriptors = &descriptors{capacity: b.capacity, segments: b.engine.OpenSegments, scarce: b.engine.SegmentsScarce,
+		largest: b.mostSegments, free: freeDescriptors, logger: b.o.Logger}
 	store, err := b.openTopics(ctx)
 	if err != nil {
 		return err

@@ -42,3 +42,19 @@ func (b *Broker) limitSegments() {
 	b.engine.SetNewLogLimit(b.descriptors.newLogLimit)
 	b.engine.SetSegmentLimit(b.descriptors.segmentLimit)
 }
+
+// mostSegments returns the topic that has the most segments on this broker.
+func (b *Broker) mostSegments() (topic string, most int) {
+	for _, t := range b.topics.All() {
+		n := 0
+		for i := range int32(t.Partitions) {
+			if p, err := t.Partition(i); err == nil {
+				n += p.Log().Segments()
+			}
+		}
+		if n > most {
+			topic, most = t.Name, n
+		}
+	}
+	return topic, most
+}

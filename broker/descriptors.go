@@ -28,12 +28,14 @@ const (
 // meta.Capacity.Segments, and connections). Once they reach into it, new replicas are refused, while existing ones keep
 // opening and rolling. It is safe for concurrent use.
 type descriptors struct {
-	capacity meta.Capacity
-	segments func() int // counts the open segments
-	free     func() int // counts the descriptors that the process could still open
-	logger   *slog.Logger
-	server   atomic.Pointer[listen.Server] // nil until clients are served
-	warned   atomic.Bool
+	capacity         meta.Capacity
+	segments         func() int                          // counts the open segments
+	scarce           func() bool                         // see engine.Engine.SegmentsScarce
+	largest          func() (topic string, segments int) // finds the topic with the most
+	free             func() int                          // counts the descriptors that the process could still open
+	logger           *slog.Logger
+	server           atomic.Pointer[listen.Server] // nil until clients are served
+	warned, rationed atomic.Bool
 
 	mu       sync.Mutex
 	counted  time.Time
@@ -69,14 +71,24 @@ func (d *descriptors) overflow(replicas int) int {
 	return max(further-d.capacity.Margin(), 0)
 }
 
-// warn logs when the segments begin to reach into the reserve, and when that has ended.
+// warn logs when small segments are enlarged, when the segments reach into the reserve, and when each has ended.
 func (d *descriptors) warn() {
 	open, limit := d.segments(), d.newLogLimit()
+	warn := func(message string) {
+		topic, segments := d.largest()
+		d.logger.Warn(message, "open_files", d.capacity.Descriptors, "segments", open, "largest_topic", topic, "its_segments", segments)
+	}
+	switch scarce := d.scarce(); {
+	case scarce && !d.rationed.Swap(true):
+		warn("file descriptors are scarce: partitions with four segments or more roll only at 128 MiB or after an hour; " +
+			"raise segment.bytes and segment.ms of the largest topic, lower its retention, or raise the open-file limit")
+	case !scarce && open < limit/5*4 && d.rationed.Swap(false):
+		d.logger.Info("segment.bytes and segment.ms apply in full again", "segments", open)
+	}
 	switch {
 	case open >= limit && !d.warned.Swap(true):
-		d.logger.Warn("file descriptors are running out: new partitions are refused, and writes fail once none is left; "+
-			"raise the open-file limit (ulimit -n, LimitNOFILE=), or delete topics",
-			"open_files", d.capacity.Descriptors, "segments", open)
+		warn("file descriptors are running out: new partitions are refused, and writes fail once none is left; " +
+			"raise the open-file limit (ulimit -n, LimitNOFILE=), or delete topics")
 	case open < limit-d.capacity.Margin() && d.warned.Swap(false):
 		d.logger.Info("there are enough file descriptors again", "segments", open)
 	}

@@ -17,6 +17,7 @@ func TestDescriptors(t *testing.T) {
 		var log bytes.Buffer
 		segments, other := 100, 40
 		d := descriptors{capacity: meta.Capacity{Descriptors: 320}, segments: func() int { return segments },
+			scarce: func() bool { return segments > 160 }, largest: func() (string, int) { return "hasty", 90 },
 			free: func() int { return 320 - segments - other }, logger: slog.New(slog.NewTextHandler(&log, nil))}
 		if d.warn(); d.overflow(100) != 0 || log.Len() > 0 {
 			t.Errorf("with a segment for each replica: overflow %d; %s", d.overflow(100), &log)
@@ -34,8 +35,8 @@ func TestDescriptors(t *testing.T) {
 			t.Errorf("with more connections, existing logs may have %d segments", got)
 		}
 		d.warn()
-		if d.warn(); strings.Count(log.String(), "level=WARN") != 1 {
-			t.Errorf("want one warning: %s", &log)
+		if d.warn(); strings.Count(log.String(), "level=WARN") != 2 || strings.Count(log.String(), "largest_topic=hasty") != 2 {
+			t.Errorf("want one warning of each kind, with the topic: %s", &log)
 		}
 	})
 }

@@ -109,7 +109,7 @@ func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
 	if p.first == 0 {
 		p.first = elapsed
 	}
-	if elapsed-p.first <= l.opts().SegmentAge-p.jitter() {
+	if age := elapsed - p.first; age <= l.opts().SegmentAge-p.jitter() || age < scarceAge && x.rationed() {
 		l.mu.Unlock()
 		return nil
 	}

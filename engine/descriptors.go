@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"syscall"
+	"time"
 )
 
 // SetSegmentLimit bounds the open segments, each of which holds a file descriptor, so that the process keeps some for
@@ -16,6 +17,34 @@ func (e *Engine) SetNewLogLimit(limit func() int) { e.newLogLimit.Store(&limit) 
 
 // OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.
 func (e *Engine) OpenSegments() int { return int(e.count.openSegments.Load()) }
+
+// Segments returns the number of the log's segments.
+func (l *Log) Segments() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.segments.list)
+}
+
+// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
+// then rolls only at 128 MiB or after an hour, if its options ask for less, so that it cannot take the rest.
+func (e *Engine) SegmentsScarce() bool {
+	limit := e.newLogLimit.Load()
+	return limit != nil && e.OpenSegments() >= (*limit)()/10*9
+}
+
+const (
+	scarceSegments = 4
+	scarceBytes    = 128 << 20
+	scarceAge      = time.Hour
+)
+
+// rationed reports whether the log must keep to scarceBytes and scarceAge. The caller holds mu.
+func (x *segmentList) rationed() bool { return len(x.list) >= scarceSegments && x.l.e.SegmentsScarce() }
+
+// tooLarge reports whether the active segment may not grow to that size. The caller holds mu.
+func (x *segmentList) tooLarge(bytes int64) bool {
+	return bytes > x.l.opts().SegmentBytes && (bytes > scarceBytes || !x.rationed())
+}
 
 // checkSegmentLimit fails as the kernel would if one more segment exceeds the limit. The caller classifies the error.
 func (e *Engine) checkSegmentLimit(reserved bool) error {

@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -45,5 +47,46 @@ func TestNewLogLimit(t *testing.T) {
 	appendAll(t, l, w, makeBatch("y", 1, 1))
 	if _, err := e.OpenLog("b-0", LogOptions{}); !errors.Is(err, ErrResourceExhausted) || e.OpenSegments() != 2 {
 		t.Errorf("a new log: %v; %d open segments", err, e.OpenSegments())
+	}
+}
+
+// A log with tiny or short-lived segments stops at nine tenths of the limit, keeps its records, and rolls as its options
+// say once there are descriptors again.
+func TestOneLogCannotTakeAllDescriptors(t *testing.T) {
+	for name, lo := range map[string]LogOptions{"bytes": {SegmentBytes: 1}, "age": {SegmentAge: time.Millisecond}} {
+		synctest.Test(t, func(t *testing.T) {
+			o := smallOptions(disk.NewMem(), "/d")
+			o.TidyInterval = time.Second
+			e := mustOpen(t, o)
+			defer func() { must(t, e.Close()) }()
+			limit := func(n int) {
+				e.SetNewLogLimit(func() int { return n })
+				e.SetSegmentLimit(func() int { return n })
+			}
+			write := func(name string, lo LogOptions) (*Log, func(n int)) {
+				w := newWatcher()
+				lo.Observer = w
+				l := mustLog(t, e, name, lo)
+				return l, func(n int) {
+					for range n {
+						appendAll(t, l, w, makeBatch("x", 1, time.Now().UnixMilli()))
+						time.Sleep(3 * time.Second)
+					}
+				}
+			}
+			limit(40)
+			hasty, hurry := write("hasty-0", lo)
+			if hurry(100); hasty.Segments() != 36 || hasty.EndOffset() != 100 {
+				t.Errorf("%s: %d segments with %d records", name, hasty.Segments(), hasty.EndOffset())
+			}
+			shop, sell := write("shop-0", LogOptions{SegmentBytes: 1})
+			if sell(3); shop.Segments() != 3 {
+				t.Errorf("%s: another log has %d segments", name, shop.Segments())
+			}
+			limit(1000)
+			if hurry(10); hasty.Segments() < 46 {
+				t.Errorf("%s: %d segments with enough descriptors", name, hasty.Segments())
+			}
+		})
 	}
 }

@@ -19,7 +19,7 @@ var logDefs = []Def{
 	{Name: "log.retention.ms", WhileUnset: ShowNull, Kind: Long, Default: "604800000", Lo: -1, Hi: maxInt64, Importance: High, Dynamic: true,
 		Doc: "Retention deletes a segment when its newest record is older than this. -1 means no limit. Default for retention.ms of topics."},
 	{Name: "log.segment.bytes", Kind: Int, Default: "1073741824", TieredDefault: "134217728", Lo: 14, Hi: maxInt32, Importance: High, Dynamic: true,
-		Doc: "The broker rolls a segment before it would exceed this size. Values below 65536 act as 65536. Default for segment.bytes of topics."},
+		Doc: "The broker rolls a segment before it would exceed this size. Values below 65536 act as 65536, and small values as 128 MiB while file descriptors are scarce. Default for segment.bytes of topics."},
 	{Name: "max.decompressed.message.bytes", Kind: Int, Default: "2147483639", Lo: 1, Hi: MaxRecordBytes, Dynamic: true,
 		Doc: "The largest record accepted in a compressed batch, measured after decompression. Default for topics."},
 	{Name: "message.max.bytes", Kind: Int, Default: "1048588", Lo: 0, Hi: maxInt32, Importance: High, Dynamic: true,

@@ -61,7 +61,7 @@ func TestStandaloneAdmitsByCapacity(t *testing.T) {
 	}
 }
 
-// One partition rolls its segments into the reserve. That stops new topics, and not its own writes.
+// A topic rolls its segments into the reserve, four in each partition. That stops new topics, and not its own writes.
 func TestSegmentsInTheReserve(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *harness.Broker{
@@ -76,13 +76,13 @@ func TestSegmentsInTheReserve(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b, ctx := start(t), harness.Context(t)
-			cl := b.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+			cl := b.Client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 			adm := kadm.NewClient(cl)
-			if _, err := adm.CreateTopic(ctx, 1, -1, map[string]*string{"segment.bytes": new("100000")}, "rolls"); err != nil {
+			if _, err := adm.CreateTopic(ctx, 12, -1, map[string]*string{"segment.bytes": new("100000")}, "rolls"); err != nil {
 				t.Fatal(err)
 			}
-			for range 45 {
-				if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "rolls", Value: make([]byte, 60_000)}).FirstErr(); err != nil {
+			for i := range int32(48) {
+				if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "rolls", Partition: i % 12, Value: make([]byte, 60_000)}).FirstErr(); err != nil {
 					t.Fatal(err)
 				}
 			}
