@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/console/search"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/engine/batch"
@@ -191,5 +194,52 @@ func TestConnectionWorkIsCharged(t *testing.T) {
 	}
 	if !held(f.connect("ann")) {
 		t.Error("a new connection is served at once")
+	}
+}
+
+// The work before authentication is charged to the user that follows, and not to the anonymous one.
+func TestHandshakesAreChargedToTheUser(t *testing.T) {
+	f := newFixture(t)
+	f.Quotas.Set(immutable.Of(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}}))
+	c := f.connect("").session.(*session)
+	c.sasl = new(saslState)
+	step := func() listen.Pending {
+		r := &request{caller: c.caller, s: f.Server, ctx: t.Context()}
+		r.key = wire.KeySASLAuthenticate
+		return r.applyThrottle(r.respond(&wire.SASLAuthenticateResponse{}), time.Now().Add(-time.Millisecond))
+	}
+	debt := func(user string) time.Duration { return f.Quotas.Debt(time.Now(), quota.Request, user, "") }
+	if !step().Ready() || debt("ANONYMOUS") > 0 || c.work.Take() < time.Millisecond {
+		t.Errorf("before authentication: a debt of %v", debt("ANONYMOUS"))
+	}
+	c.sasl.user = "ann"
+	c.setIdentity(&Identity{Principal: "User:ann"})
+	if step().Ready() || debt("ann") == 0 {
+		t.Errorf("after it: a debt of %v", debt("ann"))
+	}
+}
+
+type noSchemas struct{}
+
+func (noSchemas) Decode(_, _ []byte) ([]byte, string) { return nil, "" }
+func (noSchemas) Incomplete() bool                    { return false }
+
+// A search counts against the request quota and as load, and one in debt waits for no slot.
+func TestSearchesAreCharged(t *testing.T) {
+	f := newFixture(t)
+	f.create(t, "t")
+	f.Console = NewConsole()
+	f.Console.Decoder = func(context.Context, audit.Actor, *Identity, *acl.Set) Decoder { return noSchemas{} }
+	f.limit(quota.RequestPercentage, 1e-12)
+	c := f.callerFor(&Identity{Principal: "User:ann"}, false)
+	for step := range 2 {
+		if got, err := c.search(t.Context(), search.Request{Topic: "t", Matches: 1}); err != nil || got.ThrottleMs == 0 {
+			t.Fatalf("step %d: %+v, %v", step, got, err)
+		}
+		for f.Console.searches.TryAcquire("User:other") {
+		}
+	}
+	if load := f.Console.Connections.Load(time.Now()); len(load) != 1 || load[0].Principal != "User:ann" || load[0].Requests != 1 {
+		t.Errorf("load: %+v", load)
 	}
 }
