@@ -35,7 +35,7 @@ func TestGroupSettings(t *testing.T) {
 	if got.Settings == nil || got.Topics == nil {
 		t.Error("no settings of groups, or no topics")
 	}
-	if s := got.Settings("g"); s != (group.Settings{Session: 200 * time.Millisecond, Heartbeat: 7 * time.Millisecond}) {
+	if s := got.Settings("g"); s != (group.Settings{Session: 200 * time.Millisecond, Heartbeat: 7 * time.Millisecond, Assignment: time.Second}) {
 		t.Errorf("a group that sets nothing: %+v", s)
 	}
 	change := []config.Change{{Name: "consumer.session.timeout.ms", Value: ptrTo("300")}}
@@ -43,7 +43,7 @@ func TestGroupSettings(t *testing.T) {
 		change, false); err != nil {
 		t.Fatal(err)
 	}
-	if s := got.Settings("g"); s != (group.Settings{Session: 300 * time.Millisecond, Heartbeat: 7 * time.Millisecond}) {
+	if s := got.Settings("g"); s != (group.Settings{Session: 300 * time.Millisecond, Heartbeat: 7 * time.Millisecond, Assignment: time.Second}) {
 		t.Errorf("a group that sets its own: %+v", s)
 	}
 	if got.Clock == nil {

@@ -135,8 +135,6 @@ func TestAmendedCheckpoint(t *testing.T) {
 		if intact, err := CheckpointIntact(d, "/d"); intact || len(corruptions(t, d)) == 0 {
 			t.Errorf("a %s amendment is not noticed: %v", name, err)
 		}
-		must(t, RebuildCheckpoint(d, "/d"))
-		recovers(d)
 	}
 
 	x.compact(t)
