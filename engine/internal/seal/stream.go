@@ -95,13 +95,15 @@ func (s *stream) skip(n int) {
 	s.at += int64(n)
 }
 
-// summer computes the block checksums of sequential data, and keeps its first and last bytes.
+// summer computes the block checksums of sequential data, and those of its first and last bytes.
 type summer struct {
 	table []byte
 	crc   uint32
 	have  int // bytes of the block that crc covers
 
-	first, last []byte // at most endSize each
+	// Every active segment has a summer, so these bytes are much of a replica's memory.
+	firstCRC uint32
+	last     []byte // at most endSize; as long as the bytes that firstCRC covers
 }
 
 func (s *summer) add(p []byte) {
@@ -109,12 +111,16 @@ func (s *summer) add(p []byte) {
 	s.sum(p)
 }
 
-// noteEnds keeps the first and last bytes.
+// noteEnds sums the first bytes, and keeps the last.
 func (s *summer) noteEnds(p []byte) {
-	s.first = append(s.first, p[:min(len(p), endSize-len(s.first))]...)
+	s.firstCRC = crc32.Update(s.firstCRC, castagnoli, p[:min(len(p), endSize-len(s.last))])
 	tail := p[max(0, len(p)-endSize):]
 	keep := min(len(s.last), endSize-len(tail))
-	s.last = append(append(s.last[:0], s.last[len(s.last)-keep:]...), tail...)
+	to := s.last[:0]
+	if n := keep + len(tail); n > cap(to) { // append would grow beyond endSize
+		to = make([]byte, 0, min(max(n, 2*cap(to)), endSize))
+	}
+	s.last = append(append(to, s.last[len(s.last)-keep:]...), tail...)
 }
 
 // sum extends the blocks' checksums.
@@ -140,7 +146,7 @@ func (s *summer) end() {
 
 // endCRCs returns the checksums of the first and last bytes.
 func (s *summer) endCRCs() (first, last uint32) {
-	return crc32.Checksum(s.first, castagnoli), crc32.Checksum(s.last, castagnoli)
+	return s.firstCRC, crc32.Checksum(s.last, castagnoli)
 }
 
 // next returns the next batch, fully verified (L2). Its base offset must be at least after.
