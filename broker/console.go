@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/console/web"
@@ -33,7 +34,8 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 			id := identityOf(ctx)
 			return b.authorizer.Set().View(id.Principal, id.Host, id.Groups...)
 		},
-		ReadOnly: b.o.Config.Bool("console.read.only"), Passwords: b.o.Config.WebAuth().Password != "", Logger: b.o.Logger,
+		ReserveListing: b.listingReserver(),
+		ReadOnly:       b.o.Config.Bool("console.read.only"), Passwords: b.o.Config.WebAuth().Password != "", Logger: b.o.Logger,
 	})
 }
 
@@ -73,4 +75,18 @@ func consoleURL(c *config.Config, port int) string {
 		e.Host = advertisedHost(c.Listeners()[max(i, 0)])
 	}
 	return strings.ToLower(e.Name) + "://" + e.Addr() + c.ConsolePathPrefix() + httpd.ConsolePath
+}
+
+// listingReserver shares an eighth of the memory limit among the console's listings. In a large cluster they take turns.
+func (b *Broker) listingReserver() func(context.Context) (release func(), err error) {
+	budget := memory.NewBudget(b.memory.Limit / 8)
+	return func(ctx context.Context) (func(), error) {
+		// A listing holds its items as responses, decoded, and as rows. Every broker coordinates about as many groups.
+		image, states := b.topics.Store().Image(), b.coordinators.budgets
+		bytes := 4*image.Bytes() + 2*(states.Groups.Used()+states.Members.Used())*int64(max(len(image.Registered), 1))
+		if err := budget.Acquire(ctx, bytes); err != nil {
+			return nil, err
+		}
+		return func() { budget.Release(bytes) }, nil
+	}
 }

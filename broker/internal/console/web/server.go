@@ -36,6 +36,9 @@ type Options struct {
 	Passwords   bool   // an anonymous user can log in
 	Tiered      bool   // the broker has a bucket
 	Logger      *slog.Logger
+
+	// ReserveListing waits for the memory to load a list that grows with the cluster. It may be nil.
+	ReserveListing func(context.Context) (release func(), err error)
 }
 
 const (
@@ -65,7 +68,7 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("GET "+prefix+"/assets/{name}", serveAsset)
 	for _, rt := range allRoutes(o.ReadOnly) {
 		method, path, _ := strings.Cut(rt.pattern, " ")
-		mux.Handle(method+" "+prefix+path, c.handler(rt))
+		mux.Handle(method+" "+prefix+path, c.handler(c.budgeted(rt)))
 	}
 	mux.Handle(prefix+"/", c.handler(route{handle: func(r *request) (any, error) {
 		if o.ReadOnly && strings.HasPrefix(r.URL.Path, prefix+"/forms/") {
