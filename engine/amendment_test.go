@@ -146,7 +146,7 @@ func TestAmendedCheckpoint(t *testing.T) {
 
 // BenchmarkScale_Compaction compacts a few records beside idle logs.
 func BenchmarkScale_Compaction(b *testing.B) {
-	for _, n := range []int{1000, 10_000} {
+	for _, n := range []int{30, 300} {
 		b.Run(fmt.Sprint("idle=", n), func(b *testing.B) {
 			x, written := openBesideIdle(b, n), int64(0)
 			for b.Loop() {

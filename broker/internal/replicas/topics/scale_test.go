@@ -119,15 +119,18 @@ func TestAllFollowsChanges(t *testing.T) {
 	}
 }
 
-// BenchmarkScale_Move removes and adds one replica of a large topic, from the metadata change to its publication.
+// BenchmarkScale_Move moves another broker's replica of a large topic, from the metadata change to its publication. It creates
+// no log, because disk.Mem visits all files for that.
 func BenchmarkScale_Move(b *testing.B) {
-	for _, n := range []int{1000, 10_000} {
+	for _, n := range []int{300, 3000} {
 		b.Run(fmt.Sprint("partitions=", n), func(b *testing.B) {
 			f := newFollower(b, n)
 			b.ReportAllocs()
 			for b.Loop() {
-				f.move(7)
-				f.move(7)
+				at := f.ByID(f.id).Replicas.At(7)
+				at.Brokers = []int32{2, 1, 3 + at.PartitionEpoch%2}
+				at.Epoch, at.PartitionEpoch = at.Epoch+1, at.PartitionEpoch+1
+				f.commit(meta.Place(f.id, meta.Placement{Partition: 7, Replicas: at})...)
 			}
 		})
 	}
