@@ -175,7 +175,7 @@ func readAll(parts []*partition) (bare.Run, error) {
 
 // BenchmarkStorage_Random reads single batches at random offsets of one large log with cold caches, and measures what
 // opening that log adds to the heap. The batches are 4 KiB, the smallest size that gets an index entry each. The
-// baseline reads 4 KiB; the engine verifies up to two batches, and copies one. disk-reads/op is the part of
+// baseline reads 4 KiB; the engine verifies a batch on two pages, and copies it. disk-reads/op is the part of
 // reads/op that missed the page cache.
 func BenchmarkStorage_Random(b *testing.B) {
 	for _, way := range backEnds() {

@@ -93,6 +93,7 @@ func (r *coldRead) reach(pos, n int64) int64 {
 type selection struct {
 	lo, hi int64 // equal: none yet
 	next   batch.Offset
+	base   batch.Offset // set only by smallFrom
 }
 
 // add is called with each batch from a floor on, until it returns false.
@@ -139,10 +140,24 @@ func (r *coldRead) span() Span {
 }
 
 // small finds and verifies a few small batches, without the blocks around them. They are in the page cache afterwards.
-func (r *coldRead) small() (s selection) {
+// The index has the last offsets of batches, so the one at the floor is never wanted, but it does not tell whether others lie
+// before the ceiling. small skips to the ceiling if that was right for the segment's previous read.
+func (r *coldRead) small() selection {
+	ceiling, dense := r.cursor.Ceiling, &r.w.segment.denseIndex
+	if dense.Load() && ceiling < r.limit {
+		if s := r.smallFrom(ceiling); s.lo < s.hi && s.base <= r.from {
+			return s
+		}
+	}
+	s := r.smallFrom(r.w.floor)
+	dense.Store(s.lo == ceiling)
+	return s
+}
+
+func (r *coldRead) smallFrom(floor int64) (s selection) {
 	w := r.w
 	w.log.mu.Lock()
-	run, ok := w.seg.Run(w.floor, r.cursor.Ceiling+r.maxBytes-1)
+	run, ok := w.seg.Run(floor, r.cursor.Ceiling+r.maxBytes-1)
 	sums, history, gaps := w.seg.Sums(), w.log.state.Epochs.Before(r.from+1), w.log.ckpt.compacted
 	all := w.log.state.Epochs.Before(w.end)
 	w.log.mu.Unlock()
@@ -151,6 +166,9 @@ func (r *coldRead) small() (s selection) {
 	}
 	more := true
 	if !sums.WalkRun(run, history[len(history)-1].Epoch, func(pos int64, b batch.Batch) {
+		if s.lo == s.hi {
+			s.base = b.BaseOffset()
+		}
 		more = more && r.add(&s, pos, int64(len(b)), b.NextOffset())
 	}) {
 		return selection{}

@@ -256,6 +256,7 @@ func TestASmallReadReadsLittle(t *testing.T) {
 	c := newColdLog(t, e, "t-0", LogOptions{SegmentBytes: 200_000}, slices.Repeat([]int{4200}, 80)...)
 	must(t, e.Close())
 	c.Log = mustLog(t, mustOpen(t, o), "t-0", LogOptions{})
+	total := int64(0)
 	for _, b := range c.batches {
 		read.Store(0)
 		s, err := c.Read(b.BaseOffset(), c.EndOffset(), 1)
@@ -263,8 +264,12 @@ func TestASmallReadReadsLittle(t *testing.T) {
 		if n := read.Load(); n == 0 || n > 2*4400 {
 			t.Errorf("%d bytes are read for the batch at offset %d", n, b.BaseOffset())
 		}
+		total += read.Load()
 		must(t, c.wrong(s, b.BaseOffset(), c.EndOffset(), 1))
 		s.Release()
+	}
+	if n := int64(len(c.batches)); total > (n+4)*4400 {
+		t.Errorf("%d bytes are read for %d batches; only a segment's first read needs the batch before it", total, n)
 	}
 }
 
