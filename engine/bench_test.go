@@ -28,6 +28,9 @@ var (
 	bareGroup = baseline{"bare-group", true, func(f *bare.File, _ string, c *writeCase, n int) (bare.Run, error) {
 		return bare.GroupCommit(f, c.writers, c.inFlight, n, *roundTime)
 	}}
+	barePartitioned = baseline{"bare-partitioned", true, func(f *bare.File, dir string, c *writeCase, n int) (bare.Run, error) {
+		return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, n, *roundTime)
+	}}
 	device = baseline{"device", true, func(f *bare.File, _ string, _ *writeCase, _ int) (bare.Run, error) {
 		return bare.Device(f, *roundTime)
 	}}
@@ -86,6 +89,9 @@ func BenchmarkStorage_Write(b *testing.B) {
 	}
 	for _, c := range cases {
 		c.baselines = append(c.baselines, device)
+		if c.durability == engine.Fsync {
+			c.baselines = append(c.baselines, barePartitioned)
+		}
 		b.Run(c.name(), func(b *testing.B) { c.measure(b) })
 	}
 	b.Run("durability=fsync/record=1KiB/rate=half", halfRate)

@@ -2,6 +2,7 @@ package bare
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -73,6 +74,7 @@ func TestWritingProgramsWriteWhatTheyCount(t *testing.T) {
 	for name, run := range map[string]func(f *File) (Run, error){
 		"PerRecord":   func(f *File) (Run, error) { return PerRecord(f, writers, size, time.Millisecond) },
 		"GroupCommit": func(f *File) (Run, error) { return GroupCommit(f, writers, 3, size, time.Millisecond) },
+		"Partitioned": func(f *File) (Run, error) { return Partitioned(f, t.TempDir(), 2, writers, 3, size, time.Millisecond) },
 		"Device":      func(f *File) (Run, error) { return Device(f, time.Millisecond) },
 		"SyncLatency": func(f *File) (Run, error) { return SyncLatency(f, time.Millisecond) },
 	} {
@@ -96,6 +98,26 @@ func TestWritingProgramsWriteWhatTheyCount(t *testing.T) {
 				t.Errorf("%d bytes, of which %d are zero", len(b), bytes.Count(b, []byte{0}))
 			}
 		})
+	}
+}
+
+func TestLogsHoldWhatWasAppended(t *testing.T) {
+	dir := t.TempDir()
+	all, err := newLogs(dir, 1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, want := all[0], Payload(3*pageSize)
+	l.pending = want[pageSize:]
+	if err := errors.Join(l.writeBehind(want[:pageSize]), l.writeThrough()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(l.f.Name()); err != nil || !bytes.HasPrefix(got, want) {
+		t.Errorf("the file lacks the appended bytes: %v", err)
+	}
+	err = all.remove()
+	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left %v, %v", left, err)
 	}
 }
 

@@ -1,10 +1,11 @@
 // Package bare provides I/O baselines: minimal programs that do only the I/O of a storage engine. A benchmark runs them
 // with the same records, writers and file system to show how close the engine comes to the machine's limit.
 //
-// They have no recovery, checksums, ordering, batches or offsets, and import nothing from this module.
+// They have no recovery, ordering, batches or offsets, and import nothing from this module.
 //
 //	PerRecord     each writer writes and syncs its own record: no group commit
 //	GroupCommit   a queue, one write, one sync, wake all: group commit and nothing else
+//	Partitioned   the same with checksums and a file for each partition
 //	Device        1 MiB writes, each synced: the disk's throughput
 //	Append        each writer appends to a new file without syncing: the page cache's throughput
 //	SyncLatency   the sync latency of a 4 KiB overwrite
@@ -17,8 +18,8 @@
 // # Invariants
 //
 //	R1  Every 512 bytes written differ from all written before (see Stamp).
-//	R2  All writes except Append's overwrite a durable, zero-filled file, so no round pays for metadata updates.
-//	    The engine recycles its files in the same way.
+//	R2  All writes except Append's and those to a partition's file overwrite a durable, zero-filled file, so no round
+//	    pays for metadata updates. The engine recycles its files in the same way.
 //	R3  A record counts once it is durable, and its latency ends when its writer is notified.
 //
 // Lock order: group.mu is the only lock.

@@ -2,6 +2,7 @@ package bare
 
 import (
 	"errors"
+	"hash/crc32"
 	"os"
 	"runtime"
 	"sync"
@@ -118,7 +119,8 @@ const groupBytes = 4 << 20
 
 // group is a minimal group commit: a queue and one committer goroutine.
 type group struct {
-	f      *File
+	load
+	commit func(group []*record) error // makes it durable
 	mu     sync.Mutex
 	work   sync.Cond
 	queue  []*record
@@ -128,21 +130,59 @@ type group struct {
 	groups sync.WaitGroup
 }
 
+// load is a closed loop of writers that each keep inFlight records of size bytes in a group commit.
+type load struct {
+	writers, inFlight, size int
+	checksums               bool
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 type record struct {
-	p     []byte
-	begin time.Time
-	err   error
-	done  chan *record // the writer's channel, with capacity for all its records
+	writer int
+	crc    uint32
+	p      []byte
+	begin  time.Time
+	err    error
+	done   chan *record // the writer's channel, with capacity for all its records
 }
 
 // GroupCommit runs writers goroutines that each keep inFlight records of size bytes in a group commit. The committer
 // writes each group with one write at the next free page, so it rewrites no durable page until the file wraps. It then
 // syncs, wakes the writers and yields twice before it takes the next group.
 func GroupCommit(f *File, writers, inFlight, size int, d time.Duration) (Run, error) {
-	g := &group{f: f}
+	return load{writers: writers, inFlight: inFlight, size: size}.run(d, newJournal(f).commit)
+}
+
+// journal is the file of GroupCommit.
+type journal struct {
+	f   *File
+	buf []byte
+	off int64
+}
+
+func newJournal(f *File) *journal { return &journal{f: f, buf: make([]byte, 0, groupBytes)} }
+
+func (j *journal) commit(group []*record) error {
+	buf := j.buf
+	for _, r := range group {
+		buf = append(buf, r.p...)
+	}
+	if j.off+int64(len(buf)) > j.f.size {
+		j.off = 0
+	}
+	err := j.f.write(buf, j.off)
+	if j.off += int64(pageUp(len(buf))); err != nil {
+		return err
+	}
+	return j.f.sync()
+}
+
+func (l load) run(d time.Duration, commit func(group []*record) error) (Run, error) {
+	g := &group{load: l, commit: commit}
 	g.work.L = &g.mu
 	g.groups.Go(g.run)
-	r, err := Round(d, writers, func(_ int, t *Tally, stop *atomic.Bool) error { return g.write(inFlight, size, t, stop) })
+	r, err := Round(d, l.writers, g.write)
 	g.mu.Lock()
 	g.closed = true
 	g.mu.Unlock()
@@ -153,10 +193,11 @@ func GroupCommit(f *File, writers, inFlight, size int, d time.Duration) (Run, er
 }
 
 // write is one writer's loop.
-func (g *group) write(inFlight, size int, t *Tally, stop *atomic.Bool) error {
+func (g *group) write(writer int, t *Tally, stop *atomic.Bool) error {
+	inFlight, size := g.inFlight, g.size
 	done := make(chan *record, inFlight)
 	for range inFlight {
-		r := &record{p: Payload(size), done: done}
+		r := &record{writer: writer, p: Payload(size), done: done}
 		g.put(r)
 	}
 	for left := inFlight; left > 0; {
@@ -176,7 +217,9 @@ func (g *group) write(inFlight, size int, t *Tally, stop *atomic.Bool) error {
 }
 
 func (g *group) put(r *record) {
-	Stamp(r.p, 0)
+	if Stamp(r.p, 0); g.checksums {
+		r.crc = crc32.Checksum(r.p, castagnoli)
+	}
 	r.begin = time.Now()
 	g.mu.Lock()
 	if r.err = g.err; r.err != nil {
@@ -195,23 +238,11 @@ func (g *group) put(r *record) {
 // run is the committer's loop.
 func (g *group) run() {
 	var taken []*record
-	buf, off := make([]byte, 0, groupBytes), int64(0)
 	for {
 		if taken = g.take(taken[:0]); len(taken) == 0 {
 			return
 		}
-		buf = buf[:0]
-		for _, r := range taken {
-			buf = append(buf, r.p...)
-		}
-		if off+int64(len(buf)) > g.f.size {
-			off = 0
-		}
-		err := g.f.write(buf, off)
-		if err == nil {
-			err = g.f.sync()
-		}
-		off += int64(pageUp(len(buf)))
+		err := g.commit(taken)
 		g.syncs++
 		if err != nil {
 			g.mu.Lock()
