@@ -13,8 +13,8 @@ import (
 // is named like a cleaned segment until then, so the next start removes it and truncates the original instead.
 
 const (
-	copyStep = 1 << 20 // how many bytes are copied at once
-	pageSize = 4096    // the unit in which a buffered read fails
+	copyStep = 64 << 10 // how many bytes are copied at once
+	pageSize = 4096     // the unit in which a buffered read fails
 )
 
 // CopyPrefix durably copies the first size bytes of a segment, and opens the copy. After an error there is no copy.
