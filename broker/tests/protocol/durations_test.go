@@ -73,7 +73,8 @@ var durationCases = []struct {
 	{"groups", `group.initial.rebalance.delay.ms group.min.session.timeout.ms group.max.session.timeout.ms
 		consumer.heartbeat.interval.ms group.consumer.heartbeat.interval.ms group.consumer.min.heartbeat.interval.ms
 		group.consumer.max.heartbeat.interval.ms consumer.session.timeout.ms group.consumer.session.timeout.ms
-		group.consumer.min.session.timeout.ms group.consumer.max.session.timeout.ms`, longestGroupDurations},
+		group.consumer.min.session.timeout.ms group.consumer.max.session.timeout.ms consumer.assignment.interval.ms
+		group.consumer.assignment.interval.ms`, longestGroupDurations},
 	{"shares", `share.heartbeat.interval.ms group.share.heartbeat.interval.ms group.share.min.heartbeat.interval.ms
 		group.share.max.heartbeat.interval.ms share.session.timeout.ms group.share.session.timeout.ms
 		group.share.min.session.timeout.ms group.share.max.session.timeout.ms share.record.lock.duration.ms
