@@ -39,7 +39,7 @@ func (e Heartbeat) Bytes() int64 {
 // BytesOfRegex estimates the memory that compiling the heartbeat's regular expression would add to g, which may be nil.
 // It is 0 for an invalid one, which Heartbeat refuses.
 func BytesOfRegex(g *Group, e Heartbeat) int64 {
-	if e.Regex == nil || *e.Regex == "" || len(*e.Regex) > maxRegex || g != nil && !g.subscriptions.isNew(e.Regex) {
+	if e.Regex == nil || *e.Regex == "" || g != nil && !g.subscriptions.isNew(e.Regex) {
 		return 0
 	}
 	p, _ := pattern.Parse(*e.Regex, pattern.MaxBytes)

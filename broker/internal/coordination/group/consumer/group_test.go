@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -142,7 +143,7 @@ func TestInvalidHeartbeats(t *testing.T) {
 	b.wantErr(minimal("a", 1), ErrUnknownMember)
 	b.wantErr(minimal("a", LeaveEpoch), ErrUnknownMember)
 	b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Assignor = name("sticky") }), ErrUnsupportedAssignor)
-	for _, bad := range []string{"(", "a)(b", strings.Repeat("x", maxRegex+1), `(?=x)`, "(?:.......){1000}"} {
+	for _, bad := range []string{"(", "a)(b", strings.Repeat("x", 10_000), `(?=x)`, "(?:.......){1000}"} {
 		b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Regex = name(bad) }), ErrInvalidRegex)
 	}
 	first := b.ok(with(full("", 0), func(e *Heartbeat) { e.NewID = "made" }))
@@ -401,5 +402,21 @@ func TestStoredRegexIsLoadedWhateverItsSize(t *testing.T) {
 	s := Stored{consumer: &record.ConsumerValue{}, regexes: map[string]*record.RegexValue{text: {}}}
 	if g := s.Restore(Limits{}, time.Unix(0, 0), session); g.subscriptions.regexes[text] == nil || g.Bytes() < 1<<20 {
 		t.Errorf("it is not loaded, or is counted as %d bytes", g.Bytes())
+	}
+}
+
+// librdkafka joins all patterns of a subscription into one expression.
+func TestSubscriptionOfManyPatterns(t *testing.T) {
+	var patterns []string
+	for i := range 150 {
+		patterns = append(patterns, fmt.Sprintf(`(^prod\.team%03d\.orders\..*)`, i))
+	}
+	text := strings.Join(patterns, "|")
+	re, err := new(subscriptions).compile(Heartbeat{Regex: &text})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !re.re.MatchString("prod.team149.orders.eu") || re.re.MatchString("prod.team150.orders.eu") {
+		t.Error("the expression matches the wrong topics")
 	}
 }

@@ -11,9 +11,6 @@ import (
 	"github.com/streambus/streambus/internal/pattern"
 )
 
-// maxRegex limits a regular expression's length in bytes.
-const maxRegex = 1024
-
 // regex is a subscribed regular expression and the topics that it last resolved to.
 type regex struct {
 	re       *regexp.Regexp
@@ -41,9 +38,6 @@ func (s *subscriptions) compile(e Heartbeat) (*regex, error) {
 	if !s.isNew(e.Regex) {
 		return nil, nil
 	}
-	if len(*e.Regex) > maxRegex {
-		return nil, fmt.Errorf("%w: %d bytes exceeds the limit of %d", ErrInvalidRegex, len(*e.Regex), maxRegex)
-	}
 	return compileRegex(*e.Regex, pattern.MaxBytes)
 }
 
@@ -59,7 +53,7 @@ func compileRegex(text string, maxBytes int64) (*regex, error) {
 		re, err = p.CompileWhole()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %q: %w", ErrInvalidRegex, text, err)
+		return nil, fmt.Errorf("%w: %.200q: %w", ErrInvalidRegex, text, err)
 	}
 	return &regex{re: re, bytes: p.Bytes}, nil
 }
