@@ -341,6 +341,7 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 	if len(p.acks) > 1 && req.Acks != 0 {
 		defer r.s.Topics.Plug().Unplug()
 	}
+	r.session.refused.muted = r.session.mutedSoFar()
 	n := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]

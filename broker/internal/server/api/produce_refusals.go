@@ -19,7 +19,11 @@ type refusedBatches struct {
 	of       map[refusalKey]refusal
 	overflow refusal // the latest that did not fit
 	purged   time.Time
+	muted    time.Duration // how long the connection has been muted so far; the reader keeps it current
 }
+
+// now reads a clock that stops while the connection is muted, because pipelined batches wait unread for that long.
+func (x *refusedBatches) now() time.Time { return time.Now().Add(-x.muted) }
 
 type refusalKey struct {
 	name     string
@@ -48,11 +52,11 @@ func (x *refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int
 		return nil
 	}
 	old, known := x.of[refusalKey{string(t.Name), t.TopicID, index, b.ProducerID()}]
-	if !known && b.BaseSequence() != 0 && time.Since(x.overflow.at) < refusalWindow { // its predecessor may be among those
+	if !known && b.BaseSequence() != 0 && x.now().Sub(x.overflow.at) < refusalWindow { // its predecessor may be among those
 		return x.overflow.err
 	}
 	ahead := (b.BaseSequence() - old.sequence) & math.MaxInt32 // sequences wrap around
-	if !known || old.epoch != b.ProducerEpoch() || time.Since(old.at) >= refusalWindow || ahead == 0 || ahead > math.MaxInt32/2 {
+	if !known || old.epoch != b.ProducerEpoch() || x.now().Sub(old.at) >= refusalWindow || ahead == 0 || ahead > math.MaxInt32/2 {
 		return nil
 	}
 	return old.err
@@ -69,7 +73,7 @@ func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wi
 	}
 	at := refusalKey{string(t.Name), t.TopicID, part.PartitionIndex, b.ProducerID()}
 	old, known := x.of[at]
-	known = known && old.epoch == b.ProducerEpoch() && time.Since(old.at) < refusalWindow
+	known = known && old.epoch == b.ProducerEpoch() && x.now().Sub(old.at) < refusalWindow
 	switch {
 	case err == nil:
 		delete(x.of, at)
@@ -78,7 +82,7 @@ func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wi
 			return old.err
 		}
 	case (!known || old.sequence == b.BaseSequence()) && retriable(produceCode(s, err)):
-		x.add(at, refusal{b.ProducerEpoch(), b.BaseSequence(), err, time.Now()})
+		x.add(at, refusal{b.ProducerEpoch(), b.BaseSequence(), err, x.now()})
 	}
 	return err
 }

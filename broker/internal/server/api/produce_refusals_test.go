@@ -73,6 +73,34 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 	expect(3, wire.CodeNone)
 }
 
+// A quota keeps the batch behind a refused one unread for longer than the window. It must not overtake then.
+func TestThrottlingExtendsRefusalWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		p := f.partition(t)
+		produce := func(sequence batch.Sequence) wire.ErrorCode {
+			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
+			b.Add(time.UnixMilli(1), nil, nil)
+			var resp wire.ProduceResponse
+			f.call(t, 9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+				Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
+			return resp.Topics[0].Partitions[0].ErrorCode
+		}
+		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: 1, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2})
+		f.session.(*session).mute(3 * refusalWindow)
+		produce(0)
+		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: 2, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1})
+		time.Sleep(3 * refusalWindow)
+		if got := produce(1); got != wire.CodeNotEnoughReplicas {
+			t.Errorf("after the throttling: %v", got)
+		}
+		time.Sleep(refusalWindow)
+		if got := produce(1); got != wire.CodeNone {
+			t.Errorf("after the window: %v", got)
+		}
+	})
+}
+
 // The window starts at a batch's latest refusal.
 func TestRepeatedRefusalExtendsWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

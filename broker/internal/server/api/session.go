@@ -21,6 +21,7 @@ type session struct {
 	header      wire.RequestHeader // reused, so that the client ID is not allocated per request
 	order       requestOrder
 	muted       atomic.Int64 // end of throttling, in nanoseconds since Server.started
+	mutedTotal  atomic.Int64 // nanoseconds of all throttling, up to that end
 	waiter      fetchWaiter  // owned by the writer
 	work        *listen.Work // not yet charged to the request quota; nil without a connection
 	charged     bool         // a request has been charged to the quota

@@ -140,8 +140,9 @@ func (c *session) mute(d time.Duration) {
 	until := now + int64(d)
 	for old := c.muted.Load(); old < until; old = c.muted.Load() {
 		if c.muted.CompareAndSwap(old, until) {
-			if c.tracked != nil {
-				c.tracked.Throttled.Add(until - max(old, now))
+			added := until - max(old, now)
+			if c.mutedTotal.Add(added); c.tracked != nil {
+				c.tracked.Throttled.Add(added)
 			}
 			return
 		}
@@ -155,6 +156,11 @@ func (c *session) Muted() time.Duration {
 		return 0 // the common case avoids reading the clock
 	}
 	return time.Duration(until) - time.Since(c.s.started)
+}
+
+// mutedSoFar returns how much throttling has passed.
+func (c *session) mutedSoFar() time.Duration {
+	return time.Duration(c.mutedTotal.Load()) - max(c.Muted(), 0)
 }
 
 // throttleMs converts d to milliseconds, rounding up.
