@@ -14,8 +14,9 @@ type Limits struct {
 	Conns      int            // in total
 	ConnsPerIP int            // per address
 	PerIP      map[string]int // overrides of ConnsPerIP, keyed by net.IP.String
-	// Throttle returns how long to delay a new connection, or false to refuse it. The delay must not
-	// exceed patience. It must not block, and may be nil.
+	// Throttle returns how long to delay a new connection, or false to refuse it. The delay for a rate
+	// that all addresses share must not exceed patience, and there must be none if that is 0. It must not block, and
+	// may be nil.
 	Throttle func(ip string, patience time.Duration) (d time.Duration, ok bool)
 }
 
@@ -72,7 +73,7 @@ func (s *Server) displaceFor(c *conn) bool {
 	return true
 }
 
-// The longest delays of a new connection. The address with the most delayed connections has the shorter one, so that it
+// The longest delays for a shared rate. The address with the most delayed connections has the shorter one, so that it
 // cannot use up a rate that all addresses share.
 const (
 	shortPatience = time.Second

@@ -137,14 +137,20 @@ func (m *Manager) Mutate(now time.Time, user, clientID string, n int, strict boo
 	return m.limiters[Mutation].use(now, user, clientID, float64(n), m.seconds[Mutation], strict, maxThrottle)
 }
 
-// maxConnectDelay is the longest that an address's own quota delays a connection (KIP-612).
-const maxConnectDelay = time.Second
+// maxConnectDelay is the longest that an address's own quota delays a connection. That is how long clients wait
+// for a handshake. With KIP-612's one second, few of a group of starting clients get both of the connections that each
+// needs, and the others use up the rate with their retries.
+const maxConnectDelay = 10 * time.Second
 
 // Connect charges a connection from ip (as net.IP.String formats it), and returns how long to delay it. It refuses one
-// that would wait for longer than patience, or than a second for its own quota. That one is not charged, so a storm
-// leaves no debt behind.
+// that would wait for longer than patience for the broker's rate, or than maxConnectDelay for its own quota. That one is
+// not charged, so a storm leaves no more debt than that. With no patience, it does not wait for either.
 func (m *Manager) Connect(now time.Time, ip string, patience time.Duration) (wait time.Duration, ok bool) {
-	own, ok := m.limiters[connection].use(now, "", ip, 1, m.seconds[connection], false, min(patience, maxConnectDelay))
+	ownPatience := maxConnectDelay
+	if patience == 0 {
+		ownPatience = 0
+	}
+	own, ok := m.limiters[connection].use(now, "", ip, 1, m.seconds[connection], false, ownPatience)
 	if !ok {
 		return 0, false
 	}

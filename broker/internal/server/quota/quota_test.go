@@ -162,9 +162,13 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 		}
 	}
 	const refused = -1
-	for _, want := range []time.Duration{0, 0, time.Second, refused} {
-		connect("10.0.0.1", time.Hour, want)
+	connect("10.0.0.1", time.Second, 0)
+	connect("10.0.0.1", time.Second, 0)
+	connect("10.0.0.1", 0, refused)
+	for i := range time.Duration(10) { // clients that start together queue up
+		connect("10.0.0.1", time.Second, (i+1)*time.Second)
 	}
+	connect("10.0.0.1", time.Hour, refused)
 	connect("10.0.0.2", time.Hour, 0)
 	m.SetConnections(1)
 	connect("10.0.0.1", time.Hour, refused) // and takes nothing of the broker-wide rate
@@ -186,7 +190,7 @@ func TestZeroConnectionRate(t *testing.T) {
 	}
 }
 
-// A storm gets its burst and its rate, and leaves a debt of at most a second.
+// A storm gets its burst and its rate, and leaves a debt of at most ten seconds.
 func TestConnectionStormLeavesNoDebt(t *testing.T) {
 	m := New(Windows{})
 	m.Set(immutable.Of(quotas(t, ConnectionRate, map[string]float64{"i:*": 20})))
@@ -196,8 +200,8 @@ func TestConnectionStormLeavesNoDebt(t *testing.T) {
 			admitted++
 		}
 	}
-	if wait, ok := m.Connect(at(101.1), "10.0.0.1", time.Hour); admitted < 20*111 || admitted > 20*112 || wait != 0 || !ok {
-		t.Errorf("%d were admitted in 100 s; a second later: %v, %t", admitted, wait, ok)
+	if wait, ok := m.Connect(at(110.1), "10.0.0.1", time.Hour); admitted < 20*120 || admitted > 20*121 || wait != 0 || !ok {
+		t.Errorf("%d were admitted in 100 s; ten seconds later: %v, %t", admitted, wait, ok)
 	}
 }
 
