@@ -89,7 +89,7 @@ func BenchmarkStorage_Write(b *testing.B) {
 	}
 	for _, c := range cases {
 		c.baselines = append(c.baselines, device)
-		if c.durability == engine.Fsync {
+		if c.durability == engine.Fsync && c.way == "" {
 			c.baselines = append(c.baselines, barePartitioned)
 		}
 		b.Run(c.name(), func(b *testing.B) { c.measure(b) })

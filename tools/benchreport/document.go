@@ -142,8 +142,8 @@ func (d *doc) failover() {
 
 // storageRows are the rows of the storage table: the engine's figure, the baseline's, and what the baseline does.
 var storageRows = []struct{ title, bench, own, bare, baseline string }{
-	{"Append 1 KiB records", "Storage_Write/durability=fsync/record=1KiB/writers=64x5/partitions=64", "MB/s", "device-MB/s", "in large writes"},
-	{"Append 10 KiB records", "Storage_Write/durability=fsync/record=10KiB/writers=64x5/partitions=64", "MB/s", "device-MB/s", "in large writes"},
+	{"Append 1 KiB records", "Storage_Write/durability=fsync/record=1KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "in a group commit"},
+	{"Append 10 KiB records", "Storage_Write/durability=fsync/record=10KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "in a group commit"},
 	{"Append at half load, p50", "Storage_Write/durability=fsync/record=1KiB/rate=half", "p50-us", "fdatasync-p50-us", "for one `fdatasync`"},
 	{"Cold sequential reads", "Storage_Sequential/cold/readers=64/io=uring", "MB/s", "bare-MB/s", ""},
 	{"Cold random reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "records/s", "bare-reads/s", ""},
@@ -158,6 +158,6 @@ func (d *doc) storage() {
 	}
 	if len(rows) > 0 {
 		d.section("Storage engine", "The engine runs without a network, and flushes each append "+method("read-a-result")+".")
-		d.table([]string{"Load", "Engine", "Bare device"}, rows)
+		d.table([]string{"Load", "Engine", "Bare program"}, rows)
 	}
 }

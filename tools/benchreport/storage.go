@@ -69,12 +69,25 @@ func writeStorage(s set, out io.Writer) error {
 	if text.Len() == 0 {
 		return errors.New("storage: the files have no BenchmarkStorage_ result with a baseline")
 	}
+	writeTable(&text, "Flushed appends, beside a bare group commit that also checksums, and keeps a file for each partition.",
+		[]string{"MB/s", "bare MB/s", "ratio"}, partitionedRows(s))
 	writeTable(&text, "io_uring beside system calls, in consecutive runs. Above 1, io_uring is faster, or takes more CPU.",
 		[]string{"io_uring MB/s", "system calls MB/s", "ratio", "CPU ratio"}, backEndRows(s))
 	text.WriteString("\nFigures are medians over the rounds. A ratio compares the two columns before it within each round, and a wide\n" +
 		"range means that the machine was busy. writers=64x5 is 64 writers with 5 batches in flight each; p is partitions.\n")
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+// partitionedRows compares the results that have the baseline bare.Partitioned.
+func partitionedRows(s set) (rows []string) {
+	for _, r := range s.under("Storage_Write") {
+		if _, ok := r.values["x-bare-partitioned"]; ok {
+			rows = append(rows, fmt.Sprintf("  %s\t%s\t%s\t%s", caseLabel.Replace(r.tail()), r.figure("MB/s", 1),
+				r.figure("bare-partitioned-MB/s", 1), r.figure("x-bare-partitioned", 1)))
+		}
+	}
+	return rows
 }
 
 // backEndRows compares the results that differ only in their I/O back end.
