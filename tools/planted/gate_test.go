@@ -19,12 +19,13 @@ var (
 
 // gate negates the conditions under which a broker removes a replica's log, or deletes an old copy of it.
 var gate = []plan{
-	{unit("broker/internal/replicas/topics/reconcile", "TestGate"), []bug{
+	{unit("broker/internal/replicas/topics/reconcile", "TestGate|TestVerdictLapsesOnceTheReplicaHasFetched"), []bug{
 		assumesEvidence,
 		{"a member of the ISR gives up its log", []edit{{reconcileGate, "case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node):", "case at.Leader == meta.NoBroker:"}}},
 		{"a replica without a leader gives up its log", []edit{{reconcileGate, "case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node):", "case slices.Contains(at.ISR, node):"}}},
 		{"an eligible replica gives up its log for any cause", []edit{{reconcileGate, "		return eligible\n", "		return outOfSync\n"}}},
 		{"evidence deletes a copy that is the operator's", []edit{{reconcileGate, "if rules[c].kept {", "if false {"}}},
+		{"a log is replaced after it has caught up in the epoch", []edit{{reconcileGate, "f.newLeader && f.verdict.Cause == Outvoted", "f.verdict.Cause == Outvoted"}}},
 		{"the evidence for one cause counts for another", []edit{{reconcileGate, "if c == f.verdict.Cause {", "if true {"}}},
 		{"a log with records counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Open &&"}}},
 		{"a log that does not open counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Start == f.End &&"}}},

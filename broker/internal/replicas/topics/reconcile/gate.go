@@ -22,6 +22,8 @@ import (
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
 //	    its replacement is Replacing until it has caught up.
 //	G3  A log is replaced only if the disk has room for it and for its old copy (engine.Engine.ReserveCopy).
+//	G4  A log that may have caught up is replaced only before it fetches in a leader epoch. Otherwise the leader could add the
+//	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
 
 // Evidence is what another broker has shown about the records that a log knows to be committed.
 type Evidence uint8
@@ -122,7 +124,7 @@ var rules = [...]rule{
 	Diverged: {"it may have records of a history that the quorum has lost", eligible, true,
 		func(f facts) bool { return f.Diverged }},
 	Outvoted: {"it differs from the majority", outOfSync, true,
-		func(f facts) bool { return f.verdict.Cause == Outvoted }},
+		func(f facts) bool { return f.newLeader && f.verdict.Cause == Outvoted }},
 	Stale: {"compaction has removed records without which it cannot continue from the leader's log", eligible, false,
 		func(f facts) bool { return f.Erased.Stale }},
 	Voided: {"it lacks records in favor of later ones, which an unclean election may have voided", outOfSync, false,
@@ -136,7 +138,7 @@ var rules = [...]rule{
 			return f.newLeader && f.OldLeader && f.compacted() && !f.SameLeader && (f.Syncing || slices.Contains(f.at.Adding, f.node))
 		}},
 	Corrupt: {"it is corrupt", outOfSync, false,
-		func(f facts) bool { return f.verdict.Cause == Corrupt && f.Corrupt }},
+		func(f facts) bool { return f.newLeader && f.verdict.Cause == Corrupt && f.Corrupt }},
 }
 
 // Reason completes a log line about the removal.

@@ -64,6 +64,18 @@ func replicaWith(log LogState, v Verdict) *fakeReplica {
 	return r
 }
 
+// G4: two replicas are condemned in one epoch. The other leaves the ISR first, and this one drops out of it later.
+func TestVerdictLapsesOnceTheReplicaHasFetched(t *testing.T) {
+	for _, cause := range []Cause{Outvoted, Corrupt} {
+		r := replicaWith(LogState{Open: true, Corrupt: cause == Corrupt}, Verdict{Cause: cause})
+		for _, standing := range []string{"in sync", "out of sync"} {
+			if _, err := Partition(r, 1, standings[standing], 1, nil); err != nil || len(r.removed) > 0 {
+				t.Errorf("%s, %s: %+v, %v", cause.Reason(), standing, r.removed, err)
+			}
+		}
+	}
+}
+
 // G1 to G3, for every cause in every standing, on a disk with and without room.
 func TestGate(t *testing.T) {
 	gaps := engine.Erased{Offsets: engine.ErasedOffsets{Compacted: 90}}

@@ -67,7 +67,8 @@ func apply(r Replica, f facts, minISR int, offline error) (now Result) {
 		return Result{Offline: offline}
 	case old == nil:
 		if err := r.Open(role); errors.Is(err, engine.ErrCorrupt) {
-			f.Corrupt, f.verdict = true, r.Verdict()
+			f.Corrupt, f.newLeader = true, true
+			f.verdict = r.Verdict()
 			if removal, ok := gate(f); ok {
 				return startOver(r, role, removal)
 			}
