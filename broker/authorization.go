@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 )
 
@@ -88,7 +89,7 @@ func (w *httpAuthorizer) allows(r *http.Request) bool {
 	if rules.Set().View(principal, address).Allows(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return true
 	}
-	w.audit.Denied(audit.Actor{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: httpName,
+	w.audit.Denied(audit.Actor{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: listenertls.HTTPName,
 		Client: r.UserAgent()}, r.Method+" "+r.URL.Path,
 		audit.Action{Op: acl.Describe, Type: acl.Cluster, Name: acl.ClusterName},
 		func() acl.Decision {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 )
@@ -13,25 +12,8 @@ func (b *Broker) describeDisk(query rpc.DiskQuery) (d rpc.Disk) {
 		d.Total, d.Used, d.Reserve = total, total-usable, b.o.Config.Value("log.reserve.bytes").Num
 	}
 	d.Other = d.Used
-	catalog := b.health.topics.Load()
-	if catalog == nil { // the broker is starting
-		return d
-	}
-	d.Ends = []rpc.ReplicaEnd{}
-	for _, t := range catalog.All() {
-		for n := range t.Partitions {
-			p, _ := t.Local(n)
-			if p == nil {
-				continue
-			}
-			if n < t.Replicas.Len() && len(t.Replicas.At(n).ISR) < len(t.Replicas.At(n).Brokers) {
-				d.Ends = append(d.Ends, rpc.ReplicaEnd{Topic: t.ID, Index: int32(n), Offset: int64(p.Log().EndOffset())})
-			}
-			size := p.Log().SizeBytes()
-			if d.Other = max(d.Other-placement.Footprint(size), 0); query.Sizes && size > 0 {
-				d.Sizes = append(d.Sizes, rpc.ReplicaSize{Topic: t.ID, Index: int32(n), Bytes: size})
-			}
-		}
+	if catalog := b.health.topics.Load(); catalog != nil { // otherwise the broker is starting
+		catalog.DescribeReplicas(query, &d)
 	}
 	return d
 }

@@ -29,7 +29,7 @@ func (b *Broker) createBootstrapTopics(ctx context.Context, handlers *api.Server
 		})
 	}
 	if attempt(ctx); retry && len(pending) > 0 {
-		b.tasks.everyWithContext(bootstrapTopicsInterval, attempt)
+		b.tasks.EveryWithContext(bootstrapTopicsInterval, attempt)
 	}
 }
 

@@ -12,17 +12,23 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/loglevel"
 	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/base/periodic"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/coordination"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/registry/rest"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/descriptors"
 	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/listen"
@@ -30,6 +36,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
+	"github.com/streambus/streambus/broker/internal/tier/service"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -69,7 +76,7 @@ type Broker struct {
 	memory     memory.Plan
 	capacity   meta.Capacity
 	health     *health
-	logLevel   *logLevel
+	logLevel   *loglevel.Level
 	metrics    *metrics.Gatherer
 	http       *httpd.Server     // nil if disabled
 	web        *httpd.Server     // nil if disabled
@@ -78,24 +85,24 @@ type Broker struct {
 	engine       *engine.Engine
 	metadataLog  *partition.Partition
 	control      controlPlane
-	membership   *membership // nil on a standalone broker
-	memberFile   *memberFile // likewise
+	membership   *membership         // nil on a standalone broker
+	memberFile   *metalog.MemberFile // likewise
 	topics       *topics.Manager
 	tiering      tiering
-	backups      *backups // nil without tiered storage
-	coordinators coordination
+	backups      *service.Service // nil without tiered storage
+	coordinators coordination.Coordinators
 	schemas      *registry.Registry
 
 	listeners   listeners
 	server      *listen.Server
-	descriptors *descriptors
+	descriptors *descriptors.Budget
 	repairer    atomic.Pointer[repair.Repairer] // nil until the topics are open
 	quotas      *quota.Manager
 	authn       authentication
 	authorizer  *api.Authorizer // nil if authorization is off
 	audit       *audit.Log
 
-	tasks        periodicTasks
+	tasks        *periodic.Tasks
 	closeOnce    func() error
 	disconnected atomic.Bool // see Disconnect
 }
@@ -110,11 +117,11 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.override = override.From(ctx)
-	level := new(logLevel)
-	o.Logger = level.wrap(o.Logger)
-	level.set(o.Config.Value("log.level"), o.Logger)
+	level := new(loglevel.Level)
+	o.Logger = level.Wrap(o.Logger)
+	level.Set(o.Config.Value("log.level"), o.Logger)
 	b := &Broker{o: o, logLevel: level, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")),
-		tasks: periodicTasks{draining: make(chan struct{})}, health: newHealth("")}
+		tasks: periodic.New(), health: newHealth("")}
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
 	}
@@ -128,7 +135,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	b.memory = divideMemory(o.Config, o.OwnsProcess, o.Logger)
 	b.capacity = capacityOf(o, b.memory.Limit)
 	var err error
-	if b.http, err = openHTTP(o, b.health, b.metrics, b.listeners.certificate(httpName), b.audit); err != nil {
+	if b.http, err = openHTTP(o, b.health, b.metrics, b.listeners.certificate(listenertls.HTTPName), b.audit); err != nil {
 		return nil, err
 	}
 	if o.Failpoints != nil {
@@ -138,15 +145,14 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 		b.now = b.failpoints.Now
 	}
 	for _, x := range b.listeners.certificates { // before waiting for peers, which may reject the certificate
-		x.logIdentity(b.o.Logger, "TLS certificate loaded")
-		x.warnExpiry(b.o.Logger, b.now())
+		x.Announce(b.o.Logger, b.now())
 	}
 	if len(b.listeners.certificates) > 0 { // new files may be what ends that wait
-		b.tasks.every(certificatesInterval, func() { b.listeners.reloadCertificates(b.o.Logger, b.now, false) })
+		b.tasks.Every(certificatesInterval, func() { b.listeners.reloadCertificates(b.o.Logger, b.now, false) })
 	}
 	if o.OwnsProcess {
-		w := &limitWatcher{b.memory.Limit, b.memory.Limit, o.Logger}
-		b.tasks.every(memoryLimitInterval, func() { w.observe(memoryLimit()) })
+		w := memory.NewLimitWatcher(b.memory.Limit, o.Logger)
+		b.tasks.Every(memoryLimitInterval, func() { w.Observe(memoryLimit()) })
 	}
 	if err := b.open(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -195,15 +201,14 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if b.failpoints != nil {
 		b.failpoints.CountRefusals(func() int64 { return b.engine.Stats().FullRefusals })
 	}
-	b.descriptors = &descriptors{capacity: b.capacity, segments: b.engine.OpenSegments, scarce: b.engine.SegmentsScarce,
-		largest: b.mostSegments, free: freeDescriptors, logger: b.o.Logger}
+	b.descriptors = descriptors.New(b.capacity, b.engine, func() (string, int) { return b.topics.MostSegments() }, b.o.Logger)
 	store, err := b.openTopics(ctx)
 	if err != nil {
 		return err
 	}
 	store.SetCapacity(b.capacity, b.control.overflowOf, essentialTopic)
 	store.SetSpaceCheck(b.engine.CheckSettingsSpace)
-	b.limitSegments() // only now if standalone, where a log that does not open fails the startup
+	b.descriptors.LimitSegments(b.engine) // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
 	if b.membership != nil {
 		b.health.replicas.Store(b.topics)
@@ -225,16 +230,20 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err := b.openSchemas(ctx); err != nil {
 		return err
 	}
-	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, clock: b.engine.Clock(), tier: b.tiering.reader(),
-		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger), fs: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
-	return b.coordinators.open(ctx, b.membership)
+	b.coordinators.Options = coordination.Options{Config: c, Logger: b.o.Logger, Topics: b.topics, Clock: b.engine.Clock(),
+		Tier: b.tiering.reader(), Budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger), FS: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
+	if m := b.membership; m != nil {
+		b.coordinators.Peers, b.coordinators.ClockLead = &m.calls, m.cluster.Lifecycle.ClockLead
+		defer m.shares.Store(&b.coordinators.ShareServer)
+	}
+	return b.coordinators.Open(ctx)
 }
 
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
 func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) {
 	c, live := b.o.Config, config.NewLive(b.o.Config)
 	live.Watch(func(v *config.View) {
-		b.logLevel.set(v.Value("log.level"), b.o.Logger)
+		b.logLevel.Set(v.Value("log.level"), b.o.Logger)
 		b.engine.SetCleaner(cleanerOptions(v, b.memory))
 		b.engine.SetDiskLimits(diskLimits(v))
 	})
@@ -245,14 +254,14 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		if err := checkBucket(c, store.Image()); err != nil {
 			return nil, err
 		}
-		b.limitSegments() // replicas beyond the limits stay offline
+		b.descriptors.LimitSegments(b.engine) // replicas beyond the limits stay offline
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics, b.control = b.topics, b.membership
 		return store, err
 	}
-	b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions())
+	b.metadataLog, err = partition.Open(b.engine, metalog.Name, 0, meta.LogOptions())
 	if errors.Is(err, engine.ErrCorrupt) {
-		return nil, lostMetadata(c.DataDir(), err)
+		return nil, metalog.LostError(c.DataDir(), err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -289,7 +298,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	requests := &metrics.Requests{}
 	responses := memory.NewPool(b.memory.Responses)
 	deadLetters := new(api.DeadLetters)
-	b.coordinators.openShares(deadLetters)
+	b.coordinators.OpenShares(deadLetters)
 	handlers := api.New(api.Options{
 		Memory: responses, Console: b.newConsole(),
 		NodeID: int32(c.Int("node.id")), Endpoints: endpoints, AutoCreate: c.Bool("auto.create.topics.enable"),
@@ -298,16 +307,16 @@ func (b *Broker) serve(ctx context.Context) error {
 			PagePartitions: c.Int("max.request.partition.size.limit"),
 			ForwardBytes:   forwardBytes(b.memory),
 		},
-		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
-		Tier: b.tiering.reader(), Bucket: b.backups.api(), Problems: b.health.problems, Autopilot: b.health.autopilot,
+		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.Groups, Shares: b.coordinators.Shares, Schemas: b.schemas,
+		Tier: b.tiering.reader(), Bucket: b.bucketAPI(), Problems: b.health.problems, Autopilot: b.health.autopilot,
 		Verifier: b.membership.verifierAPI(),
-		Txns: api.Txns{Local: b.coordinators.txns, Any: b.coordinators.anyTxnCoordinator(),
-			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
+		Txns: api.Txns{Local: b.coordinators.Txns, Any: b.coordinators.AnyTxnCoordinator(),
+			Markers: b.coordinators.Markers, OffsetsOf: b.coordinators.OffsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer, Groups: b.o.Config.UsesGroups(),
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
-		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels,
-		Requests: requests, Clock: b.engine.Clock(), Logger: b.o.Logger, Draining: b.tasks.draining,
+		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.Levels,
+		Requests: requests, Clock: b.engine.Clock(), Logger: b.o.Logger, Draining: b.tasks.Draining(),
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
 	deadLetters.Server = handlers
@@ -318,37 +327,28 @@ func (b *Broker) serve(ctx context.Context) error {
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
 		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger, OnRefused: handlers.Console.Refused,
 	})
-	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger,
-		memoryLimit: b.memory.Connections, segments: b.engine.OpenSegments}
-	b.descriptors.server.Store(b.server)
+	b.descriptors.Serve(&descriptors.Connections{Live: b.topics.Live(), Server: b.server, Quotas: b.quotas,
+		MemoryLimit: b.memory.Connections, Reserved: socketConns}, b.tasks)
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.SetProducerExpiration(config.Millis(v.Long("producer.id.expiration.ms")))
 		b.confirmTime(v.Long(topics.ConfirmedTimeKey))
-		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
-		conns.limit()
 	})
-	b.tasks.every(filesInterval, conns.limit)
-	b.tasks.every(time.Second, conns.followSegments)
-	b.tasks.every(time.Second, b.descriptors.warn)
-	deadLetterTopics := &deadLetterMonitor{coordination: &b.coordinators}
-	b.tasks.everyWithContext(deadLettersInterval, deadLetterTopics.round)
-	b.tasks.run((&foreignTransactions{topics: b.topics, clock: b.engine.Clock(), log: b.o.Logger}).run)
-	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
+	b.coordinators.Start(b.tasks)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
-	b.tasks.every(directoryInterval, func() { dir.observe(b.health.writable()) })
+	b.tasks.Every(directoryInterval, func() { dir.observe(b.health.writable()) })
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
-		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.budgets,
-		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
-		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
-		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
-		DiskUsage: b.health.usage, DeadLetterFaults: deadLetterTopics.faults, SigningKeys: b.authn.keyMetrics,
+		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.Budgets,
+		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.Groups, Listen: b.server, Requests: requests,
+		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.Shares,
+		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.Metrics,
+		DiskUsage: b.health.usage, DeadLetterFaults: b.coordinators.DeadLetterFaults, SigningKeys: b.authn.keyMetrics,
 	})
 	if b.membership != nil {
 		// The next attempt follows a failure, and the engine reports a full or failed disk.
-		_ = b.memberFile.update(ctx)
-		b.tasks.everyWithContext(memberFileInterval, func(ctx context.Context) { _ = b.memberFile.update(ctx) })
+		_ = b.memberFile.Update(ctx)
+		b.tasks.EveryWithContext(metalog.MemberFileInterval, func(ctx context.Context) { _ = b.memberFile.Update(ctx) })
 		b.membership.schemas, b.membership.tier = b.schemas, b.tiering.manager
 		b.membership.handlers.Store(handlers)
 		if err := b.membership.cluster.Lifecycle.Ready(ctx); err != nil {
@@ -363,7 +363,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		b.health.membership.Store(b.membership)
 	} else {
 		disk := stallMonitor{log: b.o.Logger}
-		b.tasks.every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })
+		b.tasks.Every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })
 	}
 	b.createBootstrapTopics(ctx, handlers)
 	b.openWeb(handlers, rest.New(b.schemasFor))
@@ -462,12 +462,12 @@ func (b *Broker) close() (err error) {
 		b.membership.controlledShutdown(b.engine)
 	}
 	if b.server != nil {
-		b.coordinators.drain()
+		b.coordinators.Drain()
 		err = errors.Join(err, b.server.Drain())
 	}
-	b.tasks.stop()
+	b.tasks.Stop()
 	b.listeners.saveReplacedCA(b.o.Logger, b.now())
-	b.coordinators.close()
+	b.coordinators.Close()
 	b.schemas.Close()
 	if b.server != nil {
 		limit := DrainTimeout
@@ -484,14 +484,14 @@ func (b *Broker) close() (err error) {
 	}
 	b.authn.close()
 	b.audit.Close()
-	b.backups.close()
+	b.backups.Close()
 	b.tiering.close()
 	if b.topics != nil {
 		b.topics.Close()
 	}
 	err = errors.Join(err, b.membership.close())
 	if b.memberFile != nil && b.engine.Err() == nil {
-		_ = b.memberFile.update(context.Background()) // an older record only makes a rejoin replicate more
+		_ = b.memberFile.Update(context.Background()) // an older record only makes a rejoin replicate more
 	}
 	if b.engine != nil {
 		err = errors.Join(err, b.engine.Close())

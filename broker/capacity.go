@@ -28,33 +28,11 @@ func essentialTopic(name string) bool { return topics.Internal(name) || name == 
 
 // ownOverflow returns this broker's meta.Overflow.
 func (b *Broker) ownOverflow(s *meta.Store) int {
-	return b.descriptors.overflow(s.Image().ReplicasOn(int32(b.o.Config.Int("node.id"))))
+	return b.descriptors.Overflow(s.Image().ReplicasOn(int32(b.o.Config.Int("node.id"))))
 }
 
 // maxReplicas returns how many replicas this broker can hold now.
 func (b *Broker) maxReplicas() int {
 	n, _ := b.capacity.Replicas(b.ownOverflow(b.topics.Store()))
 	return n
-}
-
-// limitSegments makes the engine keep to the division of the descriptors.
-func (b *Broker) limitSegments() {
-	b.engine.SetNewLogLimit(b.descriptors.newLogLimit)
-	b.engine.SetSegmentLimit(b.descriptors.segmentLimit)
-}
-
-// mostSegments returns the topic that has the most segments on this broker.
-func (b *Broker) mostSegments() (topic string, most int) {
-	for _, t := range b.topics.All() {
-		n := 0
-		for i := range int32(t.Partitions) {
-			if p, err := t.Partition(i); err == nil {
-				n += p.Log().Segments()
-			}
-		}
-		if n > most {
-			topic, most = t.Name, n
-		}
-	}
-	return topic, most
 }

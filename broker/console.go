@@ -72,7 +72,7 @@ func consoleURL(c *config.Config, port int) string {
 	e, _, _ := c.Web()
 	if e.Port = port; e.Wildcard() {
 		i := slices.IndexFunc(c.Listeners(), func(l config.Listener) bool { return isLocal(l.Advertised.Host) })
-		e.Host = advertisedHost(c.Listeners()[max(i, 0)])
+		e.Host = c.Listeners()[max(i, 0)].AdvertisedHost()
 	}
 	return strings.ToLower(e.Name) + "://" + e.Addr() + c.ConsolePathPrefix() + httpd.ConsolePath
 }
@@ -82,7 +82,7 @@ func (b *Broker) listingReserver() func(context.Context) (release func(), err er
 	budget := memory.NewBudget(b.memory.Limit / 8)
 	return func(ctx context.Context) (func(), error) {
 		// A listing holds its items as responses, decoded, and as rows. Every broker coordinates about as many groups.
-		image, states := b.topics.Store().Image(), b.coordinators.budgets
+		image, states := b.topics.Store().Image(), b.coordinators.Budgets
 		bytes := 4*image.Bytes() + 2*(states.Groups.Used()+states.Members.Used())*int64(max(len(image.Registered), 1))
 		if err := budget.Acquire(ctx, bytes); err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 )
 
 // Describe returns one line for each listener of a configuration: its address, encryption, authentication and
@@ -22,16 +23,16 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 	for _, l := range c.Listeners() {
 		encryption := "plaintext"
 		if l.Protocol.TLS() {
-			x, err := loadCertificate(c, l, advertisedHost(l), time.Now)
+			x, err := listenertls.Load(c, l, l.AdvertisedHost(), time.Now)
 			if err != nil {
 				return nil, nil, err
 			}
-			id := x.reloader.Identity()
+			id := x.Reloader.Identity()
 			encryption = fmt.Sprintf("TLS, with a certificate for %s until %s",
 				strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
 			warnings = append(warnings, id.Warnings...)
 			if l.InterBroker {
-				if warning := admissionWarning(c, l, x, c.Value(allowedHostsKey), nil); warning != "" {
+				if warning := listenertls.AdmissionWarning(c, l, x, c.Value(listenertls.AllowedHostsKey), nil); warning != "" {
 					warnings = append(warnings, warning)
 				}
 			}
@@ -46,7 +47,7 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 		}
 		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; advertised to %s as %s",
 			l.Name, l.Bind.Addr(), encryption, describeAuthentication(c, l), audience,
-			net.JoinHostPort(advertisedHost(l), strconv.Itoa(port))))
+			net.JoinHostPort(l.AdvertisedHost(), strconv.Itoa(port))))
 	}
 	more, err := checkFiles(c)
 	if err != nil {
@@ -61,11 +62,11 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 	if e, on, _ := c.HTTP(); on {
 		checks = append(checks, checkHTTPToken)
 		if e.Name == "HTTPS" {
-			_, err = loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", time.Now)
+			_, err = listenertls.Load(c, config.Listener{Name: listenertls.HTTPName, Protocol: config.SASLSSL}, "", time.Now)
 		}
 	}
 	if e, on, _ := c.Web(); on && e.Name == "HTTPS" && err == nil {
-		_, err = loadCertificate(c, webListener, "", time.Now)
+		_, err = listenertls.Load(c, listenertls.Web, "", time.Now)
 	}
 	for _, l := range c.Listeners() {
 		if c.UsesOAuth(l) {
@@ -87,7 +88,7 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 func describeAuthentication(c *config.Config, l config.Listener) string {
 	switch {
 	case l.InterBroker && l.Protocol.TLS():
-		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), advertisedHost(l))
+		hosts := append(listenertls.BrokerHosts(c, c.Value(listenertls.AllowedHostsKey), nil), l.AdvertisedHost())
 		slices.Sort(hosts)
 		return "inter-broker: certificates must have this one's subject, belong to a super user, or be valid for " +
 			"a registered broker or for " + strings.Join(slices.Compact(hosts), ", ")

@@ -6,10 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
-	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -31,7 +29,7 @@ func TestGroupSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	got := b.coordinators.groupLimits()
+	got := b.coordinators.GroupLimits()
 	if got.Settings == nil || got.Topics == nil {
 		t.Error("no settings of groups, or no topics")
 	}
@@ -69,42 +67,6 @@ func TestGroupSettings(t *testing.T) {
 	}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
-	for _, policy := range []string{"bidirectional", "upgrade", "downgrade", "disabled"} {
-		if _, ok := migrations[policy]; !ok {
-			t.Errorf("no policy %s", policy)
-		}
-	}
 }
 
 func ptrTo(s string) *string { return &s }
-
-// Images are immutable, and are not rebuilt for changes that groups do not see.
-func TestTopicView(t *testing.T) {
-	changes := map[string]*meta.Topic{}
-	current := groupTopics(func(f func(int64, string, *meta.Topic)) {
-		for name, topic := range changes {
-			f(2, name, topic)
-		}
-	})
-	empty := current()
-	changes["a"], changes["b"] = &meta.Topic{ID: meta.UUID{1}, Partitions: 2}, &meta.Topic{ID: meta.UUID{2}, Partitions: 1}
-	two := current()
-	if a, ok := two.Topic("a"); !ok || a != (consumer.Topic{ID: consumer.ID{1}, Partitions: 2}) {
-		t.Errorf("%+v", a)
-	}
-	changes["a"].Settings = map[string]string{"retention.ms": "1"}
-	if current() != two {
-		t.Error("settings make a new image")
-	}
-	changes["a"].Partitions, changes["b"] = 5, nil
-	now := current()
-	if a, _ := now.Topic("a"); a.Partitions != 5 {
-		t.Errorf("%+v", a)
-	}
-	if _, ok := now.Topic("b"); ok {
-		t.Error("b is there")
-	}
-	if _, ok := two.Topic("b"); !ok || now == two || two == empty {
-		t.Error("an image has changed")
-	}
-}

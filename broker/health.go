@@ -11,9 +11,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
+	"github.com/streambus/streambus/broker/internal/tier/service"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"golang.org/x/sys/unix"
@@ -30,12 +32,12 @@ type health struct {
 	replayed   atomic.Int64                    // group commits
 	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
 	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
-	backups    atomic.Pointer[backups]         // nil without tiered storage
+	backups    atomic.Pointer[service.Service] // nil without tiered storage
 	verifier   atomic.Pointer[verify.Verifier] // nil for a standalone broker
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
 	membership atomic.Pointer[membership]      // nil for a standalone broker, and until it has started
 
-	certificates []*certificate                // set before the HTTP listener opens
+	certificates []*listenertls.Certificate    // set before the HTTP listener opens
 	signingKeys  atomic.Pointer[[]signingKeys] // nil until the listeners are set up
 }
 
@@ -123,10 +125,10 @@ func (h *health) Ready() httpd.Readiness {
 		r.Ready = r.Ready && p.Code != signingKeysMissing
 	}
 	for _, c := range h.certificates {
-		for _, ca := range c.replacedCAs() {
+		for _, ca := range c.ReplacedCAs() {
 			r.Reasons = append(r.Reasons, httpd.Reason{Code: "replaced_ca_trusted",
 				Message: fmt.Sprintf("brokers may still authenticate with the replaced CA %s until %s (%s)", ca.Subject,
-					ca.Until.UTC().Format(time.RFC3339), caGraceKey)})
+					ca.Until.UTC().Format(time.RFC3339), listenertls.CAGraceKey)})
 		}
 	}
 	if why := h.waiting(); s == metrics.Ready && why != "" {
@@ -139,7 +141,7 @@ func (h *health) Ready() httpd.Readiness {
 // problems lists the reasons that `streambus cluster` shows too.
 func (h *health) problems() (all []problem.Problem) {
 	for _, c := range h.certificates {
-		all = append(all, c.problems(time.Now())...)
+		all = append(all, c.Problems(time.Now())...)
 	}
 	if keys := h.signingKeys.Load(); keys != nil {
 		for _, k := range *keys {
@@ -155,7 +157,7 @@ func (h *health) problems() (all []problem.Problem) {
 		all = append(all, diskLimitProblems(e.DiskStatus())...)
 	}
 	all = append(all, h.demotionProblems()...)
-	return append(all, h.backups.Load().problems()...)
+	return append(all, h.backups.Load().Problems()...)
 }
 
 // waiting describes the brokers that this one is waiting for, or returns "".
@@ -209,7 +211,7 @@ func (h *health) degradations() (all []httpd.Reason) {
 		all = append(all, httpd.Reason{Code: "records_damaged",
 			Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
 	}
-	return append(all, h.backups.Load().degradations()...)
+	return append(all, h.backups.Load().Degradations()...)
 }
 
 // usage returns the total and usable bytes of the data directory's file system, or -1 if unknown. While appends are

@@ -14,13 +14,14 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 
 // openHTTP starts the HTTP listener, or returns nil if it is disabled. x is its certificate, if any. If the default
 // address is in use, the broker starts without it.
-func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audit.Log) (*httpd.Server, error) {
+func openHTTP(o Options, h *health, s *metrics.Gatherer, x *listenertls.Certificate, a *audit.Log) (*httpd.Server, error) {
 	e, on, chosen := o.Config.HTTP()
 	if !on {
 		return nil, nil
@@ -53,13 +54,13 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audi
 		Token: httpd.Token{File: token},
 	}
 	if x != nil {
-		c.TLS = x.reloader.Config
+		c.TLS = x.Reloader.Config
 		if acceptsCerts {
-			c.CertAuthorized = (&httpAuthorizer{o.Config, x.rules, h, a}).allows
+			c.CertAuthorized = (&httpAuthorizer{o.Config, x.Rules, h, a}).allows
 		}
 		c.Hosts = func(name string) bool {
 			return slices.Contains(o.Config.Value("http.hosts").Items, name) ||
-				x.reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
+				x.Reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
 		}
 	}
 	served := httpd.Serve(ln, c)

@@ -4,20 +4,20 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/broker/internal/cluster/flushes"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 )
@@ -33,10 +33,10 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	settings, x := controllerSettings(b.o.Config, store), b.listeners.certificate(l.Name)
 	var peers *certs.Peers // nil without TLS
 	if x != nil {
-		peers = newPeers(b.o.Config, l, x, func() []string {
-			return append(brokerHosts(b.o.Config, settings.View().Value(allowedHostsKey), store.Image()), advertisedHost(l))
+		peers = listenertls.NewPeers(b.o.Config, l, x, func() []string {
+			return append(listenertls.BrokerHosts(b.o.Config, settings.View().Value(listenertls.AllowedHostsKey), store.Image()), l.AdvertisedHost())
 		})
-		if warning := admissionWarning(b.o.Config, l, x, settings.View().Value(allowedHostsKey), store.Image()); warning != "" {
+		if warning := listenertls.AdmissionWarning(b.o.Config, l, x, settings.View().Value(listenertls.AllowedHostsKey), store.Image()); warning != "" {
 			b.o.Logger.Warn(warning, "listener", l.Name)
 		}
 	}
@@ -44,7 +44,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
 	membership.Capacity, membership.Disk, membership.Audit = b.capacity, b.describeDisk, b.auditAutopilot
-	membership.Flushes = meterFlushes(b.engine, &b.tasks)
+	membership.Flushes = flushes.Meter(b.engine, b.tasks)
 	membership.Health = func() cluster.Health {
 		h := cluster.Health{Exhausted: len(b.engine.Shortages()) > 0, Overflow: b.ownOverflow(store)}
 		if r := b.repairer.Load(); r != nil {
@@ -69,7 +69,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		}
 	}
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name,
-		Logger: b.o.Logger, Draining: b.tasks.draining})
+		Logger: b.o.Logger, Draining: b.tasks.Draining()})
 	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers,
 		func(p listen.Peer) listen.Session {
 			if s := o.handlers.Load(); s != nil {
@@ -78,7 +78,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 			return early.Session(p)
 		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
 	if x != nil {
-		x.trust.Load().guard(o.server, o.calls.Dialer)
+		x.Trust().Guard(o.server, o.calls.Dialer)
 	}
 	followers := o.followerOptions(store, live, b.memory.Replication)
 	followers.Plug = b.engine.Plug
@@ -90,18 +90,18 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		return err
 	}
 	if x != nil {
-		x.trust.Load().follow(settings)
+		x.Trust().Follow(settings)
 	}
 	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs)
 	return nil
 }
 
 // dialer returns the dialer for inter-broker connections. x is the certificate of the inter-broker listener l, or nil.
-func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *transport.Dialer {
+func dialer(o Options, l config.Listener, x *listenertls.Certificate, peers *certs.Peers) *transport.Dialer {
 	c := o.Config
 	d := &transport.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
 	if x != nil {
-		d.TLS = func() *tls.Config { return x.trust.Load().Client(peers) }
+		d.TLS = func() *tls.Config { return x.Trust().Client(peers) }
 		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
 	}
 	if d.AllowPlaintext {
@@ -130,28 +130,13 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Cordoned: len(c.Value(meta.CordonSetting).Items) > 0,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
-		Policy: electionPolicy(live), Logs: o.logs,
+		Policy: topics.ElectionPolicy(live), Logs: o.logs,
 		Factor:     func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
 		Observe:    o.serveObserve,
 		Repair:     o.serveRepair,
 		Verify:     o.serveVerify,
 		Tier:       o.serveTier,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
-	}
-}
-
-// electionPolicy returns the controller's rules under some broker settings.
-func electionPolicy(live *config.Live) decisions.Policy {
-	return decisions.Policy{
-		MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
-		Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
-		Autopilot: func() decisions.AutopilotSettings {
-			v := live.View()
-			return decisions.AutopilotSettings{
-				Mode:  decisions.AutopilotMode(v.Value("autopilot.mode").Raw),
-				Delay: config.Millis(v.Long("autopilot.delay.ms")), Rate: v.Long("autopilot.rate"),
-			}
-		},
 	}
 }
 
@@ -164,11 +149,15 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
 			MaxBytes: c.Int("replica.fetch.response.max.bytes"), PartitionBytes: c.Int("replica.fetch.max.bytes"),
 			Rate: func(at decisions.Partition) int64 {
-				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
+				return topics.ThrottleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
-			MoveRate: func(at decisions.Partition) int64 { return electionPolicy(live).MoveRate(store.Image(), node, at) },
-			Protects: func(at decisions.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
-			Object:   o.cluster.Lifecycle.Object,
+			MoveRate: func(at decisions.Partition) int64 {
+				return topics.ElectionPolicy(live).MoveRate(store.Image(), node, at)
+			},
+			Protects: func(at decisions.Partition) bool {
+				return topics.ElectionPolicy(live).ProtectsCommitted(store.Image(), at)
+			},
+			Object: o.cluster.Lifecycle.Object,
 		},
 		Dialer: o.calls.Dialer,
 		Target: func(id int32) transport.Target { return transport.TargetOf(store.Image().Registered[id]) },
@@ -181,44 +170,6 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 		Disconnected: o.cluster.Detector.Failed, Connected: o.cluster.Detector.Reached,
 		BufferBytes: bufferBytes,
 	}
-}
-
-// throttleRate returns a follower's replication limit for a partition in bytes per second, or -1 if it is not
-// throttled. It is called often and the list may name thousands of replicas, so it scans the list instead of parsing
-// it.
-func throttleRate(v *config.View, t *meta.Topic, node, partition int32) int64 {
-	return listedRate(v.Long(throttledRateKey), t, node, partition)
-}
-
-const throttledRateKey = "follower.replication.throttled.rate"
-
-// copyRate returns verify.Options.CopyRate. A throttle is often set only on the broker that receives a replica. If that has
-// no dynamic one, this broker's counts.
-func copyRate(live *config.Live) func(*meta.Image, int32, decisions.Partition) int64 {
-	return func(i *meta.Image, node int32, p decisions.Partition) int64 {
-		rate, err := strconv.ParseInt(strings.TrimSpace(i.BrokerSettings[node][throttledRateKey]), 10, 64)
-		if err != nil {
-			rate = live.View().Long(throttledRateKey)
-		}
-		if rate = listedRate(rate, i.ByID.Get(p.Topic), node, p.Index); rate >= 0 {
-			return rate
-		}
-		return electionPolicy(live).MoveRate(i, node, p)
-	}
-}
-
-// listedRate is throttleRate, given the follower's rate.
-func listedRate(rate int64, t *meta.Topic, node, partition int32) int64 {
-	if t == nil || rate == math.MaxInt64 {
-		return -1
-	}
-	one := fmt.Sprintf("%d:%d", partition, node)
-	for item := range strings.SplitSeq(t.Settings["follower.replication.throttled.replicas"], ",") {
-		if item = strings.TrimSpace(item); item == one || item == "*" {
-			return rate
-		}
-	}
-	return -1
 }
 
 // rebalanceInterval returns the interval of automatic preferred leader elections, or 0 if they are disabled.

@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -13,14 +13,16 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 
 // listeners holds the configured listeners, in order, and their sockets once they are bound.
 type listeners struct {
 	configured   []config.Listener
-	certificates []*certificate // of the TLS listeners, including HTTPS
+	certificates []*listenertls.Certificate // of the TLS listeners, including HTTPS
 	bound        []net.Listener
 	socket       *socket // in the data directory; may be nil
 }
@@ -38,7 +40,7 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		if !l.Protocol.TLS() {
 			continue
 		}
-		x, err := loadCertificate(c, l, advertisedHost(l), now)
+		x, err := listenertls.Load(c, l, l.AdvertisedHost(), now)
 		if err != nil {
 			return err
 		}
@@ -47,7 +49,7 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 	if e, on, _ := c.HTTP(); on && e.Name == "HTTPS" {
 		// As on SASL_SSL, ssl.client.auth does not apply. Clients use the token, or a certificate if
 		// http.client.certificates.enable is set.
-		x, err := loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", now)
+		x, err := listenertls.Load(c, config.Listener{Name: listenertls.HTTPName, Protocol: config.SASLSSL}, "", now)
 		if err != nil {
 			return err
 		}
@@ -57,7 +59,7 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		return err
 	}
 	if e, on, _ := c.Web(); on && e.Name == "HTTPS" {
-		x, err := loadCertificate(c, webListener, "", now)
+		x, err := listenertls.Load(c, listenertls.Web, "", now)
 		if err != nil {
 			return err
 		}
@@ -66,16 +68,10 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 	return errors.Join(d.bind(), d.close())
 }
 
-// httpName is the HTTP listener's name. Kafka listeners have upper-case names, so it cannot collide.
-const httpName = "http"
-
-// webListener selects the web listener's certificate.
-var webListener = config.Listener{Name: api.WebListener, Protocol: config.SASLSSL}
-
 // certificate returns a listener's certificate, or nil.
-func (d *listeners) certificate(listener string) *certificate {
+func (d *listeners) certificate(listener string) *listenertls.Certificate {
 	for _, c := range d.certificates {
-		if c.listener == listener {
+		if c.Listener == listener {
 			return c
 		}
 	}
@@ -138,7 +134,7 @@ func (d *listeners) endpoints() map[string]api.Endpoint {
 	out := make(map[string]api.Endpoint, len(d.configured))
 	for i, l := range d.configured {
 		bound := d.bound[i].Addr().(*net.TCPAddr)
-		e := api.Endpoint{Host: advertisedHost(l), Port: int32(l.Advertised.Port)}
+		e := api.Endpoint{Host: l.AdvertisedHost(), Port: int32(l.Advertised.Port)}
 		if e.Port == 0 {
 			e.Port = int32(bound.Port)
 		}
@@ -157,17 +153,6 @@ func (d *listeners) registered() (out []meta.Endpoint) {
 			Port: uint16(advertisedEndpoints[l.Name].Port), Protocol: string(l.Protocol)})
 	}
 	return out
-}
-
-// advertisedHost returns the host that a listener advertises.
-func advertisedHost(l config.Listener) string {
-	switch {
-	case l.Advertised.Host != "":
-		return l.Advertised.Host
-	case l.Bind.Wildcard():
-		return hostName()
-	}
-	return l.Bind.Host
 }
 
 // forClients returns the client listeners. The server that they are passed to takes ownership of their sockets.
@@ -191,21 +176,11 @@ func (d *listeners) forBrokers(plain bool, peers *certs.Peers, session func(list
 	out := d.listenerAt(len(d.configured)-1, session)
 	out.AllowPlaintext, out.SendsAlerts = plain, true
 	if config := out.TLS; config != nil {
-		out.User = brokerName // mapping rules are for clients and may not match a broker
-		trust := d.certificate(out.Name).trust.Load()
+		out.User = listenertls.BrokerName // mapping rules are for clients and may not match a broker
+		trust := d.certificate(out.Name).Trust()
 		out.TLS = func() *tls.Config { return trust.Server(config(), peers) }
 	}
 	return out
-}
-
-// brokerName returns a broker's name for the audit log. Its certificate may have hosts but no subject.
-func brokerName(s *tls.ConnectionState) (string, error) {
-	c := s.PeerCertificates[0] // the listener requires one
-	name, err := certs.Name(c.RawSubject)
-	if err != nil || name == "" {
-		name = strings.Join(certs.Hosts(c), ",")
-	}
-	return name, nil
 }
 
 func (d *listeners) listenerAt(i int, session func(listen.Peer) listen.Session) listen.Listener {
@@ -213,9 +188,9 @@ func (d *listeners) listenerAt(i int, session func(listen.Peer) listen.Session) 
 	out := listen.Listener{Socket: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session,
 		RequiresAuth: l.Protocol.SASL()}
 	if c := d.certificate(l.Name); c != nil {
-		out.TLS, out.TrustedIssuers = c.reloader.Config, c.trustedIssuers
-		if c.rules != nil {
-			out.User = c.rules.User
+		out.TLS, out.TrustedIssuers = c.Reloader.Config, c.TrustedIssuers
+		if c.Rules != nil {
+			out.User = c.Rules.User
 		}
 	}
 	return out
@@ -241,11 +216,31 @@ func (d *listeners) address(listener string) net.Addr {
 	return nil
 }
 
-// hostName returns the host to advertise for a wildcard listener, as in Kafka.
-func hostName() string {
-	name, err := os.Hostname()
-	if err != nil {
-		return "localhost"
+// certificatesInterval is how often certificate files are polled. File notifications would miss Kubernetes' directory
+// swaps and changes on network mounts.
+const certificatesInterval = 10 * time.Second
+
+// reloadCertificates calls reload on every certificate.
+func (d *listeners) reloadCertificates(log *slog.Logger, now func() time.Time, force bool) {
+	for _, c := range d.certificates {
+		c.Reload(log, now(), force)
 	}
-	return name
+}
+
+// saveReplacedCA reloads the inter-broker certificate a last time. If a restart follows new files at once, the next
+// run could not read the old key anywhere else.
+func (d *listeners) saveReplacedCA(log *slog.Logger, now time.Time) {
+	for _, c := range d.certificates {
+		if c.Trust() != nil {
+			c.Reload(log, now, false)
+		}
+	}
+}
+
+// certificateMetrics returns the expiry and reload state of every certificate.
+func (d *listeners) certificateMetrics() (all []metrics.Certificate) {
+	for _, c := range d.certificates {
+		all = append(all, c.Metrics())
+	}
+	return all
 }

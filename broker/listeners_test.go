@@ -37,7 +37,7 @@ func TestBrokersBypassPrincipalMapping(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	addr, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").reloader.Identity().Certificate.Leaf
+	addr, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").Reloader.Identity().Certificate.Leaf
 	for want, x := range map[string]*x509.Certificate{
 		"CN=" + server.Subject.CommonName: server, "kafka-1": {RawSubject: []byte{0x30, 0}, DNSNames: []string{"kafka-1"}},
 	} {

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	shareremote "github.com/streambus/streambus/broker/internal/coordination/share/remote"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -215,4 +216,12 @@ func (o *membership) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return o.server.Shutdown(ctx)
+}
+
+// serveShares implements cluster.Options.Shares.
+func (o *membership) serveShares(ctx context.Context, call int8, body []byte) ([]byte, error) {
+	if s := o.shares.Load(); s != nil {
+		return s.Handle(ctx, call, body)
+	}
+	return nil, coordinators.ErrLoading
 }

@@ -55,26 +55,6 @@ func memoryLimit() memory.Bound {
 // memoryLimitInterval is how often the broker reads its limit again.
 const memoryLimitInterval = 10 * time.Second
 
-// limitWatcher reports a memory limit that has changed, as when a pod is resized. The budgets keep their sizes.
-type limitWatcher struct {
-	divided, reported int64 // bytes
-	log               *slog.Logger
-}
-
-// observe ignores changes below a sixteenth, because the memory of a virtual machine can vary all the time.
-func (w *limitWatcher) observe(now memory.Bound) {
-	if max(now.Bytes, w.reported)-min(now.Bytes, w.reported) < w.reported/16 {
-		return
-	}
-	if w.reported = now.Bytes; now.Bytes < w.divided {
-		w.log.Warn("the memory limit is lower than at startup, so the kernel may kill the broker; restart it to apply the limit",
-			"limit", now, "startup_bytes", w.divided)
-	} else {
-		w.log.Info("the memory limit has changed; the broker keeps to that of its startup until it restarts",
-			"limit", now, "startup_bytes", w.divided)
-	}
-}
-
 // divideMemory divides the memory limit.
 func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.Plan {
 	bound := memoryLimit()

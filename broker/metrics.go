@@ -26,19 +26,8 @@ func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 		Verification:  o.verificationMetrics,
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
-		Redundancy:    func(i *meta.Image) decisions.Redundancy { return redundancy(live.View(), i) },
+		Redundancy:    func(i *meta.Image) decisions.Redundancy { return topics.Redundancy(live.View(), i) },
 	}
-}
-
-// redundancy examines the partitions under the broker's current settings.
-func redundancy(v *config.View, i *meta.Image) decisions.Redundancy {
-	rules := decisions.Policy{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
-	return rules.Redundancy(i, func(t *meta.Topic) int {
-		if topics.InternalReplicationFactor(v, t) > 0 { // it grows by itself
-			return 0
-		}
-		return v.Int("default.replication.factor")
-	})
 }
 
 // listOffsetsVersion is the version of ListOffsets that brokers send to each other.

@@ -32,7 +32,7 @@ func (b *Broker) sampleHistory(handlers *api.Server) {
 	if handlers.Console == nil {
 		return
 	}
-	b.tasks.everyWithContext(observe.Interval, handlers.SampleHistory)
+	b.tasks.EveryWithContext(observe.Interval, handlers.SampleHistory)
 }
 
 // serveObserve handles another broker's query for its console, which shows the text of an error.

@@ -4,19 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
-	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -32,14 +31,14 @@ var errRejoining = errors.New("the metadata log is empty, but the data directory
 func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config.Live) (*meta.Store, error) {
 	fs, dir := cmp.Or[disk.FS](b.o.FS, disk.OS{}), b.o.Config.DataDir()
 	if x := b.listeners.certificate(l.Name); x != nil {
-		b.openPeerTrust(x)
+		x.OpenTrust(b.o.Config, b.o.FS, b.o.Logger, b.tasks)
 	}
-	var rejoin *memberRecord
+	var rejoin *metalog.MemberRecord
 	diverged := false // also assumed after an interrupted replacement, whose cause is unknown
 	store, err := b.openMemberStore(ctx, meta.UUID{})
-	switch record := readMemberFile(fs, dir); {
+	switch record := metalog.ReadMemberFile(fs, dir); {
 	case errors.Is(err, engine.ErrCorrupt) && record == nil:
-		return nil, lostMemberMetadata(dir, err)
+		return nil, metalog.LostMemberError(dir, err)
 	case errors.Is(err, engine.ErrCorrupt):
 		rejoin = record
 	case err != nil:
@@ -55,7 +54,7 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 				why = errors.New("it has committed entries that the quorum has lost, as when the other voters run on older copies of their data directories")
 			}
 			if rejoin, err = b.abandonJoin(ctx, store); err == nil && record == nil {
-				err = writeMemberFile(fs, dir, rejoin) // only the file tells the next start that a replacement was interrupted
+				err = metalog.WriteMemberFile(fs, dir, rejoin) // only the file tells the next start that a replacement was interrupted
 			}
 			if err != nil {
 				return nil, err
@@ -69,18 +68,18 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 		}
 	}
 	if err == nil && diverged {
-		err = b.setAsideUnassigned(ctx, store)
+		err = metalog.SetAsideUnassigned(ctx, b.engine, store, b.membership.node(), b.o.Logger)
 	}
 	if err != nil {
 		return nil, err
 	}
-	b.memberFile = &memberFile{fs: fs, dir: dir, store: store}
+	b.memberFile = metalog.NewMemberFile(fs, dir, store)
 	return store, nil
 }
 
 // openMemberStore opens the metadata log. A new one gets a directory ID on the disk of predecessor, unless that is zero.
 func (b *Broker) openMemberStore(ctx context.Context, predecessor meta.UUID) (_ *meta.Store, err error) {
-	if b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions()); err != nil {
+	if b.metadataLog, err = partition.Open(b.engine, metalog.Name, 0, meta.LogOptions()); err != nil {
 		return nil, err
 	}
 	return meta.OpenSuccessor(ctx, b.metadataLog, predecessor, func(err error) {
@@ -89,7 +88,7 @@ func (b *Broker) openMemberStore(ctx context.Context, predecessor meta.UUID) (_ 
 }
 
 // abandonJoin undoes a joinCluster that has revealed a rollback of the disk, and describes the member.
-func (b *Broker) abandonJoin(ctx context.Context, store *meta.Store) (*memberRecord, error) {
+func (b *Broker) abandonJoin(ctx context.Context, store *meta.Store) (*metalog.MemberRecord, error) {
 	b.engine.SuspectAll()
 	err := errors.Join(b.membership.close(), b.listeners.close())
 	b.membership = nil
@@ -97,14 +96,14 @@ func (b *Broker) abandonJoin(ctx context.Context, store *meta.Store) (*memberRec
 	if err = errors.Join(err, lockErr); err != nil {
 		return nil, err
 	}
-	return newMemberRecord(store, hosted), nil
+	return metalog.NewMemberRecord(store, hosted), nil
 }
 
 // replaceMetadata sets the metadata log aside and starts an empty one, once the cluster has shown that it has a
 // controller without this broker. why is what is wrong with the log.
-func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memberRecord, diverged bool, why error) (*meta.Store, error) {
+func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *metalog.MemberRecord, diverged bool, why error) (*meta.Store, error) {
 	if len(r.Peers) == 0 {
-		return nil, lostMetadata(b.o.Config.DataDir(), why)
+		return nil, metalog.LostError(b.o.Config.DataDir(), why)
 	}
 	b.o.Logger.Error("the metadata log is damaged; this broker replaces it when the other brokers have a controller, and keeps "+
 		"its partitions. If they cannot elect one, run `streambus log repair --new-quorum` on one of them", "err", why)
@@ -112,22 +111,14 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memb
 		return nil, err
 	}
 	if diverged { // first, because no later start can tell without the old metadata log
-		if err := b.markDiverged(); err != nil {
+		if err := metalog.MarkDiverged(b.engine); err != nil {
 			return nil, err
 		}
 	}
-	// A log's name does not identify its topic, so the logs of a topic that is newer than the record cannot be used.
-	known := map[string]bool{}
-	for name := range maps.Values(r.Topics) {
-		known[name] = true
-	}
-	stale := slices.DeleteFunc(b.engine.Names(), func(name string) bool {
-		return name == metadataLogName || known[name[:max(strings.LastIndexByte(name, '-'), 0)]]
-	})
 	if b.metadataLog != nil {
 		b.metadataLog.Close()
 	}
-	if err := b.setAside(append(stale, metadataLogName), "to replicate it again"); err != nil {
+	if err := metalog.SetAside(b.engine, r, b.o.Logger); err != nil {
 		return nil, err
 	}
 	store, err := b.openMemberStore(ctx, r.Directory)
@@ -137,48 +128,8 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memb
 	return store, store.Member().AddHosted(ctx, r.Topics)
 }
 
-// markDiverged durably marks the partitions' logs, so that each starts over when it follows (reconcile.Diverged).
-func (b *Broker) markDiverged() error {
-	for _, name := range b.engine.Names() {
-		if name == metadataLogName {
-			continue
-		}
-		if err := b.engine.MarkDiverged(name); err != nil {
-			return fmt.Errorf("replace the diverged metadata log: %w", err)
-		}
-	}
-	return nil
-}
-
-// setAsideUnassigned keeps the logs that the quorum's metadata does not assign to this broker. The reconciler would delete
-// those of a missing topic, but the quorum may have lost their topic or assignment instead of removing it.
-func (b *Broker) setAsideUnassigned(ctx context.Context, store *meta.Store) error {
-	hosted, err := store.Member().Hosted(ctx)
-	if err != nil {
-		return err
-	}
-	i, node := store.Image(), int32(b.o.Config.Int("node.id"))
-	assigned := map[string]bool{metadataLogName: true}
-	for id := range hosted.Keys() {
-		if t := i.ByID.Get(id); t != nil {
-			for n, at := range t.Replicas.All() {
-				assigned[fmt.Sprintf("%s-%d", t.Name, n)] = slices.Contains(at.Brokers, node)
-			}
-		}
-	}
-	return b.setAside(slices.DeleteFunc(b.engine.Names(), func(name string) bool { return assigned[name] }),
-		"because the quorum's metadata does not assign it to this broker")
-}
-
-func (b *Broker) setAside(logs []string, why string) error {
-	if err := topics.SetAsideUnknown(b.engine, logs, b.o.Logger, why); err != nil {
-		return fmt.Errorf("replace the damaged metadata log: %w", err)
-	}
-	return nil
-}
-
 // awaitController waits until another broker of a member's cluster is the controller.
-func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *memberRecord) error {
+func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *metalog.MemberRecord) error {
 	addresses := slices.Concat(r.Peers, b.o.Config.Servers())
 	waits := func() string {
 		return "this broker's metadata log is damaged, and it needs a controller among " + strings.Join(r.Peers, ", ") + " to replace it"
@@ -187,7 +138,7 @@ func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *memb
 	var admitted *certs.Peers // nil without TLS
 	x := b.listeners.certificate(l.Name)
 	if x != nil {
-		admitted = newPeers(b.o.Config, l, x, func() (hosts []string) {
+		admitted = listenertls.NewPeers(b.o.Config, l, x, func() (hosts []string) {
 			for _, a := range addresses {
 				host, _, _ := net.SplitHostPort(a)
 				hosts = append(hosts, host)
@@ -196,10 +147,4 @@ func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *memb
 		})
 	}
 	return lifecycle.AwaitController(ctx, dialer(b.o, l, x, admitted), r.Cluster, addresses)
-}
-
-// lostMemberMetadata returns the error for a corrupt metadata log that the broker cannot replace by itself.
-func lostMemberMetadata(dir string, err error) error {
-	return fmt.Errorf("%w. If other brokers have the cluster's metadata, restart this one with an empty data directory: without "+
-		"the file %q, it cannot tell which topics its logs belong to", lostMetadata(dir, err), memberFileName)
 }

@@ -16,7 +16,7 @@ func (b *Broker) startRepair() {
 	}
 	r := repair.New(o)
 	b.repairer.Store(r)
-	b.tasks.run(r.Run)
+	b.tasks.Run(r.Run)
 }
 
 // serveRepair handles a call of another broker's repair.

@@ -3,13 +3,13 @@ package broker
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // replicaProblems lists why a cluster member's partitions lack replicas that no restart brings back. m may be nil.
@@ -36,15 +36,15 @@ func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) i
 
 func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 	if len(b.Corrupt) > 0 {
-		all = append(all, problem.Problem{Code: "replica_corrupt", Message: "the replicas of " + abbreviate(b.Corrupt) +
+		all = append(all, problem.Problem{Code: "replica_corrupt", Message: "the replicas of " + text.Abridge(b.Corrupt, 5, ", ") +
 			" are corrupt, and stay out of the ISR until they are repaired or their leaders are found intact; the broker's log has the details"})
 	}
 	if len(b.NoRoom) > 0 {
-		all = append(all, problem.Problem{Code: "replica_needs_space", Message: "the replicas of " + abbreviate(b.NoRoom) +
+		all = append(all, problem.Problem{Code: "replica_needs_space", Message: "the replicas of " + text.Abridge(b.NoRoom, 5, ", ") +
 			" must be copied again, and stay out of the ISR until the disk has room for both copies; free some space, or reassign them"})
 	}
 	if len(b.LeaderUnreadable) > 0 {
-		all = append(all, problem.Problem{Code: "leader_unreadable", Message: "the replicas of " + abbreviate(b.LeaderUnreadable) +
+		all = append(all, problem.Problem{Code: "leader_unreadable", Message: "the replicas of " + text.Abridge(b.LeaderUnreadable, 5, ", ") +
 			" stay out of the ISR, because their leaders cannot read the next records; the leaders' logs have the cause and the fix"})
 	}
 	return all
@@ -68,16 +68,6 @@ func conflictingReplicas(names []string) []problem.Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return []problem.Problem{{Code: "replica_conflict", Message: "the replicas of " + abbreviate(names) +
+	return []problem.Problem{{Code: "replica_conflict", Message: "the replicas of " + text.Abridge(names, 5, ", ") +
 		" have committed records that their leaders lack, and stay out of the ISR; the broker's log says how to resolve that"}}
-}
-
-// abbreviate lists the first few names.
-func abbreviate(names []string) string {
-	const named = 5
-	list := strings.Join(names[:min(len(names), named)], ", ")
-	if len(names) > named {
-		list += fmt.Sprintf(" and %d more", len(names)-named)
-	}
-	return list
 }

@@ -25,17 +25,17 @@ func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Proble
 	}
 	if last := names[engine.LastCopy]; len(last) > 0 {
 		all = append(all, problem.Problem{Code: "records_set_aside", Message: "set-aside/ has the last copy of committed records " +
-			"that the replicas lack, in " + abbreviate(last) + "; save them with `streambus log dump --values` before you delete it"})
+			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
 	if len(names[engine.PendingCopy])+len(names[engine.KeptCopy]) == 0 {
 		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
 	if pending := names[engine.PendingCopy]; len(pending) > 0 {
-		parts = append(parts, "the broker deletes "+abbreviate(pending)+" once the other replicas are in sync and verified")
+		parts = append(parts, "the broker deletes "+text.Abridge(pending, 5, ", ")+" once the other replicas are in sync and verified")
 	}
 	if kept := names[engine.KeptCopy]; len(kept) > 0 {
-		parts = append(parts, "delete "+abbreviate(kept)+" when you no longer need the old records")
+		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")
 	}
 	return append(all, problem.Problem{Code: "set_aside", Message: strings.Join(parts, "; ")})
 }

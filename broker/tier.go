@@ -14,9 +14,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/tier/service"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -69,6 +71,28 @@ func (b *Broker) openTiering() (err error) {
 		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
 	return nil
+}
+
+// openBackups must follow openTiering.
+func (b *Broker) openBackups() {
+	at, _, on := b.o.Config.Bucket()
+	if !on {
+		return
+	}
+	b.backups = service.Start(&backup.Controller{
+		Store: backup.Retrying(b.tiering.bucket), Metadata: b.topics.Store(), Settings: b.topics.Live().View,
+		Clock: b.engine.Clock(), Logger: b.o.Logger,
+		Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,
+	}, b.tiering.manager, at.String())
+	b.health.backups.Store(b.backups)
+}
+
+// bucketAPI returns the api.Bucket, or nil.
+func (b *Broker) bucketAPI() api.Bucket {
+	if b.backups == nil {
+		return nil
+	}
+	return b.backups
 }
 
 // commitPointers implements tier.CommitFunc.

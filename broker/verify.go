@@ -6,10 +6,12 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // maxDigestBytes is the most memory for the keys of one digest. It also gets at most a thirty-second of the memory limit.
@@ -27,10 +29,10 @@ func (b *Broker) startVerifier() {
 	}
 	v := verify.New(verify.Options{Node: m.node(), Topics: b.topics, Cluster: m.cluster.Lifecycle, Peers: m.cluster.Peers,
 		Interval: interval, MaxKeys: int(min(b.memory.Limit/32, maxDigestBytes) / engine.DigestKeyBytes), Logger: b.o.Logger,
-		CopyRate: copyRate(b.topics.Live())})
+		CopyRate: topics.CopyRate(b.topics.Live())})
 	m.verifier.Store(v)
 	b.health.verifier.Store(v)
-	b.tasks.run(v.Run)
+	b.tasks.Run(v.Run)
 }
 
 // serveVerify handles a call of another broker's verifier.
@@ -59,5 +61,5 @@ func divergence(v *verify.Verifier) []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{{Code: "replicas_differ",
-		Message: "the in-sync replicas of " + abbreviate(names) + " have different contents; `streambus cluster verify` shows which"}}
+		Message: "the in-sync replicas of " + text.Abridge(names, 5, ", ") + " have different contents; `streambus cluster verify` shows which"}}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
 )
@@ -61,16 +62,16 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 	}
 	hosts := slices.Clone(c.Value("http.hosts").Items)
 	for _, l := range c.Listeners() {
-		hosts = append(hosts, advertisedHost(l))
+		hosts = append(hosts, l.AdvertisedHost())
 	}
 	x := b.listeners.certificate(api.WebListener)
 	o := httpd.WebOptions{API: rest, PathPrefix: c.ConsolePathPrefix(), Credentials: webCredentials(c.WebAuth(), handlers, x), Logger: log,
 		Hosts: func(name string) bool {
 			return slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, name) }) ||
-				x != nil && x.reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
+				x != nil && x.Reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
 		}}
 	if x != nil {
-		o.TLS = x.reloader.Config
+		o.TLS = x.Reloader.Config
 	}
 	if c.Bool("console.enable") {
 		o.Console = b.console(handlers)
@@ -82,7 +83,7 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 }
 
 // webCredentials checks credentials as the Kafka listeners in auth do. x is the web listener's certificate, if any.
-func webCredentials(auth config.WebAuth, handlers *api.Server, x *certificate) httpd.Credentials {
+func webCredentials(auth config.WebAuth, handlers *api.Server, x *listenertls.Certificate) httpd.Credentials {
 	c := httpd.Credentials{Anonymous: auth.Anonymous}
 	if auth.Password != "" {
 		c.Password = func(r *http.Request, host netip.Addr, user, password string) (string, error) {
@@ -97,7 +98,7 @@ func webCredentials(auth config.WebAuth, handlers *api.Server, x *certificate) h
 	}
 	if auth.Certificate != "" {
 		c.Certificate = func(s *tls.ConnectionState) (string, error) {
-			user, err := x.rules.User(s)
+			user, err := x.Rules.User(s)
 			if err != nil || user == "" {
 				return "", errors.New("ssl.principal.mapping.rules maps the client certificate to no user")
 			}

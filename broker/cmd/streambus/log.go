@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/cluster/metalog"
+	"github.com/streambus/streambus/broker/internal/coordination"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -344,7 +346,10 @@ func markRestored(c *cobra.Command, dir string, f format) error {
 		return err
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	if err := broker.MarkRestored(dir); err != nil {
+	if exists(dir, metalog.MemberFileName) {
+		return fmt.Errorf("%s belongs to a cluster member; start that broker with an empty directory instead of a backup", dir)
+	}
+	if err := coordination.MarkRestored(dir); err != nil {
 		return explainFile(err)
 	}
 	return printRows(c, f, []repair.Step{{File: dir, To: "restored", Why: "the next start fences the transactional producers"}})
@@ -420,8 +425,8 @@ func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps 
 	if err == nil {
 		s, err = planSalvage(c.Context(), dir, giveUp)
 	}
-	if err == nil && !dry && s.lossy && !exists(dir, "member") { // an open transaction may have some of them
-		err = broker.MarkRestored(dir)
+	if err == nil && !dry && s.lossy && !exists(dir, metalog.MemberFileName) { // an open transaction may have some of them
+		err = coordination.MarkRestored(dir)
 	}
 	if err = errors.Join(explainFile(err), lock.Close()); err != nil {
 		return steps, err

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/coordination"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +26,7 @@ func TestTransactionAcrossARestore(t *testing.T) {
 		"copy": func(_ *testing.T, _, backup string) string { return backup },
 		"marked": func(t *testing.T, _, backup string) string {
 			harness.Must(t, os.Remove(filepath.Join(backup, "identity"))) // as in a snapshot, nothing reveals the copy
-			harness.Must(t, broker.MarkRestored(backup))
+			harness.Must(t, coordination.MarkRestored(backup))
 			return backup
 		},
 	} {

@@ -21,7 +21,7 @@ var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1
 
 // outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
 var outsideTheGate = map[string]string{
-	"rebuild_metadata.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
+	"internal/cluster/metalog/rebuild.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
 
 	"internal/replicas/verify/inquiries.go inquire SettleCopy": "it passes the evidence to the gate",
 
