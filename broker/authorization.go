@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -65,8 +66,8 @@ func newAuthorizer(c *config.Config, store *meta.Store) *api.Authorizer {
 // httpAuthorizer decides which client certificates may read metrics.
 type httpAuthorizer struct {
 	config  *config.Config
-	mapping *certs.Rules // maps certificates to users
-	health  *health      // holds the authorizer once the ACLs are recovered
+	mapping *certs.Rules                    // maps certificates to users
+	rules   *atomic.Pointer[api.Authorizer] // nil until the ACLs are recovered
 	audit   *audit.Log
 }
 
@@ -80,7 +81,7 @@ func (w *httpAuthorizer) allows(r *http.Request) bool {
 	if !w.config.EnforcesACLs() {
 		return true
 	}
-	rules := w.health.authorizer.Load()
+	rules := w.rules.Load()
 	if rules == nil {
 		return false
 	}

@@ -6,16 +6,16 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/audit"
 )
 
-// describeDisk reports the data directory to the autopilot.
-func (b *Broker) describeDisk(query rpc.DiskQuery) (d rpc.Disk) {
-	if total, usable := b.health.usage(); total > 0 {
-		d.Total, d.Used, d.Reserve = total, total-usable, b.o.Config.Value("log.reserve.bytes").Num
+// diskReporter returns the function that reports the data directory to the autopilot.
+func (b *Broker) diskReporter(m *membership) func(rpc.DiskQuery) rpc.Disk {
+	return func(query rpc.DiskQuery) (d rpc.Disk) {
+		if total, usable := b.health.Usage(); total > 0 {
+			d.Total, d.Used, d.Reserve = total, total-usable, b.o.Config.Value("log.reserve.bytes").Num
+		}
+		d.Other = d.Used
+		m.partitions().DescribeReplicas(query, &d)
+		return d
 	}
-	d.Other = d.Used
-	if catalog := b.health.topics.Load(); catalog != nil { // otherwise the broker is starting
-		catalog.DescribeReplicas(query, &d)
-	}
-	return d
 }
 
 // auditAutopilot logs an action of the autopilot like a change by an administrator.
@@ -24,8 +24,8 @@ func (b *Broker) auditAutopilot(what string, args ...any) {
 }
 
 // autopilot returns the autopilot's status, which is empty unless this broker is the controller of a cluster.
-func (h *health) autopilot() problem.Autopilot {
-	c := h.cluster.Load()
+func (b *Broker) autopilot() problem.Autopilot {
+	c := b.membership.clusterOrNil()
 	if c == nil {
 		return problem.Autopilot{}
 	}

@@ -28,11 +28,11 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 		Observer: func(ctx context.Context) observe.Client { return handlers.Observer(identityOf(ctx)) },
 		Schemas:  b.schemasFor,
 		Permissions: func(ctx context.Context) *acl.View {
-			if b.authorizer == nil {
+			if b.authorizer.Load() == nil {
 				return acl.AllowAll
 			}
 			id := identityOf(ctx)
-			return b.authorizer.Set().View(id.Principal, id.Host, id.Groups...)
+			return b.authorizer.Load().Set().View(id.Principal, id.Host, id.Groups...)
 		},
 		ReserveListing: b.listingReserver(),
 		ReadOnly:       b.o.Config.Bool("console.read.only"), Passwords: b.o.Config.WebAuth().Password != "", Logger: b.o.Logger,

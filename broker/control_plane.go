@@ -53,7 +53,7 @@ func (o *membership) commitPointers(ctx context.Context, all rpc.PointerCommits)
 	if err := o.cluster.Peers.CallController(ctx, rpc.CallCommitPointers, all, &result); err != nil {
 		return rpc.PointerResults{}, err
 	}
-	return result, o.topics.Store().Await(ctx, result.Index)
+	return result, o.store.Await(ctx, result.Index)
 }
 
 func (o *membership) tellOthers(ctx context.Context, call int8, requests []rpc.Message) {

@@ -8,19 +8,16 @@
 // The components are under internal, with one directory per subsystem. docs/internals/packages.md lists them. The
 // tests that drive whole brokers from outside are under tests, with one directory per subject.
 //
-// # Types in this package
+// # Start
 //
-// Broker owns the startup and shutdown order. These types hold the rest of the wiring:
+// start.go lists the steps in order. These types hold the rest of the wiring:
 //
-//	logLevel        the dynamic log level
 //	listeners       the Kafka listeners, their certificates, and the data directory's Unix socket
 //	authentication  each listener's SASL configuration, and the bootstrap users
-//	connections     the connection limits
-//	coordination    the group and transaction coordinators; markers writes markers
-//	membership      the link to the other brokers of a cluster
+//	membership      the link to the other brokers of a cluster; components is what it serves them, published once
 //	controlPlane    the controller and the other brokers: a membership, or a standalone broker itself
-//	health          the state that the HTTP listener reports; it exists before everything else
-//	periodicTasks   background checks that run until the broker drains
+//
+// A component reports its problems as a problem.Reporter, which a step adds to package health.
 //
 // ForceNewQuorum and RebuildMetadata repair the data directory of a stopped broker.
 //
@@ -28,7 +25,7 @@
 //
 //	1 move leadership to other brokers           membership.controlledShutdown
 //	2 stop accepting connections and requests    listen.Server.Drain
-//	3 complete long polls and parked joins       api.Options.Draining, coordination.close
+//	3 complete long polls and parked joins       api.Options.Draining, coordination.Coordinators.Close
 //	4 send the responses in flight               listen.Server.Shutdown, bounded by DrainTimeout
 //	5 fail requests that wait on a partition     closing tiered storage and the topics
 //	6 stop replication and Raft                  membership.close

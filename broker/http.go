@@ -13,15 +13,14 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
-	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 
-// openHTTP starts the HTTP listener, or returns nil if it is disabled. x is its certificate, if any. If the default
-// address is in use, the broker starts without it.
-func openHTTP(o Options, h *health, s *metrics.Gatherer, x *listenertls.Certificate, a *audit.Log) (*httpd.Server, error) {
+// openHTTP starts the HTTP listener, or returns nil if it is disabled. If the default address is in use, the broker
+// starts without it.
+func (b *Broker) openHTTP() (*httpd.Server, error) {
+	o, x := b.o, b.listeners.certificate(listenertls.HTTPName)
 	e, on, chosen := o.Config.HTTP()
 	if !on {
 		return nil, nil
@@ -50,13 +49,14 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *listenertls.Certific
 			ErrListen, e.Addr(), err, "127.0.0.1:PORT")
 	}
 	c := httpd.Options{
-		Source: h, Native: s.Native(), Kafka: s.Kafka(), Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,
+		Source: b.health, Native: b.metrics.Native(), Kafka: b.metrics.Kafka(),
+		Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,
 		Token: httpd.Token{File: token},
 	}
 	if x != nil {
 		c.TLS = x.Reloader.Config
 		if acceptsCerts {
-			c.CertAuthorized = (&httpAuthorizer{o.Config, x.Rules, h, a}).allows
+			c.CertAuthorized = (&httpAuthorizer{o.Config, x.Rules, &b.authorizer, b.audit}).allows
 		}
 		c.Hosts = func(name string) bool {
 			return slices.Contains(o.Config.Value("http.hosts").Items, name) ||

@@ -14,12 +14,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
 )
 
 // joinCluster bootstraps or joins the cluster, and returns once the broker is registered. If the store replaces a damaged
@@ -28,7 +30,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	if err := b.listeners.bind(); err != nil {
 		return err
 	}
-	o := &membership{config: b.o.Config, logger: b.o.Logger, listener: l}
+	o := &membership{config: b.o.Config, logger: b.o.Logger, listener: l, store: store}
 	b.membership = o
 	settings, x := controllerSettings(b.o.Config, store), b.listeners.certificate(l.Name)
 	var peers *certs.Peers // nil without TLS
@@ -43,21 +45,17 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	o.calls.Dialer = dialer(b.o, l, x, peers)
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
-	membership.Capacity, membership.Disk, membership.Audit = b.capacity, b.describeDisk, b.auditAutopilot
+	membership.Capacity, membership.Disk, membership.Audit = b.capacity, b.diskReporter(o), b.auditAutopilot
 	membership.Flushes = flushes.Meter(b.engine, b.tasks)
 	membership.Health = func() cluster.Health {
 		h := cluster.Health{Exhausted: len(b.engine.Shortages()) > 0, Overflow: b.ownOverflow(store)}
-		if r := b.repairer.Load(); r != nil {
-			h.Corrupt = r.Corrupt()
+		if local := o.local.Load(); local != nil {
+			h.Corrupt = local.repairer.Corrupt()
 		}
 		return h
 	}
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
-	membership.OnConflict = func(conflict decisions.Objection) {
-		if m := b.health.replicas.Load(); m != nil { // else the follower objects again
-			m.ResolveConflict(conflict)
-		}
-	}
+	membership.OnConflict = func(conflict decisions.Objection) { o.partitions().ResolveConflict(conflict) }
 	membership.Expiry, membership.Rejoin = b.engine, len(rejoin) > 0
 	if len(membership.Servers) <= 1 { // they may name no other broker
 		membership.Servers = slices.Concat(membership.Servers, rejoin)
@@ -72,8 +70,8 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		Logger: b.o.Logger, Draining: b.tasks.Draining()})
 	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers,
 		func(p listen.Peer) listen.Session {
-			if s := o.handlers.Load(); s != nil {
-				return s.Session(p)
+			if local := o.local.Load(); local != nil {
+				return local.handlers.Session(p)
 			}
 			return early.Session(p)
 		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
@@ -83,9 +81,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	followers := o.followerOptions(store, live, b.memory.Replication)
 	followers.Plug = b.engine.Plug
 	o.followers = replication.New(followers)
-	waits := o.cluster.Lifecycle.Waiting
-	b.health.waits.Store(&waits)
-	b.health.cluster.Store(o.cluster)
+	b.health.SetWaiting(o.cluster.Lifecycle.Waiting)
 	if err := o.cluster.Open(ctx); err != nil {
 		return err
 	}
@@ -126,17 +122,23 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 	return cluster.Options{
 		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(),
 		Dialer:   o.calls.Dialer,
-		Shares:   o.serveShares,
 		Cordoned: len(c.Value(meta.CordonSetting).Items) > 0,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
-		Policy: topics.ElectionPolicy(live), Logs: o.logs,
-		Factor:     func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
-		Observe:    o.serveObserve,
-		Repair:     o.serveRepair,
-		Verify:     o.serveVerify,
+		Policy: topics.ElectionPolicy(live),
+		Logs: func(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
+			return o.partitions().Logs(all)
+		},
+		Await:   func(ctx context.Context, index uint64) error { return o.partitions().Await(ctx, index) },
+		Factor:  func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
+		Observe: o.serveObserve,
+		Repair:  o.whenServing(errStarting, func(c *components) callHandler { return c.repairs.Handle }),
+		Verify:  o.whenServing(errStarting, func(c *components) callHandler { return c.verifier.Handle }),
+		Shares:  o.whenServing(coordinators.ErrLoading, func(c *components) callHandler { return c.shares.Handle }),
+		Schemas: o.whenServing(transport.Reject(wire.CodeNotLeaderOrFollower, errStarting),
+			func(c *components) callHandler { return c.schemas.Handle }),
 		Tier:       o.serveTier,
-		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
+		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic,
 	}
 }
 
@@ -178,20 +180,6 @@ func rebalanceInterval(c *config.Config) time.Duration {
 		return 0
 	}
 	return config.Duration(c.Long("leader.imbalance.check.interval.seconds"), time.Second)
-}
-
-// outOfSyncReplicas counts a broker's replicas that have a leader and are not in the ISR. One that a reassignment is
-// adding does not count: the partition is as redundant without it as it was, and copying it may take hours.
-func outOfSyncReplicas(i *meta.Image, node int32) (n int) {
-	for t := range i.Topics.Values() {
-		for _, at := range t.Replicas.All() {
-			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) &&
-				!slices.Contains(at.Adding, node) {
-				n++
-			}
-		}
-	}
-	return n
 }
 
 // errStandalone explains that a cluster member's data directory was opened without cluster settings.

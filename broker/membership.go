@@ -8,23 +8,17 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
-	shareremote "github.com/streambus/streambus/broker/internal/coordination/share/remote"
-	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
-	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
-	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/health"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -39,18 +33,15 @@ const redirectPeriod = 500 * time.Millisecond
 type membership struct {
 	config    *config.Config
 	logger    *slog.Logger
-	topics    *topics.Manager    // set before handlers
-	schemas   *registry.Registry // likewise
-	tier      *tier.Manager      // likewise; nil without tiered storage
+	listener  config.Listener
+	store     *meta.Store
 	cluster   *cluster.Cluster
 	followers *replication.Manager
 	server    *listen.Server             // of the inter-broker listener
-	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
-	listener  config.Listener
-	calls     transport.Pool                     // for transactions, share groups and metrics
-	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
-	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
-	verifier  atomic.Pointer[verify.Verifier]    // likewise
+	calls     transport.Pool             // for transactions, share groups and metrics
+	topics    *topics.Manager            // for this broker's own calls, once they are open
+	health    *health.Member             // likewise
+	local     atomic.Pointer[components] // for the calls of the cluster; nil until the broker serves clients
 }
 
 // node returns this broker's ID.
@@ -101,77 +92,14 @@ func (o *membership) member() topics.Cluster {
 		Resign:       o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)),
-				o.topics.Await(ctx, o.topics.Store().Image().Index()))
+				o.topics.Await(ctx, o.store.Image().Index()))
 		},
-	}
-}
-
-// createTopic creates a topic on behalf of another broker. It is not an error if the topic exists.
-func (o *membership) createTopic(ctx context.Context, spec rpc.TopicSpec) error {
-	if o.handlers.Load() == nil {
-		return meta.ErrNotController
-	}
-	if _, err := o.topics.Create(ctx, topics.Spec(spec)); err != nil && !errors.Is(err, topics.ErrExists) {
-		return err
-	}
-	return nil
-}
-
-// serveForwarded handles a client request that another broker has forwarded.
-func (o *membership) serveForwarded(ctx context.Context, who rpc.Caller, request []byte) ([]byte, error) {
-	if s := o.handlers.Load(); s != nil {
-		return s.Forwarded(ctx, who, request)
-	}
-	return nil, meta.ErrNotController
-}
-
-// await returns when the topics reflect a metadata index, or at once if they are not open yet and so serve no client.
-func (o *membership) await(ctx context.Context, index uint64) error {
-	if o.handlers.Load() == nil {
-		return nil
-	}
-	return o.topics.Await(ctx, index)
-}
-
-// PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are
-// open.
-func (o *membership) PrepareTransfer(ctx context.Context, all []decisions.Leadership) []bool {
-	if o.handlers.Load() == nil {
-		return make([]bool, len(all))
-	}
-	return o.topics.PrepareTransfer(ctx, all)
-}
-
-// logs describes the local replicas for an election, if the topics are open.
-func (o *membership) logs(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
-	if o.handlers.Load() == nil {
-		return nil
-	}
-	return o.topics.Logs(all)
-}
-
-// Writable implements lifecycle.Partitions.
-func (o *membership) Writable(p decisions.Partition) bool {
-	return o.handlers.Load() != nil && o.topics.Writable(p)
-}
-
-// AbortTransfer implements lifecycle.Partitions.
-func (o *membership) AbortTransfer(all []decisions.Leadership) {
-	if o.handlers.Load() != nil {
-		o.topics.AbortTransfer(all)
-	}
-}
-
-// Depose implements lifecycle.Partitions.
-func (o *membership) Depose() {
-	if o.handlers.Load() != nil {
-		o.topics.Depose()
 	}
 }
 
 // controlledShutdown moves this broker's leaderships to other brokers where possible.
 func (o *membership) controlledShutdown(e *engine.Engine) {
-	if o == nil || o.handlers.Load() == nil || e.Err() != nil || !o.config.Bool("controlled.shutdown.enable") {
+	if o == nil || o.local.Load() == nil || e.Err() != nil || !o.config.Bool("controlled.shutdown.enable") {
 		return
 	}
 	ctx, extend, cancel := lifecycle.WithIdleTimeout(context.Background(), controlledShutdownTimeout)
@@ -180,7 +108,7 @@ func (o *membership) controlledShutdown(e *engine.Engine) {
 		o.logger.Warn("controlled shutdown failed; this broker's partitions are unavailable until the controller detects that it is gone", "err", err)
 		return
 	}
-	i := o.topics.Store().Image()
+	i := o.store.Image()
 	if !hasActivePeer(i, o.node()) || o.topics.Await(ctx, i.Index()) != nil {
 		return
 	}
@@ -216,12 +144,4 @@ func (o *membership) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return o.server.Shutdown(ctx)
-}
-
-// serveShares implements cluster.Options.Shares.
-func (o *membership) serveShares(ctx context.Context, call int8, body []byte) ([]byte, error) {
-	if s := o.shares.Load(); s != nil {
-		return s.Handle(ctx, call, body)
-	}
-	return nil, coordinators.ErrLoading
 }

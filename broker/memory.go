@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
+	"github.com/streambus/streambus/broker/internal/server/health"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -88,6 +89,11 @@ func cleanerOptions(v *config.View, plan memory.Plan) engine.CleanerOptions {
 		o.BytesPerSecond = int64(rate)
 	}
 	return o
+}
+
+// diskLimits returns the stated limits of the volume.
+func diskLimits(v *config.View) engine.DiskLimits {
+	return engine.DiskLimits{BytesPerSecond: v.Long(health.DiskThroughputKey), IOPS: v.Long(health.DiskIOPSKey)}
 }
 
 // largestRequest returns the maximum request size in bytes. A request larger than the whole request budget is admitted

@@ -9,21 +9,38 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
+// attachMetrics adds the metrics of a broker that serves clients.
+func (b *Broker) attachMetrics() {
+	c, endpoints := b.o.Config, b.listeners.endpoints()
+	b.metrics.Attach(&metrics.Sources{
+		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
+		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.Budgets,
+		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.Groups, Listen: b.server, Requests: b.handlers.Requests,
+		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.Shares,
+		Cluster: b.membership.metricsSource(b.topics.Live(), b.verifier), Responses: b.handlers.Memory, Tier: b.tiering.manager, Backups: b.backups.Metrics,
+		DiskUsage: b.health.Usage, DeadLetterFaults: b.coordinators.DeadLetterFaults, SigningKeys: b.authn.keyMetrics,
+	})
+}
+
 // metricsSource returns the source of cluster metrics, or nil on a standalone broker.
-func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
+func (o *membership) metricsSource(live *config.Live, v *verify.Verifier) *metrics.Cluster {
 	if o == nil {
 		return nil
 	}
-	s := o.topics.Store()
+	s := o.store
 	return &metrics.Cluster{
 		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
-		Autopilot:     o.cluster.Controller.Autopilot,
-		Verification:  o.verificationMetrics,
+		Autopilot: o.cluster.Controller.Autopilot,
+		Verification: func() metrics.Verification {
+			s := v.Stats()
+			return metrics.Verification{Divergent: len(s.Divergent), Results: s.Results, ReadBytes: s.ReadBytes}
+		},
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 		Redundancy:    func(i *meta.Image) decisions.Redundancy { return topics.Redundancy(live.View(), i) },
@@ -35,7 +52,7 @@ const listOffsetsVersion = 7
 
 // highWatermarks implements metrics.Cluster.HighWatermarks. Any error makes a watermark unknown.
 func (o *membership) highWatermarks(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
-	target := transport.TargetOf(o.topics.Store().Image().Registered[leader])
+	target := transport.TargetOf(o.store.Image().Registered[leader])
 	var resp wire.ListOffsetsResponse
 	if target.Address == "" || o.calls.RoundTrip(ctx, target, highWatermarksRequest(of), listOffsetsVersion, &resp) != nil {
 		return nil

@@ -38,8 +38,8 @@ func (b *Broker) sampleHistory(handlers *api.Server) {
 // serveObserve handles another broker's query for its console, which shows the text of an error.
 func (o *membership) serveObserve(ctx context.Context, body []byte) (report []byte, err error) {
 	err = errors.New("it is starting")
-	if s := o.handlers.Load(); s != nil {
-		report, err = s.Observed(ctx, body)
+	if local := o.local.Load(); local != nil {
+		report, err = local.handlers.Observed(ctx, body)
 	}
 	if err != nil {
 		return nil, transport.Reject(wire.CodeUnknownServerError, err)

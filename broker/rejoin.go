@@ -131,10 +131,9 @@ func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *meta
 // awaitController waits until another broker of a member's cluster is the controller.
 func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *metalog.MemberRecord) error {
 	addresses := slices.Concat(r.Peers, b.o.Config.Servers())
-	waits := func() string {
+	b.health.SetWaiting(func() string {
 		return "this broker's metadata log is damaged, and it needs a controller among " + strings.Join(r.Peers, ", ") + " to replace it"
-	}
-	b.health.waits.Store(&waits)
+	})
 	var admitted *certs.Peers // nil without TLS
 	x := b.listeners.certificate(l.Name)
 	if x != nil {

@@ -2,15 +2,12 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
-	"github.com/streambus/streambus/wire"
 )
 
 // openSchemas opens the schema registry, which loads in the background.
@@ -26,22 +23,14 @@ type registryPeers struct {
 	*peers.Detector
 }
 
-// serveSchemas handles another broker's call to the schema registry.
-func (o *membership) serveSchemas(ctx context.Context, call int8, body []byte) ([]byte, error) {
-	if o.handlers.Load() == nil {
-		return nil, transport.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting"))
-	}
-	return o.schemas.Handle(ctx, call, body)
-}
-
 // schemasFor returns the schema registry with the permissions of a client of the web listener.
 func (b *Broker) schemasFor(r *http.Request) *registry.Session {
 	id := identityOf(r.Context())
 	u := registry.User{Groups: id.Groups, Host: id.Host, Request: r.Method + " " + r.URL.Path[:min(len(r.URL.Path), 256)],
 		Actor: audit.Actor{Principal: id.Principal, Mechanism: id.Mechanism, Address: id.Host.String(), Listener: id.Listener,
 			Client: r.UserAgent()}}
-	if b.authorizer != nil {
-		u.ACLs = b.authorizer.Set()
+	if b.authorizer.Load() != nil {
+		u.ACLs = b.authorizer.Load().Set()
 	}
 	return b.schemas.As(u)
 }

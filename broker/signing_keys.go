@@ -18,8 +18,6 @@ type signingKeys struct {
 	listener string
 }
 
-const signingKeysMissing = "signing_keys_missing"
-
 // jwksOptions returns the source of a listener's signing keys. It checks the CA file and the token file, if they are set.
 func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, error) {
 	const caKey, tokenKey = "sasl.oauthbearer.jwks.ca.file", "sasl.oauthbearer.jwks.token.file"
@@ -49,15 +47,15 @@ func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, erro
 	return o, nil
 }
 
-// problems reports keys that are missing or may be out of date.
-func (k signingKeys) problems() []problem.Problem {
+// Problems reports keys that are missing or may be out of date.
+func (k signingKeys) Problems() []problem.Problem {
 	switch keys, err := k.Status(); {
 	case keys == 0:
-		return []problem.Problem{{Code: signingKeysMissing, Listener: k.listener, Rejects: problem.Clients,
+		return []problem.Problem{{Code: problem.SigningKeysMissing, Listener: k.listener, Rejects: problem.Clients,
 			Message: fmt.Sprintf("listener %s rejects all OAuth tokens, because it has no signing keys: %v; check the identity "+
 				"provider and sasl.oauthbearer.jwks.endpoint.url", k.listener, err)}}
 	case err != nil:
-		return []problem.Problem{{Code: "signing_keys_stale", Listener: k.listener, WorseAfterRestart: true,
+		return []problem.Problem{{Code: problem.SigningKeysStale, Listener: k.listener, WorseAfterRestart: true,
 			Message: fmt.Sprintf("listener %s cannot refresh its OAuth signing keys, and would have none after a restart: %v",
 				k.listener, err)}}
 	}

@@ -84,7 +84,7 @@ func (b *Broker) openBackups() {
 		Clock: b.engine.Clock(), Logger: b.o.Logger,
 		Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,
 	}, b.tiering.manager, at.String())
-	b.health.backups.Store(b.backups)
+	b.health.Add(b.backups)
 }
 
 // bucketAPI returns the api.Bucket, or nil.
@@ -120,7 +120,7 @@ func (b *Broker) repairObjects(ctx context.Context, defects []*backup.Defect) {
 
 // askOffsets implements topics.AskOffsets.
 func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
-	leader := o.topics.Store().Image().Registered[broker]
+	leader := o.store.Image().Registered[broker]
 	if leader == nil {
 		return 0, 0, errors.New("the partition has no leader")
 	}
@@ -136,17 +136,18 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 
 // serveTier handles the calls of repairObjects and askOffsets.
 func (o *membership) serveTier(call int8, body []byte) ([]byte, error) {
-	if o.handlers.Load() == nil || o.tier == nil {
+	local := o.local.Load()
+	if local == nil || local.tier == nil {
 		return nil, transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting, or has no tiered storage"))
 	}
 	if call == rpc.CallSuspectObjects {
 		return controller.Decoded(body, func(r rpc.ObjectNames) (rpc.Message, error) {
-			o.tier.Suspect(r.Names...)
+			local.tier.Suspect(r.Names...)
 			return rpc.Empty{}, nil
 		})
 	}
 	return controller.Decoded(body, func(r rpc.TierPartition) (rpc.Message, error) {
-		start, stable, err := o.topics.LocalOffsets(r.Topic, r.Index)
+		start, stable, err := local.topics.LocalOffsets(r.Topic, r.Index)
 		return rpc.LocalOffsets{Start: start, Stable: stable}, err
 	})
 }

@@ -7,15 +7,9 @@ package problem
 // Key names the entry.
 const Key = "streambus.problems"
 
-// Demoted is the Code of a broker that is demoted.
-const Demoted = "demoted"
-
-// Restoring is the Code of a restored cluster that has yet to regain its brokers and replicas.
-const Restoring = "restoring"
-
 // Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
 type Problem struct {
-	Code     string `json:"code"`    // the reason in /readyz
+	Code     string `json:"code"`    // one of Codes
 	Message  string `json:"message"` // with advice; lower case, without a final period
 	Listener string `json:"listener,omitempty"`
 	Rejects  Peers  `json:"rejects,omitempty"` // whom the listener cannot authenticate; empty if nobody

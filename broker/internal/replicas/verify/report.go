@@ -6,10 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Verify serves a request of package status. It starts the comparisons that the ticket still lacks, and does not wait.
@@ -90,4 +92,14 @@ func (v *Verifier) Stats() (s Stats) {
 	slices.Sort(s.Divergent)
 	s.Results, s.ReadBytes = maps.Clone(v.core.results), v.readBytes.Load()
 	return s
+}
+
+// Problems implements problem.Reporter. It reports the partitions that this broker leads whose replicas differ.
+func (v *Verifier) Problems() []problem.Problem {
+	names := v.Stats().Divergent
+	if len(names) == 0 {
+		return nil
+	}
+	return []problem.Problem{{Code: problem.ReplicasDiffer, Message: "the in-sync replicas of " + text.Abridge(names, 5, ", ") +
+		" have different contents; `streambus cluster verify` shows which"}}
 }

@@ -196,18 +196,23 @@ func (c *Certificate) Announce(log *slog.Logger, now time.Time) {
 	c.warnExpiry(log, now)
 }
 
-// ReplacedCAs returns the CAs that the listener trusts beyond its files.
-func (c *Certificate) ReplacedCAs() []certs.ReplacedCA {
+// replacedCAs returns the CAs that the listener trusts beyond its files.
+func (c *Certificate) replacedCAs() []certs.ReplacedCA {
 	if t := c.trust.Load(); t != nil {
 		return t.Replaced()
 	}
 	return nil
 }
 
-// Problems lists what is wrong with the certificate.
-func (c *Certificate) Problems(now time.Time) (all []problem.Problem) {
-	if err := c.Reloader.Identity().Expired(now); err != nil {
-		p := problem.Problem{Code: "certificate_expired", Listener: c.Listener,
+// Problems implements problem.Reporter.
+func (c *Certificate) Problems() (all []problem.Problem) {
+	for _, ca := range c.replacedCAs() {
+		all = append(all, problem.Problem{Code: problem.ReplacedCATrusted,
+			Message: fmt.Sprintf("brokers may still authenticate with the replaced CA %s until %s (%s)", ca.Subject,
+				ca.Until.UTC().Format(time.RFC3339), caGraceKey)})
+	}
+	if err := c.Reloader.Identity().Expired(time.Now()); err != nil {
+		p := problem.Problem{Code: problem.CertificateExpired, Listener: c.Listener,
 			Message: fmt.Sprintf("new TLS connections on listener %s fail: %v; replace the files (no restart is needed)", c.Listener, err)}
 		if c.interBroker {
 			p.Rejects = problem.Brokers
@@ -217,7 +222,7 @@ func (c *Certificate) Problems(now time.Time) (all []problem.Problem) {
 		all = append(all, p)
 	}
 	if err := c.Reloader.Failure(); err != nil {
-		all = append(all, problem.Problem{Code: "certificate_reload_failed", Listener: c.Listener, WorseAfterRestart: true,
+		all = append(all, problem.Problem{Code: problem.CertificateReloadFailed, Listener: c.Listener, WorseAfterRestart: true,
 			Message: fmt.Sprintf("listener %s keeps its previous certificate, because the new files are refused: %v", c.Listener, err)})
 	}
 	return all
@@ -228,7 +233,7 @@ func (c *Certificate) Metrics() metrics.Certificate {
 	id := c.Reloader.Identity()
 	out := metrics.Certificate{Listener: c.Listener, ReloadFailed: c.Reloader.Failure() != nil, Expired: id.Expired(time.Now()) != nil}
 	out.Server, out.CA = id.Expiry()
-	for _, ca := range c.ReplacedCAs() {
+	for _, ca := range c.replacedCAs() {
 		if ca.Until.After(out.ReplacedCA) {
 			out.ReplacedCA = ca.Until
 		}

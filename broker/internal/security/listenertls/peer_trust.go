@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	CAGraceKey = "inter.broker.ca.grace.ms"
+	caGraceKey = "inter.broker.ca.grace.ms"
 	// keyringFileName holds the stored form of a certs.Keyring, which includes private keys.
 	keyringFileName     = "inter-broker.keyring"
 	maxKeyringFileBytes = 16 << 20
@@ -54,7 +54,7 @@ func (c *Certificate) OpenTrust(settings *config.Config, fsys disk.FS, log *slog
 			"file", path.Join(dir, keyringFileName), "err", err)
 	}
 	t := &PeerTrust{Keyring: keyring, reloader: c.Reloader, logger: log.With("listener", c.Listener),
-		static: config.Millis(settings.Long(CAGraceKey))}
+		static: config.Millis(settings.Long(caGraceKey))}
 	t.update()
 	c.trust.Store(t)
 	tasks.Every(peerTrustInterval, t.update)
@@ -93,7 +93,7 @@ func (t *PeerTrust) Follow(settings *config.Live) {
 // currentGrace returns the grace period. Until Follow, the last dynamic value that this broker saw stands in for settings.
 func (t *PeerTrust) currentGrace() certs.Grace {
 	if t.settings != nil {
-		period := config.Millis(t.settings.View().Long(CAGraceKey))
+		period := config.Millis(t.settings.View().Long(caGraceKey))
 		return certs.Grace{Period: period, Dynamic: period != t.static}
 	}
 	if last := t.Grace(); last.Dynamic {
@@ -126,7 +126,7 @@ func (t *PeerTrust) update() {
 	for _, ca := range after {
 		if !slices.Contains(before, ca) {
 			t.logger.Warn("the inter-broker CA was replaced, and the old one is still trusted; give every broker the new files by "+
-				"then, or set "+CAGraceKey+"=0 if the old CA is compromised",
+				"then, or set "+caGraceKey+"=0 if the old CA is compromised",
 				"ca", ca.Subject, "sha256", ca.Fingerprint, "until", ca.Until.UTC().Format(time.RFC3339), "old_key_in", keyringFileName)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/api"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
@@ -125,33 +124,22 @@ func (x *Service) Metrics() *metrics.Backups {
 		MissingObjects: s.MissingObjects, Failing: len(s.Failures), CheckFailed: x.uploads.CheckFailure() != nil}
 }
 
-// Problems reports a bucket that has not passed this broker's check.
-func (x *Service) Problems() []problem.Problem {
-	if x == nil {
-		return nil
-	}
+// Problems implements problem.Reporter.
+func (x *Service) Problems() (all []problem.Problem) {
 	if err := x.uploads.CheckFailure(); err != nil {
-		return []problem.Problem{{Code: "bucket_check_failed",
-			Message: fmt.Sprintf("the bucket has not passed its check since the broker started: %v; check remote.storage.url and the credentials", err)}}
-	}
-	return nil
-}
-
-// Degradations lists the problems with the bucket, which all leave the broker ready.
-func (x *Service) Degradations() (all []httpd.Reason) {
-	if x == nil {
-		return nil
+		all = append(all, problem.Problem{Code: problem.BucketCheckFailed,
+			Message: fmt.Sprintf("the bucket has not passed its check since the broker started: %v; check remote.storage.url and the credentials", err)})
 	}
 	s := x.state()
 	if s.State == status.Detached {
-		all = append(all, httpd.Reason{Code: "bucket_detached", Message: detachedMessage})
+		all = append(all, problem.Problem{Code: problem.BucketDetached, Message: detachedMessage})
 	}
 	if s.MissingObjects > 0 {
-		all = append(all, httpd.Reason{Code: "bucket_objects_missing",
+		all = append(all, problem.Problem{Code: problem.BucketObjectsMissing,
 			Message: fmt.Sprintf("%d objects in the bucket are missing or corrupt; `streambus bucket verify` lists them", s.MissingObjects)})
 	}
 	for _, f := range s.Failures {
-		all = append(all, httpd.Reason{Code: "bucket_failing", Message: f})
+		all = append(all, problem.Problem{Code: problem.BucketFailing, Message: f})
 	}
 	return all
 }

@@ -1,4 +1,4 @@
-package broker
+package health
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Proble
 		}
 	}
 	if last := names[engine.LastCopy]; len(last) > 0 {
-		all = append(all, problem.Problem{Code: "records_set_aside", Message: "set-aside/ has the last copy of committed records " +
+		all = append(all, problem.Problem{Code: problem.RecordsSetAside, Message: "set-aside/ has the last copy of committed records " +
 			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
 	if len(names[engine.PendingCopy])+len(names[engine.KeptCopy]) == 0 {
@@ -37,5 +37,5 @@ func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Proble
 	if kept := names[engine.KeptCopy]; len(kept) > 0 {
 		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")
 	}
-	return append(all, problem.Problem{Code: "set_aside", Message: strings.Join(parts, "; ")})
+	return append(all, problem.Problem{Code: problem.SetAside, Message: strings.Join(parts, "; ")})
 }

@@ -1,8 +1,10 @@
-package broker
+package health
 
 import (
 	"log/slog"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/periodic"
 )
 
 const (
@@ -11,6 +13,15 @@ const (
 	// stallClearAfter is how long the disk must then be responsive, so that intermittent stalls are logged once.
 	stallClearAfter = 5 * time.Second
 )
+
+// Monitor logs when the data directory is lost, and on a standalone broker when the disk stalls. It must follow SetEngine.
+func (h *Health) Monitor(standalone bool, log *slog.Logger, tasks *periodic.Tasks) {
+	dir, stalls := directoryMonitor{log: log}, stallMonitor{log: log}
+	tasks.Every(directoryInterval, func() { dir.observe(h.writable()) })
+	if standalone {
+		tasks.Every(time.Second, func() { stalls.observe(h.engine.Load().Flushing(), time.Now()) })
+	}
+}
 
 // stallMonitor logs disk stalls on a standalone broker, whose clients see only latency. In a cluster, internal/cluster
 // logs them and also moves leadership. It is not safe for concurrent use.

@@ -1,21 +1,17 @@
-package broker
+package health
 
 import (
 	"fmt"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine"
 )
 
+// The settings that state the limits of the volume.
 const (
-	diskThroughputKey = "disk.throughput.bytes.per.second"
-	diskIOPSKey       = "disk.iops"
+	DiskThroughputKey = "disk.throughput.bytes.per.second"
+	DiskIOPSKey       = "disk.iops"
 )
-
-func diskLimits(v *config.View) engine.DiskLimits {
-	return engine.DiskLimits{BytesPerSecond: v.Long(diskThroughputKey), IOPS: v.Long(diskIOPSKey)}
-}
 
 // diskLimitProblems says that the disk is too slow for the load, and what would be enough.
 func diskLimitProblems(s engine.DiskStatus) []problem.Problem {
@@ -27,16 +23,16 @@ func diskLimitProblems(s engine.DiskStatus) []problem.Problem {
 	const remedy = "; provision more throughput or add brokers, and "
 	switch has := megabytesPerSecond(s.Limits.BytesPerSecond); {
 	case s.Limits.BytesPerSecond == 0:
-		message += remedy + "set " + diskThroughputKey + " and " + diskIOPSKey + " as `preflight` prints them"
+		message += remedy + "set " + DiskThroughputKey + " and " + DiskIOPSKey + " as `preflight` prints them"
 	case s.Estimated:
-		message += ", and the disk has about " + has + remedy + "set " + diskThroughputKey + " and " + diskIOPSKey + " as `preflight` prints them"
+		message += ", and the disk has about " + has + remedy + "set " + DiskThroughputKey + " and " + DiskIOPSKey + " as `preflight` prints them"
 	case s.NeededBytesPerSecond > s.Limits.BytesPerSecond:
-		message += ", and the disk has " + has + remedy + "keep " + diskThroughputKey + " up to date"
+		message += ", and the disk has " + has + remedy + "keep " + DiskThroughputKey + " up to date"
 	default:
-		message += "; " + diskThroughputKey + " states " + has + ", so check it and " + diskIOPSKey +
+		message += "; " + DiskThroughputKey + " states " + has + ", so check it and " + DiskIOPSKey +
 			" with `preflight`, and look for reads or other programs that use the disk"
 	}
-	return []problem.Problem{{Code: "disk_limited", Message: message}}
+	return []problem.Problem{{Code: problem.DiskLimited, Message: message}}
 }
 
 // megabytesPerSecond uses the unit in which volumes are sold.

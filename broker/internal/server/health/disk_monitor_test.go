@@ -1,4 +1,4 @@
-package broker
+package health
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func TestStallIsLoggedOnce(t *testing.T) {
 func TestDirectoryIsGone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	var output strings.Builder
-	d, h := directoryMonitor{log: slog.New(slog.NewTextHandler(&output, nil))}, newHealth(dir)
+	d, h := directoryMonitor{log: slog.New(slog.NewTextHandler(&output, nil))}, New(dir)
 	d.observe(h.writable())
 	d.observe(h.writable())
 	if got := output.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "level=ERROR") || !strings.Contains(got, dir) {

@@ -1,4 +1,4 @@
-package broker
+package health
 
 import (
 	"errors"
@@ -18,12 +18,12 @@ import (
 )
 
 func TestEveryStageHasItsReason(t *testing.T) {
-	h := newHealth("")
+	h := New("")
 	for _, c := range []struct {
 		stage metrics.State
 		code  string
 	}{{metrics.Starting, "starting"}, {metrics.Recovering, "recovering"}, {metrics.Ready, ""}, {metrics.Draining, "draining"}} {
-		h.enter(c.stage)
+		h.Enter(c.stage)
 		r := h.Ready()
 		if r.Ready != (c.code == "") || r.State != string(c.stage) || r.Ready != (len(r.Reasons) == 0) {
 			t.Errorf("%s: %+v", c.stage, r)
@@ -40,14 +40,14 @@ func TestEveryStageHasItsReason(t *testing.T) {
 // A broker whose data directory is missing or read-only is neither healthy nor ready.
 func TestUnwritableDirectoryIsReported(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	h := newHealth(dir)
-	h.enter(metrics.Ready)
+	h := New(dir)
+	h.Enter(metrics.Ready)
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 64 << 10, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	h.engine.Store(e)
+	h.SetEngine(e)
 	if err := h.Alive(); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Errorf("without the directory: %v", err)
 	}
@@ -65,10 +65,10 @@ func TestUnwritableDirectoryIsReported(t *testing.T) {
 // A broker that has exhausted a resource stays alive and ready, and reports the resource.
 func TestAFullDiskIsAReason(t *testing.T) {
 	for errno, code := range map[error]string{syscall.ENOSPC: "disk_full", syscall.EMFILE: "files_exhausted"} {
-		h := newHealth("")
+		h := New("")
 		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 64 << 10, ReserveBytes: -1,
 			FS: disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
-				if op == "mkdir" && h.state() == metrics.Ready {
+				if op == "mkdir" && h.State() == metrics.Ready {
 					return errno
 				}
 				return nil
@@ -77,8 +77,8 @@ func TestAFullDiskIsAReason(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer e.Close()
-		h.engine.Store(e)
-		h.enter(metrics.Ready)
+		h.SetEngine(e)
+		h.Enter(metrics.Ready)
 		if r := h.Ready(); !r.Ready || len(r.Reasons) > 0 {
 			t.Errorf("%+v", r)
 		}
@@ -97,10 +97,10 @@ func TestAFullDiskIsAReason(t *testing.T) {
 
 // A restarted broker becomes ready once its replicas have caught up, and stays ready.
 func TestReadyWhenCaughtUp(t *testing.T) {
-	h, missing := newHealth(""), 2
+	h, missing := New(""), 2
 	count := func() int { return missing }
 	h.outOfSync.Store(&count)
-	h.enter(metrics.Ready)
+	h.Enter(metrics.Ready)
 	if r := h.Ready(); r.Ready || len(r.Reasons) != 1 || r.Reasons[0].Code != "catching_up" {
 		t.Errorf("%+v", r)
 	}

@@ -1,4 +1,4 @@
-package broker
+package health
 
 import (
 	"fmt"
@@ -12,12 +12,16 @@ import (
 	"github.com/streambus/streambus/internal/text"
 )
 
-// replicaProblems lists why a cluster member's partitions lack replicas that no restart brings back. m may be nil.
-func replicaProblems(m *topics.Manager) []problem.Problem {
-	if m == nil {
-		return nil
+// Partitions reports the partitions that a broker cannot open.
+type Partitions struct{ *topics.Catalog }
+
+// Problems implements problem.Reporter.
+func (p Partitions) Problems() []problem.Problem {
+	if n := p.Offline(); n > 0 {
+		return []problem.Problem{{Code: problem.PartitionsOffline,
+			Message: fmt.Sprintf("%d partitions are offline on this broker; its log names them, the cause and the fix", n)}}
 	}
-	return slices.Concat(restoreProgress(m.Store().Image()), conflictingReplicas(m.Conflicts()), blockedReplicas(m.Blocked()))
+	return nil
 }
 
 // replacementGrace is how long after a start a corrupt replica counts as catching up. Its replacement usually begins within
@@ -36,15 +40,15 @@ func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) i
 
 func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 	if len(b.Corrupt) > 0 {
-		all = append(all, problem.Problem{Code: "replica_corrupt", Message: "the replicas of " + text.Abridge(b.Corrupt, 5, ", ") +
+		all = append(all, problem.Problem{Code: problem.ReplicaCorrupt, Message: "the replicas of " + text.Abridge(b.Corrupt, 5, ", ") +
 			" are corrupt, and stay out of the ISR until they are repaired or their leaders are found intact; the broker's log has the details"})
 	}
 	if len(b.NoRoom) > 0 {
-		all = append(all, problem.Problem{Code: "replica_needs_space", Message: "the replicas of " + text.Abridge(b.NoRoom, 5, ", ") +
+		all = append(all, problem.Problem{Code: problem.ReplicaNeedsSpace, Message: "the replicas of " + text.Abridge(b.NoRoom, 5, ", ") +
 			" must be copied again, and stay out of the ISR until the disk has room for both copies; free some space, or reassign them"})
 	}
 	if len(b.LeaderUnreadable) > 0 {
-		all = append(all, problem.Problem{Code: "leader_unreadable", Message: "the replicas of " + text.Abridge(b.LeaderUnreadable, 5, ", ") +
+		all = append(all, problem.Problem{Code: problem.LeaderUnreadable, Message: "the replicas of " + text.Abridge(b.LeaderUnreadable, 5, ", ") +
 			" stay out of the ISR, because their leaders cannot read the next records; the leaders' logs have the cause and the fix"})
 	}
 	return all
@@ -68,6 +72,6 @@ func conflictingReplicas(names []string) []problem.Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return []problem.Problem{{Code: "replica_conflict", Message: "the replicas of " + text.Abridge(names, 5, ", ") +
+	return []problem.Problem{{Code: problem.ReplicaConflict, Message: "the replicas of " + text.Abridge(names, 5, ", ") +
 		" have committed records that their leaders lack, and stay out of the ISR; the broker's log says how to resolve that"}}
 }
