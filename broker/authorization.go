@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -34,26 +33,9 @@ func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.
 		log.Warn("no ACLs exist yet, so only super users have access; to grant it: streambus acl create --allow NAME --topic TOPIC --produce")
 	}
 	if c.UsesGroups() {
-		store.Watch(logGroupACLs(log))
+		store.Watch(api.LogGroupACLs(log))
 	}
 	return newAuthorizer(c, store)
-}
-
-// logGroupACLs returns a metadata watcher that logs which brokers suspend the ACLs of groups.
-func logGroupACLs(log *slog.Logger) func(*meta.Image) {
-	var logged []int32
-	return func(i *meta.Image) {
-		switch older := i.Lacking(meta.GroupACLs); {
-		case slices.Equal(older, logged):
-		case len(older) > 0:
-			logged = older
-			log.Warn("ACLs and super.users entries for groups have no effect while brokers of an older release are registered; "+
-				"upgrade or unregister them", "brokers", older)
-		default:
-			logged = nil
-			log.Info("ACLs and super.users entries for groups are in effect")
-		}
-	}
 }
 
 // newAuthorizer returns an authorizer that follows the ACLs in the metadata.

@@ -49,7 +49,7 @@ type parsedShareSettings struct {
 func (c *shareSettingsCache) current() *parsedShareSettings {
 	image, parsed := c.topics.Store().Image(), c.latest.Load()
 	if parsed == nil || parsed.image != image {
-		parsed = &parsedShareSettings{image: image, backlogs: len(image.Lacking(meta.ShareBacklogs)) == 0}
+		parsed = &parsedShareSettings{image: image, backlogs: allReadBacklogs(image)}
 		c.latest.Store(parsed)
 	}
 	return parsed

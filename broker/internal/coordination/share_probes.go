@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
@@ -88,7 +87,7 @@ func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) 
 		return p.answerProbes(ctx, all)
 	}
 	broker := p.Topics.Store().Image().Registered[leader]
-	if broker == nil || broker.Features[meta.ShareDelivery].Max == 0 {
+	if !answersProbes(broker) {
 		return nil
 	}
 	for some := range slices.Chunk(all, probesPerCall) {

@@ -196,8 +196,8 @@ func (r *Registry) call(ctx context.Context, at *routed, once bool, call int8, r
 	if leader == nil {
 		return errNoLeader
 	}
-	if leader.Features[meta.SchemaRegistry].Max == 0 {
-		return fmt.Errorf("broker %d leads _schemas and runs a release without the schema registry", at.leader)
+	if err := checkServes(leader); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

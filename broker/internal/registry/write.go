@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire"
@@ -81,9 +80,8 @@ func (r *Registry) createTopic(ctx context.Context, w rpc.SchemaWrite) (rpc.Sche
 	case err != nil || len(c.records) == 0:
 		return c.result, err
 	}
-	if old := r.o.Topics.Store().Image().Lacking(meta.SchemaRegistry); len(old) > 0 {
-		return rpc.SchemaResult{}, Errorf(NotPermitted, "The cluster is being upgraded: brokers %v run a release without the schema "+
-			"registry. Upgrade or unregister them first.", old)
+	if err := checkUpgraded(r.o.Topics.Store().Image()); err != nil {
+		return rpc.SchemaResult{}, err
 	}
 	if _, err := r.o.Topics.EnsureSchemas(ctx); err != nil {
 		return rpc.SchemaResult{}, fmt.Errorf("cannot create _schemas: %v", err) // whatever the outcome, nothing was written

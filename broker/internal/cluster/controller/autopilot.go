@@ -144,7 +144,7 @@ func askLive[T any, P interface {
 			var response T
 			if id == c.peers.Node {
 				response = own()
-			} else if b.Has(meta.AutopilotVersion) {
+			} else if decisions.KnowsAutopilot(b) {
 				if body, err := c.peers.Call(ctx, b, call, request); err != nil || rpc.Decode(body, P(&response)) != nil {
 					return
 				}

@@ -28,7 +28,7 @@ type AutopilotSettings struct {
 // MayAct reports whether the controller may demote brokers and move replicas by itself. If not, it only reports what it
 // would do, and why says how an operator enables it. While ok is true, every registered broker knows the autopilot.
 func (r Policy) MayAct(i *meta.Image) (ok bool, why string) {
-	switch old := i.Lacking(meta.AutopilotVersion); {
+	switch old := withoutAutopilot(i); {
 	case len(old) > 0:
 		return false, fmt.Sprintf("broker %d runs a release without the autopilot; upgrade it", old[0])
 	case i.Level(meta.AutopilotVersion) < 1:

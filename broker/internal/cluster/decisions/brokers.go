@@ -52,9 +52,7 @@ func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Chang
 	c := r.on(i)
 	wasAlive := c.alive
 	c.alive = func(id int32) bool { return id != b.ID && wasAlive(id) }
-	if c.compares && b.Features[meta.LogElections].Max == 0 {
-		c.endSurveys(b.ID)
-	}
+	c.adaptTo(&b)
 	lost := old != nil && old.Directory != b.Directory && !meta.SameDisk(old.Directory, b.Directory)
 	c.each(b.ID, func(t *meta.Topic, p int32, at meta.Replicas) {
 		if lost { // a new disk has no records

@@ -60,23 +60,6 @@ func (s *Survey) Add(p Leadership, broker int32, l Log) {
 	s.logs[p][broker] = l
 }
 
-// ComparesLogs reports whether all brokers take part in surveys. Until then, the first eligible replica that is
-// unfenced leads, and followers truncate whatever their leader lacks.
-func ComparesLogs(i *meta.Image) bool { return len(i.Lacking(meta.LogElections)) == 0 }
-
-// endSurveys elects the partitions that await a Survey without one, because a broker of an older release is registering.
-// Later decisions would take their live eligible replicas for offline ones. The caller sets that broker's own partitions.
-func (c *change) endSurveys(registering int32) {
-	c.compares, c.surveysEnded = false, true
-	for t := range c.image.Topics.Values() {
-		for p, at := range t.Replicas.All() {
-			if at.Leader == meta.NoBroker && !slices.Contains(at.Brokers, registering) {
-				c.set(t, int32(p), at)
-			}
-		}
-	}
-}
-
 // Leaderless returns the partitions that need a Survey for their election, under each broker that has a replica.
 // unfencing is a broker that the decision is about to unfence, or NoBroker.
 func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadership {

@@ -19,7 +19,7 @@ func Pinned(t *meta.Topic) bool { return strings.EqualFold(t.Settings[BalanceKey
 // has stays. A release without the autopilot would reject the setting, so the cluster must have enabled that.
 func PinnedSettings(i *meta.Image, stored map[string]string) (_ map[string]string, changed bool) {
 	_, declared := stored[BalanceKey]
-	if declared || i.Level(meta.AutopilotVersion) < 1 || len(i.Lacking(meta.AutopilotVersion))+len(i.Lacking(meta.TopicDefaults)) > 0 {
+	if declared || i.Level(meta.AutopilotVersion) < 1 || !acceptsPins(i) {
 		return stored, false
 	}
 	return meta.WithDefault(stored, BalanceKey, "false"), true

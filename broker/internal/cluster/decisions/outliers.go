@@ -207,7 +207,7 @@ func (o *Outliers) Decide(r Policy, i *meta.Image, now time.Time) (v Verdict) {
 	}
 	for _, id := range demoted {
 		switch d := o.disks[id]; {
-		case !i.Registered[id].Has(meta.AutopilotVersion): // it would wait for the ISRs forever, and never become ready
+		case !KnowsAutopilot(i.Registered[id]):
 			v.Reason = "it runs a release without demotion"
 		case i.Demotion(id) != meta.AutomaticDemotion:
 			continue

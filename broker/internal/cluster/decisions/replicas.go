@@ -69,7 +69,7 @@ func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) 
 	}
 	old, staying := t.Replicas.At(int(partition)), minus(at.Brokers, at.Removing)
 	term := Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}
-	if c.image.Registered[at.Leader].Has(meta.ReplicaVerification) && !c.policy.Reported.verified(term, staying) {
+	if verifiesMoves(c.image.Registered[at.Leader]) && !c.policy.Reported.verified(term, staying) {
 		return true
 	}
 	return c.noneIntact(t, partition, staying, targetInSync(old))

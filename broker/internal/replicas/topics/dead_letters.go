@@ -39,8 +39,8 @@ func CheckDeadLetterTopic(v *config.View, i *meta.Image, name string) (fault str
 // checkShareChange returns why the cluster could not honour a change of a share group's settings, or "". It ignores
 // what does not change, so that a broken dead-letter topic does not lock the other settings.
 func checkShareChange(v *config.View, i *meta.Image, before, after config.Share) (fault string) {
-	if old := i.Lacking(meta.ShareDelivery); len(old) > 0 && (after.Ordered && !before.Ordered || after.MaxRecords > 0 && before.MaxRecords == 0) {
-		return fmt.Sprintf("brokers %v would ignore share.delivery.order and share.fetch.max.records; upgrade them first", old)
+	if fault := checkShareDelivery(i, before, after); fault != "" {
+		return fault
 	}
 	name := after.DeadLetterTopic
 	if name == "" || name == before.DeadLetterTopic && after.CopyRecord == before.CopyRecord {

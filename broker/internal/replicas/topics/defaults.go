@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -22,9 +21,6 @@ var declarable = func() []config.Def {
 	}
 	return table
 }()
-
-// hasTopicDefaults reports whether any broker that may become the controller accepts topic defaults.
-func hasTopicDefaults(i *meta.Image) bool { return len(i.Lacking(meta.TopicDefaults)) == 0 }
 
 // alteredSettings returns a topic's stored settings after changes. With replace, the changes replace all overrides.
 // Errors: those of config.Apply.
@@ -68,8 +64,7 @@ func checkSettings(v *config.View, i *meta.Image, before, next map[string]string
 	}
 	_, counts := overrides[takeoversKey]
 	if _, old := meta.SplitSettings(before); (counts || len(defaults) > 0 && !maps.Equal(defaults, old)) && !hasTopicDefaults(i) {
-		return fmt.Sprintf("brokers %v run a release without topic defaults (%sNAME) and %s; upgrade or unregister them first",
-			i.Lacking(meta.TopicDefaults), meta.DefaultPrefix, takeoversKey)
+		return lackingTopicDefaults(i)
 	}
 	maps.Copy(defaults, overrides)
 	return v.CheckTopic(defaults)

@@ -107,7 +107,7 @@ func (r *localReplica) Verdict() reconcile.Verdict {
 
 func (r *localReplica) Log() reconcile.LogState {
 	s, leader := logState(r.p), r.image.Registered[r.topic.Replicas.At(r.index).Leader]
-	s.Compact, s.OldLeader = r.topic.options.Compact, !leader.Has(meta.ReplicaVerification) // one release added it and engine.Erased
+	s.Compact, s.OldLeader = r.topic.options.Compact, !sendsErased(leader)
 	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
 	return s
 }

@@ -74,8 +74,8 @@ func checkSchemaSettings(v *config.View, i *meta.Image, name string, partitions 
 	if !managed && !rules.Enabled() {
 		return ""
 	}
-	if old := i.Lacking(meta.SchemaRegistry); len(old) > 0 {
-		return fmt.Sprintf("brokers %v run a release without the schema registry; upgrade or unregister them first", old)
+	if fault := checkRegistry(i); fault != "" {
+		return fault
 	}
 	_, uncleanSet := set["unclean.leader.election.enable"]
 	switch {

@@ -14,7 +14,6 @@ type Bounds struct {
 	Start, Stable, High batch.Offset // High is read after Stable
 	Settled             bool         // High covers every record that was ever committed
 	Compact             bool         // by the topic's cleanup.policy
-	Unstable            bool         // the replicas can compare the records between Stable and High
 	// StepEnd returns where a step of a plain log that starts at an offset should end. It is above that offset.
 	StepEnd func(from batch.Offset) batch.Offset
 }
@@ -79,9 +78,7 @@ func NewComparison(replicas []int32, from batch.Offset) *Comparison {
 // Next returns the next request, or false when the Result is complete. salt must be random.
 func (c *Comparison) Next(b Bounds, salt uint64) (Request, bool) {
 	if c.end == batch.NoOffset {
-		if c.end, c.result.End = b.Stable, b.Stable; b.Unstable {
-			c.end = b.High
-		}
+		c.end, c.result.End = b.High, b.Stable
 	}
 	for c.next = max(c.next, b.Start); c.next >= c.end || len(c.replicas) == 0; c.next = max(c.next, b.Start) {
 		if !c.endReading() {

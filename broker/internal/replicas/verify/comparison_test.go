@@ -101,7 +101,7 @@ func TestComparison(t *testing.T) {
 func TestComparisonAboveTheLastStableOffset(t *testing.T) {
 	for _, compact := range []bool{false, true} {
 		b := plainBounds()
-		b.Stable, b.Compact, b.Unstable = 40, compact, true
+		b.Stable, b.Compact = 40, compact
 		bounds := func() Bounds { return b }
 		wrongAt95 := func(id int32, r Request) Answer {
 			if r.Unstable != (r.To > b.Stable) || r.Unstable && (r.HasTable() || r.From < b.Stable) {
@@ -128,11 +128,6 @@ func TestComparisonAboveTheLastStableOffset(t *testing.T) {
 			if got.Differs() || got.Clean() != ends {
 				t.Errorf("compact %t, the transaction ends %t: %+v", compact, ends, got)
 			}
-		}
-
-		b.Stable, b.Unstable = 40, false
-		if got, _ := compare(t, bounds, wrongAt95); !got.Clean() {
-			t.Errorf("compact %t, with a replica of an older release: %+v", compact, got)
 		}
 	}
 }

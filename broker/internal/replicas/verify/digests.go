@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -27,12 +26,9 @@ const (
 func nameOf(t *meta.Topic, partition int32) string { return fmt.Sprintf("%s-%d", t.Name, partition) }
 
 // boundsOf describes a leader's log.
-func boundsOf(i *meta.Image, t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
+func boundsOf(t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
 	term, _ := partition.Leader{Partition: p}.Leadership()
 	b := Bounds{Settled: term.Settled(), Compact: t.Compacted(), Start: p.Start()}
-	b.Unstable = !slices.ContainsFunc(p.Role().ISR, func(id int32) bool {
-		return i.Registered[id].Has(meta.ReplicaVerification) && !i.Registered[id].Has(meta.UnstableDigests)
-	})
 	b.Stable = p.Log().Stable(p.HighWatermark())
 	b.High = p.HighWatermark()
 	b.StepEnd = func(from batch.Offset) batch.Offset {

@@ -35,7 +35,7 @@ type members map[int32]int64
 func membersOf(i *meta.Image, at meta.Replicas) members {
 	m := members{}
 	for _, id := range at.ISR {
-		if b := i.Registered[id]; b.Has(meta.ReplicaVerification) {
+		if b := i.Registered[id]; computesDigests(b) {
 			m[id] = b.Epoch
 		}
 	}

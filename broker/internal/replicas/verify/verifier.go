@@ -165,7 +165,7 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 	failures := 2 // the replica is offline, or has yet to take its role
 	if p != nil && p.Epoch() == r.Term.Epoch && !settling(p) {
 		size := stepBytes(v.rate(r.Term.Partition, r.awaited))
-		request, more := r.Next(boundsOf(v.o.Topics.Store().Image(), topic, p, size), rand.Uint64())
+		request, more := r.Next(boundsOf(topic, p, size), rand.Uint64())
 		if !more {
 			v.finish(ctx, r, topic)
 			return

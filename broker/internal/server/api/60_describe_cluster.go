@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -29,7 +28,7 @@ func describeCluster(r *request) (listen.Pending, error) {
 	}
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
-	brokers, outdated := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers), r.s.Store.Image().Lacking(meta.RetryChecks)
+	brokers, outdated := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers), withoutRetryChecks(r.s.Store.Image())
 	for _, n := range brokers {
 		if r.s.metadata.unreachable(n.id) {
 			if n.fenced = true; !req.IncludeFencedBrokers {

@@ -50,12 +50,9 @@ type aclSnapshot struct {
 func NewAuthorizer(o acl.Options) *Authorizer { return &Authorizer{options: o} }
 
 // Follow applies a new metadata image. Pass it to meta.Store.Watch.
-//
-// A broker of an older release ignores groups, so a client could use it to get around a group's deny rule. While one is
-// registered, all brokers ignore groups, and so decide alike.
 func (r *Authorizer) Follow(i *meta.Image) {
 	o := r.options
-	o.IgnoreGroups = len(i.Lacking(meta.GroupACLs)) > 0
+	o.IgnoreGroups = len(withoutGroupACLs(i)) > 0
 	if old := r.current.Load(); old != nil && old.rules == i.ACLs && old.ignoresGroups == o.IgnoreGroups {
 		return
 	}

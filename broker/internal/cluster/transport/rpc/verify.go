@@ -32,8 +32,8 @@ type DigestRequest struct {
 	Compacted batch.Offset `json:"Compacted"`
 	Salt      uint64       `json:"Salt"`
 	High      batch.Offset `json:"High"`
-	Awaited   bool         `json:"Awaited"`  // see engine.DigestOptions
-	Unstable  bool         `json:"Unstable"` // needs meta.UnstableDigests
+	Awaited   bool         `json:"Awaited"` // see engine.DigestOptions
+	Unstable  bool         `json:"Unstable"`
 }
 
 // Digest is a replica's answer: see verify.Answer.
