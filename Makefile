@@ -446,10 +446,11 @@ lint-workflows: ## check .github/workflows with actionlint
 
 # apidiff exits 0 whatever it finds. It skips internal packages.
 .PHONY: lint-api
-lint-api: RELEASE ?= b95aee68
-lint-api: ## check that the Go API is compatible with that of the last release; RELEASE=commit
+lint-api: RELEASE ?= 6892f369
+lint-api: ## check that the Go API is compatible with that of the last release, and list what it adds; RELEASE=commit
 	rm -rf bin/api && mkdir -p bin/api/release && git archive $(RELEASE) | tar -x -C bin/api/release
 	$(GO) build -modfile=tools/dev/go.mod -o bin/api/ golang.org/x/exp/cmd/apidiff
 	cd bin/api/release && ../apidiff -m -w ../release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
+	bin/api/apidiff -m bin/api/release.api $(MODULE) 2>&1 | sed -n '/^Compatible changes/,$$p' | sed '1s/.*/Added since $(RELEASE), and promised from the next release on:/'
 	bin/api/apidiff -m -incompatible bin/api/release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
 	rm -rf bin/api

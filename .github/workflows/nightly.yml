@@ -60,7 +60,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # TestMixedVersions builds an earlier release from the history
+          fetch-depth: 0 # TestMixedVersions builds earlier releases from the history
       - uses: actions/setup-go@v5
         with:
           go-version: 1.26.x

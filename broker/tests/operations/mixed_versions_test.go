@@ -27,23 +27,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// previousRelease is the commit from which a rolling upgrade must work.
-const previousRelease = "dc86f5ea"
+// releases are the commits from which a rolling upgrade must work. The first has no schema registry.
+var releases = []string{"dc86f5ea", "b95aee68", "6892f369"}
 
-// previousProgram returns the streambus binary of previousRelease: the one that TEST_PREVIOUS_BINARY names, or in a
-// nightly run one built from the git history. Otherwise it skips the test.
-func previousProgram(t *testing.T) string {
+// releasedProgram returns the streambus binary of a release: the one that TEST_BINARY_ and the commit name, or in a nightly
+// run one built from the git history. Otherwise it skips the test.
+func releasedProgram(t *testing.T, release string) string {
 	t.Helper()
-	if program := os.Getenv("TEST_PREVIOUS_BINARY"); program != "" {
+	if program := os.Getenv("TEST_BINARY_" + release); program != "" {
 		return program
 	}
 	if !testenv.Nightly() {
-		t.Skipf("set TEST_NIGHTLY=1 to build %s, or TEST_PREVIOUS_BINARY to a binary of it", previousRelease)
+		t.Skipf("set TEST_NIGHTLY=1 to build %s, or TEST_BINARY_%[1]s to a binary of it", release)
 	}
 	dir := t.TempDir()
 	archive, program := filepath.Join(dir, "source.tar"), filepath.Join(dir, "streambus")
 	for _, args := range [][]string{
-		{"git", "-C", testenv.Root(), "archive", "-o", archive, previousRelease},
+		{"git", "-C", testenv.Root(), "archive", "-o", archive, release},
 		{"tar", "-C", dir, "-xf", archive},
 		{"go", "build", "-C", dir, "-buildvcs=false", "-tags=iouring", "-ldflags=-checklinkname=0", "-o", program, "./broker/cmd/streambus"},
 	} {
@@ -58,7 +58,12 @@ func previousProgram(t *testing.T) string {
 // partition that the others follow, takes admin requests and coordinates a transaction. The first mixed state has an old
 // controller, the second a new one.
 func TestMixedVersions(t *testing.T) {
-	old, current := previousProgram(t), testenv.Program(t, "streambus")
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, releasedProgram(t, release), testenv.Program(t, "streambus")) })
+	}
+}
+
+func upgradeUnderLoad(t *testing.T, old, current string) {
 	c := startMixed(t, old)
 	if _, err := c.admin.CreateTopics(c.ctx, 3, 3, nil, "load", "transactions"); err != nil {
 		t.Fatal(err)
@@ -82,10 +87,10 @@ func TestMixedVersions(t *testing.T) {
 	c.verifyTransactions()
 }
 
-// The schema registry refuses writes until every broker can protect its topic. A broker of the previous release still
+// The schema registry refuses writes until every broker can protect its topic. A broker without the registry still
 // starts and replicates once the registry and validation are in use.
 func TestMixedVersionsSchemas(t *testing.T) {
-	old, current := previousProgram(t), testenv.Program(t, "streambus")
+	old, current := releasedProgram(t, releases[0]), testenv.Program(t, "streambus")
 	c := startMixed(t, old)
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
 		t.Fatal(err)
