@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Load parameters; keep settings in step.
@@ -121,7 +122,7 @@ func createTopic(ctx context.Context, addr string, t harness.Topic) error {
 	defer cancel()
 	for {
 		err := harness.CheckLeader(addr, t)
-		if err == nil || sleep(ctx, 10*time.Millisecond) != nil {
+		if err == nil || sleep.For(ctx, 10*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // memory measures each broker's RSS at the end of a bulk load, and again after it has been idle. The topic exists until
@@ -29,7 +31,7 @@ func (s *suite) memory(ctx context.Context, round int, l load) error {
 		}
 	}
 	for i, b := range brokers {
-		if err := sleep(ctx, time.Until(ended[i].Add(s.idleTime))); err != nil {
+		if err := sleep.For(ctx, time.Until(ended[i].Add(s.idleTime))); err != nil {
 			return err
 		}
 		if err := s.noteRSS(round, b, "RSS-idle/"+l.name); err != nil {

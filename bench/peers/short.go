@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // short runs the short loads on every side but the baseline.
@@ -49,7 +50,7 @@ func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err err
 			return err
 		}
 	}
-	if err := sleep(ctx, s.round); err != nil {
+	if err := sleep.For(ctx, s.round); err != nil {
 		return err
 	}
 	for i, b := range brokers {

@@ -135,15 +135,6 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 	return nil
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // note records a round's figures and prints them as progress.
 func (s *suite) note(round int, side string, got figures) {
 	s.got.add(round, side, got)

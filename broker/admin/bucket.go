@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -233,7 +234,7 @@ func (c *Client) AwaitBackupExcept(ctx context.Context, waiting func(Bucket), ex
 		if waiting != nil {
 			waiting(b)
 		}
-		if wait(ctx, settle/4); ctx.Err() != nil {
+		if sleep.For(ctx, settle/4) != nil {
 			return c.explain("wait for a backup", ctx.Err())
 		}
 	}

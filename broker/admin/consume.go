@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/admin/internal/layout"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -163,7 +164,7 @@ func (r *consumer) handleError(ctx context.Context, err error) (bool, error) {
 		errors.Is(err, codec.ErrCorrupt) || r.o.ToEnd && time.Since(r.lastData) > r.c.o.Timeout {
 		return true, r.c.explain("read "+r.o.Topic, err)
 	}
-	wait(ctx, retryBackoff)
+	_ = sleep.For(ctx, retryBackoff)
 	return false, nil
 }
 
@@ -181,7 +182,7 @@ func confirmDeleted(ctx context.Context, c *Client, topic string) (why error) {
 			return nil
 		}
 		why = err
-		wait(ctx, retryBackoff)
+		_ = sleep.For(ctx, retryBackoff)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // TestConsumeEndsAfterTrim checks that ToEnd finishes when the remaining records are deleted.
@@ -128,7 +130,7 @@ func TestConsumeDropped(t *testing.T) {
 			}
 			others.Go(func() {
 				for now := ""; now == "" || now == old; now = member() {
-					if wait(ctx, 10*time.Millisecond); ctx.Err() != nil {
+					if sleep.For(ctx, 10*time.Millisecond) != nil {
 						return
 					}
 				}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -163,7 +164,7 @@ func (c *Client) moveVotes(ctx context.Context, p *plan, ids []int32, await bool
 		if err == nil && v.LeaderID >= 0 && (!successor || !slices.ContainsFunc(ids, v.votes)) {
 			return nil
 		}
-		if wait(ctx, pollInterval); ctx.Err() != nil {
+		if sleep.For(ctx, pollInterval) != nil {
 			return advised{context.Cause(ctx), fmt.Sprintf(
 				"the replicas have moved, but the quorum votes of %s have not; check `streambus cluster voters`, and run the command again",
 				brokerList(ids))}

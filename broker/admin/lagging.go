@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // progressWindow is how long Overview watches out-of-sync replicas to see whether they are being replicated.
@@ -49,7 +51,7 @@ func (c *Client) measureProgress(ctx context.Context, all []laggard, responsive 
 			if len(before) == 0 {
 				return
 			}
-			wait(ctx, progressWindow)
+			_ = sleep.For(ctx, progressWindow)
 			after := c.logSizes(ctx, broker, some)
 			for _, l := range some {
 				if size, known := after[l.partitionKey]; known && size != before[l.partitionKey] {

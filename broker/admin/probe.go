@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -40,7 +41,7 @@ func (b retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 		if resp, err = b.broker.Request(ctx, req); try == reconnectTries || !kgo.IsRetryableBrokerErr(err) {
 			return resp, err
 		}
-		if wait(ctx, reconnectDelay); ctx.Err() != nil {
+		if sleep.For(ctx, reconnectDelay) != nil {
 			return nil, err
 		}
 	}

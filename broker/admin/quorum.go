@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // QuorumMember is a broker's part in the metadata quorum.
@@ -205,7 +207,7 @@ func (c *Client) setVote(ctx context.Context, id int32, votes bool) error {
 		if q, err := c.describeQuorum(ctx, v.from); err == nil && q.LeaderID >= 0 && q.votes(id) == votes && (votes || q.LeaderID != id) {
 			return nil
 		}
-		wait(ctx, pollInterval)
+		_ = sleep.For(ctx, pollInterval)
 	}
 	return advised{context.Cause(ctx),
 		what + ": the controller accepted the change, but the quorum does not show it; check `streambus cluster voters` and the controller's log"}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -242,7 +243,7 @@ func (c *Client) AwaitBrokers(ctx context.Context, done func([]Node) bool) error
 		if cancel(); err == nil && done(nodes) {
 			return nil
 		}
-		if wait(ctx, pollInterval); ctx.Err() != nil {
+		if sleep.For(ctx, pollInterval) != nil {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -124,7 +125,7 @@ func (c *Client) runMoves(ctx context.Context, p *plan, s *schedule, t *throttle
 			applied = time.Now()
 		}
 		if len(s.active) > 0 {
-			wait(ctx, pollInterval)
+			_ = sleep.For(ctx, pollInterval)
 		}
 	}
 }
@@ -223,7 +224,7 @@ func (c *Client) dropCompleted(ctx context.Context, s *schedule) (own map[partit
 		}
 		return !active
 	})
-	for began := time.Now(); len(ended) > 0; wait(ctx, pollInterval) {
+	for began := time.Now(); len(ended) > 0; _ = sleep.For(ctx, pollInterval) {
 		if ended, err = c.misplaced(ctx, ended); len(ended) == 0 {
 			break
 		}

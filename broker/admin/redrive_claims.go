@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Redrives take turns through the receipt topic, which needs no further permission. Before it produces a chunk of jobs, a
@@ -44,7 +46,7 @@ func (r *receipts) claim(ctx context.Context, group string, waiting func(atMost 
 	for {
 		if left := time.Until(r.holder.expires); r.holder.id != r.own && left > 0 {
 			waiting(left)
-			wait(ctx, claimPoll)
+			_ = sleep.For(ctx, claimPoll)
 		} else {
 			r.own, deadline = rand.Text(), time.Now().Add(work)
 			err = r.append(ctx, receipt{Group: group, Claim: r.own, Seconds: int32((work + claimGrace).Seconds()), Ends: r.holder.id})

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,7 +98,7 @@ func (s *sender) locate(ctx context.Context) error {
 		// some clusters create the topic after responding
 		for tries := 0; tries < 10 && err != nil && kerr.IsRetriable(err); tries++ {
 			if tries > 0 {
-				wait(ctx, retryBackoff)
+				_ = sleep.For(ctx, retryBackoff)
 			}
 			t, err = ask(true)
 		}
@@ -148,7 +149,7 @@ func (s *sender) initProducerID(ctx context.Context) error {
 		case errors.As(err, new(*kerr.Error)):
 			why = err
 		}
-		wait(ctx, retryBackoff)
+		_ = sleep.For(ctx, retryBackoff)
 	}
 }
 
@@ -166,16 +167,6 @@ func newProducer(ctx context.Context, cluster *kgo.Client) (batch.ProducerID, ba
 		return batch.NoProducerID, -1, err
 	}
 	return batch.NoProducerID, -1, nil
-}
-
-// wait sleeps for d, or until ctx is done.
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // run sends records until their channel is closed and all are acknowledged.
@@ -439,7 +430,7 @@ func (s *sender) prepareRetry(ctx context.Context) error {
 	if !failed {
 		return nil
 	}
-	wait(ctx, retryBackoff)
+	_ = sleep.For(ctx, retryBackoff)
 	bounded, done := s.c.withTimeout(ctx)
 	defer done()
 	if forgotten && !unsure {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,7 +50,7 @@ func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffs
 		all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
 		err = cmp.Or(err, all[group].Err, all[group].Offsets.Error())
 		if err != nil && retriable(err) {
-			if wait(ctx, retryBackoff); ctx.Err() == nil {
+			if sleep.For(ctx, retryBackoff) == nil {
 				continue
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // ErrUnsafeToStop is wrapped by the error of CanStop if stopping the broker would make something unavailable.
@@ -57,7 +58,7 @@ func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 			if time.Since(began) >= o.Wait || time.Since(checked) >= c.o.Timeout {
 				return s.problems.explain(err)
 			}
-			wait(ctx, pollInterval)
+			_ = sleep.For(ctx, pollInterval)
 			continue
 		}
 		if err := checkKnown(s.brokers, id); err != nil {
@@ -71,17 +72,17 @@ func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 		case len(risks) > 0:
 			notify(fmt.Sprintf("Waiting until broker %d can be stopped. %s", id, strings.Join(risks, " ")))
 			waited, confirmed = true, false
-			wait(ctx, time.Second)
+			_ = sleep.For(ctx, time.Second)
 		case o.PreStop && waited && !confirmed:
 			// Others may have waited for the same event. They check again in turn, and so see the first one stop.
-			wait(ctx, preStopDelay*time.Duration(slices.IndexFunc(s.brokers, func(n Node) bool { return n.ID == id })))
+			_ = sleep.For(ctx, preStopDelay*time.Duration(slices.IndexFunc(s.brokers, func(n Node) bool { return n.ID == id })))
 			confirmed = true
 		default:
 			if unavoidable != "" {
 				notify(unavoidable)
 			}
 			if o.PreStop && !waited { // when a whole cluster is deleted, all must get their answer before the first stops
-				wait(ctx, preStopDelay)
+				_ = sleep.For(ctx, preStopDelay)
 			}
 			return nil
 		}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // A reassignment is throttled with Kafka's settings, which it shares with the operator and with other commands:
@@ -206,7 +208,7 @@ func (t *throttle) removeOrphan(ctx context.Context, broker int32, deadline time
 			_, err := t.c.AlterSettings(ctx, brokerResource(broker), nil, []string{followerRate, leaderRate}, false)
 			return err
 		}
-		wait(ctx, pollInterval)
+		_ = sleep.For(ctx, pollInterval)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -54,7 +55,7 @@ func (c *Client) VerifyReplicas(ctx context.Context, progress func(VerifyProgres
 			progress(v.progress())
 		}
 		if len(v.pendingTopics()) > 0 {
-			wait(ctx, interval)
+			_ = sleep.For(ctx, interval)
 		}
 	}
 	var all []ReplicaVerification

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 const (
@@ -98,7 +99,7 @@ func (c *checkpoint) save(fsys disk.FS, dir string) error {
 
 // run saves the changes until ctx ends. It retries after an error, such as that of a full disk.
 func (c *checkpoint) run(ctx context.Context, fsys disk.FS, dir string, logger *slog.Logger) {
-	for failing := false; ; _ = sleep(ctx, checkpointInterval) {
+	for failing := false; ; _ = sleep.For(ctx, checkpointInterval) {
 		select {
 		case <-c.dirty:
 		case <-ctx.Done():

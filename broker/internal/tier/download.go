@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // ErrStore means that the bucket failed, or returned a corrupt object or none (Kafka: KAFKA_STORAGE_ERROR). The Reader
@@ -50,7 +51,7 @@ func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, se
 	r := &Reader{ctx: ctx, store: s, image: image, settings: settings, logger: logger,
 		downloads: &throttle{rate: func() int64 { return settings().DownloadBytesPerSecond }},
 		known:     newCheckpoint(), onDefect: func(batch.Offset, ...string) {},
-		spawn: func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
+		spawn: func(f func()) { go f() }, sleep: sleep.For, random: rand.Uint64}
 	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
 		start: func(d download) { r.spawn(func() { r.download(d) }) }}
 	return r

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // enableWarning is how long enabling may fail before the reason is logged. Brokers that start together need a moment.
@@ -32,7 +33,7 @@ func (m *Manager) enable(ctx context.Context) {
 		if failures == 1 && ctx.Err() == nil {
 			m.logger.Warn("the bucket failed its check; retrying. Check remote.storage.url and the credentials", "err", err)
 		}
-		if sleep(ctx, m.backoff(failures)) != nil {
+		if sleep.For(ctx, m.backoff(failures)) != nil {
 			return
 		}
 	}
@@ -53,7 +54,7 @@ func (m *Manager) enable(ctx context.Context) {
 				m.logger.Warn("tiered storage is not enabled yet, so nothing is uploaded or backed up", "reason", err)
 			}
 		}
-		if sleep(ctx, m.backoff(min(failures, 6))) != nil {
+		if sleep.For(ctx, m.backoff(min(failures, 6))) != nil {
 			return
 		}
 	}
@@ -83,7 +84,7 @@ func (m *Manager) awaitOwnership(ctx context.Context) {
 			logged = true
 			m.logger.Warn("this broker uploads nothing until it finds the cluster's ID in the bucket; check remote.storage.url", "err", err)
 		}
-		if sleep(ctx, m.backoff(min(failures, 6))) != nil {
+		if sleep.For(ctx, m.backoff(min(failures, 6))) != nil {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // attempts is how often a request is made before its round or its readers get the error.
@@ -30,15 +31,6 @@ func (r *Reader) retry(ctx context.Context, f func() error) error {
 func (r *Reader) backoff(failures int) time.Duration {
 	d := min(20*time.Millisecond<<min(failures, 10), 10*time.Second)
 	return d/2 + time.Duration(r.random()%uint64(d/2))
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // throttle limits the bytes per second over time (KIP-956). A request starts once the earlier ones are paid for.
@@ -66,7 +58,7 @@ func (t *throttle) wait(ctx context.Context, bytes int64) error {
 		if seconds == 0 {
 			return nil
 		}
-		if err := sleep(ctx, time.Duration(min(seconds, 1)*float64(time.Second))+time.Microsecond); err != nil {
+		if err := sleep.For(ctx, time.Duration(min(seconds, 1)*float64(time.Second))+time.Microsecond); err != nil {
 			return err
 		}
 	}

@@ -244,11 +244,11 @@ func (in *incident) event() report.Event {
 	}
 	switch len(ids) {
 	case 0:
-		e.Name, e.Target = "leader change", abridge(slices.Sorted(maps.Keys(in.topics)))
+		e.Name, e.Target = "leader change", text.Abridge(slices.Sorted(maps.Keys(in.topics)), 3, ", ")
 	case 1:
 		e.Name, e.Target = fmt.Sprintf("broker %s %s", ids[0], in.worst), addrs[0]
 	default:
-		e.Name, e.Target = fmt.Sprintf("brokers %s %s", strings.Join(ids, ", "), in.worst), abridge(addrs)
+		e.Name, e.Target = fmt.Sprintf("brokers %s %s", strings.Join(ids, ", "), in.worst), text.Abridge(addrs, 3, ", ")
 	}
 	if in.elections > 0 {
 		details = append(details, text.Plural(in.elections, "leader election"))
@@ -258,12 +258,4 @@ func (in *incident) event() report.Event {
 	}
 	e.Detail = strings.Join(details, ", ")
 	return e
-}
-
-func abridge(names []string) string {
-	const shown = 3
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
 }

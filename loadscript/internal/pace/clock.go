@@ -3,6 +3,8 @@ package pace
 import (
 	"context"
 	"time"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Clock measures time since the start of a run.
@@ -40,12 +42,8 @@ func (w *Wall) Sleep(ctx context.Context, d time.Duration) error { return Sleep(
 
 // Sleep waits for d. It returns ctx's error if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	if sleep.For(ctx, d) != nil {
+		return ctx.Err() // callers tell a cancellation by that, and not by its cause
 	}
+	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // allowEveryone is the broker setting that opens the resources without ACLs. Kafka hides its value.
@@ -209,10 +211,10 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	}
 	switch {
 	case len(unknown) > 0:
-		return row("applies", "no effect", Differs, "no client of the target can have the principal "+abridge(unknown, ", ")+
+		return row("applies", "no effect", Differs, "no client of the target can have the principal "+text.Abridge(unknown, 5, ", ")+
 			"; set "+groupsClaim+" for groups, or create ACLs for the members and waive this check")
 	case len(lost) > 0:
-		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+abridge(lost, ", "))
+		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+text.Abridge(lost, 5, ", "))
 	case len(unusable) > 0 && restricted:
 		return row("allowed", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or "))
 	case len(unusable) > 0:

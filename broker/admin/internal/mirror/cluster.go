@@ -167,12 +167,3 @@ func (n topicNames) partition(name string, id topicID, index int32) partitionID 
 	}
 	return partitionID{name, index}
 }
-
-// sleep waits for d, and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Check is one row of the verification table.
@@ -61,7 +63,7 @@ func verdict(checks []Check) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w:\n  %s", ErrDifferent, abridge(lines, "\n  "))
+	return fmt.Errorf("%w:\n  %s", ErrDifferent, text.Abridge(lines, 5, "\n  "))
 }
 
 // evidence is what was read from the logs for a comparison.

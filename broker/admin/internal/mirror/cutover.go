@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Cutover mirrors until the source is idle, verifies, and then lets producers write to the mirror topics. If
@@ -182,7 +184,7 @@ func (m *mirror) checkSourceIdle(ctx context.Context, verified []*topic) error {
 	})
 	if len(grown) > 0 {
 		return fmt.Errorf("%w: a producer wrote to the source during the cutover, and the target lacks %s; "+
-			"stop it, and send those records again", ErrDifferent, abridge(grown, ", "))
+			"stop it, and send those records again", ErrDifferent, text.Abridge(grown, 5, ", "))
 	}
 	if err != nil {
 		return fmt.Errorf("the topics are cut over, but the last check failed; run `streambus mirror verify`: %w", err)

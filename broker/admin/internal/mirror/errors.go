@@ -74,12 +74,3 @@ type brokerError struct {
 
 func (e brokerError) Error() string { return e.code.Message + ": " + e.message }
 func (e brokerError) Unwrap() error { return e.code }
-
-// abridge joins the first few items and counts the rest.
-func abridge(items []string, separator string) string {
-	const most = 5
-	if len(items) <= most {
-		return strings.Join(items, separator)
-	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:most], separator), separator, len(items)-most)
-}

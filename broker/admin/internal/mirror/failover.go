@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // unreachableError is the failure of the first request that a snapshot sends to the source.
@@ -216,7 +218,7 @@ func lostSources(mirrored []*topic, source *metadata, selected selection) ([]str
 	}
 	var lists []string
 	for _, id := range ids {
-		lists = append(lists, fmt.Sprintf("cluster %s: %s", id, abridge(bySource[id], ", ")))
+		lists = append(lists, fmt.Sprintf("cluster %s: %s", id, text.Abridge(bySource[id], 5, ", ")))
 	}
 	return nil, permanentf("--from may stand for several sources; select the topics of the lost one with --topic. The target mirrors:\n  %s",
 		strings.Join(lists, "\n  "))
@@ -400,7 +402,7 @@ func (m *mirror) checkMissingOffsets(ctx context.Context, cluster string, topics
 		}
 		if len(missing) > 0 {
 			checks = append(checks, Check{"group", name, "?", "-", Note,
-				"it has no offset for " + abridge(missing, ", ") + ", so auto.offset.reset applies"})
+				"it has no offset for " + text.Abridge(missing, 5, ", ") + ", so auto.offset.reset applies"})
 		}
 	}
 	return append(checks, Check{"group", "*", "?", fmt.Sprintf("groups=%d", len(names)), Note,

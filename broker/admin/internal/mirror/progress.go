@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Row is the progress of one topic.
@@ -89,12 +91,12 @@ func (p *progress) takeNotes() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	notes := p.notes
-	for _, text := range slices.Sorted(maps.Keys(p.byTopic)) {
+	for _, note := range slices.Sorted(maps.Keys(p.byTopic)) {
 		noun := "topic"
-		if len(p.byTopic[text]) > 1 {
+		if len(p.byTopic[note]) > 1 {
 			noun = "topics"
 		}
-		notes = append(notes, fmt.Sprintf("%s %s: %s", noun, abridge(p.byTopic[text], ", "), text))
+		notes = append(notes, fmt.Sprintf("%s %s: %s", noun, text.Abridge(p.byTopic[note], 5, ", "), note))
 	}
 	p.notes, p.byTopic = nil, nil
 	return notes

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // syncACLs makes the ACLs converge.
@@ -47,6 +49,6 @@ func (m *mirror) noteACLs(event string, acls []acl) {
 		names[i] = a.String()
 	}
 	if len(acls) > 0 {
-		m.progress.note(fmt.Sprintf("ACLs %s: %d (%s)", event, len(acls), abridge(names, "; ")))
+		m.progress.note(fmt.Sprintf("ACLs %s: %d (%s)", event, len(acls), text.Abridge(names, 5, "; ")))
 	}
 }

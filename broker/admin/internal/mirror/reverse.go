@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // ReverseOptions say what Reverse may do. Of Options it uses Topics, Replicas, ACLs and the notes of Show.
@@ -235,7 +237,7 @@ func (r *reverser) checkNoMembers(ctx context.Context, topics []*reverseTopic) e
 			return err
 		}
 		return permanentf("these groups have members on this cluster: %s; stop their consumers, or wait for the session "+
-			"timeout of those that are gone", abridge(active, ", "))
+			"timeout of those that are gone", text.Abridge(active, 5, ", "))
 	})
 }
 
@@ -288,8 +290,8 @@ func (r *reverser) awaitTransactions(ctx context.Context, names []string) (err e
 		if len(open) == 0 {
 			break
 		}
-		r.progress.note("waiting until these transactions end or time out: " + abridge(open, ", "))
-		if r.showNotes(); !sleep(ctx, shortInterval) {
+		r.progress.note("waiting until these transactions end or time out: " + text.Abridge(open, 5, ", "))
+		if r.showNotes(); sleep.For(ctx, shortInterval) != nil {
 			err = context.Cause(ctx)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Options say what is mirrored.
@@ -187,14 +190,14 @@ func (m *mirror) rounds(ctx context.Context, j job) (*verification, error) {
 		}
 
 		// Pausing in proportion to a round keeps the load on a large source low.
-		if !sleep(ctx, shortInterval) {
+		if sleep.For(ctx, shortInterval) != nil {
 			return nil, ctx.Err()
 		}
 		if !m.Once {
 			select {
 			case <-time.After(min(max(4*took, minInterval), maxInterval)):
 			case <-m.streams.wake:
-				sleep(ctx, min(took, minInterval))
+				_ = sleep.For(ctx, min(took, minInterval))
 			case <-ctx.Done():
 			}
 		}
@@ -215,7 +218,7 @@ func nothingToMirror(s *snapshot, force bool) error {
 	}
 	switch {
 	case len(failures) > 0:
-		return fmt.Errorf("no topic can be mirrored:\n  %s", abridge(failures, "\n  "))
+		return fmt.Errorf("no topic can be mirrored:\n  %s", text.Abridge(failures, 5, "\n  "))
 	case len(s.with(actionNone)) > 0:
 		return errAllCutOver
 	case slices.ContainsFunc(s.topics, func(t *topic) bool { return t.phase == phaseBackwards }):

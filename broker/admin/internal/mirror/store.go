@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -149,7 +150,7 @@ func (s *store) append(ctx context.Context, records batch.Batch) error {
 func retry(ctx context.Context, timeout time.Duration, f func() error) error {
 	for deadline := time.Now().Add(timeout); ; {
 		err := f()
-		if err == nil || permanent(err) || time.Now().After(deadline) || !sleep(ctx, 200*time.Millisecond) {
+		if err == nil || permanent(err) || time.Now().After(deadline) || sleep.For(ctx, 200*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // checkInstallation compares what the clients of a snapshot's topics and groups depend on besides their data: the brokers'
@@ -125,7 +127,7 @@ func (c *Cluster) checkPermissions(ctx context.Context, topics []string) (checks
 		slices.Sort(lacking)
 		if len(lacking) > 0 {
 			checks = append(checks, Check{"access", "mirror/" + op.String(), "", "denied", Differs,
-				fmt.Sprintf("the mirror's principal needs %s on these topics of the %s: %s", op, c.Name, abridge(lacking, ", "))})
+				fmt.Sprintf("the mirror's principal needs %s on these topics of the %s: %s", op, c.Name, text.Abridge(lacking, 5, ", "))})
 		}
 	}
 	return checks, nil

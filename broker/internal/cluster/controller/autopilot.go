@@ -9,9 +9,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // autopilot is what the goroutine of runAutopilot shares with others.
@@ -49,7 +49,7 @@ func (c *Controller) runAutopilot(ctx context.Context) {
 		return
 	}
 	interval := min(c.o.Session/3, time.Second)
-	for peers.Sleep(ctx, interval) {
+	for sleep.For(ctx, interval) == nil {
 		if state := c.peers.Quorum().State(); state.Leads {
 			c.runAutopilotTerm(ctx, state.Term, interval)
 			c.setAutopilotStatus(decisions.Status{})
@@ -67,7 +67,7 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 	observe := func() decisions.Observation {
 		return decisions.Observation{Image: c.o.Store.Image(), Now: time.Now(), Disks: disks, Cancelled: c.autopilot.lastCancelled()}
 	}
-	for pause := time.Duration(0); peers.Sleep(ctx, pause); {
+	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; {
 		if state := c.peers.Quorum().State(); !state.Leads || state.Term != term {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // fenceOutage fences all brokers that stopped together with this one: see decisions.AfterOutage. Errors: those of
@@ -56,7 +57,7 @@ func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
 		if err == nil {
 			return g.Incarnation == b.Incarnation || g.Incarnation == meta.UUID{} // older brokers omit it
 		}
-		if errors.Is(err, transport.ErrRefused) || errors.Is(err, transport.ErrWrongBroker) || !peers.Sleep(ctx, peers.RetryBackoff) {
+		if errors.Is(err, transport.ErrRefused) || errors.Is(err, transport.ErrWrongBroker) || sleep.For(ctx, peers.RetryBackoff) != nil {
 			return false
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // In a planned transfer the leader first drains the partition: it pauses appends until its ISR has caught up. So no
@@ -51,7 +51,7 @@ func (c *Controller) transfer(ctx context.Context, partitions []decisions.Partit
 		c.o.Logger.Warn("preferred leader election failed", "err", err)
 	}
 	if err != nil || slices.ContainsFunc(errs, func(err error) bool { return err != nil && !errors.Is(err, decisions.ErrNoElection) }) {
-		peers.Sleep(ctx, transferBackoff)
+		_ = sleep.For(ctx, transferBackoff)
 	}
 }
 

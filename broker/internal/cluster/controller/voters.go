@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.
@@ -124,7 +125,7 @@ func (c *Controller) changeVoters(ctx context.Context, choose func(decisions.Vot
 	timeout, cancel := context.WithTimeout(ctx, voterChangeTimeout)
 	defer cancel()
 	for s := q.State(); s.Joint || !slices.Equal(s.Voters, voters); s = q.State() {
-		if !peers.Sleep(timeout, peers.RetryBackoff) {
+		if sleep.For(timeout, peers.RetryBackoff) != nil {
 			return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: another change of voters came first; try again", decisions.ErrVoterChange))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
+	"github.com/streambus/streambus/internal/text"
 )
 
 const (
@@ -116,7 +117,7 @@ func (a *Autopilot) Plan(r Policy, o Observation) Plan {
 	}
 	if a.agenda.disabled != "" && !plan.restore {
 		if len(order) > 0 {
-			a.withheld = fmt.Sprintf("it would reassign %s because %s", plural(len(order), "partition"), d.sources[order[0]].reason)
+			a.withheld = fmt.Sprintf("it would reassign %s because %s", text.Plural(len(order), "partition"), d.sources[order[0]].reason)
 		}
 		return Plan{}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // State is what the autopilot is doing. The values appear in a metric and in the admin client's output.
@@ -51,7 +52,7 @@ func (a *Autopilot) Status() Status {
 	case len(a.obstacles) > 0:
 		return Status{Blocked, strings.Join(a.obstacles, "; ")}
 	case own > 0:
-		return Status{Moving, fmt.Sprintf("it is reassigning %s because %s", plural(own, "partition"), reason)}
+		return Status{Moving, fmt.Sprintf("it is reassigning %s because %s", text.Plural(own, "partition"), reason)}
 	case a.agenda.waiting != "":
 		return Status{Waiting, a.agenda.waiting}
 	case a.hasWork() && len(a.moves) > 0:
@@ -131,11 +132,4 @@ func (a *Autopilot) obstruct(stuck map[string][]string) {
 		}
 		a.obstacles = append(a.obstacles, fmt.Sprintf("%s (%s)", why, names))
 	}
-}
-
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
 var (
@@ -56,16 +57,12 @@ func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Chang
 	lost := old != nil && old.Directory != b.Directory && !meta.SameDisk(old.Directory, b.Directory)
 	c.each(b.ID, func(t *meta.Topic, p int32, at meta.Replicas) {
 		if lost { // a new disk has no records
-			at.ISR, at.Eligible = without(at.ISR, b.ID), without(at.Eligible, b.ID)
+			at.ISR, at.Eligible = placement.Without(at.ISR, b.ID), placement.Without(at.Eligible, b.ID)
 		}
 		at.PartitionEpoch++ // invalidates in-flight proposals to add the old incarnation to the ISR (KIP-903)
 		c.set(t, p, at)
 	})
 	return append(c.changes(), meta.RegisterBroker(b)), nil // last, as in setState
-}
-
-func without(list []int32, b int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(list), func(x int32) bool { return x == b })
 }
 
 // find returns the broker that is registered with that broker epoch. Errors: ErrNotRegistered.
@@ -183,5 +180,5 @@ func (r Policy) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) 
 		}
 	}
 	return slices.Concat(c.changes(), i.UnsetBroker(id, meta.CordonSetting, meta.DemotionSetting),
-		i.SetEmptied(without(i.EmptiedBrokers(), id)), []meta.Change{meta.RemoveBroker(id)}), nil
+		i.SetEmptied(placement.Without(i.EmptiedBrokers(), id)), []meta.Change{meta.RemoveBroker(id)}), nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -101,9 +102,7 @@ func (a *MoveAdmission) Admit(r Policy, i *meta.Image, from, to []int32) error {
 }
 
 // minus returns the elements of a that are not in b.
-func minus(a, b []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(a), func(x int32) bool { return slices.Contains(b, x) })
-}
+func minus(a, b []int32) []int32 { return placement.Without(a, b...) }
 
 // targetInSync reports whether a reassignment is in progress and all of its target replicas are in the ISR.
 func targetInSync(at meta.Replicas) bool {
@@ -231,7 +230,7 @@ func (r Policy) ResignTo(i *meta.Image, id int32, epoch int64, all []Leadership,
 			continue
 		}
 		at := t.Replicas.At(int(p.Index))
-		successors := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return to != meta.NoBroker && b != to })
+		successors := slices.DeleteFunc(placement.Without(at.ISR, id), func(b int32) bool { return to != meta.NoBroker && b != to })
 		if next := c.first(at.Brokers, successors); next != meta.NoBroker {
 			at.Leader = next
 			c.set(t, p.Index, at)

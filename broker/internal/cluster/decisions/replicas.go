@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
 // CanLeaveISR reports whether enough other replicas are in sync for a broker to empty and rebuild its own. A corrupt
@@ -15,8 +16,8 @@ func (r Policy) CanLeaveISR(i *meta.Image, id int32, p Leadership) bool {
 		return false
 	}
 	at, c := t.Replicas.At(int(p.Index)), r.on(i)
-	others := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
-	remaining := len(without(minus(at.Brokers, at.Adding), id))
+	others := slices.DeleteFunc(placement.Without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
+	remaining := len(placement.Without(minus(at.Brokers, at.Adding), id))
 	if !slices.Contains(at.ISR, id) && !slices.Contains(at.Eligible, id) {
 		remaining = 1
 	}
@@ -36,7 +37,7 @@ func (r Policy) LeaveISR(i *meta.Image, id int32, epoch int64, all []Leadership)
 		}
 		t := i.ByID.Get(p.Topic)
 		at := t.Replicas.At(int(p.Index))
-		at.ISR, at.Eligible = without(at.ISR, id), without(at.Eligible, id)
+		at.ISR, at.Eligible = placement.Without(at.ISR, id), placement.Without(at.Eligible, id)
 		at.Epoch++
 		c.set(t, p.Index, at)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -78,7 +79,7 @@ func (r Policy) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (c
 		case leader.Committed > o.Diverges:
 			conflicts = append(conflicts, o)
 		default:
-			if at.ISR = without(at.ISR, at.Leader); slices.Contains(at.ISR, id) {
+			if at.ISR = placement.Without(at.ISR, at.Leader); slices.Contains(at.ISR, id) {
 				at.Leader = id
 			} else if len(at.ISR)+len(at.Eligible) == 0 {
 				at.Eligible = []int32{id}

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // ErrOtherCluster means that a bootstrap server belongs to another cluster, or to another history of this one.
@@ -42,7 +43,7 @@ func (l *Lifecycle) ShouldBootstrap(ctx context.Context) (bool, error) {
 			return bootstrap, nil
 		}
 		l.setWaiting(since, "cannot bootstrap or join a cluster yet: "+reason)
-		if !peers.Sleep(ctx, backoff) {
+		if sleep.For(ctx, backoff) != nil {
 			return false, fmt.Errorf("wait for a cluster: %w; %s", context.Cause(ctx), reason)
 		}
 	}
@@ -165,7 +166,7 @@ func (l *Lifecycle) ChooseGeneration(ctx context.Context) (generation uint64, ha
 		}
 		l.setWaiting(since, "brokers that `streambus log repair --new-quorum` abandoned had a controller a moment ago; "+
 			"this broker must not start if they elect another")
-		if !peers.Sleep(ctx, bootstrapBackoff) {
+		if sleep.For(ctx, bootstrapBackoff) != nil {
 			return 0, false, fmt.Errorf("wait for other brokers: %w; %w", context.Cause(ctx), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 const auditInterval = 30 * time.Second
@@ -25,7 +26,7 @@ type ExpiryClock interface {
 // auditPeers compares the controller's clock and history with those of the other brokers.
 func (l *Lifecycle) auditPeers(ctx context.Context) {
 	skewed := skewedClocks{}
-	for peers.Sleep(ctx, auditInterval) {
+	for sleep.For(ctx, auditInterval) == nil {
 		if !l.o.Store.IsController() {
 			continue
 		}
@@ -67,7 +68,7 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 	// After a restart of the whole cluster, the other voters may still be fenced, and slow.
 	for begun := time.Now(); time.Since(begun) < l.o.Session; {
 		links := l.checkLinks(ctx, true)
-		if l.compareClocks(links) || !slices.ContainsFunc(links, link.silent) || !peers.Sleep(ctx, peers.RetryBackoff) {
+		if l.compareClocks(links) || !slices.ContainsFunc(links, link.silent) || sleep.For(ctx, peers.RetryBackoff) != nil {
 			return
 		}
 	}

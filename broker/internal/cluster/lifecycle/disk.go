@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // diskHoldTime is how long a disk must respond before its broker leads again. It keeps an intermittent disk from moving
@@ -39,7 +39,7 @@ func (l *Lifecycle) watchDisk(ctx context.Context) {
 	interval := max(l.o.Session/10, 10*time.Millisecond)
 	clock := stallClock{maxGap: interval + l.o.Session/4}
 	var lastStall time.Time
-	for peers.Sleep(ctx, interval) {
+	for sleep.For(ctx, interval) == nil {
 		// Once stalled, the loop also waits for the controller, which is no pause.
 		stall := l.o.Flushing()
 		if running := clock.sample(stall, time.Now()); !l.diskStalled.Load() {
@@ -106,7 +106,7 @@ const healthInterval = 500 * time.Millisecond
 // once to each new controller, which waits for that.
 // A controller of an older release ignores what it does not know.
 func (l *Lifecycle) reportHealth(ctx context.Context) {
-	for wasGood, lastTerm := true, l.peers.Quorum().State().Term; peers.Sleep(ctx, healthInterval); {
+	for wasGood, lastTerm := true, l.peers.Quorum().State().Term; sleep.For(ctx, healthInterval) == nil; {
 		good, term := l.o.Health().good() && !l.diskStalled.Load(), l.peers.Quorum().State().Term
 		if (!good || !wasGood || term != lastTerm) && l.ready.Load() && !l.leaving.Load() {
 			ctx, cancel := context.WithTimeout(ctx, 5*healthInterval)

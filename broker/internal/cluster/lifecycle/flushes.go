@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // flushReports is how often a broker reports its flushes in a session timeout.
@@ -18,7 +18,7 @@ func (l *Lifecycle) reportFlushes(ctx context.Context) {
 	if l.o.Flushes == nil {
 		return
 	}
-	for peers.Sleep(ctx, l.o.Session/flushReports) {
+	for sleep.For(ctx, l.o.Session/flushReports) == nil {
 		f, i := l.o.Flushes(), l.o.Store.Image()
 		demoted := i.Demoted(l.peers.Node)
 		if b := l.self(i); b == nil || b.Fenced || l.diskStalled.Load() || l.leaving.Load() || f.Latency == 0 && !demoted {

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // link is the result of greeting another broker.
@@ -54,7 +55,7 @@ func describe(err error) string {
 func (l *Lifecycle) monitorLinks(ctx context.Context) {
 	var waitingSince time.Time // zero while there is a controller
 	outages := outages{}
-	for peers.Sleep(ctx, min(max(l.o.Session/6, peers.RetryBackoff), time.Second)) {
+	for sleep.For(ctx, min(max(l.o.Session/6, peers.RetryBackoff), time.Second)) == nil {
 		controlled := l.controlled()
 		links := l.checkLinks(ctx, !controlled)
 		if ctx.Err() != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // A broker that has lost its disk may know nobody to ask for its cluster, so the cluster calls the broker: every member
@@ -98,7 +99,7 @@ func (l *Lifecycle) compareClusters(own, g rpc.Greeting) {
 
 // greetFenced greets the addresses of fenced brokers, which monitorLinks skips.
 func (l *Lifecycle) greetFenced(ctx context.Context) {
-	for peers.Sleep(ctx, fencedGreetingInterval) {
+	for sleep.For(ctx, fencedGreetingInterval) == nil {
 		var addresses []string
 		for _, b := range l.peers.Others() {
 			if b.Fenced {
@@ -125,7 +126,7 @@ func (l *Lifecycle) AwaitClaims(ctx context.Context) error {
 		if _, _, yielded := l.heard(); yielded != nil || time.Since(l.started) >= listenPeriod {
 			return yielded
 		}
-		if !peers.Sleep(ctx, peers.RetryBackoff) {
+		if sleep.For(ctx, peers.RetryBackoff) != nil {
 			return fmt.Errorf("listen for another cluster: %w", context.Cause(ctx))
 		}
 	}

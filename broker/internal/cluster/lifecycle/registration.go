@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -57,7 +58,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 		if err != nil && timedOut { // that controller may have vanished
 			continue
 		}
-		if transport.HasCode(err, wire.CodeDuplicateBrokerRegistration) && !persists && peers.Sleep(ctx, peers.RetryBackoff) {
+		if transport.HasCode(err, wire.CodeDuplicateBrokerRegistration) && !persists && sleep.For(ctx, peers.RetryBackoff) == nil {
 			continue
 		}
 		if err != nil {
@@ -147,7 +148,7 @@ func (l *Lifecycle) stayUnfenced(ctx context.Context) {
 		if err != nil && fenced && ctx.Err() == nil {
 			l.o.Logger.Warn("this broker is fenced and cannot reach the controller", "err", err)
 		}
-		peers.Sleep(ctx, peers.RetryBackoff)
+		_ = sleep.For(ctx, peers.RetryBackoff)
 	}
 }
 

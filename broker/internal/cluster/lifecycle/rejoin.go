@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -37,7 +37,7 @@ func AwaitController(ctx context.Context, d *transport.Dialer, cluster meta.UUID
 				return nil
 			}
 		}
-		if !peers.Sleep(ctx, bootstrapBackoff) {
+		if sleep.For(ctx, bootstrapBackoff) != nil {
 			return fmt.Errorf("wait for a controller to replace the damaged metadata log: %w", context.Cause(ctx))
 		}
 	}

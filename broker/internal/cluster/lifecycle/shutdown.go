@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // resignTimeout is how long a broker waits for lagging replicas when it gives up leadership and no partition moves. Records
@@ -34,7 +35,7 @@ func (l *Lifecycle) Shutdown(ctx context.Context, progress func()) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for !l.othersExited(ctx) {
-			if !peers.Sleep(ctx, peers.RetryBackoff) {
+			if sleep.For(ctx, peers.RetryBackoff) != nil {
 				return
 			}
 		}
@@ -131,7 +132,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context, progress func()) err
 			}
 		}
 		if !moved { // the partitions may not have taken their roles yet
-			peers.Sleep(ctx, peers.RetryBackoff)
+			_ = sleep.For(ctx, peers.RetryBackoff)
 		}
 	}
 	return fmt.Errorf("transfer leadership: %w", context.Cause(ctx))

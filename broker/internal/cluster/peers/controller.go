@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -99,7 +100,7 @@ func (p *Peers) callController(ctx context.Context, call int8, body []byte) (res
 			return response, retried, err
 		}
 		retried = retried || errors.Is(err, transport.ErrNoResponse)
-		if !Sleep(ctx, RetryBackoff) {
+		if sleep.For(ctx, RetryBackoff) != nil {
 			return nil, retried, fmt.Errorf("%w: %w: %w", meta.ErrNotController, context.Cause(ctx), err)
 		}
 	}

@@ -280,13 +280,3 @@ func CheckNotCopied(g rpc.Greeting, directory meta.UUID, address string) error {
 	return fmt.Errorf("%w: broker %d at %s runs on the same one, and both would count as one broker. "+
 		"Stop one of them, and restart it only with an empty data directory", ErrCopied, g.Node, g.Address)
 }
-
-// Sleep waits for d, and reports false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

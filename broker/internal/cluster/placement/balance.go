@@ -70,7 +70,7 @@ func (p *Planner) moveReplica(part *Partition, goals *Goals, lacking map[int32]b
 		})
 	}
 	for _, from := range sources {
-		rest := without(part.Replicas, from.ID)
+		rest := Without(part.Replicas, from.ID)
 		here, overfull := p.inRack(rest, from.Rack), from.Total > 0 && from.after > from.limit && part.Bytes > 0
 		overfull = overfull && (goals == nil || slices.Contains(goals.Relieve, from.ID))
 		if !from.movable() && (from.Down || goals == nil || !overfull) { // a goal may name a cordoned broker
@@ -173,7 +173,7 @@ func (p *Planner) canMove(part *Partition, from, to *broker) bool {
 	if from.Rack == to.Rack {
 		return true
 	}
-	rest := without(part.Replicas, from.ID)
+	rest := Without(part.Replicas, from.ID)
 	return p.inRack(rest, to.Rack) <= p.inRack(rest, from.Rack)
 }
 

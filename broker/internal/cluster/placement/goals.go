@@ -42,7 +42,7 @@ var (
 // Replace moves one replica of a partition to a live broker with room for it, without using fewer racks. It never
 // chooses the excluded brokers, and ignores the cordons of the spare ones. Errors: ErrNoBroker, ErrNoRack, ErrNoRoom, which change nothing.
 func (p *Planner) Replace(part *Partition, id int32, excluded, spare []int32) error {
-	from, rest, err := p.broker(id), without(part.Replicas, id), ErrNoBroker
+	from, rest, err := p.broker(id), Without(part.Replicas, id), ErrNoBroker
 	lastInRack := p.inRack(rest, from.Rack) == 0
 	to := cheapest(p.brokers, func(b *broker) (cost, bool) {
 		there := p.inRack(rest, b.Rack)

@@ -91,13 +91,13 @@ func (p *Planner) Resize(part *Partition, factor int, leaving ...int32) error {
 			ErrFactor, part.Topic, part.Index, factor, len(replicas))
 	}
 	for len(replicas) > factor {
-		replicas = without(replicas, p.leastNeeded(part.Topic, replicas).ID)
+		replicas = Without(replicas, p.leastNeeded(part.Topic, replicas).ID)
 	}
 	for _, old := range p.resolve(replicas) {
 		if !old.Down {
 			continue
 		}
-		rest := without(replicas, old.ID)
+		rest := Without(replicas, old.ID)
 		b := p.next(part, rest)
 		if b != nil && !b.Exhausted && b.fits(part) && p.inRack(rest, b.Rack) <= p.inRack(rest, old.Rack) {
 			replicas = append(rest, b.ID)
@@ -132,7 +132,7 @@ func (p *Planner) next(part *Partition, beside []int32) *broker {
 func (p *Planner) leastNeeded(topic string, replicas []int32) *broker {
 	return cheapest(p.resolve(replicas), func(b *broker) (cost, bool) {
 		return cost{
-			-penalty(b.Down), -p.inRack(without(replicas, b.ID), b.Rack), -penalty(b.Cordoned || b.Exhausted),
+			-penalty(b.Down), -p.inRack(Without(replicas, b.ID), b.Rack), -penalty(b.Cordoned || b.Exhausted),
 			-b.topics[topic].Replicas, -b.all.Replicas, -slices.Index(replicas, b.ID),
 		}, true
 	})

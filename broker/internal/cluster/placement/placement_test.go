@@ -191,7 +191,7 @@ func TestResizeKeepsTheRules(t *testing.T) {
 				continue
 			}
 			want[fmt.Sprint(part.Topic, part.Index)] = size
-			racks, kept := RacksOf(c.brokers), without(part.Before, leaving)
+			racks, kept := RacksOf(c.brokers), Without(part.Before, leaving)
 			if slices.Contains(part.Replicas, leaving) {
 				t.Fatalf("%+v stays on broker %d", part, leaving)
 			}

@@ -214,9 +214,10 @@ func (p *Planner) Shortfalls() []Usage {
 
 // WithLeader returns the replicas with one of them as the preferred leader.
 func WithLeader(replicas []int32, leader int32) []int32 {
-	return append([]int32{leader}, without(replicas, leader)...)
+	return append([]int32{leader}, Without(replicas, leader)...)
 }
 
-func without(replicas []int32, id int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == id })
+// Without returns a copy of a list of brokers that lacks some.
+func Without(list []int32, some ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(b int32) bool { return slices.Contains(some, b) })
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
@@ -171,7 +172,7 @@ func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
 func (c *Core) Vouched() (all rpc.Verifications) {
 	for p, t := range c.tasks.all {
 		if t.vouches() {
-			all = append(all, rpc.Verification{Topic: p.Topic, Index: p.Index, Epoch: t.at.Epoch, Brokers: without(t.at.Brokers, t.at.Removing)})
+			all = append(all, rpc.Verification{Topic: p.Topic, Index: p.Index, Epoch: t.at.Epoch, Brokers: placement.Without(t.at.Brokers, t.at.Removing...)})
 		}
 	}
 	return all

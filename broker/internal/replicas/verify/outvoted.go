@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
@@ -13,7 +14,7 @@ import (
 // announce tells the replicas of a difference. One that misses it learns of it from the next comparison.
 func (v *Verifier) announce(ctx context.Context, d rpc.Difference, replicas []int32) {
 	v.remedyWake.send()
-	for _, id := range without(replicas, []int32{v.o.Node}) {
+	for _, id := range placement.Without(replicas, v.o.Node) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		_ = v.call(ctx, id, rpc.CallDifference, d, new(rpc.Empty))
 		cancel()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -29,7 +30,7 @@ func (r Result) Clean() bool { return !r.Differs() && len(r.Corrupt)+len(r.Faile
 // Majority returns the group that outvotes the others (V3), or nil.
 func (r Result) Majority(at meta.Replicas) []int32 {
 	for _, group := range r.Groups {
-		if votes := len(without(group, at.Adding)); votes >= 2 && 2*votes > at.Factor() {
+		if votes := len(placement.Without(group, at.Adding...)); votes >= 2 && 2*votes > at.Factor() {
 			return group
 		}
 	}
@@ -52,11 +53,11 @@ func (r Result) Confirms(at meta.Replicas, broker int32, absent bool) bool {
 // confirms reports whether a group has more than half of the voting replicas on other brokers. A broker that has
 // become the only replica again, after a reassignment, confirms its own copy.
 func confirms(at meta.Replicas, group []int32, broker int32, absent bool) bool {
-	others := without(without(at.Brokers, at.Adding), []int32{broker})
+	others := placement.Without(placement.Without(at.Brokers, at.Adding...), broker)
 	if len(others) == 0 {
 		return absent && slices.Contains(group, broker)
 	}
-	return (absent || slices.Contains(group, broker)) && 2*len(without(others, group)) < len(others)
+	return (absent || slices.Contains(group, broker)) && 2*len(placement.Without(others, group...)) < len(others)
 }
 
 // Describe returns a result of package status, and the details for an operator.
@@ -73,7 +74,7 @@ func (r Result) Describe(at meta.Replicas) (result, detail string) {
 	for _, id := range slices.Sorted(maps.Keys(r.Failed)) {
 		details = append(details, fmt.Sprintf("broker %d was not compared: %s", id, r.Failed[id]))
 	}
-	absent := without(at.Brokers, slices.Concat(slices.Concat(r.Groups...), r.Corrupt, slices.Collect(maps.Keys(r.Failed))))
+	absent := placement.Without(at.Brokers, slices.Concat(slices.Concat(r.Groups...), r.Corrupt, slices.Collect(maps.Keys(r.Failed)))...)
 	for _, id := range absent {
 		why := "runs an older release"
 		if !slices.Contains(at.ISR, id) {
@@ -97,7 +98,7 @@ func (r Result) Describe(at meta.Replicas) (result, detail string) {
 func (r Result) difference(at meta.Replicas) string {
 	where := fmt.Sprintf("within offsets %d to %d", r.From, r.To-1)
 	if majority := r.Majority(at); majority != nil {
-		return fmt.Sprintf("%s outvote %s %s", brokers(majority), brokers(without(slices.Concat(r.Groups...), majority)), where)
+		return fmt.Sprintf("%s outvote %s %s", brokers(majority), brokers(placement.Without(slices.Concat(r.Groups...), majority...)), where)
 	}
 	var groups []string
 	for _, group := range r.Groups {
@@ -115,9 +116,4 @@ func brokers(ids []int32) string {
 	return "brokers " + list
 }
 
-// without returns the elements of a that are not in b.
-func without(a, b []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(a), func(id int32) bool { return slices.Contains(b, id) })
-}
-
-func contains(all, some []int32) bool { return len(without(some, all)) == 0 }
+func contains(all, some []int32) bool { return len(placement.Without(some, all...)) == 0 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -108,7 +109,7 @@ func (t *task) update(now time.Time, at meta.Replicas, m members, suspect bool) 
 
 // awaitsComparison reports whether a reassignment removes replicas, and has all those that stay in sync.
 func awaitsComparison(at meta.Replicas) bool {
-	return len(at.Removing) > 0 && contains(at.ISR, without(at.Brokers, at.Removing))
+	return len(at.Removing) > 0 && contains(at.ISR, placement.Without(at.Brokers, at.Removing...))
 }
 
 func (t *task) abandon() {
@@ -132,7 +133,7 @@ func (t *task) answers(since time.Time) bool { return t.last != nil && !t.last.b
 // without a majority still counts when one side has left the ISR.
 func (t *task) vouches() bool {
 	return !t.reassigning.IsZero() && t.answers(t.reassigning) && (!t.differs || t.majority != nil) &&
-		t.last.Vouches(t.at, without(t.members.ids(), t.at.Removing))
+		t.last.Vouches(t.at, placement.Without(t.members.ids(), t.at.Removing...))
 }
 
 // claim returns the run whose next step is due, if it is of the given kind. It starts and abandons runs as needed.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -38,7 +39,7 @@ func saslAuthenticate(r *request) (listen.Pending, error) {
 	case err != nil:
 		after := authFailed(r, err)
 		return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
-			return fail(wire.CodeSaslAuthenticationFailed, authFailedMessage), sleep(ctx, after)
+			return fail(wire.CodeSaslAuthenticationFailed, authFailedMessage), sleep.For(ctx, after)
 		}), nil
 	}
 	return r.respond(&wire.SASLAuthenticateResponse{AuthBytes: out, SessionLifetimeMs: lifetime.Milliseconds()}), nil

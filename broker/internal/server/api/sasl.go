@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/security/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -228,18 +229,8 @@ type delayedClose struct{ after time.Duration }
 
 func (*delayedClose) Ready() bool { return false }
 
-func (s *delayedClose) Finish(ctx context.Context, _ *listen.Out) error { return sleep(ctx, s.after) }
-
-// sleep waits for d. Errors: ctx's.
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+func (s *delayedClose) Finish(ctx context.Context, _ *listen.Out) error {
+	return sleep.For(ctx, s.after)
 }
 
 // authFailures counts the authentication failures of the current minute. Repeated failures from an address get growing

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -116,7 +117,7 @@ type heldResponse struct {
 func (*heldResponse) Ready() bool { return false }
 
 func (h *heldResponse) Finish(ctx context.Context, o *listen.Out) error {
-	_ = sleep(ctx, time.Until(h.until)) // Finish must run in any case
+	_ = sleep.For(ctx, time.Until(h.until)) // Finish must run in any case
 	return h.Pending.Finish(ctx, o)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/security/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // WebListener is the listener name of HTTP clients. Kafka listeners have upper-case names, so it cannot collide.
@@ -32,7 +33,7 @@ func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, mess
 	case ctx.Err() != nil:
 		return "", nil, context.Cause(ctx)
 	case err != nil:
-		if err := sleep(ctx, authFailed(r, err)); err != nil {
+		if err := sleep.For(ctx, authFailed(r, err)); err != nil {
 			return "", nil, err
 		}
 		return "", nil, ErrCredentials

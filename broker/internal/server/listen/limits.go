@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Limits are the connection limits. They may change at run time; open connections are unaffected.
@@ -113,7 +114,7 @@ func (s *Server) throttle(c *conn) (time.Duration, error) {
 
 // delay waits for a connection's delay. Draining ends the wait.
 func (s *Server) delay(c *conn, d time.Duration) {
-	sleep(s.accepting, d)
+	_ = sleep.For(s.accepting, d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.delayed.Add(c.ip, -1)

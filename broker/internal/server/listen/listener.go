@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Listener is one configured listener. All listeners of a Server share its limits, memory budget and counters.
@@ -121,7 +123,7 @@ func (s *Server) accept(d *acceptor) {
 		}
 		if err != nil {
 			s.warnings.warn("accept "+d.Name, "cannot accept a connection; retrying", "listener", d.Name, "err", err, "wait", wait)
-			if !sleep(s.ctx, wait) {
+			if sleep.For(s.ctx, wait) != nil {
 				return
 			}
 			wait = min(2*wait, maxWait)
@@ -130,18 +132,6 @@ func (s *Server) accept(d *acceptor) {
 		wait = minWait
 		s.Accepted.Add(1)
 		s.admit(d, c)
-	}
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
