@@ -98,7 +98,8 @@ func (a *applier) replayFrames(ctx context.Context) error {
 		if at >= a.framesEnd {
 			return commit.ErrTorn
 		}
-		if frames++; a.o.Replayed != nil && frames%replayedEvery == 0 {
+		frames++
+		if a.o.Replayed != nil && frames%replayedEvery == 0 {
 			a.o.Replayed(frames)
 		}
 		for i := range entries {

@@ -59,7 +59,8 @@ func (a *aside) addBatch(l *LogPlan, b batch.Batch) (err error) {
 	if err == nil {
 		err = c.f.WriteVec([][]byte{b}, c.size)
 	}
-	if c.size += int64(len(b)); err != nil {
+	c.size += int64(len(b))
+	if err != nil {
 		return fmt.Errorf("save the records that only the commit log has of offline log %s: %w", name, a.explain(err))
 	}
 	return nil

@@ -30,7 +30,8 @@ func (s *survey) readFrames(ctx context.Context) (err error) {
 		}
 		return s.frame(at, entries)
 	})
-	if s.framesEnd = s.End; errors.Is(err, commit.ErrCorrupt) {
+	s.framesEnd = s.End
+	if errors.Is(err, commit.ErrCorrupt) {
 		s.defect, s.why = BadCommitLog, err
 		return nil
 	}
@@ -105,7 +106,8 @@ func (s *survey) confirm(at commit.LSN, entries []commit.Entry) error {
 func (s *survey) batch(l *LogPlan, at commit.LSN, e commit.Entry) error {
 	x := &l.State
 	l.Facts.Frames, x.Truncating = true, false // an append waits until a truncation has removed its bytes
-	if l.relocate(&e); !l.unplayed && l.Dir != "" {
+	l.relocate(&e)
+	if !l.unplayed && l.Dir != "" {
 		if s.o.Salvage.CommitLog && !continues(x, &e) {
 			if err := s.bridge(l, &e); err != nil {
 				return err
@@ -156,7 +158,8 @@ func (s *survey) fits(l *LogPlan, at commit.LSN, e *commit.Entry) (bool, error) 
 		return false, nil
 	}
 	if !e.Placed {
-		if l.sizes[e.Segment] = max(size, end); !slices.Contains(l.written, e.Segment) {
+		l.sizes[e.Segment] = max(size, end)
+		if !slices.Contains(l.written, e.Segment) {
 			l.written = append(l.written, e.Segment)
 		}
 	}
@@ -211,7 +214,8 @@ func (s *survey) bridge(l *LogPlan, e *commit.Entry) error {
 		return err
 	}
 	*x, l.unsynced = t.state, append(l.unsynced, t.batches...)
-	if l.replayTo = x.End; continues(x, e) || base <= x.End || !s.o.Salvage.Gaps || x.Unlogged || e.Placed {
+	l.replayTo = x.End
+	if continues(x, e) || base <= x.End || !s.o.Salvage.Gaps || x.Unlogged || e.Placed {
 		return nil
 	}
 	gap := shift{lost: x.End, from: base, segment: e.Segment, bytes: e.Position - x.Position}

@@ -163,7 +163,8 @@ func (s *survey) settle(l *LogPlan) {
 		if l.unidentified { // the directory may belong to a newer log of that name
 			s.Ignored[l.Dir] = fmt.Errorf("it has the name of a dropped log, but no valid %s", logdir.MetaFile)
 		}
-		if l.Discard = nil; l.unidentified || l.Dir != l.State.Name {
+		l.Discard = nil
+		if l.unidentified || l.Dir != l.State.Name {
 			l.Dir = ""
 		}
 		return

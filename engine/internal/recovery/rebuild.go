@@ -102,7 +102,8 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 			intact.Hi, err = t.scan(file, Range{Segment: base, Hi: size}, math.MaxInt64)
 			return err
 		})
-		if s = t.state; err == nil {
+		s = t.state
+		if err == nil {
 			err = rewrite(f, []Range{intact})
 		}
 		if err != nil {

@@ -34,7 +34,8 @@ func RepairDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err err
 			continue
 		}
 		id, err := logdir.In(fsys, dir, e.Name).ID()
-		if dirErrs[e.Name] = err; err == nil {
+		dirErrs[e.Name] = err
+		if err == nil {
 			ids[id] = append(ids[id], e.Name)
 		}
 	}

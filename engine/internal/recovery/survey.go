@@ -30,7 +30,8 @@ func (s *survey) run(ctx context.Context) error {
 	if err != nil || s.defect != NoDefect {
 		return err
 	}
-	if s.assign(found); s.defect != NoDefect || s.checkpoint == nil {
+	s.assign(found)
+	if s.defect != NoDefect || s.checkpoint == nil {
 		return nil
 	}
 	if err := s.evict(); err != nil {

@@ -26,7 +26,8 @@ func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[i
 	var wg sync.WaitGroup
 	for id, terms := range partitions {
 		var asks bool
-		if c.sessions.with(func(s *decisions.Sessions, now time.Time) { asks = s.Asks(i, id, now) }); !asks {
+		c.sessions.with(func(s *decisions.Sessions, now time.Time) { asks = s.Asks(i, id, now) })
+		if !asks {
 			continue
 		}
 		wg.Go(func() {
@@ -98,7 +99,8 @@ func (c *Controller) runElections(ctx context.Context) {
 			continue
 		}
 		s := c.survey(ctx, scanned, partitions)
-		if blocked = c.electSurveyed(ctx, s, blocked); len(s.Awaited) > 0 {
+		blocked = c.electSurveyed(ctx, s, blocked)
+		if len(s.Awaited) > 0 {
 			retry.Reset(startupInterval)
 		}
 	}

@@ -78,7 +78,8 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 	if leader == meta.NoBroker {
 		var unclean bool
 		leader, complete, unclean = c.elect(t, partition, r, complete)
-		if r.ISR = nil; leader != meta.NoBroker {
+		r.ISR = nil
+		if leader != meta.NoBroker {
 			r.ISR = []int32{leader}
 		}
 		if leader != meta.NoBroker && unclean {
@@ -89,7 +90,8 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 	if !c.keepsRemoved(t, partition, r) {
 		r = finish(r)
 	}
-	if r.Eligible = nil; len(r.ISR) < min(c.policy.MinISR(t), r.Factor()) {
+	r.Eligible = nil
+	if len(r.ISR) < min(c.policy.MinISR(t), r.Factor()) {
 		for _, b := range complete {
 			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
 				r.Eligible = append(r.Eligible, b)

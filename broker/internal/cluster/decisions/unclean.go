@@ -79,7 +79,8 @@ func (r Policy) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (c
 		case leader.Committed > o.Diverges:
 			conflicts = append(conflicts, o)
 		default:
-			if at.ISR = placement.Without(at.ISR, at.Leader); slices.Contains(at.ISR, id) {
+			at.ISR = placement.Without(at.ISR, at.Leader)
+			if slices.Contains(at.ISR, id) {
 				at.Leader = id
 			} else if len(at.ISR)+len(at.Eligible) == 0 {
 				at.Eligible = []int32{id}
