@@ -42,12 +42,11 @@ func (c Clock) Jump() time.Duration {
 // so data that is recent by either is kept. A jump is accepted a minute later for each of its seconds, or after a day.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
-// SetMajorityTime says which time the clocks of a majority show now. It advances with the monotonic clock. The zero time
-// unsets it.
-func (e *Engine) SetMajorityTime(now time.Time) { e.vol.SetMajorityTime(now) }
+// SetMajorityTime implements enginectl.Engine.
+func (e engineControl) SetMajorityTime(now time.Time) { e.vol.SetMajorityTime(now) }
 
-// MajorityTime returns the time of SetMajorityTime, or zero.
-func (e *Engine) MajorityTime() time.Time { return e.vol.MajorityTime() }
+// MajorityTime implements enginectl.Engine.
+func (e engineControl) MajorityTime() time.Time { return e.vol.MajorityTime() }
 
 // LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
 // clock, and bounds SteadyTime and the age of producers. The zero time lifts it.

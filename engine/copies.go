@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -15,43 +14,20 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
-// CopyState says what becomes of the files of a removed log. The values are stored.
-type CopyState uint8
-
-// The states.
-const (
-	NoCopy      CopyState = iota // they are deleted
-	PendingCopy                  // they are set aside until their records are known to exist elsewhere, or the log is dropped
-	KeptCopy                     // they are set aside until an operator deletes them
-	LastCopy                     // likewise, and they have committed records that the other replicas lack
-)
-
-// Copy is a directory in set-aside/.
-type Copy struct {
-	Log       string // empty if it is unknown, as for the bytes that recovery has set aside
-	Dir       string
-	State     CopyState
-	Replaced  bool   // see Removal
-	Committed Prefix // see Engine.KnownCommitted
-	Bytes     int64
-	Since     time.Time // zero if the directory's name does not tell
-}
-
-// Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
-// Options.WatermarkInterval that an operator has deleted one.
-func (e *Engine) Copies() (all []Copy) {
+// Copies implements enginectl.Engine.
+func (e engineControl) Copies() (all []enginectl.Copy) {
 	for _, c := range e.copies.find(func(*oldCopy) bool { return true }) {
 		all = append(all, c.Copy)
 	}
 	return all
 }
 
-// SettleCopy changes the state of a PendingCopy, and does nothing to any other. NoCopy deletes it, in the background and under
-// the pacer. If the change cannot be stored, the copy is pending again after a restart.
-func (e *Engine) SettleCopy(dir string, to CopyState) {
-	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State == PendingCopy }, func(c *oldCopy) { c.State = to })
+// SettleCopy implements enginectl.Engine.
+func (e engineControl) SettleCopy(dir string, to enginectl.CopyState) {
+	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State == enginectl.PendingCopy }, func(c *oldCopy) { c.State = to })
 }
 
 // copies tracks set-aside/. Each directory's logdir.KeepFile is all that stores its state. NoCopy marks one that is being
@@ -64,7 +40,7 @@ type copies struct {
 }
 
 type oldCopy struct {
-	Copy
+	enginectl.Copy
 	required batch.Offset       // see Erased.Required
 	held     []*segment.Segment // that still had readers when the log was set aside
 }
@@ -128,7 +104,7 @@ func (x *copies) load() error {
 		if err != nil {
 			return err
 		}
-		if c.State == NoCopy {
+		if c.State == enginectl.NoCopy {
 			x.sweep(c)
 		} else {
 			x.add(c)
@@ -139,14 +115,15 @@ func (x *copies) load() error {
 
 // readCopy describes a directory. In doubt it is the operator's. Errors: I/O errors.
 func readCopy(dir logdir.Dir) (oldCopy, error) {
-	c := oldCopy{Copy: Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}}
+	c := oldCopy{Copy: enginectl.Copy{Dir: dir.Path, State: enginectl.KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}}
 	k, ok, err := dir.ReadKeep()
 	if !ok && err == nil {
 		k, ok, err = readStaleCopy(dir)
 	}
-	if ok && CopyState(k.State) <= LastCopy {
-		c.Log, c.State, c.Replaced = k.Log, CopyState(k.State), k.Replaced
-		c.Committed, c.required = Prefix{k.Committed, k.Epoch, k.Unconfirmed, k.LastEpoch}, k.Required
+	if ok && enginectl.CopyState(k.State) <= enginectl.LastCopy {
+		c.Log, c.State, c.Replaced = k.Log, enginectl.CopyState(k.State), k.Replaced
+		c.Committed = enginectl.Prefix{End: k.Committed, Epoch: k.Epoch, Unconfirmed: k.Unconfirmed, LastEpoch: k.LastEpoch}
+		c.required = k.Required
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrCorrupt) || errors.Is(err, erased.ErrCorrupt) {
 		err = nil
@@ -158,9 +135,9 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 // deletion begins.
 func readStaleCopy(dir logdir.Dir) (k logdir.Keep, ok bool, err error) {
 	file, err := dir.ReadErased()
-	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(PendingCopy), Replaced: true}
+	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(enginectl.PendingCopy), Replaced: true}
 	if file.Name == "" {
-		k.State = uint8(NoCopy)
+		k.State = uint8(enginectl.NoCopy)
 	}
 	return k, file.Stale, err
 }
@@ -225,7 +202,7 @@ func (x *copies) find(match func(*oldCopy) bool) (some []oldCopy) {
 
 // pending returns the pending copies of a log.
 func (x *copies) pending(name string) []oldCopy {
-	return x.find(func(c *oldCopy) bool { return c.Log == name && c.State == PendingCopy })
+	return x.find(func(c *oldCopy) bool { return c.Log == name && c.State == enginectl.PendingCopy })
 }
 
 // update changes the copies that match, stores that, and deletes those that it has made NoCopy.
@@ -242,11 +219,11 @@ func (x *copies) update(match func(*oldCopy) bool, change func(*oldCopy)) {
 				changed = append(changed, *c)
 			}
 		}
-		x.all = slices.DeleteFunc(x.all, func(c oldCopy) bool { return c.State == NoCopy })
+		x.all = slices.DeleteFunc(x.all, func(c oldCopy) bool { return c.State == enginectl.NoCopy })
 		x.mu.Unlock()
 		for _, c := range changed {
 			_ = x.store(x.dir(&c), c.record()) // the volume reports a failed disk
-			if c.State == NoCopy {
+			if c.State == enginectl.NoCopy {
 				x.e.o.Logger.Info("deleting the old copy of a log, which is no longer needed", "log", c.Log, "dir", c.Dir)
 				x.sweep(c)
 			}
@@ -259,10 +236,12 @@ func (x *copies) update(match func(*oldCopy) bool, change func(*oldCopy)) {
 // A pending copy then becomes the operator's: even if it ends below that log, it has values that compaction had removed in favor
 // of the lost records.
 func (x *copies) replaced(name string, short bool) {
-	x.update(func(c *oldCopy) bool { return c.Log == name && (c.required > 0 || (short && c.State == PendingCopy)) }, func(c *oldCopy) {
+	x.update(func(c *oldCopy) bool {
+		return c.Log == name && (c.required > 0 || (short && c.State == enginectl.PendingCopy))
+	}, func(c *oldCopy) {
 		c.required = 0
-		if short && c.State == PendingCopy {
-			c.State = KeptCopy
+		if short && c.State == enginectl.PendingCopy {
+			c.State = enginectl.KeptCopy
 		}
 	})
 }

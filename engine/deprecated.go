@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // ErrScarce is the former name of ErrResourceExhausted.
@@ -134,29 +135,29 @@ func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
 // (Replica.MarkStale). They then stay until Replica.ConfirmVerified or Drop. If the next log becomes stale before it has caught
 // up, it is deleted, and the first copy stays.
 //
-// Deprecated: use RemoveLog.
+// Deprecated: only the broker needed it, and now uses Engine.Control.
 func (e *Engine) SetAside(name string) (kept string, err error) {
 	l, _, _ := e.catalog.named(name)
 	if l == nil {
-		return e.RemoveLog(name, Removal{Copy: KeptCopy})
+		return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.KeptCopy})
 	}
 	record, _ := ReplicaOf(l).Erased()
 	if diverged := ReplicaOf(l).Diverged(); diverged || !record.Stale {
-		return e.RemoveLog(name, Removal{Copy: KeptCopy, Replaced: diverged})
+		return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.KeptCopy, Replaced: diverged})
 	}
 	if older := e.copies.pending(name); len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
-		_, err := e.RemoveLog(name, Removal{Replaced: true})
+		_, err := e.Control().RemoveLog(name, enginectl.Removal{Replaced: true})
 		return older[len(older)-1].Dir, err
 	}
-	return e.RemoveLog(name, Removal{Copy: PendingCopy, Replaced: true})
+	return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.PendingCopy, Replaced: true})
 }
 
 // StaleCopies names the logs that have a PendingCopy, in any order.
 //
-// Deprecated: use Copies.
+// Deprecated: only the broker needed it, and now uses Engine.Control.
 func (e *Engine) StaleCopies() (names []string) {
-	for _, c := range e.Copies() {
-		if c.State == PendingCopy && !slices.Contains(names, c.Log) {
+	for _, c := range e.Control().Copies() {
+		if c.State == enginectl.PendingCopy && !slices.Contains(names, c.Log) {
 			names = append(names, c.Log)
 		}
 	}
@@ -165,14 +166,14 @@ func (e *Engine) StaleCopies() (names []string) {
 
 // ConfirmVerified deletes the log's pending copies, or keeps those that require a longer log.
 //
-// Deprecated: use Engine.SettleCopy.
+// Deprecated: only the broker needed it, and now uses Engine.Control.
 func (r Replica) ConfirmVerified() {
 	for _, c := range r.l.e.copies.pending(r.l.name) {
-		to := NoCopy
+		to := enginectl.NoCopy
 		if r.l.EndOffset() < c.required {
-			to = KeptCopy
+			to = enginectl.KeptCopy
 		}
-		r.l.e.SettleCopy(c.Dir, to)
+		r.l.e.Control().SettleCopy(c.Dir, to)
 	}
 }
 

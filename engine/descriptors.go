@@ -18,16 +18,15 @@ func (e *Engine) SetNewLogLimit(limit func() int) { e.newLogLimit.Store(&limit) 
 // OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.
 func (e *Engine) OpenSegments() int { return int(e.count.openSegments.Load()) }
 
-// Segments returns the number of the log's segments.
-func (l *Log) Segments() int {
+// Segments implements enginectl.Log.
+func (l logControl) Segments() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.segments.list)
 }
 
-// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
-// then rolls only at 128 MiB or after an hour, if its options ask for less, so that it cannot take the rest.
-func (e *Engine) SegmentsScarce() bool {
+// SegmentsScarce implements enginectl.Engine.
+func (e engineControl) SegmentsScarce() bool {
 	limit := e.newLogLimit.Load()
 	return limit != nil && e.OpenSegments() >= (*limit)()/10*9
 }
@@ -39,7 +38,9 @@ const (
 )
 
 // rationed reports whether the log must keep to scarceBytes and scarceAge. The caller holds mu.
-func (x *segmentList) rationed() bool { return len(x.list) >= scarceSegments && x.l.e.SegmentsScarce() }
+func (x *segmentList) rationed() bool {
+	return len(x.list) >= scarceSegments && x.l.e.Control().SegmentsScarce()
+}
 
 // tooLarge reports whether the active segment may not grow to that size. The caller holds mu.
 func (x *segmentList) tooLarge(bytes int64) bool {

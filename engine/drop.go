@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // drop is a log that is being deleted:
@@ -36,7 +37,7 @@ type drop struct {
 // batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
 	for _, c := range e.copies.pending(name) {
-		e.SettleCopy(c.Dir, NoCopy)
+		e.Control().SettleCopy(c.Dir, enginectl.NoCopy)
 	}
 	e.room.release(name)
 	return e.drop(name, "")

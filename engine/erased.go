@@ -42,7 +42,7 @@ func (r Replica) Inherit(o ErasedOffsets, from ErasedSource) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
 }
 
-// MarkStale durably records that the log must be replaced by a copy that reaches the offset required (Engine.RemoveLog).
+// MarkStale durably records that the log must be replaced by a copy that reaches the offset required (enginectl.Engine.RemoveLog).
 // Errors: those of Inherit.
 func (r Replica) MarkStale(required batch.Offset) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })

@@ -20,7 +20,7 @@ var (
 	ErrClosed = fault.ErrClosed
 	// ErrNoLog means that the log to drop does not exist.
 	ErrNoLog = errors.New("no such log")
-	// ErrNoRoomForCopy means that the disk cannot hold a log's replacement beside it (Engine.RemoveLog). The log stays open,
+	// ErrNoRoomForCopy means that the disk cannot hold a log's replacement beside it (enginectl.Engine.RemoveLog). The log stays open,
 	// and a retry may succeed.
 	ErrNoRoomForCopy = errors.New("the disk has no room for a second copy")
 	// ErrLocked means that another process uses the data directory.

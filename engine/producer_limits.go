@@ -8,22 +8,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // MinProducerExpiration is how long a producer's state survives any number of other producers. Clients stop retrying
 // after two minutes by default (delivery.timeout.ms).
 const MinProducerExpiration = 5 * time.Minute
 
-// ProducerPool is one limit on producer state. At Limit, state older than MinProducerExpiration gives way. At a quarter
-// above it, Append refuses new producers. The caller can share that reserve among its users.
-//
-// Only a leader refuses, and never a marker: followers and recovery apply whatever it has accepted.
-type ProducerPool struct {
-	Of          string // for messages
-	Used, Limit int64  // producers, once for each log
-}
-
-func (p ProducerPool) exhausted() bool { return p.Used >= p.Limit+(p.Limit+3)/4 }
+func exhausted(p enginectl.ProducerPool) bool { return p.Used >= p.Limit+(p.Limit+3)/4 }
 
 // maxRecentProducers is the Limit of one log. With its reserve it stays within what an eviction keeps, so that no replica
 // evicts a recent producer.
@@ -47,24 +39,24 @@ func (x *producerTotals) setClock(elapsed time.Duration) time.Time {
 // now reads the producer clock without a lock.
 func (x *producerTotals) now() time.Time { return time.Unix(0, x.origin.Load()).Add(x.e.vol.Elapsed()) }
 
-// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
-func (e *Engine) ProducerPool() ProducerPool {
-	return ProducerPool{"this broker", e.producers.known.Load(), int64(e.o.MaxProducers)}
+// ProducerPool implements enginectl.Engine.
+func (e engineControl) ProducerPool() enginectl.ProducerPool {
+	return enginectl.ProducerPool{Of: "this broker", Used: e.producers.known.Load(), Limit: int64(e.o.MaxProducers)}
 }
 
-// ProducerPools returns the log's pool and the engine's, if a producer is new to the log. It does no I/O.
-func (l *Log) ProducerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew bool) {
+// ProducerPools implements enginectl.Log.
+func (l logControl) ProducerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPool, isNew bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producerPools(id)
 }
 
 // producerPools is ProducerPools for a caller that holds mu.
-func (l *Log) producerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew bool) {
+func (l *Log) producerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPool, isNew bool) {
 	if _, known := l.state.Producers.Epoch(id); known || id == batch.NoProducerID {
 		return pools, false
 	}
-	all := l.e.ProducerPool()
+	all := l.e.Control().ProducerPool()
 	if all.Used >= all.Limit {
 		select {
 		case l.e.producers.crowded <- struct{}{}:
@@ -73,7 +65,7 @@ func (l *Log) producerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew b
 	}
 	l.state.Producers.SetTime(l.e.producers.now())
 	recent := l.state.RecentProducers(MinProducerExpiration, maxRecentProducers)
-	return [2]ProducerPool{{"this partition", int64(recent), maxRecentProducers}, all}, true
+	return [2]enginectl.ProducerPool{{Of: "this partition", Used: int64(recent), Limit: maxRecentProducers}, all}, true
 }
 
 // admitProducer checks that a leader's batch adds no producer to an exhausted pool. The caller holds mu. Error:
@@ -84,7 +76,7 @@ func (l *Log) admitProducer(b batch.Batch) error {
 	}
 	if pools, isNew := l.producerPools(b.ProducerID()); isNew {
 		for _, p := range pools {
-			if p.exhausted() {
+			if exhausted(p) {
 				return fmt.Errorf("%w: %s tracks %d", ErrTooManyProducers, p.Of, p.Used)
 			}
 		}

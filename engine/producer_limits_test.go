@@ -79,7 +79,7 @@ func TestProducerLimitOfAllLogs(t *testing.T) {
 	received := producedBy(9, 0, false)
 	received.Stamp(0, 3)
 	must(t, ReplicaOf(follower).Receive(received, nil))
-	if used := e.ProducerPool().Used; used != 11 {
+	if used := e.Control().ProducerPool().Used; used != 11 {
 		t.Errorf("%d producers are counted", used)
 	}
 }

@@ -12,26 +12,14 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/watermark"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
-// Prefix identifies the records of a log below End. Two logs that have a record of the same leader epoch at the same offset
-// are equal up to there.
-type Prefix struct {
-	End   batch.Offset
-	Epoch batch.Epoch // of the record before End
-	// Unconfirmed is where the unconfirmed records end (Engine.MarkUnconfirmed), if that is above End; otherwise 0. They may
-	// be committed too.
-	Unconfirmed batch.Offset
-	LastEpoch   batch.Epoch // of the record before Unconfirmed; Epoch stands in for it if the log is not open
-}
-
-// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
-// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with
-// the mark of MarkDiverged identify nothing, so no other log has its Prefix.
-func (e *Engine) KnownCommitted(name string) Prefix {
+// KnownCommitted implements enginectl.Engine.
+func (e engineControl) KnownCommitted(name string) enginectl.Prefix {
 	l, id, exists := e.catalog.named(name)
 	if !exists {
-		return Prefix{}
+		return enginectl.Prefix{}
 	}
 	entry, diverged := e.watermarks.loaded[id], false
 	last := watermark.Entry{High: e.catalog.recoveredEnd(id), Epoch: entry.Epoch}
@@ -47,12 +35,12 @@ func (e *Engine) KnownCommitted(name string) Prefix {
 		diverged = ReplicaOf(l).Diverged()
 	}
 	if diverged {
-		return Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
+		return enginectl.Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
 	}
 	if last.High <= entry.High {
 		last = watermark.Entry{}
 	}
-	return Prefix{entry.High, entry.Epoch, last.High, last.Epoch}
+	return enginectl.Prefix{End: entry.High, Epoch: entry.Epoch, Unconfirmed: last.High, LastEpoch: last.Epoch}
 }
 
 // recoveredEnd returns the end offset of a log that is not open, or 0 if it is empty.
@@ -73,19 +61,8 @@ func (c *catalog) named(name string) (l *Log, id uint64, exists bool) {
 	return c.logs[name], id, exists
 }
 
-// Removal says how RemoveLog removes a log.
-type Removal struct {
-	Copy CopyState
-	// Replaced means that a new log of that name is to receive the records again. If the old one is kept, the disk must have
-	// room for both. The new one is Erased.Short until it has reached what Replica.MarkStale required, or after
-	// Engine.MarkDiverged until Replica.ConfirmComplete.
-	Replaced bool
-}
-
-// RemoveLog is Drop, but leaves the log's earlier copies alone. Unless the Removal says NoCopy, it moves the files to
-// set-aside/, and returns their directory. After a crash they are either there or still the log's. Errors: those of Drop,
-// ErrNoRoomForCopy.
-func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
+// RemoveLog implements enginectl.Engine.
+func (e engineControl) RemoveLog(name string, how enginectl.Removal) (dir string, err error) {
 	l, _, exists := e.catalog.named(name)
 	if !exists {
 		return "", fmt.Errorf("remove %s: %w", name, ErrNoLog)
@@ -96,10 +73,10 @@ func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
 	if !how.Replaced {
 		e.room.release(name)
 	}
-	if how.Copy == NoCopy {
+	if how.Copy == enginectl.NoCopy {
 		return "", e.drop(name, "")
 	}
-	c := oldCopy{Copy: Copy{Log: name, State: how.Copy, Replaced: how.Replaced, Committed: e.KnownCommitted(name)}}
+	c := oldCopy{Copy: enginectl.Copy{Log: name, State: how.Copy, Replaced: how.Replaced, Committed: e.KnownCommitted(name)}}
 	size := e.logSize(name)
 	if how.Replaced {
 		if err := e.room.reserve(name); err != nil {

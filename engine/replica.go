@@ -68,7 +68,7 @@ type replicaState struct {
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
 
-	unconfirmed batch.Offset // see Engine.MarkUnconfirmed; guarded by mu
+	unconfirmed batch.Offset // see enginectl.Engine.MarkUnconfirmed; guarded by mu
 
 	compactAhead atomic.Bool            // see SetCompactAhead
 	diverged     atomic.Bool            // see Engine.MarkDiverged
@@ -92,17 +92,16 @@ func (r Replica) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(in
 // and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
 func (r Replica) SetLeader(on bool) { r.l.replica.leads.Store(on) }
 
-// SetReplicatedEnd sets the offset below which every replica has the log; initially 0. Compaction keeps the tombstones and
-// transaction markers from there on, because a replica that missed them would resurrect a deleted key or never end a
-// transaction. It only stores a number. A decrease may lag by less than LogOptions.DeleteRetention.
-func (r Replica) SetReplicatedEnd(end batch.Offset) { r.l.replica.everywhere.Store(int64(end)) }
+// SetReplicatedEnd implements enginectl.Log.
+func (l logControl) SetReplicatedEnd(end batch.Offset) { l.replica.everywhere.Store(int64(end)) }
 
-// SetFullISR is SetReplicatedEnd with all committed records, or with none.
+// SetFullISR says whether every replica has all committed records. Until then compaction keeps tombstones and transaction
+// markers, because a replica that missed them would resurrect a deleted key or never end a transaction.
 func (r Replica) SetFullISR(on bool) {
 	if on {
-		r.SetReplicatedEnd(math.MaxInt64)
+		r.l.Control().SetReplicatedEnd(math.MaxInt64)
 	} else {
-		r.SetReplicatedEnd(0)
+		r.l.Control().SetReplicatedEnd(0)
 	}
 }
 

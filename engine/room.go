@@ -12,10 +12,8 @@ import (
 // reservationLifetime is how long a reservation lasts if its log is not removed.
 const reservationLifetime = time.Minute
 
-// ReserveCopy reserves the disk space for a log's replacement beside the log, and beside what other replacements have yet to
-// receive. RemoveLog does the same, so this is for a caller that must know before it gives up something else. The reservation
-// lapses after a minute, unless the log is removed. Errors: ErrNoRoomForCopy.
-func (e *Engine) ReserveCopy(name string) error { return e.room.reserve(name) }
+// ReserveCopy implements enginectl.Engine.
+func (e engineControl) ReserveCopy(name string) error { return e.room.reserve(name) }
 
 // room is the one check that a disk can hold the replacements of logs beside their old copies.
 type room struct {

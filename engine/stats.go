@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // counters holds the values for Stats that no other component tracks.
@@ -140,9 +141,9 @@ func (e *Engine) Stats() Stats {
 		},
 	}
 	s.ClockJump = e.Clock().Jump()
-	for _, c := range e.Copies() {
+	for _, c := range e.Control().Copies() {
 		s.SetAsideBytes += c.Bytes
-		if c.State == LastCopy {
+		if c.State == enginectl.LastCopy {
 			s.LastCopies++
 		}
 	}

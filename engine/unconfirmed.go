@@ -7,12 +7,11 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
-// MarkUnconfirmed treats the records that the replicated logs have now like those that a log has when it is opened: a replica
-// may know less about them than the producers do, and its next leader may run on a disk that has lost them. Until the high
-// watermark passes them, Log.Truncate and Replica.Restart keep a copy of them, and Prefix names them.
-func (e *Engine) MarkUnconfirmed() {
+// MarkUnconfirmed implements enginectl.Engine.
+func (e engineControl) MarkUnconfirmed() {
 	for _, l := range e.catalog.open() {
 		l.mu.Lock()
 		if l.replica.replicated {
@@ -51,7 +50,7 @@ func (a exclusiveLock) keepUnconfirmed(from batch.Offset) error {
 	if err != nil {
 		return e.vol.Classify(err)
 	}
-	kept := Copy{Dir: dir.Path, State: KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}
+	kept := enginectl.Copy{Dir: dir.Path, State: enginectl.KeptCopy, Bytes: directorySize(dir), Since: logdir.SetAsideTime(dir.Path)}
 	e.copies.add(oldCopy{Copy: kept})
 	e.o.Logger.Warn("keeping a copy of truncated records that may have been acknowledged; delete it when you no longer need it",
 		"log", l.name, "offset", c.end, "bytes", kept.Bytes, "unreadable_bytes", unreadable, "dir", dir.Path)

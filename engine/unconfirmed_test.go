@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // restartedReplica returns a log with six records in several segments, which knew two to be committed when it stopped.
@@ -29,7 +30,7 @@ func restartedReplica(t *testing.T, o Options) (*Engine, *Log, *watcher) {
 
 // keptOffsets returns the offsets of the intact batches in set-aside/.
 func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
-	for _, c := range e.Copies() {
+	for _, c := range e.Control().Copies() {
 		dir := logdir.Dir{FS: e.o.FS, Path: c.Dir}
 		bases, err := dir.Segments()
 		must(t, err)
@@ -40,7 +41,7 @@ func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
 				b, err := batch.First(rest)
 				must(t, err)
 				must(t, b.Check())
-				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != KeptCopy {
+				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != enginectl.KeptCopy {
 					t.Errorf("offset %d of %+v is not the original record", b.BaseOffset(), c)
 				}
 				all, rest = append(all, b.BaseOffset()), rest[len(b):]
@@ -69,7 +70,7 @@ func TestTruncationKeepsUnconfirmedRecords(t *testing.T) {
 		for _, to := range x.to {
 			appendAll(t, l, w, keyed(fmt.Sprint("key", l.EndOffset()), "x", 1))
 			if to == mark {
-				e.MarkUnconfirmed()
+				e.Control().MarkUnconfirmed()
 			} else {
 				must(t, l.Truncate(to))
 			}

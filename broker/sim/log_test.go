@@ -35,7 +35,7 @@ type log struct {
 	epochs              []epochStart
 	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
-	unconfirmed         batch.Offset // see engine.Prefix
+	unconfirmed         batch.Offset // see enginectl.Prefix
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
 	suspect             bool         // see engine.Replica.Suspect
 	damage

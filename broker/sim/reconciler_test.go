@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // reconciler is the shell around package reconcile, and a part of a process.
@@ -145,7 +146,7 @@ func (p *process) DropLogs(match func(topic string, partition int) bool) error {
 		return true
 	}
 	maps.DeleteFunc(p.n.logs, drop)
-	p.n.copies = slices.DeleteFunc(p.n.copies, func(c *oldCopy) bool { return c.State == engine.PendingCopy && drop(c.Log, c.log) })
+	p.n.copies = slices.DeleteFunc(p.n.copies, func(c *oldCopy) bool { return c.State == enginectl.PendingCopy && drop(c.Log, c.log) })
 	return nil
 }
 
@@ -211,7 +212,7 @@ func (r *replica) logState() reconcile.LogState {
 
 func (x localReplica) Remove(how reconcile.Removal) error {
 	p, l := x.p, x.p.n.logs[x.name]
-	if how.Replaced && how.Copy != engine.NoCopy && p.n.full {
+	if how.Replaced && how.Copy != enginectl.NoCopy && p.n.full {
 		return engine.ErrNoRoomForCopy
 	}
 	p.w.cover(eligibleStartedOver, electable(x.to, p.n.id))

@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 func must(t *testing.T, err error) {
@@ -158,7 +159,7 @@ func TestSeededImage(t *testing.T) {
 	root := mountAt(t, "overlay", "redirect_dir=off,lowerdir="+lower+",upperdir="+layer("upper")+",workdir="+layer("work"))
 	e, err = engine.Open(context.Background(), victim.Options(nil, root+"/data"))
 	must(t, err)
-	kept, err := e.RemoveLog("t-1", engine.Removal{Copy: engine.KeptCopy})
+	kept, err := e.Control().RemoveLog("t-1", enginectl.Removal{Copy: enginectl.KeptCopy})
 	must(t, errors.Join(err, e.Drop("t-0"), e.Close()))
 	l.dropped("t-0", incarnation{1, 0})
 	l.dropped("t-1", incarnation{1, 0})

@@ -14,7 +14,7 @@ var (
 	ignoresVerifiedBrokers = bug{"a reassignment ignores which brokers were verified",
 		[]edit{{brokerReports, "return slices.Equal(c.Verified[p], brokers)", "return len(slices.Clone(c.Verified[p])) > 0"}}}
 	assumesEvidence = bug{"a removed replica is deleted without evidence",
-		[]edit{{reconcileGate, "	return engine.PendingCopy\n", "	return engine.NoCopy\n"}}}
+		[]edit{{reconcileGate, "	return enginectl.PendingCopy\n", "	return enginectl.NoCopy\n"}}}
 )
 
 // gate negates the conditions under which a broker removes a replica's log, or deletes an old copy of it.
@@ -49,7 +49,7 @@ var gate = []plan{
 		{"it counts for any broker", []edit{{evidence, " && slices.Contains(t.proof.at.Removing, r.Broker)", ""}}},
 	}},
 	{unit("broker/internal/replicas/verify", "TestOlderLeaderProvesNothing"), []bug{
-		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == engine.Prefix{})", "true"}}},
+		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == enginectl.Prefix{})", "true"}}},
 	}},
 	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
 	{unit("engine", "TestReplacementsShareTheRoom"), []bug{

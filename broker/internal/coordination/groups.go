@@ -24,7 +24,7 @@ func (c *Coordinators) openGroups(ctx context.Context) error {
 				return nil, err
 			}
 			limits := limits
-			limits.MaxBatchBytes = log.Log().MaxBatchBytes
+			limits.MaxBatchBytes = log.Log().Control().MaxBatchBytes
 			return group.Start(limits, offsets), nil
 		}})
 	_, err := c.Topics.Watch(ctx, func(e topics.Event) {

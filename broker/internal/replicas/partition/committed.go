@@ -3,6 +3,7 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Committed returns the offset below which a log's records are known to be committed: its high watermark, or how far its
@@ -27,7 +28,7 @@ func (d Diverged) Loses(log History, committed, start batch.Offset) bool {
 
 // Holds reports whether a leader's log has the records that another log knows to be committed, or has given them up to
 // retention. An unclean election is no excuse: the operator may want the records that it lost.
-func Holds(log History, committed engine.Prefix) bool {
+func Holds(log History, committed enginectl.Prefix) bool {
 	if committed.End <= log.StartOffset() {
 		return true
 	}
@@ -36,6 +37,6 @@ func Holds(log History, committed engine.Prefix) bool {
 }
 
 // HoldsAll is Holds for the other log's unconfirmed records too.
-func HoldsAll(log History, committed engine.Prefix) bool {
-	return Holds(log, committed) && Holds(log, engine.Prefix{End: committed.Unconfirmed, Epoch: committed.LastEpoch})
+func HoldsAll(log History, committed enginectl.Prefix) bool {
+	return Holds(log, committed) && Holds(log, enginectl.Prefix{End: committed.Unconfirmed, Epoch: committed.LastEpoch})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // TestFollowerCrossesFinalGap copies a log that has batches at offsets 0 and 1, and ends at 7.
@@ -31,7 +32,7 @@ func TestFollowerCrossesFinalGap(t *testing.T) {
 	}
 	role := Role{Self: 1, Leader: 1, Epoch: 9, Replicas: []int32{1, 2}, ISR: []int32{1}, MinISR: 1}
 	leader := open(role)
-	for _, at := range []engine.Prefix{{End: 1, Epoch: 1}, {End: 2, Epoch: 3}, {End: 9, Epoch: 4}} {
+	for _, at := range []enginectl.Prefix{{End: 1, Epoch: 1}, {End: 2, Epoch: 3}, {End: 9, Epoch: 4}} {
 		b := batch.Placeholder(at.End - 1)
 		b.Stamp(at.End-1, at.Epoch)
 		check(engine.ReplicaOf(leader.log).Receive(b, nil))

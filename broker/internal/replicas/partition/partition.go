@@ -114,7 +114,7 @@ func (p *Partition) step(e Event, err error) {
 	}
 	switch e.(type) {
 	case RoleChanged, Fetched, Tick, LeaderCommitted:
-		engine.ReplicaOf(p.log).SetReplicatedEnd(p.core.DeletesEnd())
+		p.log.Control().SetReplicatedEnd(p.core.DeletesEnd())
 	}
 	switch e.(type) {
 	case RoleChanged, Deposed:

@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Damaged is a local replica that has corrupt records, or whose log does not open because it is corrupt.
@@ -19,7 +19,7 @@ type Damaged struct {
 	CanLeaveISR bool          // decisions.Policy.CanLeaveISR
 	Offline     bool          // the log is not open
 
-	Committed engine.Prefix // see engine.Engine.KnownCommitted
+	Committed enginectl.Prefix // see enginectl.Engine.KnownCommitted
 
 	// Only for an open log.
 	HighWatermark batch.Offset
@@ -54,7 +54,7 @@ type Action struct {
 	decisions.Leadership
 	Broker        int32
 	Verify, Drain bool
-	Committed     engine.Prefix      // of an Inspect
+	Committed     enginectl.Prefix   // of an Inspect
 	Evidence      reconcile.Evidence // of a Replace
 }
 

@@ -112,7 +112,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 				continue
 			}
 			if r.o.Cluster != nil {
-				d.At, d.Committed = t.Replicas.At(n), r.o.Engine.KnownCommitted(fmt.Sprintf("%s-%d", t.Name, n))
+				d.At, d.Committed = t.Replicas.At(n), r.o.Engine.Control().KnownCommitted(fmt.Sprintf("%s-%d", t.Name, n))
 				d.CanLeaveISR = r.o.Cluster.CanLeaveISR(d.leadership())
 			}
 			all = append(all, d)

@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Server handles the calls of other brokers' repairs.
@@ -41,7 +42,7 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 	report := s.inspect(ctx, at, r.Verify)
 	if report.Verified {
 		_, p := local(s.topics, at)
-		report.Holds = p != nil && partition.HoldsAll(p.History(), engine.Prefix(r.Committed))
+		report.Holds = p != nil && partition.HoldsAll(p.History(), enginectl.Prefix(r.Committed))
 	}
 	return rpc.Encode(report), nil
 }

@@ -193,7 +193,7 @@ func TestRestartMarksRecordsUnconfirmed(t *testing.T) {
 	}
 	unconfirmed := func() batch.Offset {
 		engine.ReplicaOf(p.Log()).SetHighWatermark(0)
-		return r.engine.KnownCommitted("a-0").Unconfirmed
+		return r.engine.Control().KnownCommitted("a-0").Unconfirmed
 	}
 	create("b")
 	if end := unconfirmed(); end != 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // This file is the shell around the gate of package reconcile, and the only one that removes a replica's log or an old copy of
@@ -21,7 +22,7 @@ func (r *localReplica) Remove(removal reconcile.Removal) error {
 	if r.p != nil && !removal.Replaced {
 		m.StopFetching(r.p, nil) // the removal ends a truncation that is waiting for disk space
 	}
-	dir, err := m.engine.RemoveLog(r.name(), removal.Removal)
+	dir, err := m.engine.Control().RemoveLog(r.name(), removal.Removal)
 	r.failed = err != nil && !errors.Is(err, engine.ErrNoLog)
 	if r.failed {
 		return err
@@ -46,9 +47,9 @@ func describeRemoval(r reconcile.Removal) (event, reason string) {
 		reason += "; it is replicated again"
 	}
 	switch r.Copy {
-	case engine.NoCopy:
+	case enginectl.NoCopy:
 		return "deleting replica", reason
-	case engine.PendingCopy:
+	case enginectl.PendingCopy:
 		return "set replica aside", reason + "; the old copy is kept until the leader confirms its records"
 	}
 	return "set replica aside", reason + "; delete the old copy when you no longer need it"
@@ -61,10 +62,10 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 	event, reason := describeRemoval(removal)
 	logs := matching(r.engine.Names(), func(topic string, n int) bool { return reconcile.WasReassigned(i, hosted, r.Node, topic, n) })
 	return forEach(len(logs), maxParallel, func(n int) error {
-		if r.engine.KnownCommitted(logs[n]).Unconfirmed > 0 { // only an open log knows the leader epoch of those records
+		if r.engine.Control().KnownCommitted(logs[n]).Unconfirmed > 0 { // only an open log knows the leader epoch of those records
 			_, _ = r.engine.OpenLog(logs[n], engine.LogOptions{Replicated: true}) // without it, the copy is at worst kept
 		}
-		dir, err := r.engine.RemoveLog(logs[n], removal.Removal)
+		dir, err := r.engine.Control().RemoveLog(logs[n], removal.Removal)
 		if err != nil {
 			r.log.Error("cannot set a replica aside, although "+removal.Cause.Reason(), "partition", logs[n], "err", err)
 			return r.engine.Err()
@@ -77,11 +78,11 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 // SetAsideUnknown is for a broker that replaces its metadata log, and has no other log open. It sets logs aside for the operator,
 // and leaves the pending copies to the operator too: nothing tells any more to which topic and history they belong.
 func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why string) error {
-	for _, c := range e.Copies() {
-		e.SettleCopy(c.Dir, engine.KeptCopy)
+	for _, c := range e.Control().Copies() {
+		e.Control().SettleCopy(c.Dir, enginectl.KeptCopy)
 	}
 	for _, name := range logs {
-		dir, err := e.RemoveLog(name, reconcile.Unknown.Removal(reconcile.NoEvidence))
+		dir, err := e.Control().RemoveLog(name, reconcile.Unknown.Removal(reconcile.NoEvidence))
 		if err != nil {
 			return err
 		}
@@ -92,9 +93,9 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 
 // PendingCopies returns those of a cluster member, with the copies of a partition from the oldest to the newest.
 func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
-	for _, c := range m.reconciler.engine.Copies() {
+	for _, c := range m.reconciler.engine.Control().Copies() {
 		topic, n, ok := parseLogName(c.Log)
-		if t := m.Topic(topic); ok && t != nil && c.State == engine.PendingCopy {
+		if t := m.Topic(topic); ok && t != nil && c.State == enginectl.PendingCopy {
 			all = append(all, reconcile.PendingCopy{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Copy: c})
 		}
 	}
@@ -102,7 +103,7 @@ func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
 }
 
 // SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
-func (m *Manager) SettleCopy(c engine.Copy, evidence reconcile.Evidence) {
+func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
 	r := m.reconciler
 	switch evidence {
 	case reconcile.InDoubt:
@@ -113,7 +114,7 @@ func (m *Manager) SettleCopy(c engine.Copy, evidence reconcile.Evidence) {
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
-		r.engine.SettleCopy(c.Dir, evidence.Settles())
+		r.engine.Control().SettleCopy(c.Dir, evidence.Settles())
 	}
 }
 
@@ -126,7 +127,7 @@ func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 // dropMatching is dropLogs for the partitions for which match returns true.
 func dropMatching(e *engine.Engine, match func(topic string, partition int) bool) error {
 	names := e.Names()
-	for _, c := range e.Copies() {
+	for _, c := range e.Control().Copies() {
 		names = append(names, c.Log)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(matching(names, match))))

@@ -143,7 +143,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		before = nil
 	}
 	if r.restarts.Observe(i) {
-		r.engine.MarkUnconfirmed()
+		r.engine.Control().MarkUnconfirmed()
 	}
 	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)
 	if err != nil {

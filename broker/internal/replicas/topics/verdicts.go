@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // withVerdicts calls f under their lock.
@@ -38,8 +39,8 @@ func (m *Manager) Condemn(p decisions.Partition, v reconcile.Verdict) error {
 	if t == nil {
 		return ErrNoTopic
 	}
-	if v.Cause.Removal(v.Evidence).Copy != engine.NoCopy {
-		if err := m.reconciler.engine.ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
+	if v.Cause.Removal(v.Evidence).Copy != enginectl.NoCopy {
+		if err := m.reconciler.engine.Control().ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
 			return err
 		}
 	}

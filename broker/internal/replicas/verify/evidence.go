@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // A broker asks the leader about each of its pending copies until it has the evidence that settles it (V7). The engine lists
@@ -71,7 +71,7 @@ func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e rec
 		return reconcile.Missing, "", 0
 	case a.Confirmed && a.LacksUnconfirmed:
 		return reconcile.InDoubt, "", 0
-	case a.Confirmed && (a.Holds || asked.Committed == engine.Prefix{}):
+	case a.Confirmed && (a.Holds || asked.Committed == enginectl.Prefix{}):
 		return reconcile.Elsewhere, "", 0
 	case a.Confirmed:
 		a.Refusal = "the leader runs an older release, which cannot tell whether it has the copy's records"
@@ -111,7 +111,7 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) 
 		return a
 	}
 	a.Confirmed = true
-	switch committed := engine.Prefix(r.Committed); {
+	switch committed := enginectl.Prefix(r.Committed); {
 	case partition.HoldsAll(log, committed):
 		a.Holds = true
 	case partition.Holds(log, committed):

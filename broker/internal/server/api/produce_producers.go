@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // newProducers shares the engine's producer state among users. The engine keeps that state while its producer may retry,
@@ -25,7 +26,7 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 	if b.BaseSequence() != 0 || b.ProducerID() == batch.NoProducerID {
 		return nil
 	}
-	pools, isNew := log.ProducerPools(b.ProducerID())
+	pools, isNew := log.Control().ProducerPools(b.ProducerID())
 	if !isNew {
 		return nil
 	}
@@ -48,7 +49,7 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 }
 
 // admit counts a new producer of a holder, or returns the pool that does not admit it. The caller holds mu.
-func (x *newProducers) admit(holder string, pools []engine.ProducerPool, now time.Time) (full engine.ProducerPool, ok bool) {
+func (x *newProducers) admit(holder string, pools []enginectl.ProducerPool, now time.Time) (full enginectl.ProducerPool, ok bool) {
 	if age := now.Sub(x.began); age >= engine.MinProducerExpiration {
 		x.previous, x.current, x.began = x.current, fair.Ledger{}, now
 		if age >= 2*engine.MinProducerExpiration {

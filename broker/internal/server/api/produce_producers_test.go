@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {
 	var x newProducers
-	now, pools := time.Now(), []engine.ProducerPool{{Limit: 1 << 20}, {Limit: 1000}}
+	now, pools := time.Now(), []enginectl.ProducerPool{{Limit: 1 << 20}, {Limit: 1000}}
 	add := func(holder string) (n int) {
 		for ; n < 10_000; n++ {
 			if _, ok := x.admit(holder, pools, now); !ok {

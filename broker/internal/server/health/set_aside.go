@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -15,26 +15,26 @@ import (
 const pendingGrace = time.Minute
 
 // setAsideProblems describes what set-aside/ holds.
-func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Problem) {
-	names, bytes := map[engine.CopyState][]string{}, int64(0)
+func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Problem) {
+	names, bytes := map[enginectl.CopyState][]string{}, int64(0)
 	for _, c := range copies {
 		bytes += c.Bytes
-		if c.State != engine.PendingCopy || now.Sub(c.Since) >= pendingGrace {
+		if c.State != enginectl.PendingCopy || now.Sub(c.Since) >= pendingGrace {
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
-	if last := names[engine.LastCopy]; len(last) > 0 {
+	if last := names[enginectl.LastCopy]; len(last) > 0 {
 		all = append(all, problem.Problem{Code: problem.RecordsSetAside, Message: "set-aside/ has the last copy of committed records " +
 			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
-	if len(names[engine.PendingCopy])+len(names[engine.KeptCopy]) == 0 {
+	if len(names[enginectl.PendingCopy])+len(names[enginectl.KeptCopy]) == 0 {
 		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
-	if pending := names[engine.PendingCopy]; len(pending) > 0 {
+	if pending := names[enginectl.PendingCopy]; len(pending) > 0 {
 		parts = append(parts, "the broker deletes "+text.Abridge(pending, 5, ", ")+" once the other replicas are in sync and verified")
 	}
-	if kept := names[engine.KeptCopy]; len(kept) > 0 {
+	if kept := names[enginectl.KeptCopy]; len(kept) > 0 {
 		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")
 	}
 	return append(all, problem.Problem{Code: problem.SetAside, Message: strings.Join(parts, "; ")})

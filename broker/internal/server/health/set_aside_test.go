@@ -6,23 +6,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 func TestSetAsideProblems(t *testing.T) {
 	now := time.Now()
 	for _, x := range []struct {
-		state engine.CopyState
+		state enginectl.CopyState
 		age   time.Duration
 		codes int
 		want  string
 	}{
-		{engine.PendingCopy, time.Second, 0, ""},
-		{engine.PendingCopy, pendingGrace, 1, "takes 2.0 KiB; the broker deletes orders-0.1 once"},
-		{engine.KeptCopy, 0, 1, "takes 2.0 KiB; delete orders-0.1 when"},
-		{engine.LastCopy, 0, 1, "records_set_aside set-aside/ has the last copy"},
+		{enginectl.PendingCopy, time.Second, 0, ""},
+		{enginectl.PendingCopy, pendingGrace, 1, "takes 2.0 KiB; the broker deletes orders-0.1 once"},
+		{enginectl.KeptCopy, 0, 1, "takes 2.0 KiB; delete orders-0.1 when"},
+		{enginectl.LastCopy, 0, 1, "records_set_aside set-aside/ has the last copy"},
 	} {
-		got := setAsideProblems([]engine.Copy{{Dir: "/d/set-aside/orders-0.1", State: x.state, Bytes: 2048, Since: now.Add(-x.age)}}, now)
+		got := setAsideProblems([]enginectl.Copy{{Dir: "/d/set-aside/orders-0.1", State: x.state, Bytes: 2048, Since: now.Add(-x.age)}}, now)
 		if len(got) != x.codes || !strings.Contains(fmt.Sprint(got), x.want) {
 			t.Errorf("%+v: %v", x, got)
 		}

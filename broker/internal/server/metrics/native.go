@@ -160,7 +160,7 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
 	mappings, mapBudget := disk.MapBudget()
 	report("mappings", mappings, mapBudget)
-	producers := r.Engine.ProducerPool()
+	producers := r.Engine.Control().ProducerPool()
 	report("producers", producers.Used, producers.Limit)
 	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
 	b := r.Budgets

@@ -42,7 +42,7 @@ type ReplicaReport struct {
 	Holds    bool         `json:"Holds,omitzero"` // it has InspectReplica.Committed
 }
 
-// Prefix is an engine.Prefix.
+// Prefix is an enginectl.Prefix.
 type Prefix struct {
 	End         batch.Offset `json:"End"`
 	Epoch       batch.Epoch  `json:"Epoch"`

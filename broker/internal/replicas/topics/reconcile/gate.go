@@ -5,7 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // The gate decides whether a broker may remove its log of a partition, and what becomes of the records. Each Cause has one
@@ -21,7 +21,7 @@ import (
 //	G1  A log with records is deleted only with the Evidence that those which it knows to be committed exist elsewhere.
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
 //	    its replacement is Replacing until it has caught up.
-//	G3  A log is replaced only if the disk has room for it and for its old copy (engine.Engine.ReserveCopy).
+//	G3  A log is replaced only if the disk has room for it and for its old copy (enginectl.Engine.ReserveCopy).
 //	G4  A log that may have caught up is replaced only before it fetches in a leader epoch. Otherwise the leader could add the
 //	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
 
@@ -37,22 +37,22 @@ const (
 )
 
 // Settles returns what the evidence makes of a pending copy (G1).
-func (e Evidence) Settles() engine.CopyState {
+func (e Evidence) Settles() enginectl.CopyState {
 	switch e {
 	case Elsewhere:
-		return engine.NoCopy
+		return enginectl.NoCopy
 	case Missing:
-		return engine.LastCopy
+		return enginectl.LastCopy
 	case InDoubt:
-		return engine.KeptCopy
+		return enginectl.KeptCopy
 	}
-	return engine.PendingCopy
+	return enginectl.PendingCopy
 }
 
 // PendingCopy is an old copy of a local replica that waits for Evidence.
 type PendingCopy struct {
 	decisions.Partition
-	engine.Copy
+	enginectl.Copy
 }
 
 // Cause is why a broker removes a log. If several apply, the first counts, which makes the old copy most valuable.
@@ -145,17 +145,17 @@ var rules = [...]rule{
 func (c Cause) Reason() string { return rules[c].reason }
 
 // Removal returns how a log is removed for a cause, unless it is empty.
-func (c Cause) Removal(evidence Evidence) engine.Removal {
-	how := engine.Removal{Copy: evidence.Settles(), Replaced: rules[c].upTo != unassigned}
+func (c Cause) Removal(evidence Evidence) enginectl.Removal {
+	how := enginectl.Removal{Copy: evidence.Settles(), Replaced: rules[c].upTo != unassigned}
 	if rules[c].kept {
-		how.Copy = engine.KeptCopy
+		how.Copy = enginectl.KeptCopy
 	}
 	return how
 }
 
 // Removal is the gate's permission to remove a log.
 type Removal struct {
-	engine.Removal
+	enginectl.Removal
 	Cause Cause
 }
 
@@ -171,7 +171,7 @@ func gate(f facts) (r Removal, ok bool) {
 		}
 		r = Removal{c.Removal(evidence), c}
 		if f.Open && f.Start == f.End && !r.Replaced {
-			r.Copy = engine.NoCopy
+			r.Copy = enginectl.NoCopy
 		}
 		return r, true
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 const afterUnclean = 100_000
@@ -48,7 +49,7 @@ func (r *fakeReplica) Open(role partition.Role) error {
 }
 
 func (r *fakeReplica) Remove(how Removal) error {
-	if r.noRoom && how.Replaced && how.Copy != engine.NoCopy {
+	if r.noRoom && how.Replaced && how.Copy != enginectl.NoCopy {
 		return engine.ErrNoRoomForCopy
 	}
 	r.role, r.log, r.verdict, r.removed = nil, LogState{Open: true}, Verdict{}, append(r.removed, how)
@@ -83,21 +84,21 @@ func TestGate(t *testing.T) {
 		log          LogState
 		verdict      Verdict
 		cause        Cause
-		copy         engine.CopyState
+		copy         enginectl.CopyState
 		evenEligible bool
 	}{
-		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, engine.KeptCopy, false},
-		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, engine.KeptCopy, true},
-		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Diverged, engine.KeptCopy, true},
-		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted, Evidence: Elsewhere}, Outvoted, engine.KeptCopy, false},
-		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, engine.PendingCopy, true},
-		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Stale, engine.PendingCopy, true},
-		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, engine.PendingCopy, false},
-		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, engine.PendingCopy, false},
-		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, engine.NoCopy, false},
-		"corrupt, without evidence":     {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
-		"it does not open":              {LogState{}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, engine.NoCopy, false},
-		"likewise, without evidence":    {LogState{}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
+		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, enginectl.KeptCopy, false},
+		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, enginectl.KeptCopy, true},
+		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Diverged, enginectl.KeptCopy, true},
+		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted, Evidence: Elsewhere}, Outvoted, enginectl.KeptCopy, false},
+		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, enginectl.PendingCopy, true},
+		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Stale, enginectl.PendingCopy, true},
+		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, enginectl.PendingCopy, false},
+		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, enginectl.PendingCopy, false},
+		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, enginectl.NoCopy, false},
+		"corrupt, without evidence":     {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
+		"it does not open":              {LogState{}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, enginectl.NoCopy, false},
+		"likewise, without evidence":    {LogState{}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
 		"likewise, without a verdict":   {log: LogState{}},
 		"corrupt, without a verdict":    {log: LogState{Open: true, Corrupt: true}},
 		"repaired since the verdict":    {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt, Evidence: Elsewhere}},
@@ -111,9 +112,9 @@ func TestGate(t *testing.T) {
 			var want Removal
 			switch {
 			case standing == "unassigned":
-				want = Removal{engine.Removal{Copy: engine.PendingCopy}, Reassigned}
+				want = Removal{enginectl.Removal{Copy: enginectl.PendingCopy}, Reassigned}
 			case x.cause != 0 && (standing == "out of sync" || (standing == "eligible" && x.evenEligible)):
-				want = Removal{engine.Removal{Copy: x.copy, Replaced: true}, x.cause}
+				want = Removal{enginectl.Removal{Copy: x.copy, Replaced: true}, x.cause}
 			}
 			at.Epoch = afterUnclean
 			r := replicaWith(x.log, x.verdict)
@@ -123,7 +124,7 @@ func TestGate(t *testing.T) {
 				offline = engine.ErrCorrupt
 			}
 			result, _ := Partition(r, 1, at, 1, offline)
-			if waits := want.Replaced && want.Copy != engine.NoCopy; waits != errors.Is(result.Offline, engine.ErrNoRoomForCopy) {
+			if waits := want.Replaced && want.Copy != enginectl.NoCopy; waits != errors.Is(result.Offline, engine.ErrNoRoomForCopy) {
 				t.Errorf("%s, %s, without room: %v", name, standing, result.Offline)
 			}
 			r.noRoom = false
@@ -141,7 +142,7 @@ func TestGate(t *testing.T) {
 
 func TestEmptyLogNeedsNoEvidence(t *testing.T) {
 	r := replicaWith(LogState{Open: true, Start: 50}, Verdict{})
-	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != engine.NoCopy {
+	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != enginectl.NoCopy {
 		t.Errorf("%+v", r.removed)
 	}
 }

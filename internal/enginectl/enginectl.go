@@ -1,0 +1,127 @@
+// Package enginectl declares what only the broker needs from the storage engine, and so is no part of the promised Go API. Add
+// such methods and types here instead of exporting them from package engine, to whose names the comments below refer.
+package enginectl
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Engine is the result of engine.Engine.Control.
+type Engine interface {
+	// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
+	// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with
+	// the mark of MarkDiverged identify nothing, so no other log has its Prefix.
+	KnownCommitted(name string) Prefix
+
+	// MarkUnconfirmed treats the records that the replicated logs have now like those that a log has when it is opened: a replica
+	// may know less about them than the producers do, and its next leader may run on a disk that has lost them. Until the high
+	// watermark passes them, Log.Truncate and Replica.Restart keep a copy of them, and Prefix names them.
+	MarkUnconfirmed()
+
+	// ReserveCopy reserves the disk space for a log's replacement beside the log, and beside what other replacements have yet to
+	// receive. RemoveLog does the same, so this is for a caller that must know before it gives up something else. The reservation
+	// lapses after a minute, unless the log is removed. Errors: ErrNoRoomForCopy.
+	ReserveCopy(name string) error
+
+	// RemoveLog is Drop, but leaves the log's earlier copies alone. Unless the Removal says NoCopy, it moves the files to
+	// set-aside/, and returns their directory. After a crash they are either there or still the log's. Errors: those of Drop,
+	// ErrNoRoomForCopy.
+	RemoveLog(name string, how Removal) (dir string, err error)
+
+	// Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
+	// Options.WatermarkInterval that an operator has deleted one.
+	Copies() (all []Copy)
+
+	// SettleCopy changes the state of a PendingCopy, and does nothing to any other. NoCopy deletes it, in the background and under
+	// the pacer. If the change cannot be stored, the copy is pending again after a restart.
+	SettleCopy(dir string, to CopyState)
+
+	// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
+	// then rolls only at 128 MiB or after an hour, if its options ask for less, so that it cannot take the rest.
+	SegmentsScarce() bool
+
+	// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
+	ProducerPool() ProducerPool
+
+	// MajorityTime returns the time of SetMajorityTime, or zero.
+	MajorityTime() time.Time
+
+	// SetMajorityTime says which time the clocks of a majority show now. It advances with the monotonic clock. The zero time
+	// unsets it.
+	SetMajorityTime(now time.Time)
+
+	// These are the engine's own methods. With them, an Engine is a member's lifecycle.ExpiryClock.
+	SteadyTime() time.Time
+	LimitTime(limit time.Time)
+	ConfirmTime(reached time.Time)
+}
+
+// Log is the result of engine.Log.Control.
+type Log interface {
+	// SetReplicatedEnd sets the offset below which every replica has the log; initially 0. Compaction keeps the tombstones and
+	// transaction markers from there on, because a replica that missed them would resurrect a deleted key or never end a
+	// transaction. It only stores a number. A decrease may lag by less than LogOptions.DeleteRetention.
+	SetReplicatedEnd(end batch.Offset)
+
+	// Segments returns the number of the log's segments.
+	Segments() int
+
+	// MaxBatchBytes returns the size of the largest batch that Append accepts.
+	MaxBatchBytes() int
+
+	// ProducerPools returns the log's pool and the engine's, if a producer is new to the log. It does no I/O.
+	ProducerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew bool)
+}
+
+// Prefix identifies the records of a log below End. Two logs that have a record of the same leader epoch at the same offset
+// are equal up to there.
+type Prefix struct {
+	End   batch.Offset
+	Epoch batch.Epoch // of the record before End
+	// Unconfirmed is where the unconfirmed records end (Engine.MarkUnconfirmed), if that is above End; otherwise 0. They may
+	// be committed too.
+	Unconfirmed batch.Offset
+	LastEpoch   batch.Epoch // of the record before Unconfirmed; Epoch stands in for it if the log is not open
+}
+
+// CopyState says what becomes of the files of a removed log. The values are stored.
+type CopyState uint8
+
+// The states.
+const (
+	NoCopy      CopyState = iota // they are deleted
+	PendingCopy                  // they are set aside until their records are known to exist elsewhere, or the log is dropped
+	KeptCopy                     // they are set aside until an operator deletes them
+	LastCopy                     // likewise, and they have committed records that the other replicas lack
+)
+
+// Copy is a directory in set-aside/.
+type Copy struct {
+	Log       string // empty if it is unknown, as for the bytes that recovery has set aside
+	Dir       string
+	State     CopyState
+	Replaced  bool   // see Removal
+	Committed Prefix // see Engine.KnownCommitted
+	Bytes     int64
+	Since     time.Time // zero if the directory's name does not tell
+}
+
+// Removal says how RemoveLog removes a log.
+type Removal struct {
+	Copy CopyState
+	// Replaced means that a new log of that name is to receive the records again. If the old one is kept, the disk must have
+	// room for both. The new one is Erased.Short until it has reached what Replica.MarkStale required, or after
+	// Engine.MarkDiverged until Replica.ConfirmComplete.
+	Replaced bool
+}
+
+// ProducerPool is one limit on producer state. At Limit, state older than MinProducerExpiration gives way. At a quarter
+// above it, Append refuses new producers. The caller can share that reserve among its users.
+//
+// Only a leader refuses, and never a marker: followers and recovery apply whatever it has accepted.
+type ProducerPool struct {
+	Of          string // for messages
+	Used, Limit int64  // producers, once for each log
+}
