@@ -74,7 +74,12 @@ func (c *conn) run() {
 		defer close(written)
 		c.write()
 	}()
-	err := c.guard(c.read)
+	c.finish(c.guard(c.read), written)
+}
+
+// finish closes the connection after its reader has ended with err, and its writer has closed written. It is no part of run,
+// because the runtime shrinks the stack of an idle reader only if its frames take about 1 KiB at most.
+func (c *conn) finish(err error, written <-chan struct{}) {
 	if errors.Is(err, errSessionEnded) {
 		err = nil // send the pending responses first
 	} else if !c.stopped.Load() || err != nil {
@@ -185,21 +190,26 @@ func (c *conn) read() error {
 		c.deadline(c.s.o.HeaderTimeout)
 		f, err := fr.next(c.ctx)
 		if err != nil {
-			if c.stopped.Load() {
-				return nil // drop the partial request
-			}
-			if errors.Is(err, io.ErrUnexpectedEOF) {
-				return io.EOF // usually a killed client
-			}
-			if errors.Is(err, errHTTP) && !dispatched {
-				c.refuseHTTP()
-			}
-			return fmt.Errorf("read request: %w", err)
+			return c.frameError(err, !dispatched)
 		}
 		if err := c.dispatch(f); err != nil {
 			return err
 		}
 	}
+}
+
+// frameError returns the result of read after it has failed to read a request, which may be the first.
+func (c *conn) frameError(err error, first bool) error {
+	if c.stopped.Load() {
+		return nil // drop the partial request
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return io.EOF // usually a killed client
+	}
+	if errors.Is(err, errHTTP) && first {
+		c.refuseHTTP()
+	}
+	return fmt.Errorf("read request: %w", err)
 }
 
 // awaitRequest waits for the first byte of a request. The idle timeout does not apply while a response is pending.

@@ -79,9 +79,7 @@ func (in *input) read(b []byte) (n int, err error) {
 		case in.raw != nil:
 			n, err = in.readSocket(b)
 		case in.tlsSocket != nil:
-			begin := in.tlsSocket.reading.now()
-			n, err = in.conn.Read(b)
-			in.work.Add(in.tlsSocket.reading.now() - begin)
+			n, err = in.readTLS(b)
 		default:
 			n, err = in.conn.Read(b)
 		}
@@ -89,6 +87,13 @@ func (in *input) read(b []byte) (n int, err error) {
 			return n, err
 		}
 	}
+}
+
+func (in *input) readTLS(b []byte) (int, error) {
+	begin := in.tlsSocket.reading.now()
+	n, err := in.conn.Read(b)
+	in.work.Add(in.tlsSocket.reading.now() - begin)
+	return n, err
 }
 
 func (in *input) readSocket(b []byte) (int, error) {
