@@ -79,7 +79,7 @@ var retention = slices.Concat(
 			replace("max(after/2, MinProducerExpiration)", "after/2")},
 	),
 	guardsOf("engine/producer_limits.go",
-		guard{"new producers displace one that still retries", "TestIdempotenceSurvivesNewProducers", never("p.exhausted()")},
+		guard{"new producers displace one that still retries", "TestIdempotenceSurvivesNewProducers", never("exhausted(p)")},
 	),
 	guardsOf("engine/internal/producer/producer.go",
 		guard{"an active producer expires", "TestMarkersKeepTheirProducerKnown", always("int64(s.seen) <= limit")},
