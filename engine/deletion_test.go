@@ -76,21 +76,24 @@ func TestTruncationKeepsEarlierAborts(t *testing.T) {
 
 // However many producers there are, none expires while its client may still retry.
 func TestTooManyProducersOutliveTheirRetries(t *testing.T) {
-	o := smallOptions(disk.NewMem(), "/d")
-	o.MaxProducers = 1 // with its reserve, 2
-	e, w := mustOpen(t, o), newWatcher()
-	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	e.SetProducerExpiration(6 * time.Minute)
-	e.housekeeper.expireProducers(0)
-	appendAll(t, l, w, producedBy(1, 0, false), producedBy(2, 0, false))
-	for _, c := range []struct {
-		idle  time.Duration
-		known int
-	}{{MinProducerExpiration - 10*time.Second, 2}, {MinProducerExpiration + 10*time.Second, 0}} {
-		if e.housekeeper.expireProducers(c.idle); len(l.Producers()) != c.known {
-			t.Errorf("after %v, %d producers are known", c.idle, len(l.Producers()))
+	synctest.Test(t, func(t *testing.T) {
+		o := smallOptions(disk.NewMem(), "/d")
+		o.MaxProducers = 1 // with its reserve, 2
+		e, w := mustOpen(t, o), newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+		e.SetProducerExpiration(6 * time.Minute)
+		e.housekeeper.expireProducers(0)
+		appendAll(t, l, w, producedBy(1, 0, false), producedBy(2, 0, false))
+		synctest.Wait() // for the housekeeper, which those have woken
+		for _, c := range []struct {
+			idle  time.Duration
+			known int
+		}{{MinProducerExpiration - 10*time.Second, 2}, {MinProducerExpiration + 10*time.Second, 0}} {
+			if e.housekeeper.expireProducers(c.idle); len(l.Producers()) != c.known {
+				t.Errorf("after %v, %d producers are known", c.idle, len(l.Producers()))
+			}
 		}
-	}
+	})
 }
 
 // A corrupt segment waits for its repair. Compaction beyond it would remove tombstones whose records it may still have.
