@@ -44,6 +44,16 @@ type callHandler = func(ctx context.Context, call int8, body []byte) ([]byte, er
 
 var errStarting = errors.New("the broker is starting")
 
+// serveRepair answers that a starting broker has no replicas. A caller would take an error for an older release, whose replicas
+// count as intact.
+func (o *membership) serveRepair(ctx context.Context, call int8, body []byte) ([]byte, error) {
+	var repairs *repair.Server
+	if local := o.local.Load(); local != nil {
+		repairs = local.repairs
+	}
+	return repairs.Handle(ctx, call, body)
+}
+
 // createTopic creates a topic on behalf of another broker. It is not an error if the topic exists.
 func (o *membership) createTopic(ctx context.Context, spec rpc.TopicSpec) error {
 	local := o.local.Load()

@@ -14,7 +14,7 @@
 //
 //	listeners       the Kafka listeners, their certificates, and the data directory's Unix socket
 //	authentication  each listener's SASL configuration, and the bootstrap users
-//	membership      the link to the other brokers of a cluster; components is what it serves them, published once
+//	membership      the link to the other brokers of a cluster; components holds what serves their calls
 //	controlPlane    the controller and the other brokers: a membership, or a standalone broker itself
 //
 // A component reports its problems as a problem.Reporter, which a step adds to package health.

@@ -132,7 +132,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Await:   func(ctx context.Context, index uint64) error { return o.partitions().Await(ctx, index) },
 		Factor:  func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
 		Observe: o.serveObserve,
-		Repair:  o.whenServing(errStarting, func(c *components) callHandler { return c.repairs.Handle }),
+		Repair:  o.serveRepair,
 		Verify:  o.whenServing(errStarting, func(c *components) callHandler { return c.verifier.Handle }),
 		Shares:  o.whenServing(coordinators.ErrLoading, func(c *components) callHandler { return c.shares.Handle }),
 		Schemas: o.whenServing(transport.Reject(wire.CodeNotLeaderOrFollower, errStarting),

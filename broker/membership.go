@@ -41,7 +41,7 @@ type membership struct {
 	calls     transport.Pool             // for transactions, share groups and metrics
 	topics    *topics.Manager            // for this broker's own calls, once they are open
 	health    *health.Member             // likewise
-	local     atomic.Pointer[components] // for the calls of the cluster; nil until the broker serves clients
+	local     atomic.Pointer[components] // for the calls of the cluster; nil until awaitUnfenced publishes it
 }
 
 // node returns this broker's ID.

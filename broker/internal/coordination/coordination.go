@@ -54,10 +54,9 @@ type Coordinators struct {
 
 	leaders     dispatch.Locator
 	waits       peerWaits
-	restored    atomic.Bool                   // while a standalone broker opens a copy of its data directory
-	allMarkers  *txnremote.Markers            // routes to any leader
-	shareState  *remote.Store                 // how share partitions reach their groups' coordinators
-	probed      atomic.Pointer[share.Manager] // Shares, for other brokers' calls, which may come before it is set
+	restored    atomic.Bool        // while a standalone broker opens a copy of its data directory
+	allMarkers  *txnremote.Markers // routes to any leader
+	shareState  *remote.Store      // how share partitions reach their groups' coordinators
 	deadLetters deadLetterMonitor
 }
 

@@ -17,7 +17,6 @@ func (c *Coordinators) OpenShares(deadLetters share.DeadLetterSink) {
 	c.Shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.Tier,
 		MaxSessions: c.Config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded,
 		Backlogs: settings.backlogs, Clock: c.Clock, ClockLead: c.ClockLead, Logger: c.Logger})
-	c.probed.Store(c.Shares)
 }
 
 // succeeded implements share.Options.Succeeded. It asks all brokers, because a reassignment may have removed an earlier

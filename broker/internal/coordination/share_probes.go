@@ -104,10 +104,10 @@ func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) 
 func (c *Coordinators) answerProbes(ctx context.Context, all []state.Probe) []state.Status {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout/2)
 	defer cancel()
-	out, shares, v := make([]state.Status, len(all)), c.probed.Load(), c.Topics.Live().View()
+	out, v := make([]state.Status, len(all)), c.Topics.Live().View()
 	for i, q := range all {
 		t := c.Topics.ByID(q.Topic)
-		if t == nil || shares == nil {
+		if t == nil {
 			continue
 		}
 		keep := share.Retention{Mirrored: t.Mirror}
@@ -117,7 +117,7 @@ func (c *Coordinators) answerProbes(ctx context.Context, all []state.Probe) []st
 			keep.Bytes = v.Topic(t.Settings, "retention.bytes").Num
 		}
 		if p, err := t.Partition(q.Partition); err == nil {
-			out[i] = shares.Probe(ctx, q, share.Source{Topic: t.Name, Rules: &t.Rules, Partition: p}, keep)
+			out[i] = c.Shares.Probe(ctx, q, share.Source{Topic: t.Name, Rules: &t.Rules, Partition: p}, keep)
 		}
 	}
 	return out
