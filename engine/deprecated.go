@@ -135,7 +135,7 @@ func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
 // (Replica.MarkStale). They then stay until Replica.ConfirmVerified or Drop. If the next log becomes stale before it has caught
 // up, it is deleted, and the first copy stays.
 //
-// Deprecated: only the broker needed it, and now uses Engine.Control.
+// Deprecated: the broker, its only user, now calls Engine.Control.
 func (e *Engine) SetAside(name string) (kept string, err error) {
 	l, _, _ := e.catalog.named(name)
 	if l == nil {
@@ -154,7 +154,7 @@ func (e *Engine) SetAside(name string) (kept string, err error) {
 
 // StaleCopies names the logs that have a PendingCopy, in any order.
 //
-// Deprecated: only the broker needed it, and now uses Engine.Control.
+// Deprecated: the broker, its only user, now calls Engine.Control.
 func (e *Engine) StaleCopies() (names []string) {
 	for _, c := range e.Control().Copies() {
 		if c.State == enginectl.PendingCopy && !slices.Contains(names, c.Log) {
@@ -166,7 +166,7 @@ func (e *Engine) StaleCopies() (names []string) {
 
 // ConfirmVerified deletes the log's pending copies, or keeps those that require a longer log.
 //
-// Deprecated: only the broker needed it, and now uses Engine.Control.
+// Deprecated: the broker, its only user, now calls Engine.Control.
 func (r Replica) ConfirmVerified() {
 	for _, c := range r.l.e.copies.pending(r.l.name) {
 		to := enginectl.NoCopy

@@ -1,4 +1,4 @@
-// Package sleep has the wait that a context can end.
+// Package sleep provides a cancellable sleep.
 package sleep
 
 import (

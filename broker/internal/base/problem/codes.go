@@ -76,7 +76,7 @@ func (p Problem) Unready() bool {
 	return slices.Contains(notServing, p.Code) || p.Code == SigningKeysMissing
 }
 
-// ForAdmin reports whether the entry Key has the problem.
+// ForAdmin reports whether the admin client gets the problem.
 func (p Problem) ForAdmin() bool { return slices.Contains(forAdmin, p.Code) }
 
 // Reporter is a component that can have problems.

@@ -55,7 +55,7 @@ func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
 	for {
 		g, err := c.peers.Greet(ctx, c.peers.Target(transport.MemberOf(b.Directory)))
 		if err == nil {
-			return g.Incarnation == b.Incarnation || g.Incarnation == meta.UUID{} // older brokers omit it
+			return mayBeIncarnation(g.Incarnation, b)
 		}
 		if errors.Is(err, transport.ErrRefused) || errors.Is(err, transport.ErrWrongBroker) || sleep.For(ctx, peers.RetryBackoff) != nil {
 			return false

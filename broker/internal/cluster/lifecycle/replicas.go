@@ -2,10 +2,8 @@ package lifecycle
 
 import (
 	"context"
-	"errors"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 )
 
@@ -31,10 +29,7 @@ func (l *Lifecycle) TransferTo(ctx context.Context, broker int32, partitions []d
 	}
 	from := rpc.Resignation{Node: b.ID, Epoch: b.Epoch, All: rpc.FromLeaderships(partitions)}
 	err := l.peers.Change(ctx, rpc.CallTransfer, rpc.Transfer{From: from, To: broker})
-	if _, refused := errors.AsType[*transport.RemoteError](err); refused { // an older controller chooses the successor itself
-		return l.resign(ctx, rpc.CallResign, from)
-	}
-	return err
+	return l.resignIfRefused(ctx, from, err)
 }
 
 // LeaveISR takes this broker's followers out of the ISR, where the partitions can spare them.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -219,7 +218,7 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		err = rpc.Decode(body, &got)
 	}
 	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End, Holds: got.Holds}
-	if _, refused := errors.AsType[*transport.RemoteError](err); refused { // its release cannot tell
+	if cannotInspect(err) {
 		report = Report{Intact: true}
 	}
 	return func() { r.core.Inspected(time.Now(), a, report) }

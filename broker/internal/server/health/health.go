@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Health is created before everything else, and takes no lock. Only the goroutine that starts the broker may change it.
+// Health is created before everything else, and takes no lock. Only the goroutine that starts the broker may call Add.
 type Health struct {
 	dir       string // "" if not on the real file system
 	stage     atomic.Pointer[metrics.State]
@@ -46,7 +46,7 @@ func (h *Health) Add(r problem.Reporter) {
 	h.reporters.Store(new(append(slices.Clip(*h.reporters.Load()), r)))
 }
 
-// SetEngine ends recovery.
+// SetEngine reports the opened engine's state and problems.
 func (h *Health) SetEngine(e *engine.Engine) {
 	h.engine.Store(e)
 	h.Add(storage{e})
@@ -110,7 +110,7 @@ func (h *Health) Problems() []problem.Problem {
 	return slices.DeleteFunc(h.collect(nil), func(p problem.Problem) bool { return !p.ForAdmin() })
 }
 
-// collect adds the components' problems, and sorts all as problem.Codes is.
+// collect adds the components' problems, and sorts all in the order of problem.Codes.
 func (h *Health) collect(all []problem.Problem) []problem.Problem {
 	for _, r := range *h.reporters.Load() {
 		all = append(all, r.Problems()...)
