@@ -326,7 +326,8 @@ func rewriteBatches(f disk.File, r Range) error {
 		} else if b == nil {
 			return fmt.Errorf("the batch at byte %d has changed during the recovery; start again", pos)
 		}
-		if pos, read = pos+int64(len(b)), append(read, b...); len(read) >= writeStep || pos == r.Hi {
+		pos, read = pos+int64(len(b)), append(read, b...)
+		if len(read) >= writeStep || pos == r.Hi {
 			if err := f.WriteVec([][]byte{read}, pos-int64(len(read))); err != nil {
 				return err
 			}

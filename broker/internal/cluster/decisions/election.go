@@ -87,7 +87,8 @@ func (c *change) elect(t *meta.Topic, partition int32, r meta.Replicas, complete
 	old := t.Replicas.At(int(partition))
 	if !c.compares || len(r.Brokers) == 1 {
 		offline := c.offlineReplicas(old)
-		if leader = c.first(r.Brokers, minus(complete, offline)); leader != meta.NoBroker || !c.policy.Unclean(t) {
+		leader = c.first(r.Brokers, minus(complete, offline))
+		if leader != meta.NoBroker || !c.policy.Unclean(t) {
 			return leader, complete, false
 		}
 		return c.first(r.Brokers, minus(r.Brokers, offline)), complete, true
@@ -97,7 +98,8 @@ func (c *change) elect(t *meta.Topic, partition int32, r meta.Replicas, complete
 		return meta.NoBroker, complete, false
 	}
 	leader, obstacle := e.clean()
-	if unclean = obstacle != "" && c.policy.Unclean(t); unclean && !slices.ContainsFunc(r.Brokers, e.starting) {
+	unclean = obstacle != "" && c.policy.Unclean(t)
+	if unclean && !slices.ContainsFunc(r.Brokers, e.starting) {
 		leader = e.best(slices.DeleteFunc(e.reported(r.Brokers), func(b int32) bool { return !c.alive(b) }))
 	}
 	if leader != meta.NoBroker {
@@ -127,7 +129,8 @@ func (e election) clean() (leader int32, obstacle string) {
 	if alone && slices.ContainsFunc(e.at.Brokers, func(b int32) bool { _, ok := e.logs[b]; return !ok && e.starting(b) }) {
 		return meta.NoBroker, ""
 	}
-	if leader = e.best(witnesses); leader == meta.NoBroker {
+	leader = e.best(witnesses)
+	if leader == meta.NoBroker {
 		if short := e.reported(e.complete); len(short) > 0 {
 			return leader, fmt.Sprintf("the replicas on brokers %v lack committed records, and no other eligible replica is available", short)
 		}

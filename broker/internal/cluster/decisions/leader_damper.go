@@ -36,7 +36,8 @@ func (d *LeaderDamper) Lost(b *meta.Broker, now time.Time) (hold time.Duration) 
 	case now.Sub(l.last) < 2*d.Session: // one fault may show as a cut link, and then as an expired session
 		return 0
 	}
-	if l.count++; l.count > 1 {
+	l.count++
+	if l.count > 1 {
 		hold = leaderHold * d.Session << min(l.count-2, maxHoldDoublings)
 	}
 	l.last, l.until = now, now.Add(hold)

@@ -32,7 +32,8 @@ func (s *Schedule) Tick() { s.scanned = nil }
 // Without that check, creating topics in bulk would take quadratic time.
 func (s *Schedule) Scan(r Policy, i *meta.Image) (due []Task, ok bool) {
 	before := s.scanned
-	if s.scanned = i; i.RolesUnchanged(before) {
+	s.scanned = i
+	if i.RolesUnchanged(before) {
 		return nil, false
 	}
 	if len(r.Reconcile(i)) > 0 {
@@ -64,7 +65,8 @@ func (s *Schedule) Transfers(r Policy, i *meta.Image, linkCut bool, now time.Tim
 	if s.Rebalance <= 0 || now.Sub(s.rebalanced) <= s.Rebalance || linkCut {
 		return nil, ""
 	}
-	if due = r.Imbalanced(i, MaxTransfers); len(due) < MaxTransfers { // else the next batch follows at once
+	due = r.Imbalanced(i, MaxTransfers)
+	if len(due) < MaxTransfers { // else the next batch follows at once
 		s.rebalanced = now
 	}
 	return due, "automatic leader rebalance"

@@ -149,7 +149,8 @@ func NewCore(o Options) (*Core, error) {
 	first, _ := c.store.FirstIndex()
 	c.state.Applied = first - 1
 	c.generations.newest, _ = c.store.Term(c.state.Applied)
-	if c.generations.heard = o.Generation; !o.HadLeader || c.generations.over() {
+	c.generations.heard = o.Generation
+	if !o.HadLeader || c.generations.over() {
 		c.generations.quiet = leaderlessTicks
 	}
 	vote, members, _ := c.store.InitialState()
@@ -200,7 +201,8 @@ func (c *Core) Tick() {
 	}
 	c.generations.quiet++
 	c.node.Tick()
-	if c.leaderless++; c.state.Leader != 0 {
+	c.leaderless++
+	if c.state.Leader != 0 {
 		c.leaderless = 0
 	}
 	if c.leaderless == missedTicks {
@@ -209,7 +211,8 @@ func (c *Core) Tick() {
 	if c.campaignIn == 0 {
 		return
 	}
-	if c.campaignIn--; c.campaignIn == 0 {
+	c.campaignIn--
+	if c.campaignIn == 0 {
 		c.campaign()
 	}
 }
@@ -388,7 +391,8 @@ func (c *Core) Work() error {
 		}
 		if err := c.persist(c.pending); err != nil {
 			// a long silence ends its leadership, and proposers must not wait for the disk
-			if c.refreshState(); c.state.Leader != c.self {
+			c.refreshState()
+			if c.state.Leader != c.self {
 				c.failProposals(ErrUnknown)
 			}
 			return err
@@ -430,7 +434,8 @@ func (c *Core) refreshState() {
 			c.campaignIn = 2 * (place + 1)
 		}
 	}
-	if c.state.Leader, c.state.Term = Member(s.Lead), s.GetTerm(); c.state.Leader == c.self {
+	c.state.Leader, c.state.Term = Member(s.Lead), s.GetTerm()
+	if c.state.Leader == c.self {
 		c.generations.quiet, c.generations.met = 0, true
 	}
 	c.state.Generation, c.state.HadLeader = GenerationOf(c.generations.newest), c.generations.met && c.generations.quiet < leaderlessTicks

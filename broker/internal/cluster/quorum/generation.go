@@ -58,7 +58,8 @@ func (e *generations) filter(m *raftpb.Message) (reply *raftpb.Message, ok bool)
 		}
 		return nil, true
 	}
-	if e.observe(generation); !e.over() || generation < e.heard {
+	e.observe(generation)
+	if !e.over() || generation < e.heard {
 		return nil, false
 	}
 	reply = &raftpb.Message{To: new(m.GetFrom()), From: new(m.GetTo()), Term: new(m.GetTerm())}
