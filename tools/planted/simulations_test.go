@@ -142,7 +142,7 @@ var plantedCorruption = []bug{
 
 // plantedLostTails are bugs that show when a disk comes back without records that it had flushed.
 var plantedLostTails = []bug{
-	{"an election does not compare the logs", []edit{{elections, "if leader = e.best(witnesses);", "if leader = e.first(e.at.Brokers, witnesses);"},
+	{"an election does not compare the logs", []edit{{elections, "leader = e.best(witnesses)", "leader = e.first(e.at.Brokers, witnesses)"},
 		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
 	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
