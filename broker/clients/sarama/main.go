@@ -296,14 +296,13 @@ type member struct {
 	cancel func()
 	done   chan struct{}
 
-	commits sync.Mutex // one at a time, so that an error is that of the commit under way
+	committed func(partition int32) (int64, error) // asks the coordinator
 }
 
 func (*member) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (*member) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-// ConsumeClaim commits the records received so far: a commit waits behind a fetch. Sarama reports a failed commit on
-// its error channel, before Commit returns.
+// ConsumeClaim commits the records received so far: a commit waits behind a fetch.
 func (m *member) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for {
 		select {
@@ -330,29 +329,41 @@ func (m *member) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.Consum
 	}
 }
 
+// commit reads the offset back, because Sarama reports some failed commits late, and others not at all.
 func (m *member) commit(s sarama.ConsumerGroupSession, msg *sarama.ConsumerMessage) error {
-	m.commits.Lock()
-	defer m.commits.Unlock()
-	for len(m.group.Errors()) > 0 {
-		<-m.group.Errors()
-	}
 	s.MarkMessage(msg, "")
-	s.Commit()
-	select {
-	case err := <-m.group.Errors():
-		return err
-	default:
-		return nil
+	for range 500 {
+		s.Commit()
+		offset, err := m.committed(msg.Partition)
+		if err == nil && offset > msg.Offset {
+			return nil
+		}
+		if err == nil && s.Context().Err() != nil {
+			return s.Context().Err()
+		}
+		time.Sleep(20 * time.Millisecond)
 	}
+	return errors.New("the offset is not committed")
 }
 
 func (w *row) join(l *ledger, name, topic string) (*member, error) {
-	g, err := sarama.NewConsumerGroup(w.addr, w.prefix+topic, w.config(func(c *sarama.Config) { c.Consumer.Return.Errors = true }))
+	g, err := sarama.NewConsumerGroup(w.addr, w.prefix+topic, w.config())
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &member{ledger: l, name: name, group: g, cancel: cancel, done: make(chan struct{})}
+	m.committed = func(partition int32) (int64, error) {
+		name := w.prefix + topic // of the group too
+		r, err := w.admin.ListConsumerGroupOffsets(name, map[string][]int32{name: {partition}})
+		if err != nil {
+			return 0, err
+		}
+		if block := r.GetBlock(name, partition); block != nil && block.Err == sarama.ErrNoError {
+			return block.Offset, nil
+		}
+		return 0, errors.New("the coordinator has not returned the offset")
+	}
 	go func() {
 		defer close(m.done)
 		for ctx.Err() == nil {
