@@ -133,7 +133,7 @@ func (p *process) inspect(a repair.Action) {
 		if a.Verify {
 			p.w.cover(leaderUnfit, len(r.log.latent) > 0)
 			if r.log.scrub(); !r.log.corrupt() {
-				r.log.cleanAt = p.w.now
+				r.log.cleanAt, r.log.lostSince = p.w.now, nil
 			}
 		}
 		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed,
