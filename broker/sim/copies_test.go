@@ -180,7 +180,7 @@ func (t *oracle) checkDeleted(n *node, l *log, known enginectl.Prefix, since tim
 		if !committed || !l.intact(e) || w.obsolete[e.value] || slices.ContainsFunc(others, func(o *log) bool { return o.intact(e) }) {
 			continue
 		}
-		if slices.ContainsFunc(others, func(o *log) bool { return o.cleanAt > 0 && since-o.cleanAt < evidenceLifetime && o.had(e) }) {
+		if slices.ContainsFunc(others, func(o *log) bool { return o.cleanAt > 0 && since-o.cleanAt < evidenceLifetime && o.has(e) }) {
 			w.cover(lateDamage, true)
 			continue
 		}
@@ -188,8 +188,8 @@ func (t *oracle) checkDeleted(n *node, l *log, known enginectl.Prefix, since tim
 	}
 }
 
-// had reports whether the log has flushed a batch, which a fault may have corrupted or lost since cleanAt.
-func (l *log) had(e entry) bool {
-	same := func(own entry) bool { return own.original() == e.original() }
-	return slices.ContainsFunc(l.read(e.base, l.flushed, 1), same) || slices.ContainsFunc(l.lostSince, same)
+// has reports whether the log has flushed a batch, intact or not.
+func (l *log) has(e entry) bool {
+	own := l.read(e.base, l.flushed, 1)
+	return len(own) == 1 && own[0].original() == e.original()
 }

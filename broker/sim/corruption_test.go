@@ -17,7 +17,6 @@ type damage struct {
 	offline     bool          // the log cannot be opened
 	forged      []entry       // they have valid checksums, but other contents than the leader appended
 	cleanAt     time.Duration // when another broker last had it verified, and it was intact
-	lostSince   []entry       // the flushed batches that its disk has lost since cleanAt
 }
 
 // corrupt reports whether the broker knows of damage.

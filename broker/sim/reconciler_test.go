@@ -76,7 +76,7 @@ func (p *process) applyImage(i *meta.Image) error {
 		for _, name := range slices.Sorted(maps.Keys(p.n.logs)) {
 			if topic, n := parseLogName(name); reconcile.WasReassigned(i, hosted, p.n.id, topic, n) {
 				at := decisions.Partition{Topic: p.n.logs[name].topic, Index: int32(n)}
-				p.removeLog(at, name, reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal(reconcile.NoEvidence)})
+				p.removeLog(at, name, reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal()})
 			}
 		}
 	}
@@ -212,7 +212,7 @@ func (r *replica) logState() reconcile.LogState {
 
 func (x localReplica) Remove(how reconcile.Removal) error {
 	p, l := x.p, x.p.n.logs[x.name]
-	if how.Replaced && how.Copy != enginectl.NoCopy && p.n.full {
+	if how.Replaced && p.n.full {
 		return engine.ErrNoRoomForCopy
 	}
 	p.w.cover(eligibleStartedOver, electable(x.to, p.n.id))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/engine"
 )
@@ -25,7 +24,6 @@ func (p *process) runRepair() {
 		} else if !d.Offline {
 			continue
 		}
-		d.Committed = p.knownCommitted(d.Partition, logName(t.Name, d.Index))
 		d.CanLeaveISR = p.w.policy().CanLeaveISR(p.store.Image(), p.n.id, decisions.Leadership{Partition: d.Partition, Epoch: d.At.Epoch})
 		damaged = append(damaged, d)
 	}
@@ -47,6 +45,9 @@ func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 	case repair.ReportOffline:
 		p.ask(a.Leadership, decisions.Policy.ReportOffline)
 	case repair.Replace:
+		if p.n.full { // topics.Manager.Condemn refuses
+			return
+		}
 		p.verdicts.Add(a.Partition, a.Verdict())
 		fallthrough
 	case repair.LeaveISR:
@@ -133,11 +134,10 @@ func (p *process) inspect(a repair.Action) {
 		if a.Verify {
 			p.w.cover(leaderUnfit, len(r.log.latent) > 0)
 			if r.log.scrub(); !r.log.corrupt() {
-				r.log.cleanAt, r.log.lostSince = p.w.now, nil
+				r.log.cleanAt = p.w.now
 			}
 		}
-		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed,
-			Holds: partition.HoldsAll(r.log, a.Committed)}
+		return repair.Report{Intact: !r.log.corrupt(), Verified: a.Verify, End: r.log.flushed}
 	}, func(result any) {
 		report, _ := result.(repair.Report)
 		p.repair.Inspected(p.monotonic(), a, report)

@@ -254,7 +254,6 @@ func (n *node) shorten(batches int) {
 	n.w.tracef("broker %d loses the last %d batches of its partitions", n.id, batches)
 	for _, l := range n.logs {
 		if keep := max(len(l.entries)-batches, 0); keep < len(l.entries) {
-			l.lostSince = slices.Concat(l.lostSince, l.read(l.entries[keep].base, l.flushed, batches))
 			l.truncate(max(l.entries[keep].base, l.start))
 		}
 		l.short, l.suspect = true, true

@@ -149,7 +149,7 @@ func (p *process) digest(term decisions.Leadership, request verify.Request, dead
 		l.verify(e)
 	}
 	if a.Corrupt = l.corrupt(); !a.Corrupt {
-		l.cleanAt, l.lostSince = w.now, nil
+		l.cleanAt = w.now
 		a.Digest, _ = memlog.Digest(w.batches(l), request.DigestRange, compacted) // its batches are valid
 		for _, e := range l.forged {
 			if slices.Contains(inRange, e) {

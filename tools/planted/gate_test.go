@@ -14,7 +14,7 @@ var (
 	ignoresVerifiedBrokers = bug{"a reassignment ignores which brokers were verified",
 		[]edit{{brokerReports, "return slices.Equal(c.Verified[p], brokers)", "return len(slices.Clone(c.Verified[p])) > 0"}}}
 	assumesEvidence = bug{"a removed replica is deleted without evidence",
-		[]edit{{reconcileGate, "	return enginectl.PendingCopy\n", "	return enginectl.NoCopy\n"}}}
+		[]edit{{reconcileGate, "{Copy: enginectl.PendingCopy,", "{Copy: enginectl.NoCopy,"}}}
 )
 
 // gate negates the conditions under which a broker removes a replica's log, or deletes an old copy of it.
@@ -26,7 +26,8 @@ var gate = []plan{
 		{"an eligible replica gives up its log for any cause", []edit{{reconcileGate, "		return eligible\n", "		return outOfSync\n"}}},
 		{"evidence deletes a copy that is the operator's", []edit{{reconcileGate, "if rules[c].kept {", "if false {"}}},
 		{"a log is replaced after it has caught up in the epoch", []edit{{reconcileGate, "f.newLeader && f.verdict.Cause == Outvoted", "f.verdict.Cause == Outvoted"}}},
-		{"the evidence for one cause counts for another", []edit{{reconcileGate, "if c == f.verdict.Cause {", "if true {"}}},
+		{"a log that does not open is removed without a verdict", []edit{{reconcileGate, "f.verdict.Cause == Corrupt && f.Corrupt", "!f.Open"}}},
+		{"a corrupt log is deleted on its verdict", []edit{{reconcileGate, "f.Start == f.End && !r.Replaced", "f.Start == f.End && !r.Replaced || c == Corrupt"}}},
 		{"a log with records counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Open &&"}}},
 		{"a log that does not open counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Start == f.End &&"}}},
 		{"a repaired log is removed", []edit{{reconcileGate, "Corrupt && f.Corrupt", "Corrupt"}}},
@@ -36,6 +37,10 @@ var gate = []plan{
 		{"a verdict outlasts its leader", []edit{{verdicts, "v.Leader == at.Leader && ", ""}}},
 		{"a verdict outlasts its epoch", []edit{{verdicts, " && v.Epoch == at.Epoch", ""}}},
 		{"a delayed verdict condemns the replacement", []edit{{verdicts, "(old.done || outranks)", "outranks"}}},
+	}},
+	{unit("broker/internal/replicas/repair", "TestFollowerIsKeptWithoutEvidence"), []bug{
+		{"a corrupt replica is replaced before the leader has verified its log", []edit{{repairCore,
+			"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"}}},
 	}},
 	{unit("broker/internal/replicas/verify", "TestEvidence"), []bug{
 		ignoresComparison,

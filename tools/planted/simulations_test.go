@@ -124,11 +124,6 @@ var plantedLoad = []bug{
 
 // plantedCorruption are bugs that only corrupt replicas and full disks reveal.
 var plantedCorruption = []bug{
-	{"a corrupt replica is emptied before the leader has verified its log", []edit{{repairCore,
-		"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"},
-		{repairCore, "s.lastChance && !s.patch.running:", "!s.patch.running:"}}},
-	{"a log that does not open is deleted without a verdict", []edit{{reconcileGate, "f.verdict.Cause == Corrupt && f.Corrupt", "!f.Open"},
-		{reconcileGate, "evidence := NoEvidence", "evidence := Elsewhere"}}},
 	{"a corrupt leader keeps its leadership", []edit{{repairCore, "if s.failures == 0 && now.Sub(s.found) < patchGrace {", "if true {"}}},
 	{"a corrupt range is never patched", []edit{{repairCore, "if !d.Offline && s.patch.start(now) {", "if false {"}}},
 	{"a follower appends batches without verifying them", []edit{{receive, "err = b.Check()", "_ = b.Check()"}}},

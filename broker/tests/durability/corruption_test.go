@@ -118,6 +118,27 @@ func TestCorruptReplicaIsRepaired(t *testing.T) {
 	}
 }
 
+// The leader's verification is no reason to delete a corrupt log: its disk may fail before the replacement is complete.
+func TestCorruptLogIsKeptUntilItIsReplaced(t *testing.T) {
+	t.Parallel()
+	o := newSegmentedTopic(t)
+	i := int(o.partition().Replicas[1]) - 1
+	o.c.Brokers[i].Stop()
+	files := harness.LogFiles(t, o.c.Dirs[i], "orders-0", ".log")
+	if err := harness.DiskOf(o.c.Dirs[i]).Remove(files[len(files)-1]); err != nil {
+		t.Fatal(err)
+	}
+	o.c.Start(i)
+	testenv.Eventually(t, "the replica is replaced", func() bool { return o.logged(i, replacedLine) })
+	if !o.logged(i, "set replica aside") {
+		t.Fatal("the corrupt log was not set aside")
+	}
+	testenv.Eventually(t, "the old copy is deleted", func() bool { return o.logged(i, "deleting the old copy of a log") })
+	if got := highWatermarkOn(o.c, i); got != 400 {
+		t.Errorf("the old copy is deleted when its replacement has %v records", got)
+	}
+}
+
 // Each replica is corrupt at the start of another segment, which opening the log notices.
 func TestThreeCorruptReplicasBecomeIntact(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Damaged is a local replica that has corrupt records, or whose log does not open because it is corrupt.
@@ -18,8 +17,6 @@ type Damaged struct {
 	At          meta.Replicas // the zero value on a standalone broker
 	CanLeaveISR bool          // decisions.Policy.CanLeaveISR
 	Offline     bool          // the log is not open
-
-	Committed enginectl.Prefix // see enginectl.Engine.KnownCommitted
 
 	// Only for an open log.
 	HighWatermark batch.Offset
@@ -31,7 +28,6 @@ type Report struct {
 	Intact   bool // its log is open, and has no known corruption
 	Verified bool // it has just read every byte
 	End      batch.Offset
-	Holds    bool // it has Action.Committed (partition.HoldsAll)
 }
 
 // Kind is a kind of Action.
@@ -54,13 +50,11 @@ type Action struct {
 	decisions.Leadership
 	Broker        int32
 	Verify, Drain bool
-	Committed     enginectl.Prefix   // of an Inspect
-	Evidence      reconcile.Evidence // of a Replace
 }
 
 // Verdict returns that of a Replace, under the leader Broker.
 func (a Action) Verdict() reconcile.Verdict {
-	return reconcile.Verdict{Cause: reconcile.Corrupt, Leader: a.Broker, Epoch: a.Epoch + 1, Evidence: a.Evidence}
+	return reconcile.Verdict{Cause: reconcile.Corrupt, Leader: a.Broker, Epoch: a.Epoch + 1}
 }
 
 const (
@@ -90,6 +84,7 @@ type state struct {
 	patch    retry
 	failures int       // of patches
 	request  time.Time // when the controller may be asked again
+	noRoom   bool      // a Replace has failed for lack of disk space
 
 	epoch      batch.Epoch // of the fields below
 	inspection retry
@@ -130,7 +125,7 @@ func (c *Core) Step(now time.Time, damaged []Damaged) (actions []Action) {
 			c.replicas[d.Partition] = s
 		}
 		if s.epoch != d.At.Epoch {
-			*s = state{found: s.found, patch: s.patch, failures: s.failures, request: s.request, epoch: d.At.Epoch}
+			*s = state{found: s.found, patch: s.patch, failures: s.failures, request: s.request, noRoom: s.noRoom, epoch: d.At.Epoch}
 		}
 		if !d.Offline && s.patch.start(now) {
 			s.lastChance = s.reports[d.At.Leader].Verified
@@ -188,13 +183,16 @@ func (c *Core) asFollower(now time.Time, d Damaged, s *state) []Action {
 	case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:
 		return s.inspect(now, d, []int32{d.At.Leader}, true)
 	case d.Offline || s.lastChance && !s.patch.running:
-		a := Action{Kind: Replace, Leadership: d.leadership(), Broker: d.At.Leader}
-		if leader.Holds {
-			a.Evidence = reconcile.Elsewhere
-		}
-		return s.ask(now, a)
+		return s.ask(now, Action{Kind: Replace, Leadership: d.leadership(), Broker: d.At.Leader})
 	}
 	return nil
+}
+
+// LacksRoom records that the disk cannot hold a replica's replacement beside it, and reports whether that is news.
+func (c *Core) LacksRoom(p decisions.Partition) (news bool) {
+	s := c.replicas[p]
+	news, s.noRoom = !s.noRoom, true
+	return news
 }
 
 // ask returns a request to the controller, unless one was just made.
@@ -213,7 +211,7 @@ func (s *state) inspect(now time.Time, d Damaged, brokers []int32, verify bool) 
 	}
 	s.awaited, s.reports, s.lastChance = len(brokers), nil, false
 	for _, b := range brokers {
-		actions = append(actions, Action{Kind: Inspect, Leadership: d.leadership(), Broker: b, Verify: verify, Committed: d.Committed})
+		actions = append(actions, Action{Kind: Inspect, Leadership: d.leadership(), Broker: b, Verify: verify})
 	}
 	return actions
 }

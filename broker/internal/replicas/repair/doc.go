@@ -5,7 +5,7 @@
 //	                    ▼
 //	a leader transfers leadership to an in-sync replica without known corruption
 //	                    ▼
-//	the new leader verifies its whole log ──▶ leave the ISR in a new epoch ──▶ remove the log, and replicate it again
+//	the new leader verifies its whole log ──▶ leave the ISR in a new epoch ──▶ set the log aside, and replicate it again
 //
 // A patch fails if every copy of a batch is corrupt, if compaction has left the range different on the other replicas,
 // or if those run a release without repair. The engine verifies and writes patches (engine.Replica.Repair), and the gate
@@ -19,9 +19,9 @@
 // # Invariants
 //
 //	D1  A patch deletes nothing, and writes only bytes that match the log's own checksums.
-//	D2  A log is condemned only after the leader has verified all of its own, and reaches this replica's high watermark. It
-//	    is deleted at once only if the leader has the very records that it knows to be committed. The verdict lapses
-//	    with that leader, and with any epoch but the one that leaving the ISR begins.
+//	D2  A log is condemned only after the leader has verified all of its own, and reaches this replica's high watermark. The
+//	    verdict lapses with that leader, and with any epoch but the one that leaving the ISR begins. It is no evidence for
+//	    a deletion, because the leader's disk may fail before the replacement is complete.
 //	D3  A log is removed only while the metadata lets this broker not lead it (reconcile.Electable).
 //	D4  Leadership moves only to a replica without known corruption, so it does not circle among damaged ones.
 package repair

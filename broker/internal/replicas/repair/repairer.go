@@ -111,7 +111,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 				continue
 			}
 			if r.o.Cluster != nil {
-				d.At, d.Committed = t.Replicas.At(n), r.o.Engine.Control().KnownCommitted(fmt.Sprintf("%s-%d", t.Name, n))
+				d.At = t.Replicas.At(n)
 				d.CanLeaveISR = r.o.Cluster.CanLeaveISR(d.leadership())
 			}
 			all = append(all, d)
@@ -130,11 +130,9 @@ func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
 		case Inspect:
 			r.spawn(ctx, r.inspects, func() func() { return r.inspect(ctx, a) })
 		case Replace:
-			if err := r.o.Topics.Condemn(a.Partition, a.Verdict()); err != nil {
-				r.o.Logger.Debug("cannot replace a corrupt replica yet", "topic_id", a.Topic, "partition", a.Index, "err", err)
-				continue
+			if r.condemn(a) {
+				requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], leadership)
 			}
-			requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], leadership)
 		default:
 			a.Leadership = decisions.Leadership{}
 			requests[a] = append(requests[a], leadership)
@@ -155,6 +153,16 @@ func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
 			r.o.Logger.Warn("cannot report corrupt replicas to the controller; retrying", "partitions", len(leaderships), "err", err)
 		}
 	}
+}
+
+// condemn records the verdict of a Replace, and reports whether the replica may leave the ISR.
+func (r *Repairer) condemn(a Action) bool {
+	err := r.o.Topics.Condemn(a.Partition, a.Verdict())
+	if t := r.o.Topics.ByID(a.Topic); t != nil && errors.Is(err, engine.ErrNoRoomForCopy) && r.core.LacksRoom(a.Partition) {
+		r.o.Logger.Error("a corrupt replica must be replaced, and waits for disk space; free some, or reassign the partition",
+			"partition", fmt.Sprintf("%s-%d", t.Name, a.Index), "err", err)
+	}
+	return err == nil
 }
 
 // spawn runs work once a slot is free, and passes its outcome to Run.
@@ -212,12 +220,11 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		defer cancel()
 	}
 	var got rpc.ReplicaReport
-	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica,
-		rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify, Committed: rpc.Prefix(a.Committed)})
+	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica, rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify})
 	if err == nil {
 		err = rpc.Decode(body, &got)
 	}
-	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End, Holds: got.Holds}
+	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
 	if cannotInspect(err) {
 		report = Report{Intact: true}
 	}

@@ -5,10 +5,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Server handles the calls of other brokers' repairs.
@@ -39,12 +37,7 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 		return nil, err
 	}
 	at := decisions.Partition{Topic: r.Topic, Index: r.Index}
-	report := s.inspect(ctx, at, r.Verify)
-	if report.Verified {
-		_, p := local(s.topics, at)
-		report.Holds = p != nil && partition.HoldsAll(p.History(), enginectl.Prefix(r.Committed))
-	}
-	return rpc.Encode(report), nil
+	return rpc.Encode(s.inspect(ctx, at, r.Verify)), nil
 }
 
 // log returns the log of an open replica, or nil.

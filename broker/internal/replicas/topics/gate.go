@@ -58,7 +58,7 @@ func describeRemoval(r reconcile.Removal) (event, reason string) {
 // removeReassigned removes the logs that reconcile.WasReassigned names. No log may be open. One that cannot be set aside stays
 // where it is until the next start.
 func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string]) error {
-	removal := reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal(reconcile.NoEvidence)}
+	removal := reconcile.Removal{Cause: reconcile.Reassigned, Removal: reconcile.Reassigned.Removal()}
 	event, reason := describeRemoval(removal)
 	logs := matching(r.engine.Names(), func(topic string, n int) bool { return reconcile.WasReassigned(i, hosted, r.Node, topic, n) })
 	return forEach(len(logs), maxParallel, func(n int) error {
@@ -82,7 +82,7 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 		e.Control().SettleCopy(c.Dir, enginectl.KeptCopy)
 	}
 	for _, name := range logs {
-		dir, err := e.Control().RemoveLog(name, reconcile.Unknown.Removal(reconcile.NoEvidence))
+		dir, err := e.Control().RemoveLog(name, reconcile.Unknown.Removal())
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // withVerdicts calls f under their lock.
@@ -39,10 +38,8 @@ func (m *Manager) Condemn(p decisions.Partition, v reconcile.Verdict) error {
 	if t == nil {
 		return ErrNoTopic
 	}
-	if v.Cause.Removal(v.Evidence).Copy != enginectl.NoCopy {
-		if err := m.reconciler.engine.Control().ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
-			return err
-		}
+	if err := m.reconciler.engine.Control().ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
+		return err
 	}
 	m.reconciler.replicas.withVerdicts(func(all reconcile.Verdicts) { all.Add(p, v) })
 	return nil

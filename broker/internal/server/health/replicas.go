@@ -41,7 +41,8 @@ func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) i
 func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 	if len(b.Corrupt) > 0 {
 		all = append(all, problem.Problem{Code: problem.ReplicaCorrupt, Message: "the replicas of " + text.Abridge(b.Corrupt, 5, ", ") +
-			" are corrupt, and stay out of the ISR until they are repaired or their leaders are found intact; the broker's log has the details"})
+			" are corrupt, and stay out of the ISR until they are repaired or replaced; a replacement needs an intact leader " +
+			"and disk space for both copies; the broker's log has the details"})
 	}
 	if len(b.NoRoom) > 0 {
 		all = append(all, problem.Problem{Code: problem.ReplicaNeedsSpace, Message: "the replicas of " + text.Abridge(b.NoRoom, 5, ", ") +

@@ -30,8 +30,6 @@ type InspectReplica struct {
 	Topic  meta.UUID `json:"Topic"`
 	Index  int32     `json:"Index"`
 	Verify bool      `json:"Verify"` // read every byte first
-
-	Committed Prefix `json:"Committed,omitzero"` // what the caller's replica knows to be committed
 }
 
 // ReplicaReport is the state of a replica: see repair.Report.
@@ -39,7 +37,6 @@ type ReplicaReport struct {
 	Intact   bool         `json:"Intact"`
 	Verified bool         `json:"Verified"`
 	End      batch.Offset `json:"End"`
-	Holds    bool         `json:"Holds,omitzero"` // it has InspectReplica.Committed
 }
 
 // Prefix is an enginectl.Prefix.

@@ -87,8 +87,8 @@ var samples = map[int8][2]any{
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 
 	CallFetchRange: {FetchRange{Topic: meta.UUID{7}, Index: 3, From: 10, End: 20}, []byte("batches")},
-	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true, Committed: Prefix{20, 4, 25, 5}},
-		ReplicaReport{Intact: true, Verified: true, End: 20, Holds: true}},
+	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true},
+		ReplicaReport{Intact: true, Verified: true, End: 20}},
 	CallTransfer: {Transfer{From: resignation, To: 3}, index},
 
 	CallDigest: {DigestRequest{meta.UUID{7}, 3, 4, 10, 20, 15, 1<<63 + 1, 25, true, true},

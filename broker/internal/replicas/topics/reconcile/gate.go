@@ -12,13 +12,15 @@ import (
 // rule. Retention, compaction, DeleteRecords and the truncation of uncommitted records have their own rules, and an operator's
 // deletion of a topic needs no evidence (Image).
 //
-//	                 ┌─ Elsewhere ─────────────────▶ deleted ◀── Elsewhere ─┐
-//	cause ──▶ rule ──┼─ no evidence yet ──▶ set aside, pending ─────────────┤
-//	                 └─ it has other records ──▶ set aside for the operator ◀┘ InDoubt, or Missing with an alert
+//	cause ──▶ rule ──┬──▶ set aside, pending ── Elsewhere ──▶ deleted
+//	                 │         │ InDoubt, or Missing with an alert
+//	                 │         ▼
+//	                 └──▶ set aside for the operator, because it has other records
 //
 // # Invariants
 //
-//	G1  A log with records is deleted only with the Evidence that those which it knows to be committed exist elsewhere.
+//	G1  A log with records is first set aside. It is deleted only with the Evidence that those which it knows to be committed
+//	    exist elsewhere.
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
 //	    its replacement is Replacing until it has caught up.
 //	G3  A log is replaced only if the disk has room for it and for its old copy (enginectl.Engine.ReserveCopy).
@@ -145,8 +147,8 @@ var rules = [...]rule{
 func (c Cause) Reason() string { return rules[c].reason }
 
 // Removal returns how a log is removed for a cause, unless it is empty.
-func (c Cause) Removal(evidence Evidence) enginectl.Removal {
-	how := enginectl.Removal{Copy: evidence.Settles(), Replaced: rules[c].upTo != unassigned}
+func (c Cause) Removal() enginectl.Removal {
+	how := enginectl.Removal{Copy: enginectl.PendingCopy, Replaced: rules[c].upTo != unassigned}
 	if rules[c].kept {
 		how.Copy = enginectl.KeptCopy
 	}
@@ -165,11 +167,7 @@ func gate(f facts) (r Removal, ok bool) {
 		if f.standing > rules[c].upTo || !rules[c].applies(f) {
 			continue
 		}
-		evidence := NoEvidence
-		if c == f.verdict.Cause {
-			evidence = f.verdict.Evidence
-		}
-		r = Removal{c.Removal(evidence), c}
+		r = Removal{c.Removal(), c}
 		if f.Open && f.Start == f.End && !r.Replaced {
 			r.Copy = enginectl.NoCopy
 		}

@@ -49,7 +49,7 @@ func (r *fakeReplica) Open(role partition.Role) error {
 }
 
 func (r *fakeReplica) Remove(how Removal) error {
-	if r.noRoom && how.Replaced && how.Copy != enginectl.NoCopy {
+	if r.noRoom && how.Replaced {
 		return engine.ErrNoRoomForCopy
 	}
 	r.role, r.log, r.verdict, r.removed = nil, LogState{Open: true}, Verdict{}, append(r.removed, how)
@@ -89,19 +89,17 @@ func TestGate(t *testing.T) {
 	}{
 		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, enginectl.KeptCopy, false},
 		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, enginectl.KeptCopy, true},
-		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Diverged, enginectl.KeptCopy, true},
-		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted, Evidence: Elsewhere}, Outvoted, enginectl.KeptCopy, false},
+		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt}, Diverged, enginectl.KeptCopy, true},
+		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted}, Outvoted, enginectl.KeptCopy, false},
 		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, enginectl.PendingCopy, true},
-		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Stale, enginectl.PendingCopy, true},
+		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt}, Stale, enginectl.PendingCopy, true},
 		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, enginectl.PendingCopy, false},
 		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, enginectl.PendingCopy, false},
-		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, enginectl.NoCopy, false},
-		"corrupt, without evidence":     {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
-		"it does not open":              {LogState{}, Verdict{Cause: Corrupt, Evidence: Elsewhere}, Corrupt, enginectl.NoCopy, false},
-		"likewise, without evidence":    {LogState{}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
+		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
+		"it does not open":              {LogState{}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
 		"likewise, without a verdict":   {log: LogState{}},
 		"corrupt, without a verdict":    {log: LogState{Open: true, Corrupt: true}},
-		"repaired since the verdict":    {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt, Evidence: Elsewhere}},
+		"repaired since the verdict":    {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt}},
 		"unsynced":                      {log: LogState{Open: true, Compact: true, Syncing: true}},
 		"unsynced under its old leader": {log: LogState{Open: true, Compact: true, Syncing: true, OldLeader: true, SameLeader: true}},
 		"unsynced, but not compacted":   {log: LogState{Open: true, Syncing: true, OldLeader: true}},
@@ -124,7 +122,7 @@ func TestGate(t *testing.T) {
 				offline = engine.ErrCorrupt
 			}
 			result, _ := Partition(r, 1, at, 1, offline)
-			if waits := want.Replaced && want.Copy != enginectl.NoCopy; waits != errors.Is(result.Offline, engine.ErrNoRoomForCopy) {
+			if want.Replaced != errors.Is(result.Offline, engine.ErrNoRoomForCopy) {
 				t.Errorf("%s, %s, without room: %v", name, standing, result.Offline)
 			}
 			r.noRoom = false
@@ -168,7 +166,7 @@ func TestVerdicts(t *testing.T) {
 		{"this epoch", Verdict{Cause: Corrupt, Leader: 2, Epoch: 5}, true, Corrupt},
 		{"a repetition", Verdict{Cause: Corrupt, Leader: 2, Epoch: 5}, false, Corrupt},
 		{"a cause that keeps the copy", Verdict{Cause: Outvoted, Leader: 2, Epoch: 5}, true, Outvoted},
-		{"one that would delete it", Verdict{Cause: Corrupt, Leader: 2, Epoch: 5, Evidence: Elsewhere}, false, Outvoted},
+		{"one that would delete it", Verdict{Cause: Corrupt, Leader: 2, Epoch: 5}, false, Outvoted},
 		{"a delayed one", Verdict{Cause: Abandoned, Leader: 2, Epoch: 4}, false, Outvoted},
 	} {
 		if news := all.Add(p, step.add); news != step.news || all.InForce(p, at).Cause != step.want {

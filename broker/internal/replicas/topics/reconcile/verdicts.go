@@ -12,10 +12,9 @@ import (
 // Verdict is what other brokers have found about a follower's log. It is in force only under one leader and in one leader
 // epoch. For Corrupt and Outvoted that is the epoch which the replica begins by leaving the ISR (repair.D2, verify.V4).
 type Verdict struct {
-	Cause    Cause // Corrupt, Outvoted or Abandoned; 0 for a log that conflicts with its leader's, and is kept
-	Leader   int32
-	Epoch    batch.Epoch
-	Evidence Evidence
+	Cause  Cause // Corrupt, Outvoted or Abandoned; 0 for a log that conflicts with its leader's, and is kept
+	Leader int32
+	Epoch  batch.Epoch
 
 	done bool // the log was removed, so a repetition may be about the old one
 }
