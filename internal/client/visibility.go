@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,68 +14,110 @@ import (
 // HiddenTopics returns a pattern of topic names that the principal may not describe: "*", "orders" or "orders-*". It
 // returns "" if the principal may describe every topic. A Metadata response omits the others silently, so a safety
 // check must call this before it trusts one.
-//
-// The brokers decide, because a client cannot know its principal or its groups. They are asked about a name that only
-// a wildcard ACL matches, and about a name for each ACL: a DENY hides topics in spite of a wildcard, and with
-// allow.everyone.if.no.acl.found, so does another user's ALLOW. Listing the ACLs needs DESCRIBE on the cluster; without
-// it, the error wraps kerr.ClusterAuthorizationFailed.
 func HiddenTopics(ctx context.Context, cluster kmsg.Requestor) (pattern string, err error) {
-	// No prefix matches both names.
-	pattern, err = firstDenied(ctx, cluster, []topicProbe{{"0" + probeSuffix, "*"}, {"z" + probeSuffix, "*"}})
-	if pattern != "" || err != nil {
-		return pattern, err
+	patterns, err := HiddenTopicsWithPrefix(ctx, cluster, "")
+	if len(patterns) == 0 {
+		return "", err
 	}
-	probes, err := aclProbes(ctx, cluster)
-	if err != nil {
-		return "", fmt.Errorf("listing the ACLs of topics: %w", err)
-	}
-	return firstDenied(ctx, cluster, probes)
+	return patterns[0], err
 }
 
-// topicProbe is a topic name that stands for all names of a pattern.
-type topicProbe struct{ name, pattern string }
+// HiddenTopicsWithPrefix returns every such pattern among the topic names that begin with a prefix.
+//
+// The brokers decide, because a client cannot know its principal or its groups. They are asked about a name that only
+// an ACL for the whole prefix matches, and about a name for each ACL: a DENY hides topics in spite of a wildcard, and with
+// allow.everyone.if.no.acl.found, so does another user's ALLOW. Listing the ACLs needs DESCRIBE on the cluster; without
+// it, the error wraps kerr.ClusterAuthorizationFailed.
+func HiddenTopicsWithPrefix(ctx context.Context, cluster kmsg.Requestor, prefix string) (patterns []string, err error) {
+	return hidden(ctx, cluster, kmsg.ACLResourceTypeTopic, prefix, func(names []string) (denied []string, err error) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.AllowAutoTopicCreation = false
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+		resp, err := req.RequestWith(ctx, cluster)
+		if err != nil {
+			return nil, fmt.Errorf("fetching metadata: %w", err)
+		}
+		for _, t := range resp.Topics {
+			if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				denied = append(denied, *t.Topic)
+			}
+		}
+		return denied, nil
+	})
+}
+
+// HiddenTransactionalIDs is HiddenTopicsWithPrefix for the transactional IDs that ListTransactions omits. The caller passes
+// any one broker, which authorizes an ID before it checks that it is the coordinator. A client would send FindCoordinator
+// first, which makes Kafka create __transaction_state.
+func HiddenTransactionalIDs(ctx context.Context, broker kmsg.Requestor) (patterns []string, err error) {
+	return hidden(ctx, broker, kmsg.ACLResourceTypeTransactionalId, "", func(names []string) (denied []string, err error) {
+		req := kmsg.NewPtrDescribeTransactionsRequest()
+		req.TransactionalIDs = names
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return nil, fmt.Errorf("describing transactions: %w", err)
+		}
+		for _, t := range resp.TransactionStates {
+			if t.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+				denied = append(denied, t.TransactionalID)
+			}
+		}
+		return denied, nil
+	})
+}
 
 const (
 	probeSuffix      = "-acl-probe"
 	probesPerRequest = 1000
 )
 
-// aclProbes returns a probe for each topic pattern that has an ACL.
-func aclProbes(ctx context.Context, cluster kmsg.Requestor) (probes []topicProbe, err error) {
+// hidden returns the patterns within a prefix for which describe reports a denied name.
+func hidden(ctx context.Context, cluster kmsg.Requestor, kind kmsg.ACLResourceType, prefix string,
+	describe func(names []string) (denied []string, err error)) (patterns []string, err error) {
+	// No longer prefix matches both names.
+	denied, err := describe([]string{prefix + "0" + probeSuffix, prefix + "z" + probeSuffix})
+	if err != nil {
+		return nil, err
+	}
+	if len(denied) > 0 {
+		return []string{prefix + "*"}, nil
+	}
+	probes, err := aclProbes(ctx, cluster, kind, prefix)
+	if err != nil {
+		return nil, fmt.Errorf("listing the ACLs: %w", err)
+	}
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(probes)), probesPerRequest) {
+		if denied, err = describe(names); err != nil {
+			return nil, err
+		}
+		for _, name := range denied {
+			patterns = append(patterns, probes[name])
+		}
+	}
+	slices.Sort(patterns)
+	return patterns, nil
+}
+
+// aclProbes returns each pattern within a prefix that has an ACL, keyed by a name that stands for all of its names.
+func aclProbes(ctx context.Context, cluster kmsg.Requestor, kind kmsg.ACLResourceType, prefix string) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeAny
+	req.ResourceType, req.ResourcePatternType = kind, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := req.RequestWith(ctx, cluster)
 	if err != nil || resp.ErrorCode == kerr.SecurityDisabled.Code {
 		return nil, err
 	}
+	probes := map[string]string{}
 	for _, r := range resp.Resources {
-		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-			probes = append(probes, topicProbe{r.ResourceName + probeSuffix, r.ResourceName + "*"})
-		} else if r.ResourceName != "*" {
-			probes = append(probes, topicProbe{r.ResourceName, r.ResourceName})
+		switch {
+		case !strings.HasPrefix(r.ResourceName, prefix):
+		case r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed:
+			probes[r.ResourceName+probeSuffix] = r.ResourceName + "*"
+		case r.ResourceName != "*":
+			probes[r.ResourceName] = r.ResourceName
 		}
 	}
 	return probes, kerr.ErrorForCode(resp.ErrorCode)
-}
-
-// firstDenied returns the pattern of a probe that the principal may not describe, or "". It creates no topic.
-func firstDenied(ctx context.Context, cluster kmsg.Requestor, probes []topicProbe) (pattern string, err error) {
-	for some := range slices.Chunk(probes, probesPerRequest) {
-		req, patterns := kmsg.NewPtrMetadataRequest(), map[string]string{}
-		for _, p := range some {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.name})
-			patterns[p.name] = p.pattern
-		}
-		resp, err := req.RequestWith(ctx, cluster)
-		if err != nil {
-			return "", fmt.Errorf("fetching metadata: %w", err)
-		}
-		for _, t := range resp.Topics {
-			if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-				return patterns[*t.Topic], nil
-			}
-		}
-	}
-	return "", nil
 }

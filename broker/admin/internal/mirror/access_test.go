@@ -145,7 +145,7 @@ func TestCompareTransactions(t *testing.T) {
 	}
 	failed := listing{err: errNoResponse}
 	if len(compareTransactions(failed, of(0), Differs)) != 1 || len(compareTransactions(of(0), failed, Differs)) != 1 ||
-		len(compareTransactions(failed, of(1<<44), Differs)) != 0 {
+		len(compareTransactions(failed, failed, Differs)) != 1 || len(compareTransactions(failed, of(1<<44), Differs)) != 0 {
 		t.Error("a failed listing is a difference if it may hide the same producer ID")
 	}
 	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(1<<44), Differs)) != 0 {

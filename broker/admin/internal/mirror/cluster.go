@@ -114,17 +114,6 @@ func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, erro
 // probeName is a name that no resource has, so that only a wildcard ACL or a superuser is authorized for it.
 const probeName = "__streambus_mirror_probe"
 
-// hiddenTopics returns a pattern of topics that the principal may not describe, or "". Metadata omits them silently.
-func (c *Cluster) hiddenTopics(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
-	defer cancel()
-	pattern, err := client.HiddenTopics(ctx, c.Client)
-	if denied(err) || unsupported(err) { // the wildcard is allowed, and the ACLs that could restrict it cannot be listed
-		return "", nil
-	}
-	return pattern, c.wrap(err, "check for hidden topics", "")
-}
-
 // routed is anything that is addressed to the leader of a partition.
 type routed interface{ to() route }
 

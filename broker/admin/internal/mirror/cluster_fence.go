@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -44,6 +45,11 @@ func (c *Cluster) openTransactions(ctx context.Context, topics []string) (open [
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	const what = "look for open transactions"
+	if hidden, err := c.hiddenTransactionalIDs(ctx); err != nil && !denied(err) {
+		return nil, err
+	} else if len(hidden) > 0 {
+		return nil, c.wrap(kerr.TransactionalIDAuthorizationFailed, what, "DESCRIBE on transactional ID "+text.Abridge(hidden, 5, ", "))
+	}
 	adm, known := kadm.NewClient(c.Client), map[int64]bool{}
 	listed, err := adm.ListTransactions(ctx, nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
 	var described kadm.DescribedTransactions

@@ -28,6 +28,9 @@ func (c *Cluster) transactions(ctx context.Context) listing {
 
 // mayHide returns the listing's error if it could hide a producer ID that the other cluster has too.
 func (l listing) mayHide(other listing) error {
+	if other.err != nil {
+		return l.err
+	}
 	for _, t := range other.ListedTransactions {
 		if t.ProducerID < firstUniqueProducerID {
 			return l.err

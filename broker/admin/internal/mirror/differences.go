@@ -99,6 +99,11 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 			permissions, err = m.target.checkPermissions(ctx, namesOf(s.with(actionFollow)))
 			checks = slices.Concat(checks, permissions, m.target.checkProducerIDs(ctx, Differs))
 		}
+		if err == nil {
+			var hidden []Check
+			hidden, err = m.checkVisibility(ctx, Differs)
+			checks = append(checks, hidden...)
+		}
 		m.report("access", err)
 		if err == nil {
 			waive(checks, m.Waivers)

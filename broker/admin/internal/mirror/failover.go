@@ -287,6 +287,7 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	for _, t := range slices.Concat(s.with(actionSalvage), s.with(actionRefuse)) {
 		waivable = append(waivable, Check{"topic", t.name, "?", partitionCount(t.target), Differs, t.err.Error()})
 	}
+	waivable = append(waivable, f.target.checkRecordedTopics(ctx, f.store.state, f.sources, f.selection)...)
 	if len(opening) == 0 {
 		return waivable
 	}

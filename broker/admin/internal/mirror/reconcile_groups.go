@@ -24,11 +24,7 @@ type groupChange struct {
 // syncGroups makes the committed offsets converge.
 func (m *mirror) syncGroups(ctx context.Context, s *snapshot, observe func(context.Context, *snapshot) ([]*group, error),
 	final bool) error {
-	if !m.seesAllGroups {
-		err := m.source.checkSeesAllGroups(ctx)
-		m.report("group", err)
-		m.seesAllGroups = err == nil
-	}
+	m.report("group", m.source.checkSeesAllGroups(ctx)) // every time, because an operator can revoke the permission
 	began, complete := time.Now(), true
 	groups, err := observe(ctx, s)
 	if err != nil {

@@ -112,6 +112,9 @@ func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling, sourceClus
 		return permanentf("%d new copies in a row have failed their audits: raise delete.retention.ms on the source", len(old))
 	}
 	groups, err := m.target.listGroups(ctx)
+	if err == nil {
+		err = m.target.checkSeesAllGroups(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -162,6 +162,18 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 			names = append(names, key.Name)
 		}
 	}
+	for _, c := range r.target.checkRecordedTopics(ctx, r.theirs.state, []string{r.former}, r.selection) {
+		errs = append(errs, errors.New(c.Detail))
+		names = slices.DeleteFunc(names, func(name string) bool { return name == c.Name })
+	}
+	hidden, err := r.target.hiddenTopics(ctx, r.selection)
+	if err != nil && !denied(err) {
+		errs = append(errs, err)
+	}
+	if len(hidden) > 0 {
+		r.progress.note("the principal lacks DESCRIBE on topic " + text.Abridge(hidden, 5, ", ") +
+			" on the former primary, so topics that it cannot see still accept producers")
+	}
 	slices.Sort(names)
 	var all []*topic
 	for _, name := range slices.Compact(names) {

@@ -70,7 +70,6 @@ type mirror struct {
 	last            *snapshot             // of the last round that reached the records
 	found           findings
 	offsetsCaughtUp time.Time
-	seesAllGroups   bool
 	usersCompared   time.Time
 
 	alsoSelected  map[string]bool // topics that the default selection includes although their names begin with _

@@ -47,6 +47,19 @@ func (s selection) literals() []string {
 	})
 }
 
+// prefixes returns what precedes the first wildcard of each pattern. The default selection has the empty prefix.
+func (s selection) prefixes() (prefixes []string) {
+	if len(s) == 0 {
+		return []string{""}
+	}
+	for _, pattern := range s {
+		if i := strings.IndexAny(pattern, wildcards); i >= 0 {
+			prefixes = append(prefixes, pattern[:i])
+		}
+	}
+	return prefixes
+}
+
 // covers reports whether an ACL can apply to clients of the selected topics. Cluster ACLs are left out: the source's
 // administrators need not be the target's.
 func (s selection) covers(a acl) bool {

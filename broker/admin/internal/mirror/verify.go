@@ -110,21 +110,16 @@ func (m *mirror) readHeads(ctx context.Context, topics []*topic) map[partitionID
 	return m.source.firstBatches(ctx, heads)
 }
 
-// checkSelection points out topics that the operator may believe to be mirrored.
+// checkSelection points out topics that the operator may believe to be mirrored, and what the principal cannot list.
 func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Check) {
 	for _, name := range s.unselected {
 		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(name)})
 	}
-	if len(m.selection) > 0 && len(m.selection.literals()) == len(m.selection) {
-		return checks
+	hidden, err := m.checkVisibility(ctx, Note)
+	if err != nil {
+		hidden = append(hidden, unknown("access", "mirror/*", err))
 	}
-	if hidden, err := m.source.hiddenTopics(ctx); err != nil {
-		checks = append(checks, unknown("topic", "*", err))
-	} else if hidden != "" {
-		checks = append(checks, Check{"topic", hidden, "?", "", Note,
-			"the principal lacks DESCRIBE on topic " + hidden + " on the source, so topics that it cannot see are not compared"})
-	}
-	return checks
+	return append(checks, hidden...)
 }
 
 // checkGroups compares the result of observeGroups.

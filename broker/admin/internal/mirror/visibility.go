@@ -1,0 +1,126 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/client"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Brokers silently omit from a listing what the principal may not describe. This file detects that for Metadata and
+// ListTransactions, and checkSeesAllGroups does for ListGroups. OffsetFetch, DescribeShareGroupOffsets and
+// DescribeTransactions omit only the topics that Metadata omits too.
+
+// checkVisibility returns a row with a result for each permission whose lack can make a listing incomplete, and the first
+// other error. The target's topics and groups need no row: the mirror names them in its requests, which then fail.
+func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []Check, failure error) {
+	lacks := func(side, name, what, consequence string) {
+		checks = append(checks, Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
+			fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)})
+		if c := &checks[len(checks)-1]; side == "source" {
+			c.Source, c.Target = c.Target, c.Source
+		}
+	}
+	failed := func(err error) {
+		if !denied(err) { // a refusal to list the ACLs has one row: below, or checkInstallation's for the target
+			failure = cmp.Or(failure, err)
+		}
+	}
+	if _, err := m.source.describeACLs(ctx, new(probeName)); denied(err) {
+		lacks("source", "cluster", "the cluster", "it cannot tell whether an ACL hides topics, groups or transactional IDs from it")
+	} else if !permanent(err) {
+		failed(err)
+	}
+	topics, err := m.source.hiddenTopics(ctx, m.selection)
+	failed(err)
+	for _, pattern := range topics {
+		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
+	}
+	transactions := func(side string, c *Cluster) {
+		ids, err := c.hiddenTransactionalIDs(ctx)
+		failed(err)
+		for _, pattern := range ids {
+			lacks(side, "transactional-id/"+pattern, "transactional ID "+pattern,
+				"it cannot tell whether a transactional producer has the same producer ID on both clusters")
+		}
+	}
+	transactions("source", m.source)
+	transactions("target", m.target)
+	return checks, failure
+}
+
+// hiddenTopics returns the patterns of topics that a selection's patterns may match and that the principal may not
+// describe. The error is an authorization failure if the principal may not list the ACLs that could hide more.
+func (c *Cluster) hiddenTopics(ctx context.Context, s selection) (hidden []string, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
+	defer cancel()
+	for _, prefix := range s.prefixes() {
+		patterns, err := client.HiddenTopicsWithPrefix(ctx, c.Client, prefix)
+		if !unsupported(err) && (failure == nil || err != nil && denied(failure)) {
+			failure = err
+		}
+		for _, pattern := range patterns {
+			name, prefixed := strings.CutSuffix(pattern, "*")
+			if s.includes(name) || prefixed && len(s) > 0 && !clusterOwn(name) {
+				hidden = append(hidden, pattern)
+			}
+		}
+	}
+	slices.Sort(hidden)
+	return slices.Compact(hidden), c.wrap(failure, "check for hidden topics", "DESCRIBE on the cluster")
+}
+
+// hiddenTransactionalIDs is hiddenTopics for the transactional IDs of applications. Kafka before 3.0 has no listing to filter.
+func (c *Cluster) hiddenTransactionalIDs(ctx context.Context) (hidden []string, err error) {
+	// The probe can make a standalone broker create __transaction_state, so a cluster without an authorizer gets none.
+	if _, err := c.describeACLs(ctx, new(probeName)); errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
+	m, err := c.metadata(ctx, probeName)
+	if err != nil {
+		return nil, err
+	}
+	err = errNoResponse
+	for _, id := range m.brokers {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		hidden, err = client.HiddenTransactionalIDs(ctx, c.broker(id))
+		if cancel(); err == nil || permanent(err) {
+			break
+		}
+	}
+	if unsupported(err) {
+		return nil, nil
+	}
+	hidden = slices.DeleteFunc(hidden, func(pattern string) bool { return pattern == mirrorID })
+	return hidden, c.wrap(err, "check for hidden transactional IDs", "DESCRIBE on the cluster")
+}
+
+// checkRecordedTopics returns a row for each selected topic that the principal may not describe, among those that a state
+// records as mirrored from one of the sources, or from any if there is none. In a listing, such a topic looks deleted.
+func (c *Cluster) checkRecordedTopics(ctx context.Context, s *state, sources []string, selected selection) (checks []Check) {
+	var names []string
+	for key, r := range s.topics {
+		if key == topicKey(key.Name) && (len(sources) == 0 || slices.Contains(sources, r.SourceCluster)) &&
+			(len(selected) == 0 || selected.includes(key.Name)) {
+			names = append(names, key.Name)
+		}
+	}
+	slices.Sort(names)
+	for some := range slices.Chunk(names, readBatch) {
+		m, err := c.metadata(ctx, some...)
+		if err != nil {
+			return append(checks, unknown("topic", "*", err))
+		}
+		for _, name := range some {
+			if t := m.topics[name]; t != nil && denied(t.err) {
+				checks = append(checks, unknown("topic", name, t.err))
+			}
+		}
+	}
+	return checks
+}

@@ -1,0 +1,133 @@
+package mirror
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// startOpenSites starts two clusters that allow whatever no ACL covers. The first has the topics app-1 and app-2.
+func startOpenSites(t *testing.T) (a, b *site) {
+	open := []string{harness.EnforceACLs, "allow.everyone.if.no.acl.found=true"}
+	a, b = startSite(t, open...), startSite(t, open...)
+	a.create(nil, "app-1", "app-2")
+	return a, b
+}
+
+// setACL creates an ACL for a name, or for a prefix such as app-*.
+func (s *site) setACL(permission, user, operation, resource, pattern string) admin.ACL {
+	s.t.Helper()
+	a := admin.ACL{Principal: "User:" + user, Host: "*", Permission: permission, Operation: operation,
+		Resource: resource, Name: pattern, Pattern: "LITERAL"}
+	if prefix, ok := strings.CutSuffix(pattern, "*"); ok && prefix != "" {
+		a.Name, a.Pattern = prefix, "PREFIXED"
+	}
+	_, err := s.CreateACLs(s.ctx, []admin.ACL{a})
+	s.must(err)
+	return a
+}
+
+// hide denies the tests' principal DESCRIBE and nothing else, and returns that ACL.
+func (s *site) hide(resource, pattern string) admin.ACL {
+	s.t.Helper()
+	s.setACL("ALLOW", "*", "ALL", resource, pattern)
+	return s.setACL("DENY", "ANONYMOUS", "DESCRIBE", resource, pattern)
+}
+
+// A filtered listing is a lasting difference, unless the mirror needs nothing that the broker omits.
+func TestFilteredListings(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		cause  func(a, b *site)
+		topics []string
+		want   string
+	}{
+		"no ALLOW":          {func(a, _ *site) { a.setACL("ALLOW", "app", "WRITE", "TRANSACTIONAL_ID", "*") }, nil, "source/transactional-id/*"},
+		"literal DENY":      {func(a, _ *site) { a.hide("TRANSACTIONAL_ID", "pay") }, nil, "source/transactional-id/pay"},
+		"prefixed DENY":     {func(_, b *site) { b.hide("TRANSACTIONAL_ID", "pay-*") }, nil, "target/transactional-id/pay-*"},
+		"unknown ACLs":      {func(a, _ *site) { a.hide("CLUSTER", "kafka-cluster") }, nil, "source/cluster"},
+		"topic":             {func(a, _ *site) { a.hide("TOPIC", "app-2") }, nil, "source/topic/app-2"},
+		"topic prefix":      {func(a, _ *site) { a.hide("TOPIC", "app-2*") }, []string{"app-*"}, "source/topic/app-2*"},
+		"unselected topics": {func(a, _ *site) { a.hide("TOPIC", "_internal*") }, nil, ""},
+		"prefixed ALLOW": {func(a, _ *site) {
+			a.setACL("ALLOW", "app", "ALL", "TOPIC", "*")
+			a.setACL("ALLOW", "ANONYMOUS", "ALL", "TOPIC", "app*")
+		}, []string{"app-*"}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := startOpenSites(t)
+			c.cause(a, b)
+			o := admin.MirrorOptions{Until: true, Topics: c.topics, Waive: []string{"access:topic/*"}}
+			b.must(b.Mirror(b.ctx, a.Client, o))
+			if checks, err := b.VerifyMirror(b.ctx, a.Client, o); err != nil || !strings.Contains(fmt.Sprint(checks), c.want) {
+				t.Errorf("verification: %v, %v", checks, err)
+			}
+			if _, err := b.force(lost(t)); c.want == "" {
+				b.must(err)
+			} else {
+				wantError(t, err, "access mirror/"+c.want)
+			}
+		})
+	}
+}
+
+func TestFilteredGroupsAfterRevocation(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.write("app-1", "one")
+	a.commit("g", "app-1", 1)
+	status, _ := b.follow(a)
+	testenv.Eventually(t, "the group follows", func() bool { return b.offset("g", "app-1") == 1 })
+	a.hide("CLUSTER", "kafka-cluster")
+	a.hide("GROUP", "*")
+	testenv.Eventually(t, "the mirror is unready", func() bool { return strings.Contains(fmt.Sprint(status().Differences), "list all groups") })
+}
+
+func TestFilteredTopicInForcedCutover(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.catchUp(a)
+	b.hide("TOPIC", "app-2")
+	_, err := b.force(lost(t))
+	wantError(t, err, "needs DESCRIBE on topic app-2")
+	b.write("app-1", "open")
+}
+
+func TestFilteredListingsInReverse(t *testing.T) {
+	t.Parallel()
+	for resource, want := range map[string]string{"TOPIC": "topic", "TRANSACTIONAL_ID": "transactional ID"} {
+		t.Run(resource, func(t *testing.T) {
+			t.Parallel()
+			a, b := startOpenSites(t)
+			b.takeOver(a)
+			deny := a.hide(resource, "app-2")
+			b.hide(resource, "app-2")
+			_, err := a.ReverseMirror(a.ctx, b.Client, standbyOptions, admin.ReverseOptions{})
+			wantError(t, err, "needs DESCRIBE on "+want+" app-2")
+			a.wantFenced("app-1")
+			_, err = b.DeleteACLs(b.ctx, deny)
+			b.must(err)
+			_, err = a.DeleteACLs(a.ctx, deny)
+			a.must(err)
+			_, err = a.ReverseMirror(a.ctx, b.Client, standbyOptions, admin.ReverseOptions{})
+			a.must(err)
+			a.wantFenced("app-2")
+		})
+	}
+}
+
+// Kafka before 3.0 can neither list nor describe transactions, which no permission changes.
+func TestMirrorWithoutListTransactions(t *testing.T) {
+	t.Parallel()
+	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.DescribeTransactions: -1})
+	b := startSite(t)
+	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true}))
+	_, err := b.force(lost(t))
+	b.must(err)
+}
