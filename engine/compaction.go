@@ -225,7 +225,7 @@ func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
 func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
 	replica, notUploaded := &x.l.replica, x.l.notUploaded()
 	return func(b batch.Batch) bool {
-		record, _ := ReplicaOf(x.l).Erased()
+		record, _ := replicaOf(x.l).Erased()
 		return replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load())) || notUploaded(b)
 	}
 }

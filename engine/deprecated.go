@@ -86,51 +86,6 @@ func (l *Log) Damage() []Corruption { return l.Corruptions() }
 // Deprecated: use Truncate.
 func (l *Log) Cut(to batch.Offset) error { return l.Truncate(to) }
 
-// Begins is the former name of NeedsInitialSync.
-//
-// Deprecated: use NeedsInitialSync.
-func (r Replica) Begins(epoch batch.Epoch) bool { return r.NeedsInitialSync(epoch) }
-
-// Begin is the former name of BeginInitialSync.
-//
-// Deprecated: use BeginInitialSync.
-func (r Replica) Begin(epoch batch.Epoch) error { return r.BeginInitialSync(epoch) }
-
-// Half is the former name of InitialSync.
-//
-// Deprecated: use InitialSync.
-func (r Replica) Half(epoch batch.Epoch) (syncing, sameEpoch bool) { return r.InitialSync(epoch) }
-
-// Complete is the former name of CompleteInitialSync.
-//
-// Deprecated: use CompleteInitialSync.
-func (r Replica) Complete() { r.CompleteInitialSync() }
-
-// Whole is the former name of SetFullISR.
-//
-// Deprecated: use SetFullISR.
-func (r Replica) Whole(on bool) { r.SetFullISR(on) }
-
-// Leads is the former name of SetLeader.
-//
-// Deprecated: use SetLeader.
-func (r Replica) Leads(on bool) { r.SetLeader(on) }
-
-// Committed is the former name of SetHighWatermark.
-//
-// Deprecated: use SetHighWatermark.
-func (r Replica) Committed(high batch.Offset) { r.SetHighWatermark(high) }
-
-// Numbered is the former name of HasSequence.
-//
-// Deprecated: use HasSequence.
-func (r Replica) Numbered(id batch.ProducerID) bool { return r.HasSequence(id) }
-
-// By is the former name of ForEpoch.
-//
-// Deprecated: use ForEpoch.
-func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
-
 // SetAside is RemoveLog with a Removal that it infers. Only an operator deletes the files, unless the log is open and stale
 // (Replica.MarkStale). They then stay until Replica.ConfirmVerified or Drop. If the next log becomes stale before it has caught
 // up, it is deleted, and the first copy stays.
@@ -141,8 +96,8 @@ func (e *Engine) SetAside(name string) (kept string, err error) {
 	if l == nil {
 		return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.KeptCopy})
 	}
-	record, _ := ReplicaOf(l).Erased()
-	if diverged := ReplicaOf(l).Diverged(); diverged || !record.Stale {
+	record, _ := replicaOf(l).Erased()
+	if diverged := replicaOf(l).Diverged(); diverged || !record.Stale {
 		return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.KeptCopy, Replaced: diverged})
 	}
 	if older := e.copies.pending(name); len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
@@ -162,19 +117,6 @@ func (e *Engine) StaleCopies() (names []string) {
 		}
 	}
 	return names
-}
-
-// ConfirmVerified deletes the log's pending copies, or keeps those that require a longer log.
-//
-// Deprecated: the broker, its only user, now calls Engine.Control.
-func (r Replica) ConfirmVerified() {
-	for _, c := range r.l.e.copies.pending(r.l.name) {
-		to := enginectl.NoCopy
-		if r.l.EndOffset() < c.required {
-			to = enginectl.KeptCopy
-		}
-		r.l.e.Control().SettleCopy(c.Dir, to)
-	}
 }
 
 // LatestTime returns the later of the two times of SteadyTime.

@@ -44,10 +44,8 @@ type viewPart struct {
 	from, size int64
 }
 
-// View returns a View, which the caller must release. high is a high watermark that this replica has reached. The range
-// must end at or below the leader's last stable offset for it, or at or below high if it is Unstable. Errors:
-// ErrOffsetOutOfRange, ErrCompactedBeyond, ErrCorrupt if any range of the log is quarantined, ErrClosed, ErrFailed.
-func (r Replica) View(of DigestRange, high batch.Offset) (*View, error) {
+// View implements replicalog.Log.
+func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 	l := r.l
 	if err := l.writeOut(); err != nil {
 		return nil, err

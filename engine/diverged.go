@@ -17,8 +17,8 @@ func (e *Engine) MarkDiverged(name string) error {
 	return e.vol.Classify(logdir.In(e.o.FS, e.o.Dir, name).Mark(logdir.DivergedFile))
 }
 
-// Diverged reports whether the log has the mark of Engine.MarkDiverged. It takes no lock.
-func (r Replica) Diverged() bool { return r.l.replica.diverged.Load() }
+// Diverged implements replicalog.Log.
+func (r replicaControl) Diverged() bool { return r.l.replica.diverged.Load() }
 
 // loadDiverged reads the mark of a log that is being opened. Errors: I/O errors.
 func (l *Log) loadDiverged() error {

@@ -51,7 +51,7 @@
 //
 // # Replicas
 //
-// Replica is the view of a log that replication uses:
+// internal/enginectl/replicalog is the view of a log that replication uses:
 //
 //	Fence             rejects appends from older leader epochs
 //	Read              lets a follower read, from memory, batches that the leader is still flushing (sendable.go)
@@ -76,7 +76,7 @@
 //	    A segment of an Fsync log holds nothing unflushed, except one group's portion after the commit log
 //	    has announced that the log places batches.
 //	E2  Offsets are assigned without gaps, in commit-log order. (A follower keeps the leader's offsets.)
-//	E3  Log.Read never returns anything at or above the flushed end. Only Replica.Read does.
+//	E3  Log.Read never returns anything at or above the flushed end. Only a replica's Read does.
 //	E4  The first failed write or sync is final: no group begins, and nothing is acknowledged or retried, until
 //	    Open recovers. Flushed data stays readable.
 //	E5  A full disk is not a failure: space is reserved before a batch is accepted, so the whole batch is

@@ -27,31 +27,26 @@ const (
 	ResumeStartOver = erased.StartOver
 )
 
-// Erased returns the log's record. ok is false for a log without one, which has never had an offset gap or been
-// compacted. It takes no lock.
-func (r Replica) Erased() (record Erased, ok bool) {
+// Erased implements replicalog.Log.
+func (r replicaControl) Erased() (record Erased, ok bool) {
 	if p := r.l.replica.erased.Load(); p != nil {
 		return *p, true
 	}
 	return record, false
 }
 
-// Inherit durably records what compaction has removed from the log that this one is copied from. Call it before Receive.
-// Errors: ErrFull, ErrResourceExhausted, ErrFailed, ErrClosed.
-func (r Replica) Inherit(o ErasedOffsets, from ErasedSource) error {
+// Inherit implements replicalog.Log.
+func (r replicaControl) Inherit(o ErasedOffsets, from ErasedSource) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
 }
 
-// MarkStale durably records that the log must be replaced by a copy that reaches the offset required (enginectl.Engine.RemoveLog).
-// Errors: those of Inherit.
-func (r Replica) MarkStale(required batch.Offset) error {
+// MarkStale implements replicalog.Log.
+func (r replicaControl) MarkStale(required batch.Offset) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
 }
 
-// ConfirmComplete records that the log has all committed records, as a member of the ISR does. It is then no longer suspect,
-// diverged, in its initial sync or Erased.Short. If it was short, each PendingCopy that it replaces becomes a KeptCopy. It does
-// I/O only in the first call after a replacement, Engine.MarkDiverged or an unclean election.
-func (r Replica) ConfirmComplete() {
+// ConfirmComplete implements replicalog.Log.
+func (r replicaControl) ConfirmComplete() {
 	l := r.l
 	r.ClearSuspect()
 	r.CompleteInitialSync()
@@ -89,7 +84,7 @@ func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	}
 	defer l.locks.unlock(core.SnapshotLock)
-	was, ok := ReplicaOf(l).Erased()
+	was, ok := replicaOf(l).Erased()
 	now := change(was)
 	if ok && now == was {
 		return nil

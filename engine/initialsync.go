@@ -10,19 +10,16 @@ import (
 // before the new replica existed. A leader tells that by its Erased record, but one of a release before format 5 has none.
 // Checkpoints therefore record the leader epoch in which the initial sync began.
 
-// NeedsInitialSync reports whether BeginInitialSync must be called before the log receives anything from the leader of
-// an epoch. Only an empty compacted log needs that.
-func (r Replica) NeedsInitialSync(epoch batch.Epoch) bool {
+// NeedsInitialSync implements replicalog.Log.
+func (r replicaControl) NeedsInitialSync(epoch batch.Epoch) bool {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.opts().Compact && l.core.Start == l.core.Next && l.ckpt.initialSync != commit.InitialSyncTag(epoch)
 }
 
-// BeginInitialSync checkpoints that an empty log starts its initial sync under the leader of an epoch. The same
-// checkpoint allows offset gaps, which saves Receive from waiting for another. Errors: ErrFull, ErrResourceExhausted,
-// ErrFailed, ErrClosed.
-func (r Replica) BeginInitialSync(epoch batch.Epoch) error {
+// BeginInitialSync implements replicalog.Log.
+func (r replicaControl) BeginInitialSync(epoch batch.Epoch) error {
 	l := r.l
 	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in skip
 		return err
@@ -41,17 +38,16 @@ func (r Replica) BeginInitialSync(epoch batch.Epoch) error {
 	return nil
 }
 
-// InitialSync reports whether the log is in initial sync, and whether that began in this epoch.
-func (r Replica) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
+// InitialSync implements replicalog.Log.
+func (r replicaControl) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ckpt.initialSync != 0, l.ckpt.initialSync == commit.InitialSyncTag(epoch)
 }
 
-// CompleteInitialSync ends the initial sync. It does not wait for the checkpoint that records this, so after a crash
-// the replica may repeat the sync needlessly.
-func (r Replica) CompleteInitialSync() {
+// CompleteInitialSync implements replicalog.Log.
+func (r replicaControl) CompleteInitialSync() {
 	l := r.l
 	l.mu.Lock()
 	was := l.ckpt.initialSync

@@ -65,7 +65,7 @@ func TestInitialSyncLastsUntilComplete(t *testing.T) {
 	if r.NeedsInitialSync(5) || !r.NeedsInitialSync(6) {
 		t.Errorf("NeedsInitialSync with the same leader: %t, with the next one: %t", r.NeedsInitialSync(5), r.NeedsInitialSync(6))
 	}
-	must(t, received(3)(e, r.l))
+	must(t, received(3)(e, r.log.l))
 	r.CompleteInitialSync()
 	must(t, e.Close())
 	if half, _ := ReplicaOf(mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})).InitialSync(5); half {

@@ -18,11 +18,8 @@ import (
 // from, and none that ends above end. It returns as many as is convenient, or nothing if it lacks the first.
 type Source func(from, end batch.Offset) []byte
 
-// Repair restores the log's corrupt ranges from the sources, and serves each again once it verifies. A range that was
-// unreadable only for a while needs no source. Repair blocks appends while it writes, but not while it asks a source.
-// It returns the number of bytes that it rewrote. Errors: ErrNoIntactCopy, ErrCorrupt, ErrFull, ErrFailed, ErrClosed,
-// I/O errors.
-func (r Replica) Repair(sources ...Source) (written int64, err error) {
+// Repair implements replicalog.Log.
+func (r replicaControl) Repair(sources ...Source) (written int64, err error) {
 	l := r.l
 	own := func(from, end batch.Offset) []byte { return r.Salvage(from, end, salvageBytes) }
 	op := repairOp{l: l, sources: append([]Source{own}, sources...)}
@@ -188,9 +185,8 @@ func (p *logSegment) releaseQuarantine(d Corruption) {
 	}
 }
 
-// Salvage is this log as a Source for another copy's Repair: it returns about maxBytes of batches. In a quarantined
-// range it returns those that match their own CRC, which is not enough to serve them to anyone else.
-func (r Replica) Salvage(from, end batch.Offset, maxBytes int) []byte {
+// Salvage implements replicalog.Log.
+func (r replicaControl) Salvage(from, end batch.Offset, maxBytes int) []byte {
 	l := r.l
 	span, err := l.Read(from, end, maxBytes)
 	if err == nil {

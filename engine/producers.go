@@ -47,17 +47,16 @@ func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool
 	return l.state.Producers.Epoch(id)
 }
 
-// HasSequence reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
-func (r Replica) HasSequence(id batch.ProducerID) bool {
+// HasSequence implements replicalog.Log.
+func (r replicaControl) HasSequence(id batch.ProducerID) bool {
 	record, _ := r.Erased()
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.state.Producers.HasSequence(id) && !r.l.state.Producers.IdleSince(id, record.Producers)
 }
 
-// ProducerSnapshot encodes the producer state of the batches below an offset, for a replica that starts there
-// (RestartWith). It returns nil if there is none. It does no I/O.
-func (r Replica) ProducerSnapshot(below batch.Offset) []byte {
+// ProducerSnapshot implements replicalog.Log.
+func (r replicaControl) ProducerSnapshot(below batch.Offset) []byte {
 	r.l.mu.Lock()
 	producers := r.l.state.Producers.Below(below)
 	r.l.mu.Unlock()

@@ -27,12 +27,12 @@ func (e engineControl) KnownCommitted(name string) enginectl.Prefix {
 		marked, err := logdir.In(e.o.FS, e.o.Dir, name).Marked(logdir.DivergedFile)
 		diverged = marked || err != nil
 	} else {
-		record, _ := ReplicaOf(l).Erased()
+		record, _ := replicaOf(l).Erased()
 		l.mu.Lock()
 		entry, _ = watermark.Of(id, max(l.replica.ceiling(&l.core), min(record.Compacted, l.core.Flushed)), &l.state.Epochs)
 		last, _ = watermark.Of(id, l.replica.unconfirmed, &l.state.Epochs)
 		l.mu.Unlock()
-		diverged = ReplicaOf(l).Diverged()
+		diverged = replicaOf(l).Diverged()
 	}
 	if diverged {
 		return enginectl.Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
@@ -108,10 +108,10 @@ func requiredOfReplacement(l *Log) batch.Offset {
 	switch {
 	case l == nil:
 		return 0
-	case ReplicaOf(l).Diverged(): // no end offset is enough
+	case replicaOf(l).Diverged(): // no end offset is enough
 		return math.MaxInt64
 	}
-	record, _ := ReplicaOf(l).Erased()
+	record, _ := replicaOf(l).Erased()
 	return record.Required
 }
 

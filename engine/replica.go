@@ -15,26 +15,11 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
-// Replica is the replication view of a Log, for a leader or a follower. It may be used alongside the Log.
-type Replica struct {
-	l     *Log
-	epoch batch.Epoch // the leader's epoch, or followerEpoch
-}
-
 // followerEpoch is above every leader epoch, so a follower is never fenced.
 const followerEpoch = math.MaxInt32
 
-// ReplicaOf returns the replication view of a log.
-func ReplicaOf(l *Log) Replica { return Replica{l, followerEpoch} }
-
-// ForEpoch returns the view for the leader of an epoch that copies batches unchanged from another log. Its Receive and
-// Restart return ErrFencedLeader once that leader is replaced, and its Restart returns ErrOffsetOutOfRange unless the
-// log is empty.
-func (r Replica) ForEpoch(epoch batch.Epoch) Replica { return Replica{r.l, epoch} }
-
-// Fence rejects all appends from leader epochs below epoch. That includes waiting appends that have no offset yet,
-// which return at once even if the disk hangs. A lower epoch than before has no effect.
-func (r Replica) Fence(epoch batch.Epoch) {
+// Fence implements replicalog.Log.
+func (r replicaControl) Fence(epoch batch.Epoch) {
 	l := r.l
 	l.mu.Lock()
 	higher := int32(epoch) > l.replica.fence.Load()
@@ -84,36 +69,24 @@ func (x *replicaState) ceiling(ends *core.State) batch.Offset {
 	return min(batch.Offset(x.high.Load()), ends.Flushed)
 }
 
-// SetHighWatermark sets the high watermark, below which the log will never be truncated. Retention and compaction do
-// not touch records above it. It only stores a number, and is needed only with LogOptions.Replicated.
-func (r Replica) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
+// SetHighWatermark implements replicalog.Log.
+func (r replicaControl) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
 
-// SetLeader sets whether retention applies to this replica. A follower deletes only what its leader has deleted (Trim),
-// and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
-func (r Replica) SetLeader(on bool) { r.l.replica.leads.Store(on) }
+// SetLeader implements replicalog.Log.
+func (r replicaControl) SetLeader(on bool) { r.l.replica.leads.Store(on) }
 
 // SetReplicatedEnd implements enginectl.Log.
 func (l logControl) SetReplicatedEnd(end batch.Offset) { l.replica.everywhere.Store(int64(end)) }
 
-// SetFullISR says whether every replica has all committed records. Until then compaction keeps tombstones and transaction
-// markers, because a replica that missed them would resurrect a deleted key or never end a transaction.
-func (r Replica) SetFullISR(on bool) {
-	if on {
-		r.l.Control().SetReplicatedEnd(math.MaxInt64)
-	} else {
-		r.l.Control().SetReplicatedEnd(0)
-	}
-}
-
-// Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
-func (r Replica) Cleaned() batch.Offset {
+// Cleaned implements replicalog.Log.
+func (r replicaControl) Cleaned() batch.Offset {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.ckpt.cleaned
 }
 
-// Trim is like Log.Trim, but does not wait until the trim is durable.
-func (r Replica) Trim(to batch.Offset) error {
+// Trim implements replicalog.Log.
+func (r replicaControl) Trim(to batch.Offset) error {
 	t := &trimOp{log: r.l, to: to, async: true}
 	for {
 		sent, written, err := t.send()
@@ -126,18 +99,19 @@ func (r Replica) Trim(to batch.Offset) error {
 	}
 }
 
-// Receive appends a batch as it is in the leader's log. It keeps the offsets, epoch and timestamps, and does no
-// producer checks. Compaction on the leader may have left an offset gap before the batch; the first gap waits for a
-// checkpoint. The caller must have checked the CRC. Ownership and durability are as for Append. Errors:
-// ErrOffsetOutOfRange if the batch starts below the log's end, ErrTooLarge, ErrFull, ErrResourceExhausted, ErrFailed,
-// ErrClosed.
-func (r Replica) Receive(b batch.Batch, own Owner) error {
+// Receive implements replicalog.Log.
+func (r replicaControl) Receive(b batch.Batch, own Owner) error {
+	return r.ReceiveAsLeader(followerEpoch, b, own)
+}
+
+// ReceiveAsLeader implements replicalog.Log.
+func (r replicaControl) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Owner) error {
 	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || b.Control() && len(b) > segment.MaxControl {
 		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch",
 			ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
 	}
 	for {
-		switch _, err := (appendOp{r.l, r.l.via(), r.epoch, true}).run(b, own); {
+		switch _, err := (appendOp{r.l, r.l.via(), epoch, true}).run(b, own); {
 		case err == errRerouted:
 		case errors.Is(err, errGap):
 			if err := r.skip(b.BaseOffset()); err != nil {
@@ -169,7 +143,7 @@ func (a appendOp) checkReceived(b batch.Batch) error {
 // gaps; if that fails, nothing has changed and nothing is blocked. Later calls are only for a batch whose relative
 // offset does not fit the active segment. The log's end then moves to that offset, and a checkpoint records it, because
 // the next segment may start there.
-func (r Replica) skip(to batch.Offset) error {
+func (r replicaControl) skip(to batch.Offset) error {
 	l := r.l
 	if err := l.raiseErased(ErasedOffsets{}); err != nil { // a log with gaps and no record is taken for an older release's
 		return err
@@ -213,16 +187,20 @@ func (r Replica) skip(to batch.Offset) error {
 	return nil
 }
 
-// Restart durably empties the log and starts it at an offset. A replica needs this to start in the middle of a log, or
-// when its leader's start is above its end. Like Truncate, it waits for appends in progress and for a checkpoint, and
-// keeps a copy of unconfirmed records from that offset on. After an error the log is either unchanged or empty. Errors:
-// ErrOffsetOutOfRange below 0, ErrFull, ErrResourceExhausted, ErrCorrupt, ErrFailed, ErrClosed.
-func (r Replica) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
+// Restart implements replicalog.Log.
+func (r replicaControl) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
 
-// RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is
-// none. The state is durable together with the restart. A log that is empty at that offset already stays as it is.
-// Errors: those of Restart, and ErrCorrupt for a malformed snapshot.
-func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
+// RestartWith implements replicalog.Log.
+func (r replicaControl) RestartWith(at batch.Offset, snapshot []byte) error {
+	return r.restart(followerEpoch, at, snapshot)
+}
+
+// RestartAsLeader implements replicalog.Log.
+func (r replicaControl) RestartAsLeader(epoch batch.Epoch, at batch.Offset) error {
+	return r.restart(epoch, at, nil)
+}
+
+func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []byte) error {
 	l := r.l
 	producers, err := parseProducers(snapshot)
 	if err != nil {
@@ -241,10 +219,10 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	case ends.Start == at && ends.Next == at:
 		return nil
-	case r.epoch != followerEpoch && ends.Next > ends.Start:
+	case epoch != followerEpoch && ends.Next > ends.Start:
 		return fmt.Errorf("%w: %s has offsets [%d, %d) already", ErrOffsetOutOfRange, l.name, ends.Start, ends.Next)
 	}
-	if err := l.replica.checkFence(r.epoch); err != nil {
+	if err := l.replica.checkFence(epoch); err != nil {
 		return err
 	}
 	if err := l.writeOut(); err != nil {

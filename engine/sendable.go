@@ -37,17 +37,15 @@ func (l *Log) sendableEnd() batch.Offset {
 	return l.core.Flushed
 }
 
-// SendableEnd is the offset after the last record that Read returns. It is at least FlushedEnd, and falls back to it if
-// the disk fails.
-func (r Replica) SendableEnd() batch.Offset {
+// SendableEnd implements replicalog.Log.
+func (r replicaControl) SendableEnd() batch.Offset {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.sendableEnd()
 }
 
-// Read is Log.Read up to SendableEnd, for followers only. A Span holds either flushed batches or unflushed ones, so it
-// may end at FlushedEnd although more is sendable.
-func (r Replica) Read(from batch.Offset, maxBytes int) (Span, error) {
+// Read implements replicalog.Log.
+func (r replicaControl) Read(from batch.Offset, maxBytes int) (Span, error) {
 	l := r.l
 	l.mu.Lock()
 	if from < l.core.Flushed || from >= l.sendableEnd() || l.core.Closed() {
@@ -58,8 +56,8 @@ func (r Replica) Read(from batch.Offset, maxBytes int) (Span, error) {
 	return spanOf(l.flushing.extents, max(from, l.flushing.extents[0].Base), math.MaxInt64, maxBytes), nil
 }
 
-// EpochEnd is Log.EpochEnd of the log up to SendableEnd.
-func (r Replica) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
+// EpochEnd implements replicalog.Log.
+func (r replicaControl) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,20 +9,16 @@ import (
 	"github.com/streambus/streambus/engine/internal/watermark"
 )
 
-// Suspect reports whether the log may have lost acknowledged records at its end, which only another replica can tell.
-// After a power cut, recovery cannot distinguish a torn last frame from an acknowledged one that was corrupted, and a log
-// that bypasses the commit log may have lost its newest records. A killed process causes neither doubt. A log is also
-// suspect if it ends below its checkpointed high watermark, or if frames of the commit log were lost. It stays so across
-// restarts, until ClearSuspect.
-func (r Replica) Suspect() bool {
+// Suspect implements replicalog.Log.
+func (r replicaControl) Suspect() bool {
 	s := &r.l.e.watermarks.suspects
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.logs[r.l.id]
 }
 
-// ClearSuspect records that the log has all committed records, as a member of the ISR does.
-func (r Replica) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
+// ClearSuspect implements replicalog.Log.
+func (r replicaControl) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
 
 // SuspectAll makes all logs suspect, because the data directory is known to be an old copy.
 func (e *Engine) SuspectAll() {

@@ -8,14 +8,11 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// SetUploaded tells a log with LogOptions.Tiered that the records below end have a copy elsewhere. Retention and
-// compaction touch no record above it (but see SetCompactAhead); Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
-// interrupt a compaction in progress. It only stores a number.
-func (r Replica) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Store(int64(end)) }
+// SetUploaded implements replicalog.Log.
+func (r replicaControl) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Store(int64(end)) }
 
-// SetCompactAhead lets compaction of a log with LogOptions.Tiered continue above the uploaded offset, where it then keeps all
-// tombstones and transaction markers. It is off after OpenLog. Turning it off does not interrupt a compaction in progress.
-func (r Replica) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
+// SetCompactAhead implements replicalog.Log.
+func (r replicaControl) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
 
 // notUploaded returns a function that reports whether a batch is above the offset that is uploaded now.
 func (l *Log) notUploaded() func(batch.Batch) bool {
@@ -31,9 +28,8 @@ func (l *Log) capUploaded(end batch.Offset) batch.Offset {
 	return min(end, batch.Offset(l.replica.uploaded.Load()))
 }
 
-// Expired returns the log start offset that retention would choose with these limits, whatever is uploaded. The limits
-// are as in LogOptions. It deletes nothing, and does no I/O.
-func (r Replica) Expired(bytes int64, age time.Duration) batch.Offset {
+// Expired implements replicalog.Log.
+func (r replicaControl) Expired(bytes int64, age time.Duration) batch.Offset {
 	l := r.l
 	now, elapsed := l.e.vol.SteadyTime(), l.e.vol.Elapsed()
 	l.mu.Lock()
@@ -41,9 +37,8 @@ func (r Replica) Expired(bytes int64, age time.Duration) batch.Offset {
 	return l.segments.expired(bytes, age, l.replica.ceiling(&l.core), now, elapsed)
 }
 
-// BytesFrom estimates the size of the batches from an offset on. It may include an index interval before them, and
-// omits those that are not in their segment yet. It does no I/O.
-func (r Replica) BytesFrom(from batch.Offset) (n int64) {
+// BytesFrom implements replicalog.Log.
+func (r replicaControl) BytesFrom(from batch.Offset) (n int64) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,8 +61,8 @@ type Deleted struct {
 	MaxTimestamp int64        // in ms; at least -1
 }
 
-// Deleted does no I/O.
-func (r Replica) Deleted() Deleted {
+// Deleted implements replicalog.Log.
+func (r replicaControl) Deleted() Deleted {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,8 +81,8 @@ func (x *segmentList) deletedSoFar() Deleted {
 	return Deleted{first, first, -1}
 }
 
-// TrimmedSince reports whether a record that is trimmed, but still in a segment, may have a timestamp of at least ms.
-func (r Replica) TrimmedSince(ms int64) bool {
+// TrimmedSince implements replicalog.Log.
+func (r replicaControl) TrimmedSince(ms int64) bool {
 	l, corrupt := r.l, false
 	w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
 		corrupt = len(l.segments.list[0].corrupt) > 0 // the window would skip it

@@ -16,9 +16,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/watermark"
 )
 
-// HighWatermark is the last value given to SetHighWatermark. Before the first call it is the lower bound that was
-// checkpointed.
-func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
+// HighWatermark implements replicalog.Log.
+func (r replicaControl) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
 
 // watermarks checkpoints the high watermarks of replicated logs, periodically, before a compaction and at Close.
 type watermarks struct {

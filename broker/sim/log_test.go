@@ -37,7 +37,7 @@ type log struct {
 	high                batch.Offset // the checkpointed high watermark
 	unconfirmed         batch.Offset // see enginectl.Prefix
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
-	suspect             bool         // see engine.Replica.Suspect
+	suspect             bool         // see replicalog.Log.Suspect
 	damage
 	cleaning
 	topic meta.UUID // the topic ID, which the log's name does not include
@@ -73,13 +73,13 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return e, end, true
 }
 
-// sendable models engine.Replica.SendableEnd.
+// sendable models replicalog.Log.SendableEnd.
 func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
 
 // sendableLog is the history that a leader compares its followers with.
 type sendableLog struct{ *log }
 
-// EpochEnd models engine.Replica.EpochEnd.
+// EpochEnd models replicalog.Log.EpochEnd.
 func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return (&log{flushed: l.sendable(), epochs: l.epochs}).EpochEnd(e)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -69,7 +70,7 @@ func (w *twin) flush() error {
 
 // step applies a random operation to both.
 func (w *twin) step() error {
-	n, replica := 1+w.rng.IntN(4), engine.ReplicaOf(w.log)
+	n, replica := 1+w.rng.IntN(4), replicalog.Of(w.log)
 	upTo := func(lo, hi batch.Offset) batch.Offset { return lo + batch.Offset(w.rng.Int64N(int64(hi-lo)+1)) }
 	switch x := w.rng.IntN(100); {
 	case x < 40:

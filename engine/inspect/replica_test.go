@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // A follower of a compacted log receives batches with offset gaps between them. After a crash the commit log holds such
@@ -24,7 +25,7 @@ func TestOffsetGapsOfAFollowerAreNotCorrupt(t *testing.T) {
 			for i := range batches {
 				b := makeBatch(i)
 				b.Stamp(l.EndOffset()+3, 1)
-				must(t, engine.ReplicaOf(l.Log).Receive(b, nil))
+				must(t, replicalog.Of(l.Log).Receive(b, nil))
 			}
 			end := l.EndOffset()
 			must(t, l.w.wait(end))
@@ -56,7 +57,7 @@ func TestOffsetGapNeedsTheCheckpointFlag(t *testing.T) {
 	outdated := files(t, synced(mem), "/d")["/d/checkpoint"]
 	b := makeBatch(0)
 	b.Stamp(3, 1)
-	must(t, engine.ReplicaOf(l.Log).Receive(b, nil))
+	must(t, replicalog.Of(l.Log).Receive(b, nil))
 	must(t, l.w.wait(l.EndOffset()))
 
 	all := files(t, synced(mem), "/d")
@@ -79,7 +80,7 @@ func TestOffsetGapTruncationIsNotCorrupt(t *testing.T) {
 	for i := 0; l.SizeBytes() <= 6<<10; i++ { // until a batch starts the second segment
 		last = makeBatch(i)
 		last.Stamp(l.EndOffset()+3, 1)
-		must(t, engine.ReplicaOf(l.Log).Receive(last, nil))
+		must(t, replicalog.Of(l.Log).Receive(last, nil))
 		must(t, l.w.wait(l.EndOffset()))
 	}
 	must(t, l.Truncate(last.BaseOffset()-1))

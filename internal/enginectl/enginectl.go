@@ -60,6 +60,9 @@ type Engine interface {
 
 // Log is the result of engine.Log.Control.
 type Log interface {
+	// Replica returns a replicalog.Log, which this package cannot name. Call replicalog.Of.
+	Replica() any
+
 	// SetReplicatedEnd sets the offset below which every replica has the log; initially 0. Compaction keeps the tombstones and
 	// transaction markers from there on, because a replica that missed them would resurrect a deleted key or never end a
 	// transaction. It only stores a number. A decrease may lag by less than LogOptions.DeleteRetention.

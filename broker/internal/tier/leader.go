@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// localLog is a local replica. The methods are those of partition.Partition, engine.Log and engine.Replica.
+// localLog is a local replica. The methods are those of partition.Partition, engine.Log and replicalog.Log.
 type localLog interface {
 	Start() batch.Offset
 	Ends() (high, stable batch.Offset)

@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // Options configure a Manager. All are required.
@@ -204,14 +205,14 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 					m.commits.enqueue(advanceStart(tasks[p].key(), role.Epoch, start))
 				}
 			case role.Leads() && live && m.disabled(image, t):
-				engine.ReplicaOf(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
+				replicalog.Of(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(decisions.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: decisions.Disable,
 					Epoch: role.Epoch})
 			case t.Tier.Compact:
-				engine.ReplicaOf(p.Log()).SetUploaded(at.End)
-				engine.ReplicaOf(p.Log()).SetCompactAhead(true)
+				replicalog.Of(p.Log()).SetUploaded(at.End)
+				replicalog.Of(p.Log()).SetCompactAhead(true)
 			default: // if it becomes the leader, it first checks the objects (R10)
-				engine.ReplicaOf(p.Log()).SetUploaded(0)
+				replicalog.Of(p.Log()).SetUploaded(0)
 			}
 		}
 	}

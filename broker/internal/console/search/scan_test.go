@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -53,7 +54,7 @@ func (l *testLog) add(b batch.Batch, c batch.Codec) {
 	}
 	b.Stamp(l.next, 0)
 	l.next = b.NextOffset()
-	if err := engine.ReplicaOf(l.log).Receive(b, nil); err != nil {
+	if err := replicalog.Of(l.log).Receive(b, nil); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -3,6 +3,7 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.
@@ -11,14 +12,14 @@ type Follower struct{ *Partition }
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
 func (f Follower) InitialSync() (syncing, sameLeader bool) {
-	return engine.ReplicaOf(f.log).InitialSync(f.Epoch())
+	return replicalog.Of(f.log).InitialSync(f.Epoch())
 }
 
 // Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
 // it. A replica in the ISR is never blank, because it lacks nothing.
 func (f Follower) Blank() bool {
 	r := f.Role()
-	return !r.inSync(r.Self) && engine.ReplicaOf(f.log).NeedsInitialSync(r.Epoch)
+	return !r.inSync(r.Self) && replicalog.Of(f.log).NeedsInitialSync(r.Epoch)
 }
 
 // BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
@@ -27,17 +28,17 @@ func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
 	if err := f.Role().CheckFollows(epoch); err != nil {
 		return err
 	}
-	return engine.ReplicaOf(f.log).BeginInitialSync(epoch)
+	return replicalog.Of(f.log).BeginInitialSync(epoch)
 }
 
-// Inherit calls engine.Replica.Inherit.
+// Inherit calls replicalog.Log.Inherit.
 func (f Follower) Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error {
-	return engine.ReplicaOf(f.log).Inherit(o, from)
+	return replicalog.Of(f.log).Inherit(o, from)
 }
 
-// MarkStale calls engine.Replica.MarkStale, and then asks for the replica to be replaced.
+// MarkStale calls replicalog.Log.MarkStale, and then asks for the replica to be replaced.
 func (f Follower) MarkStale(required batch.Offset) error {
-	err := engine.ReplicaOf(f.log).MarkStale(required)
+	err := replicalog.Of(f.log).MarkStale(required)
 	if err == nil && f.peers != nil && f.peers.Stale != nil {
 		f.peers.Stale()
 	}
@@ -69,10 +70,10 @@ func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 // AppendVerified implements Receiver. It does not copy the batch.
 func (f Follower) AppendVerified(b batch.Batch, buf Buffer) error {
 	if buf == nil {
-		return engine.ReplicaOf(f.log).Receive(b, nil)
+		return replicalog.Of(f.log).Receive(b, nil)
 	}
 	buf.Retain()
-	err := engine.ReplicaOf(f.log).Receive(b, buf)
+	err := replicalog.Of(f.log).Receive(b, buf)
 	if err != nil {
 		buf.Release()
 	}
@@ -97,7 +98,7 @@ func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.
 // UpdateLogStart advances the log start offset to the leader's, provided that this replica has flushed that far.
 func (f Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
 	if at > f.log.StartOffset() && at <= f.log.FlushedEnd() && f.Role().CheckFollows(epoch) == nil {
-		_ = engine.ReplicaOf(f.log).Trim(at) // the next fetch response retries
+		_ = replicalog.Of(f.log).Trim(at) // the next fetch response retries
 	}
 }
 
@@ -114,13 +115,13 @@ func (f Follower) Truncate(epoch batch.Epoch, d Diverged) error {
 }
 
 // Restart empties the log and restarts it at the leader's log start offset, because its records are all older or have
-// diverged. producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot), or nil if
+// diverged. producers is the leader's producer state below that offset (replicalog.Log.ProducerSnapshot), or nil if
 // unknown.
 func (f Follower) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
 	if err := f.Role().CheckFollows(epoch); err != nil {
 		return err
 	}
-	if err := engine.ReplicaOf(f.log).RestartWith(at, producers); err != nil {
+	if err := replicalog.Of(f.log).RestartWith(at, producers); err != nil {
 		return err
 	}
 	f.step(Restarted{at}, nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // TestFollowerCrossesFinalGap copies a log that has batches at offsets 0 and 1, and ends at 7.
@@ -35,7 +36,7 @@ func TestFollowerCrossesFinalGap(t *testing.T) {
 	for _, at := range []enginectl.Prefix{{End: 1, Epoch: 1}, {End: 2, Epoch: 3}, {End: 9, Epoch: 4}} {
 		b := batch.Placeholder(at.End - 1)
 		b.Stamp(at.End-1, at.Epoch)
-		check(engine.ReplicaOf(leader.log).Receive(b, nil))
+		check(replicalog.Of(leader.log).Receive(b, nil))
 	}
 	check(leader.log.Truncate(7))
 	role.Self = 2
@@ -56,7 +57,7 @@ func TestFollowerCrossesFinalGap(t *testing.T) {
 	if end := catchUp(); end != 2 {
 		t.Fatalf("the follower ends at %d, although the leader has no record of a compaction", end)
 	}
-	check(engine.ReplicaOf(leader.log).Inherit(engine.ErasedOffsets{Compacted: 7}, engine.ErasedSource{}))
+	check(replicalog.Of(leader.log).Inherit(engine.ErasedOffsets{Compacted: 7}, engine.ErasedSource{}))
 	if end := catchUp(); end != 7 {
 		t.Fatalf("the follower ends at %d, want 7", end)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // ErrOffsetMismatch reports that a mirrored batch does not continue the log.
@@ -61,7 +62,7 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 	case len(r.ISR) < r.effectiveMinISR():
 		return fmt.Errorf("%w: ISR size %d, min.insync.replicas %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
-	log, end := engine.ReplicaOf(l.log).ForEpoch(r.Epoch), l.log.EndOffset()
+	log, end := replicalog.Of(l.log), l.log.EndOffset()
 	for len(batches) > 0 {
 		b, err := batch.First(batches)
 		if err != nil {
@@ -78,14 +79,14 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 			return fmt.Errorf("%w: it has offsets [%d, %d), but the log ends at %d", ErrOffsetMismatch, b.BaseOffset(), b.NextOffset(), end)
 		}
 		if end == 0 && b.BaseOffset() > 0 { // the source has deleted its first records
-			if err := log.Restart(b.BaseOffset()); err != nil {
+			if err := log.RestartAsLeader(r.Epoch, b.BaseOffset()); err != nil {
 				return fencedAsNotLeader(err)
 			}
 			l.step(Restarted{b.BaseOffset()}, nil)
 		}
 		own := append(batch.Batch(nil), b...)
 		own.Adopt(r.Epoch)
-		if err := log.Receive(own, nil); err != nil {
+		if err := log.ReceiveAsLeader(r.Epoch, own, nil); err != nil {
 			return fencedAsNotLeader(err)
 		}
 		end = b.NextOffset()

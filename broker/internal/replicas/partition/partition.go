@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // Partition is an open replica. It is safe for concurrent use. Leader and Follower add the role-specific operations.
@@ -89,15 +90,15 @@ func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", en
 
 // SetRole applies a role from the metadata. It ignores one that is older than the current role.
 func (p *Partition) SetRole(r Role) {
-	engine.ReplicaOf(p.log).Fence(r.Epoch)   // first, so that no append of an older epoch can interleave
+	replicalog.Of(p.log).Fence(r.Epoch)      // first, so that no append of an older epoch can interleave
 	old, pause := p.Role(), p.gate.current() // read now, so that a transfer that starts in the new role stays paused
 	if r.inSync(r.Self) {                    // before it may lead: followers must be able to reach every offset of Erased
-		engine.ReplicaOf(p.log).ConfirmComplete()
+		replicalog.Of(p.log).ConfirmComplete()
 	}
-	high := engine.ReplicaOf(p.log).HighWatermark()
+	high := replicalog.Of(p.log).HighWatermark()
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
-	engine.ReplicaOf(p.log).SetLeader(now.Leads())
+	replicalog.Of(p.log).SetLeader(now.Leads())
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)
 	}
@@ -110,7 +111,7 @@ func (p *Partition) step(e Event, err error) {
 	n := p.waiters.collect(fx)
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
 	if fx.Committed != batch.NoOffset && p.peers != nil {
-		engine.ReplicaOf(p.log).SetHighWatermark(fx.Committed)
+		replicalog.Of(p.log).SetHighWatermark(fx.Committed)
 	}
 	switch e.(type) {
 	case RoleChanged, Fetched, Tick, LeaderCommitted:
@@ -256,13 +257,13 @@ func (p *Partition) Log() *engine.Log { return p.log }
 // History returns the log, as the pure cores see it.
 func (p *Partition) History() History { return p.log }
 
-// ProducerSnapshot calls engine.Replica.ProducerSnapshot.
+// ProducerSnapshot calls replicalog.Log.ProducerSnapshot.
 func (p *Partition) ProducerSnapshot(below batch.Offset) []byte {
-	return engine.ReplicaOf(p.log).ProducerSnapshot(below)
+	return replicalog.Of(p.log).ProducerSnapshot(below)
 }
 
-// Erased calls engine.Replica.Erased.
-func (p *Partition) Erased() (engine.Erased, bool) { return engine.ReplicaOf(p.log).Erased() }
+// Erased calls replicalog.Log.Erased.
+func (p *Partition) Erased() (engine.Erased, bool) { return replicalog.Of(p.log).Erased() }
 
 // Close fails all waiters with ErrClosed and wakes all readers. Closing or deleting the log is left to the engine.
 func (p *Partition) Close() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // A Refill replaces a new leader's log with a longer copy from tiered storage. Until it is done, it is also the error that
@@ -73,7 +74,7 @@ type RemoteLog struct {
 // Replace writes the copy in place of the log. The log reaches the copy's end last, so after a crash it is behind again.
 // Errors: Scan's, the engine's, the context's.
 func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
-	p, log := r.p, engine.ReplicaOf(r.p.log)
+	p, log := r.p, replicalog.Of(r.p.log)
 	if err := r.change(func() error { return p.RestartAt(from.Start) }); err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sort"
 
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // SetRemoteStart makes LogStart ask f, which returns the start that is committed for a tiered partition, if any. Call it
@@ -33,7 +33,7 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 		return true, nil
 	}
 	// The epoch history may lack an epoch whose batches compaction has removed, so only a batch proves a divergence.
-	span, err := engine.ReplicaOf(p.log).Read(end-1, 1)
+	span, err := replicalog.Of(p.log).Read(end-1, 1)
 	if err != nil {
 		return false, err
 	}
@@ -48,11 +48,11 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 
 // RestartAt empties the log and starts it at an offset. It must not be fetching or serving. Errors: the engine's.
 func (p *Partition) RestartAt(at batch.Offset) error {
-	if err := engine.ReplicaOf(p.log).Restart(at); err != nil {
+	if err := replicalog.Of(p.log).Restart(at); err != nil {
 		return fmt.Errorf("restart the log at offset %d: %w", at, err)
 	}
 	p.step(Restarted{at}, nil)
-	engine.ReplicaOf(p.log).SetHighWatermark(at)
+	replicalog.Of(p.log).SetHighWatermark(at)
 	return nil
 }
 

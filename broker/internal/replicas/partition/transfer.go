@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // ErrTransferring reports that a leadership transfer is in progress. Shortly, either the new leader or this one accepts
@@ -150,6 +150,6 @@ func (l Leader) AwaitTransfer(ctx context.Context) {
 func (l Leader) Depose() {
 	if r := l.Role(); r.Leads() {
 		l.step(Deposed{r.Epoch}, nil)
-		engine.ReplicaOf(l.log).Fence(r.Epoch + 1)
+		replicalog.Of(l.log).Fence(r.Epoch + 1)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // soloQuorum is a metadata quorum with one voter, which commits every proposal at once.
@@ -192,7 +193,7 @@ func TestRestartMarksRecordsUnconfirmed(t *testing.T) {
 		t.Fatal(err)
 	}
 	unconfirmed := func() batch.Offset {
-		engine.ReplicaOf(p.Log()).SetHighWatermark(0)
+		replicalog.Of(p.Log()).SetHighWatermark(0)
 		return r.engine.Control().KnownCommitted("a-0").Unconfirmed
 	}
 	create("b")

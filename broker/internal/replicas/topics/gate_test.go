@@ -17,7 +17,7 @@ import (
 // destructive are the methods that delete, empty or truncate a log or an old copy, with the numbers of arguments that tell them
 // from other methods of the same name.
 var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
-	"Restart": {1, 3}, "RestartWith": {2}, "RestartAt": {1}, "Truncate": {1, 2}}
+	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2}}
 
 // outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
 var outsideTheGate = map[string]string{
@@ -25,16 +25,16 @@ var outsideTheGate = map[string]string{
 
 	"internal/replicas/verify/inquiries.go inquire SettleCopy": "it passes the evidence to the gate",
 
-	"internal/replicas/replication/realign.go truncate Truncate":   "the records diverge from the leader's, and are not committed",
-	"internal/replicas/replication/realign.go reset Restart":       "the leader has deleted the records, or they all diverge",
-	"internal/replicas/partition/follower.go Truncate Truncate":    "it implements the truncation above",
-	"internal/replicas/partition/follower.go Restart RestartWith":  "it implements the reset above",
-	"internal/replicas/partition/receive.go Receive Restart":       "the log is empty",
-	"internal/replicas/partition/mirror.go AppendMirrored Restart": "the log is empty, which the engine checks",
-	"internal/tier/restore/logs.go append Restart":                 "a restore fills a new data directory",
-	"internal/tier/restore/logs.go reachEnd Restart":               "likewise",
-	"internal/tier/restore/offsets.go lowerShare Truncate":         "it is a share partition's window, not a log",
-	"internal/coordination/share/persist.go open Truncate":         "likewise",
+	"internal/replicas/replication/realign.go truncate Truncate":           "the records diverge from the leader's, and are not committed",
+	"internal/replicas/replication/realign.go reset Restart":               "the leader has deleted the records, or they all diverge",
+	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements the truncation above",
+	"internal/replicas/partition/follower.go Restart RestartWith":          "it implements the reset above",
+	"internal/replicas/partition/receive.go Receive Restart":               "the log is empty",
+	"internal/replicas/partition/mirror.go AppendMirrored RestartAsLeader": "the log is empty, which the engine checks",
+	"internal/tier/restore/logs.go append Restart":                         "a restore fills a new data directory",
+	"internal/tier/restore/logs.go reachEnd Restart":                       "likewise",
+	"internal/tier/restore/offsets.go lowerShare Truncate":                 "it is a share partition's window, not a log",
+	"internal/coordination/share/persist.go open Truncate":                 "likewise",
 
 	"internal/replicas/topics/tier.go alignWithTier RestartAt": "the metadata says that the bucket has a longer log",
 	"internal/replicas/partition/refill.go Replace RestartAt":  "likewise, for a compacted log",

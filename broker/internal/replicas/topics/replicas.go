@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // replicaManager opens and removes this broker's replicas, and gives them their roles from the metadata.
@@ -114,7 +115,7 @@ func (r *localReplica) Log() reconcile.LogState {
 
 // logState returns what an open log says about itself.
 func logState(p *partition.Partition) reconcile.LogState {
-	log, replica := p.Log(), engine.ReplicaOf(p.Log())
+	log, replica := p.Log(), replicalog.Of(p.Log())
 	erased, _ := replica.Erased()
 	return reconcile.LogState{Open: true, Corrupt: len(log.Corruptions()) > 0, Start: log.StartOffset(), End: log.EndOffset(),
 		Suspect: replica.Suspect(), Diverged: replica.Diverged(), Erased: erased}

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // A replica waits up to catchUpTimeout for the leader's role and high watermark, which an idle fetch delays.
@@ -32,7 +33,7 @@ func boundsOf(t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
 	b.Stable = p.Log().Stable(p.HighWatermark())
 	b.High = p.HighWatermark()
 	b.StepEnd = func(from batch.Offset) batch.Offset {
-		log := engine.ReplicaOf(p.Log())
+		log := replicalog.Of(p.Log())
 		rest := log.BytesFrom(from) - stepBytes
 		return from + 1 + batch.Offset(sort.Search(int(max(b.High-from, 0)), func(n int) bool {
 			return log.BytesFrom(from+1+batch.Offset(n)) <= rest
@@ -151,7 +152,7 @@ func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition
 // compute takes its view of the log before it waits for memory, so that compaction cannot overtake the request.
 func (v *Verifier) compute(ctx context.Context, log *engine.Log, r rpc.DigestRequest, read func(n int)) (engine.Digest, error) {
 	of := engine.DigestRange{From: r.From, To: r.To, Compacted: r.Compacted, Salt: r.Salt, Unstable: r.Unstable}
-	view, err := engine.ReplicaOf(log).View(of, r.High)
+	view, err := replicalog.Of(log).View(of, r.High)
 	if err != nil {
 		return engine.Digest{}, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -446,7 +447,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return in.err
 	}
 	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil &&
-		!engine.ReplicaOf(to.Log()).HasSequence(b.ProducerID()) {
+		!replicalog.Of(to.Log()).HasSequence(b.ProducerID()) {
 		return reason
 	}
 	if err := admitProducer(r, to.Log(), b); err != nil {

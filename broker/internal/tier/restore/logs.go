@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // A log is a partition to restore, and then what was written to it.
@@ -21,7 +22,7 @@ type log struct {
 	pointer   meta.Pointer
 	compacted bool
 
-	replica engine.Replica
+	replica replicalog.Log
 	end     batch.Offset
 	crc     uint32 // of all batch headers, which include the batches' own CRCs
 	lowered int    // consumer positions
@@ -50,7 +51,7 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 	if err != nil {
 		return err
 	}
-	l.replica = engine.ReplicaOf(opened)
+	l.replica = replicalog.Of(opened)
 	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string][]byte{}}
 	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
 	if err != nil {

@@ -17,7 +17,7 @@ func (InspectReplica) message() {}
 func (ReplicaReport) message()  {}
 func (Transfer) message()       {}
 
-// FetchRange asks any replica for its batches of offsets [From, End): see engine.Replica.Salvage.
+// FetchRange asks any replica for its batches of offsets [From, End): see replicalog.Log.Salvage.
 type FetchRange struct {
 	Topic meta.UUID    `json:"Topic"`
 	Index int32        `json:"Index"`
