@@ -48,6 +48,7 @@ E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 # GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
 test: export GOGC ?= 400
+test: WIDE = -p $(shell expr $(CORES) + 2)
 test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./... STRICT=1
 	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
 

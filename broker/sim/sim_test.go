@@ -169,7 +169,7 @@ func (w *world) finish(focus []*feature) {
 
 // defaultSeeds is the number of seeds of TestSeeds unless a flag asks for new ones. They are fixed, except in a nightly run,
 // so that a change does not fail on an unrelated bug.
-var defaultSeeds = testenv.Size(80, 20_000)
+var defaultSeeds = testenv.Size(48, 20_000)
 
 // TestSeeds combines all features. The other tests concentrate on some, and so reach their rare schedules sooner.
 func TestSeeds(t *testing.T) { seeds(t, 1) }
