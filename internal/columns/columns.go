@@ -88,7 +88,7 @@ func wrapBlocks(text string, columns int, wrap func([]string) []string) string {
 func fill(text string, columns int) (lines []string) {
 	line, length := "", 0
 	for word := range strings.FieldsSeq(text) {
-		n := len([]rune(word))
+		n := Width(word)
 		if line != "" && length+1+n > columns {
 			lines = append(lines, line)
 			line, length = "", 0
