@@ -8,6 +8,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -82,7 +83,7 @@ type curvePath struct {
 
 // WritePage writes the comparison as one HTML file without scripts. groups must be those passed to Compare.
 func WritePage(w io.Writer, c *Comparison, groups []Group) error {
-	style := report.Style() + pageCSS
+	style := reportstyle.CSS + pageCSS
 	page := comparePage{
 		Comparison: c, Style: template.CSS(style), Title: groups[0].Label,
 		CSP: fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", report.SourceHash(style)),

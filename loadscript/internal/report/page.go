@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/internal/uplot"
 )
@@ -19,14 +20,9 @@ import (
 var (
 	//go:embed assets/page.js
 	pageJS string
-	//go:embed assets/page.css
-	pageCSS string
 	//go:embed assets/page.html
 	pageHTML string
 )
-
-// Style is the style sheet of the pages, light and dark.
-func Style() string { return pageCSS }
 
 // page is the template's data. html/template escapes every string field; the typed fields hold only embedded assets
 // (R2).
@@ -52,7 +48,7 @@ const pagePoints = 3600
 
 // WritePage writes report.html (R2, R3, R4).
 func WritePage(w io.Writer, r *Results) error {
-	style, library, code := uplot.CSS+pageCSS, uplot.JS, pageJS
+	style, library, code := uplot.CSS+reportstyle.CSS, uplot.JS, pageJS
 	p := page{
 		Results: r, Style: template.CSS(style), Library: template.JS(library), Code: template.JS(code), License: uplot.License,
 		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
