@@ -45,6 +45,7 @@ type block struct {
 	needs      string // a key of programs; the block is skipped without it
 	prints     string // required in the output
 	save       string // write the text to this file instead of running it
+	sample     string // the text block that follows; the output must match it
 }
 
 // program is an optional tool that a guide uses; .ci/install puts it in bin.
@@ -81,11 +82,8 @@ func parse(markdown string) (all []block, err error) {
 			}
 			if m := saved.FindStringSubmatch(lines[i]); m != nil && i+1 < len(lines) && strings.HasPrefix(lines[i+1], "```") {
 				b := block{line: i + 2, save: m[1]}
-				for i += 2; i < len(lines) && lines[i] != "```"; i++ {
-					b.text += lines[i] + "\n"
-				}
-				if i == len(lines) {
-					return nil, fmt.Errorf("line %d: the block does not end", b.line)
+				if b.text, i, err = fenced(lines, i+1); err != nil {
+					return nil, err
 				}
 				all = append(all, b)
 				continue
@@ -103,15 +101,32 @@ func parse(markdown string) (all []block, err error) {
 				}
 			}
 		}
-		for i++; i < len(lines) && lines[i] != "```"; i++ {
-			b.text += lines[i] + "\n"
+		if b.text, i, err = fenced(lines, i); err != nil {
+			return nil, err
 		}
-		if i == len(lines) {
-			return nil, fmt.Errorf("line %d: the block does not end", b.line)
+		next := i + 1
+		for next < len(lines) && lines[next] == "" {
+			next++
+		}
+		if next < len(lines) && lines[next] == "```text" {
+			if b.sample, i, err = fenced(lines, next); err != nil {
+				return nil, err
+			}
 		}
 		all = append(all, b)
 	}
 	return all, nil
+}
+
+// fenced returns the text of the block that opens at lines[start], and the index of its closing fence.
+func fenced(lines []string, start int) (text string, end int, err error) {
+	for end = start + 1; end < len(lines); end++ {
+		if lines[end] == "```" {
+			return text, end, nil
+		}
+		text += lines[end] + "\n"
+	}
+	return "", 0, fmt.Errorf("line %d: the block does not end", start+1)
 }
 
 // applyDirective parses a directive into b.

@@ -25,6 +25,20 @@
 //
 //	<!-- test: save hello.py -->
 //
+// # Samples of output
+//
+// A ```text block that follows a shell block, with only blank lines between them, is a sample of that block's standard
+// output and standard error at 80 columns. Its lines must appear in the real output, in order. The output may have more
+// lines. Write … where the sample omits whole words or lines.
+//
+// The comparison ignores whitespace, line breaks, bars and plural endings. Any number with its unit, timestamp, UUID,
+// hexadecimal ID or cluster ID matches any other, so use "prints" where the value matters. If a block accepts several
+// exit codes, its sample shows the first, and is compared only after that one. Omit lines that depend on timing.
+//
+// To see what each block of a page prints:
+//
+//	GUIDE=quickstart.md go test -tags e2e ./docs -run TestGuides -v
+//
 // # Figures
 //
 // A comment after a quoted figure names its file in bench/results, and lists benchmark, unit and value:

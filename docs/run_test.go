@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,12 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
+// The script prints these markers between the blocks' own output.
+const (
+	blockMarker = "== block at line "
+	exitMarker  = "== exit code "
+)
+
 // script joins the blocks into one shell script.
 func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
@@ -31,7 +38,7 @@ func script(name, repo string, all []block, slow bool) string {
 		if b.skip != "" || b.slow && !slow {
 			continue
 		}
-		fmt.Fprintf(&s, "echo '== %s:%d'\n", name, b.line)
+		fmt.Fprintf(&s, "echo '%s%d of %s'\n", blockMarker, b.line, name)
 		if b.save != "" {
 			fmt.Fprintf(&s, "printf %%s %s >%s\n", quote(b.text), quote(b.save))
 			continue
@@ -56,8 +63,8 @@ func script(name, repo string, all []block, slow bool) string {
 		}
 		text := b.text
 		if b.prints != "" {
-			text = fmt.Sprintf("{\n%s} >block-%d.log 2>&1 || { cat block-%d.log; exit 1; }\ngrep -qF -- %s block-%d.log || { cat block-%d.log; exit 1; }\n",
-				text, b.line, b.line, quote(b.prints), b.line, b.line)
+			text = fmt.Sprintf("{\n%s} >block-%d.log 2>&1 || { cat block-%d.log; exit 1; }\ncat block-%d.log\ngrep -qF -- %s block-%d.log\n",
+				text, b.line, b.line, b.line, quote(b.prints), b.line)
 		}
 		if b.repo {
 			text = "cd " + quote(repo) + "\n" + text
@@ -69,17 +76,47 @@ func script(name, repo string, all []block, slow bool) string {
 			}
 			codes := cmp.Or(b.exit, "0")
 			// set +e, because errexit is disabled inside a command on the left of ||.
-			text = fmt.Sprintf("set +e\n( set -e\n%s)\ncode=$?\nset -e\ncase ,%s, in *,$code,*) ;; *) echo \"exit code $code, want %s\"; exit 1 ;; esac\n",
-				text, codes, codes)
+			text = fmt.Sprintf("set +e\n( set -e\n%s)\ncode=$?\nset -e\necho \"%s$code\"\n"+
+				"case ,%s, in *,$code,*) ;; *) echo 'want %s'; exit 1 ;; esac\n", text, exitMarker, codes, codes)
 		}
 		s.WriteString(text)
 	}
 	return s.String()
 }
 
+// checkSamples compares the samples with out, the output of a script that ran in dir. It logs each block's output.
+func checkSamples(dir string, all []block, out []byte, logf func(string, ...any)) error {
+	var errs []error
+	for _, b := range all {
+		_, output, ran := strings.Cut(string(out), fmt.Sprintf("%s%d of ", blockMarker, b.line))
+		if !ran || b.save != "" {
+			continue
+		}
+		_, output, _ = strings.Cut(output, "\n")
+		output, _, _ = strings.Cut(output, blockMarker)
+		output, code, _ := strings.Cut(output, exitMarker)
+		if b.until != "" {
+			log, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("block-%d.log", b.line)))
+			if err != nil {
+				return err
+			}
+			output = string(log)
+		}
+		logf("line %d:\n%s-- output --\n%s", b.line, b.text, output)
+		if first, _, several := strings.Cut(b.exit, ","); several && !strings.HasPrefix(code, first+"\n") {
+			logf("line %d: no sample is compared after exit code %s", b.line, code)
+			continue
+		}
+		if err := matchSample(b.sample, output); err != nil {
+			errs = append(errs, fmt.Errorf("line %d: %w\nThe block printed:\n%s", b.line, err, output))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-// TestScript: the script stops at the first failing command, and checks exit codes.
+// TestScript: the script stops at the first failing command, and checks exit codes and samples.
 func TestScript(t *testing.T) {
 	for _, c := range []struct {
 		markdown string
@@ -90,6 +127,14 @@ func TestScript(t *testing.T) {
 		{"<!-- test: save a.txt -->\n```text\nit's $HOME\n```\n<!-- test: prints $HOME -->\n```sh\ncat a.txt\n```", true},
 		{"<!-- test: prints up -->\n```sh\necho down\n```", false},
 		{"<!-- test: prints up -->\n```sh\necho up\nfalse\n```", false},
+		{"```sh\nprintf up\n```\n\n```text\nup\n```\n```sh\ntrue\n```", true},
+		{"```sh\necho up\n```\n```sh\necho down\n```\n\n```text\nup\n```\n```sh\necho up\n```", false},
+		{"```sh\necho down\n```\nNot a sample:\n```text\nup\n```", true},
+		{"<!-- test: prints up -->\n```sh\necho up\n```\n```text\nup\n```", true},
+		{"<!-- test: exit 0,3 -->\n```sh\necho down\n```\n```text\nup\n```", false},
+		{"<!-- test: exit 0,3 -->\n```sh\necho down; exit 3\n```\n```text\nup\n```", true},
+		{"<!-- test: background until up -->\n```sh\nsh -c 'echo up; exec sleep 100'\n```\n```text\nup\n```", true},
+		{"<!-- test: background until up -->\n```sh\nsh -c 'echo up; exec sleep 100'\n```\n```text\ndown\n```", false},
 		{"```sh\nfalse | true\n```", false},
 		{"<!-- test: exit 3 -->\n```sh\n(exit 3)\n```", true},
 		{"<!-- test: exit 3 -->\n```sh\ntrue\n```", false},
@@ -109,7 +154,11 @@ func TestScript(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := run(t, t.TempDir(), script("x.md", "/", all, true), false, 2*time.Minute)
+		dir := t.TempDir()
+		out, err := run(t, dir, script("x.md", "/", all, true), false, 2*time.Minute)
+		if err == nil {
+			err = checkSamples(dir, all, out, t.Logf)
+		}
 		if (err == nil) != c.good {
 			t.Errorf("%s\n%v: %s", c.markdown, err, out)
 		}
@@ -127,6 +176,7 @@ func run(t *testing.T, dir, script string, isolated bool, limit time.Duration) (
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "TMPDIR="+testenv.MemDir(t)) // for the brokers that loadscript starts
+	cmd.Env = append(cmd.Env, "COLUMNS=80")                     // the width of the samples
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if isolated {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET
@@ -226,9 +276,17 @@ func TestGuides(t *testing.T) {
 			if isolated && !slow {
 				t.Parallel() // each has its own ports
 			}
-			out, err := run(t, scratch(t, repo, all), script(g, repo, all, slow), isolated, limit)
+			dir := scratch(t, repo, all)
+			out, err := run(t, dir, script(g, repo, all, slow), isolated, limit)
 			if err != nil {
-				t.Errorf("%v\n%s", err, out)
+				t.Fatalf("%v\n%s", err, out)
+			}
+			logf := t.Logf
+			if os.Getenv("GUIDE") == "" {
+				logf = func(string, ...any) {}
+			}
+			if err := checkSamples(dir, all, out, logf); err != nil {
+				t.Error(err)
 			}
 		})
 	}
