@@ -440,7 +440,7 @@ func missingPermissions(e *env) {
 	e.target.wantCommitted("g", open, 5)
 }
 
-// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists for
+// restrictedTarget starts a target whose clients have the permissions that docs/reference/mirror.md lists for
 // mirroring, and no others.
 func (e *env) restrictedTarget() *cluster {
 	c := e.newTarget(withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
