@@ -3,6 +3,7 @@
 //
 //	browser.go   the process, and the DevTools protocol on its pipes
 //	page.go      navigation, scripts, input and emulation
+//	layout.go    the check of a report's layout
 //
 // The browser resolves no host names, so a page can reach only files and 127.0.0.1. Only tests import this package.
 package browser

@@ -126,3 +126,7 @@ func TestPageInteraction(t *testing.T) {
 		t.Errorf("the page reports %q", e)
 	}
 }
+
+func TestPageLayout(t *testing.T) {
+	open(t).CheckReportLayout(t, `[data-plot="rate"], [data-plot="produce"]`, ".scroll, .facts")
+}

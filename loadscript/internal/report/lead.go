@@ -17,8 +17,13 @@ type CatchUp struct {
 }
 
 // leadCards returns the figures that the scenario was about, which the page shows first. It is empty for a plain load,
-// whose usual cards already start with the rate and the latency.
+// whose page starts with the plots of rate and latency.
 func leadCards(s *Scenario) (list []card) {
+	// Recovery counts from the end of a fault, so it can be immediate although writes paused during the fault.
+	if len(s.Recoveries) > 0 && !s.consumerOnly() && !s.aboutDistance() {
+		list = append(list, card{"Time without writes", formatUnavailable(s.longestUnavailable()),
+			"the longest of any partition, in any " + s.disruption(), s.classOf("produce.unavailable", "")})
+	}
 	if s.Replies != nil {
 		list = append(list, replyCards(s)...)
 	}
@@ -35,11 +40,6 @@ func leadCards(s *Scenario) (list []card) {
 	}
 	if s.aboutDistance() {
 		return append(list, stageLatencyCards(s)...)
-	}
-	// Recovery counts from the end of a fault, so it can be immediate although writes paused during the fault.
-	if longest := s.longestUnavailable(); longest > 0 {
-		list = append(list, card{"Longest write pause", FormatLatency(longest), "of a partition, in any " + s.disruption(),
-			s.classOf("produce.unavailable", "")})
 	}
 	if c, ok := recoveryCard(s); ok {
 		list = append(list, c)

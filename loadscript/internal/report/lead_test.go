@@ -43,8 +43,10 @@ func TestPageLeadsWithWhatTheRunWasAbout(t *testing.T) {
 		}
 		page := render(t, r)
 		before, plots, _ := strings.Cut(page, `data-plot="`)
-		if !strings.HasPrefix(plots, c.plot+`"`) || !strings.Contains(before, c.want.Name) || !strings.Contains(before, "<h3>Latency</h3>") {
-			t.Errorf("%s: the first plot is %.10s, or the lead card or the latency table follows it", name, plots)
+		plots, _, _ = strings.Cut(plots, "<table")
+		if !strings.Contains(before, c.want.Name) || strings.Contains(before, "<table") ||
+			!strings.HasPrefix(plots, `rate"`) || !strings.Contains(plots, `data-plot="`+c.plot+`"`) {
+			t.Errorf("%s: want the lead card, the plots of rate and %s, then the tables; the plots are %s", name, c.plot, plots)
 		}
 	}
 }
@@ -63,7 +65,7 @@ func TestAddedLatencyLeadsWithTheStages(t *testing.T) {
 		}
 	}
 	s.Config.Faults, s.Recoveries = nil, []Recovery{{Fault: "kill", UnavailableNs: 388e6}}
-	if list := leadCards(s); list[len(list)-2].Value != "388 ms" {
-		t.Errorf("lead cards %q, want the write pause before the recovery", list)
+	if list := leadCards(s); list[0].Value != "388 ms" {
+		t.Errorf("lead cards %q, want the time without writes first", list)
 	}
 }

@@ -79,7 +79,7 @@ func SourceHash(s string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// facts returns the header's key facts about the run; environment returns the rest.
+// facts returns the key facts about the run; environment returns the rest.
 func facts(r *Results) [][2]string {
 	cluster := fmt.Sprintf("%s (%s)", strings.Join(r.Cluster.Brokers, ", "), text.Plural(r.Cluster.Nodes, "broker"))
 	if r.Cluster.Embedded {

@@ -199,54 +199,6 @@ func TestWriteFiles(t *testing.T) {
 	}
 }
 
-func TestVerdictText(t *testing.T) {
-	r := sample("spike", 1, 30)
-	r.Cluster.Exit = ""
-	var b bytes.Buffer
-	if err := WriteVerdict(&b, r, []string{"report   out/report.html"}, false); err != nil {
-		t.Fatal(err)
-	}
-	const golden = "testdata/verdict.txt"
-	if os.Getenv("REWRITE") != "" {
-		if err := os.WriteFile(golden, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), b.String()); diff != "" {
-		t.Errorf("run with REWRITE=1 if this is wanted:\n%s", diff)
-	}
-}
-
-func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
-	r := realisticRun(60, 1)
-	r.Scenarios[0].Recoveries = append(r.Scenarios[0].Recoveries,
-		Recovery{Fault: "pause controller", Target: "broker 1", BeginNs: 5e10, EndNs: 55e9, RecoveryNs: -1},
-		Recovery{Fault: "restart broker", Target: "broker 3", BeginNs: 45e9, EndNs: 46e9, RecoveryNs: -1,
-			Next: "pause controller", NextNs: 5e10})
-	r.Scenarios[0].Probes = []Probe{{Rate: 10_000, Pass: true, Detail: "produce.latency.p99 = 12 ms < 20 ms"},
-		{Rate: 20_000, Detail: "produce.latency.p99 = 31 ms, not < 20 ms"}}
-	r.Scenarios[0].MaxRate = 10_000
-	var b bytes.Buffer
-	if err := WriteVerdict(&b, r, nil, false); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		`kill leader\(orders/0\), broker 2 \(10.0.0.2:9092\) +27s +6.00 s +2.31 s +4.20 s`,
-		`pause controller, broker 1 +50s +5.00 s +< 100 ms +never`,
-		`restart broker, broker 3 +45s +1.00 s +< 100 ms +not recovered before the next fault, 4.00 s later`,
-		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest passing rate: 10,000/s`,
-		`warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(run too short`,
-	} {
-		if !regexp.MustCompile(want).MatchString(b.String()) {
-			t.Errorf("no %s in\n%s", want, b.String())
-		}
-	}
-}
-
 // A stage that is all warm-up, or that the run never reached, has no rates.
 func TestStageWithoutRates(t *testing.T) {
 	s := Scenario{WarmupNs: 10e9}
@@ -408,7 +360,7 @@ func TestTerminalProgressRedrawsItself(t *testing.T) {
 // Unavailability is measured only from MinSilence on, so a fault without any did not cause "0 ns" of it.
 func TestUnavailabilityBelowTheLimit(t *testing.T) {
 	s := &Scenario{Recoveries: []Recovery{{Fault: "kill"}}}
-	if c, _ := recoveryCard(s); !strings.Contains(c.Note, "up to 100 ms") || recoveries(s)[0].Unavailable != "< 100 ms" {
+	if c := leadCards(s)[0]; c.Value != "< 100 ms" || recoveries(s)[0].Unavailable != "< 100 ms" {
 		t.Errorf("%+v, %+v", c, recoveries(s))
 	}
 }

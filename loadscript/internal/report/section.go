@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -23,7 +22,7 @@ type section struct {
 	Writes     bool   // there are producers
 	Processes  bool   // there is a process(…) flow
 	Lead       []card // the figures that the scenario was about
-	LagFirst   bool   // the lag plot leads
+	LagFirst   bool   // the lag plot is among the first
 	Far        string // short name of the latency in the stage table's last column; empty if there is none
 	Cards      []card
 	Checks     []check
@@ -97,7 +96,7 @@ func newSection(i int, s *Scenario, n int) section {
 		sec.Heads = append(sec.Heads, c.name)
 	}
 	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), checks(s)
-	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0
+	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0 || !sec.Writes
 	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
 	sec.Lagged = slices.ContainsFunc(s.Series, func(r Second) bool { return len(r.Lags) > 0 })
@@ -304,7 +303,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 	if len(s.Recoveries) == 0 {
 		return card{}, false
 	}
-	worst, silent, unknown, never := int64(0), s.longestUnavailable(), 0, false
+	worst, unknown, never := int64(0), 0, false
 	for _, r := range s.Recoveries {
 		took, known := r.Took()
 		if !known {
@@ -315,7 +314,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 		worst = max(worst, took)
 	}
 	c := card{"Slowest recovery", formatRecovery(worst),
-		"of " + text.Plural(len(s.Recoveries), s.disruption()) + ", unavailable for up to " + FormatLatency(cmp.Or(silent, int64(MinSilence))), ""}
+		"of " + text.Plural(len(s.Recoveries), s.disruption()) + ", counted from its end", ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; unknown for %d", unknown)
 	}

@@ -141,7 +141,7 @@
   });
   /** @type {(d: PlotData, el: HTMLElement, series: uPlot.Series[], values: Values[], format: Format, floor?: number) => Plot | null} */
   const resource = (d, el, series, values, format, floor) => {
-    const leads = el.closest("figure").matches(":first-of-type"); // full height, with the names of the stages
+    const leads = el.closest(".overview"); // full height, with the names of the stages
     return values.some(present) ? time(d, el, series, values, linear(format, floor), leads ? {} : {height: 144, plugins: [bands(d, false)]}) : null;
   };
   /** @type {() => [uPlot.Series[], Values[]]} */
