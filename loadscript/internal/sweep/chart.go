@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // The chart has its own background, so it stays legible on a page whose theme differs from the browser's.
@@ -40,6 +41,22 @@ const (
 
 var panelLeft = [2]float64{66, 516}
 
+var panelStats = [2]string{"p50", "p99"}
+
+// markerKey explains one shape of marker.
+type markerKey struct {
+	status Status
+	text   string
+	offset float64 // from the left edge of the first panel
+}
+
+var markerKeys = []markerKey{
+	{Passed, "within the SLO", 0},
+	{Missed, "missed the SLO", 140},
+	{Generator, "loadscript was the limit", 285},
+	{Failed, "failed or lost records", 485},
+}
+
 // canvas builds an SVG document.
 type canvas struct {
 	bytes.Buffer
@@ -55,28 +72,20 @@ func (s *Sweep) writeChart(w io.Writer) error {
 // chart draws p50 and p99 against the achieved rate.
 func (s *Sweep) chart() string {
 	c, height := s.newCanvas(), legendY+rowHeight*len(s.lines)
+	for _, l := range s.lines {
+		if l.caveat(&s.opts) != "" {
+			height += rowHeight
+		}
+	}
 	fmt.Fprintf(c, `<svg xmlns="http://www.w3.org/2000/svg" class="sweep" role="img" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d">`, chartWidth, height)
 	fmt.Fprintf(c, "\n<title>%s against throughput</title>\n<style>%s</style>\n", s.metric, chartCSS)
 	fmt.Fprintf(c, `<rect class="paper" width="%d" height="%d" rx="8"/>`+"\n", chartWidth, height)
-	for i, stat := range []string{"p50", "p99"} {
-		left := panelLeft[i]
-		c.axes(left, s.metric+" "+stat)
-		if ns := s.limit(stat); ns > 0 {
-			fmt.Fprintf(c, `<path class="limit" d="M%.1f %.1fh%d"/>`+"\n", left, c.y(ns), panelWidth)
-			c.text("start", left+4, c.y(ns)-5, "SLO")
-		}
-		for n, l := range s.lines {
-			s.drawLine(c, left, n, l, stat)
-		}
+	for i, stat := range panelStats {
+		s.drawPanel(c, panelLeft[i], stat)
 	}
-	for i, key := range []struct {
-		status Status
-		text   string
-	}{{Passed, "within the SLO"}, {Missed, "missed the SLO"}, {Generator, "loadscript was the limit"}, {Failed, "failed or lost records"}} {
-		x := panelLeft[0] + []float64{0, 140, 285, 485}[i]
-		fmt.Fprint(c, `<g class="key">`)
-		c.marker(x+5, keyY-4, key.status, key.text)
-		fmt.Fprint(c, "</g>\n")
+	for _, key := range markerKeys {
+		x := panelLeft[0] + key.offset
+		c.keyMarker(x+5, keyY-4, key)
 		c.text("start", x+16, keyY, key.text)
 	}
 	heading := clip("Highest rate within the SLO: "+s.slo(), 100)
@@ -84,17 +93,64 @@ func (s *Sweep) chart() string {
 		c.text("end bad", panelLeft[1]+panelWidth, keyY, word)
 	}
 	c.text("start", panelLeft[0], legendY-rowHeight, heading)
+	y := float64(legendY)
 	for n, l := range s.lines {
-		y, f, class := float64(legendY+rowHeight*n), l.finding(&s.opts), "end strong"
+		f, class := l.finding(&s.opts), "end strong"
 		if f.code != plan.ExitPass {
 			class = "end bad"
 		}
-		fmt.Fprintf(c, `<g class="k%d"><path class="line" stroke-dasharray="%s" d="M%.1f %.1fh28"/></g>`, n%colors, dashes[n/colors], panelLeft[0], y-4)
+		c.swatch(panelLeft[0], y-4, n)
 		c.text(class, panelLeft[0]+205, y, f.String())
 		c.text("start name", panelLeft[0]+221, y, clip(l.Name, 75))
+		y += rowHeight
+		if caveat := l.caveat(&s.opts); caveat != "" {
+			c.text("start warn", panelLeft[0]+221, y-4, clip(caveat, 80))
+			y += rowHeight
+		}
 	}
 	c.WriteString("</svg>\n")
 	return c.String()
+}
+
+// caveat names the rates below the variant's highest at which the cluster missed the SLO, or returns "". Without it,
+// a legend would suggest that every lower rate passed.
+func (l *line) caveat(o *Options) string {
+	highest := l.finding(o).highest
+	var rates []string
+	for _, p := range l.points {
+		if highest != nil && p.rate < highest.rate && p.status() >= Missed {
+			rates = append(rates, report.FormatRate(p.rate))
+		}
+	}
+	if len(rates) == 0 {
+		return ""
+	}
+	return "but missed the SLO at " + strings.Join(rates, ", ")
+}
+
+// drawPanel draws one statistic of all variants, with its axes and its limit.
+func (s *Sweep) drawPanel(c *canvas, left float64, stat string) {
+	c.axes(left, s.metric+" "+stat)
+	if ns := s.limit(stat); ns > 0 {
+		fmt.Fprintf(c, `<path class="limit" d="M%.1f %.1fh%d"/>`+"\n", left, c.y(ns), panelWidth)
+		c.text("start", left+4, c.y(ns)-5, "SLO")
+	}
+	for n, l := range s.lines {
+		s.drawLine(c, left, n, l, stat)
+	}
+}
+
+// swatch draws a sample of the line of variant n.
+func (c *canvas) swatch(x, y float64, n int) {
+	fmt.Fprintf(c, `<g class="k%d"><path class="line" stroke-dasharray="%s" d="M%.1f %.1fh28"/></g>`,
+		n%colors, dashes[n/colors], x, y)
+}
+
+// keyMarker draws a marker in a color that no variant has.
+func (c *canvas) keyMarker(x, y float64, key markerKey) {
+	c.WriteString(`<g class="key">`)
+	c.marker(x, y, key.status, key.text)
+	c.WriteString("</g>\n")
 }
 
 // limit returns the upper limit that all variants have on a statistic of the drawn latency, or 0.
@@ -127,20 +183,10 @@ func (s *Sweep) newCanvas() *canvas {
 		latencies = []float64{float64(time.Millisecond)}
 	}
 	// Neighboring round numbers differ by a factor of at most 2.5, so minNs is below all latencies.
-	c := &canvas{minNs: roundUp(slices.Min(latencies) / 2.6), maxNs: roundUp(slices.Max(latencies) * 1.1), rateStep: roundUp(rate / 6)}
+	c := &canvas{minNs: report.RoundUp(slices.Min(latencies) / 2.6), maxNs: report.RoundUp(slices.Max(latencies) * 1.1),
+		rateStep: report.RoundUp(rate / 6)}
 	c.maxRate = math.Ceil(rate/c.rateStep-0.05) * c.rateStep
 	return c
-}
-
-// roundUp returns the lowest of 1, 2 and 5 times a power of ten that is at least v.
-func roundUp(v float64) float64 {
-	unit := math.Pow(10, math.Floor(math.Log10(v)))
-	for _, m := range []float64{1, 2, 5} {
-		if m*unit >= v {
-			return m * unit
-		}
-	}
-	return 10 * unit
 }
 
 func (c *canvas) x(left, rate float64) float64 { return left + panelWidth*rate/c.maxRate }
@@ -157,7 +203,7 @@ func (c *canvas) axes(left float64, title string) {
 		fmt.Fprintf(c, `<path class="grid" d="M%.1f %dV%d"/>`, x, panelTop, panelBottom)
 		c.text("middle", x, panelBottom+18, strings.TrimSuffix(plan.FormatRate(i*c.rateStep), "/s"))
 	}
-	for ns := c.minNs; ns <= c.maxNs; ns = roundUp(ns * 1.5) {
+	for ns := c.minNs; ns <= c.maxNs; ns = report.RoundUp(ns * 1.5) {
 		if decade := math.Log10(ns); c.maxNs/c.minNs <= 1000 || math.Abs(decade-math.Round(decade)) < 0.01 {
 			fmt.Fprintf(c, `<path class="grid" d="M%.1f %.1fh%d"/>`, left, c.y(ns), panelWidth)
 			c.text("end", left-8, c.y(ns)+4, time.Duration(ns).String())

@@ -25,31 +25,50 @@ var pageTemplate = template.Must(template.New("sweep").Parse(pageHTML))
 
 // page is the template's data. html/template escapes the strings; the chart escapes its own.
 type page struct {
-	CSP, Title, Word, Meaning, Metric string
-	Style                             template.CSS
-	Chart                             template.HTML
-	Facts                             [][2]string
-	Shared                            bool
-	Variants                          []variantView
+	CSP, Title, Word, Meaning, Metric, SLO string
+	Style                                  template.CSS
+	Panels, Keys                           []figure
+	Facts                                  [][2]string
+	Shared                                 bool
+	Variants                               []variantView
+}
+
+// figure is the content of an SVG element. The page has one for each part of the chart, so that the parts can wrap.
+type figure struct {
+	Label string
+	SVG   template.HTML
 }
 
 type variantView struct {
-	Name, Highest, Note string
-	Failed              bool
-	Rows                []row
+	Swatch                      template.HTML
+	Name, Highest, Caveat, Note string
+	Failed                      bool
+	Rows                        []row
 }
 
 func (s *Sweep) writePage(w io.Writer) error {
-	style, first := reportstyle.CSS+pageCSS, s.lines[0].Plan
-	p := page{Title: first.Script, Metric: s.metric, Style: template.CSS(style), Chart: template.HTML(s.chart()),
-		CSP: fmt.Sprintf("default-src 'none'; style-src %s %s; base-uri 'none'; form-action 'none'",
-			report.SourceHash(style), report.SourceHash(chartCSS)),
-		Facts: [][2]string{{"SLO", s.slo()}, {"Runs per point", strconv.Itoa(s.opts.Repeat)}}}
+	style, first := reportstyle.CSS+chartCSS+pageCSS, s.lines[0].Plan
+	p := page{Title: first.Script, Metric: s.metric, Style: template.CSS(style), SLO: s.slo(),
+		CSP:   fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", report.SourceHash(style)),
+		Facts: [][2]string{{"Runs per point", strconv.Itoa(s.opts.Repeat)}}}
 	p.Word, p.Meaning = s.verdict()
+	for _, stat := range panelStats {
+		c := s.newCanvas()
+		s.drawPanel(c, panelLeft[0], stat)
+		p.Panels = append(p.Panels, figure{s.metric + " " + stat + " against throughput", template.HTML(c.String())})
+	}
+	for _, key := range markerKeys {
+		var c canvas
+		c.keyMarker(0, 0, key)
+		p.Keys = append(p.Keys, figure{key.text, template.HTML(c.String())})
+	}
 	var times []time.Time
-	for _, l := range s.lines {
+	for n, l := range s.lines {
+		var swatch canvas
+		swatch.swatch(0, 0, n)
 		f := l.finding(&s.opts)
-		v := variantView{Name: l.Name, Highest: f.String(), Note: f.note, Failed: f.code != plan.ExitPass}
+		v := variantView{Name: l.Name, Highest: f.String(), Note: f.note, Failed: f.code != plan.ExitPass,
+			Caveat: l.caveat(&s.opts), Swatch: template.HTML(swatch.String())}
 		for _, point := range l.points {
 			v.Rows = append(v.Rows, s.row(point))
 			for _, r := range point.runs {
