@@ -6,16 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/streambus/streambus/internal/stats"
+	"github.com/streambus/streambus/loadscript/internal/golden"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -43,6 +41,7 @@ func run(rnd *rand.Rand, at time.Time, p50, p99, noise float64) *report.Results 
 	s.Curves = []report.Curve{c}
 	for i := range 10 {
 		s.Series = append(s.Series, report.Second{TNs: int64(i+1) * 1e9, WidthNs: 1e9, Acked: 5000,
+			Produce:   report.Quantiles{N: 5000, P99Ns: l.P99Ns},
 			BrokerCPU: .5 * (1 + rnd.NormFloat64()*noise)})
 	}
 	return &report.Results{
@@ -196,22 +195,9 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestText(t *testing.T) {
-	var b bytes.Buffer
-	if err := WriteText(&b, Compare(groups(10, .03, 1.2, 1), DefaultMargin)); err != nil {
-		t.Fatal(err)
-	}
-	const golden = "testdata/compare.txt"
-	if os.Getenv("REWRITE") != "" {
-		if err := os.WriteFile(golden, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), b.String()); diff != "" {
-		t.Errorf("run with REWRITE=1 if this is wanted:\n%s", diff)
+	for name, runs := range map[string]int{"regression": 10, "few-runs": 2} {
+		c := Compare(groups(runs, .03, 1.2, 1), DefaultMargin)
+		golden.Terminal(t, name, func(width int) string { return comparisonText(c, width) })
 	}
 }
 
@@ -238,8 +224,8 @@ func TestPage(t *testing.T) {
 		strings.Contains(html, "style=") {
 		t.Error("an unescaped name, a script or NaN reached the page")
 	}
-	if n := strings.Count(html, "<polyline"); n != 19 {
-		t.Errorf("%d curves, want one for each run that has the scenario", n)
+	if n := strings.Count(html, `<path class="curve`); n != 3*19 {
+		t.Errorf("%d curves, want rate, p99 and percentiles for each run that has the scenario", n)
 	}
 	if *pages != "" {
 		b.Reset()

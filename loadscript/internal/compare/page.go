@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/reportstyle"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -24,21 +25,25 @@ var pageTemplate = template.Must(template.New("compare").Parse(pageHTML))
 // comparePage is the template's data. html/template escapes the strings; the style is an embedded asset.
 type comparePage struct {
 	*Comparison
-	CSP   string
-	Style template.CSS
-	Title string
-	Pairs []pairView
+	CSP             string
+	Style           template.CSS
+	Title           string
+	Word, Class     string   // the verdict
+	Reasons, Folded []string // for the verdict; the page collapses the second list
+	Pairs           []pairView
 }
 
 type pairView struct {
 	*Pair
+	Improved  []string
 	Scenarios []scenarioView
 }
 
 type scenarioView struct {
-	Name   string
-	Rows   []rowView
-	Curves []curveView
+	Name      string
+	Timelines []curveView
+	Rows      []rowView
+	Curves    []curveView
 }
 
 type rowView struct {
@@ -69,17 +74,23 @@ type tick struct {
 	Text string
 }
 
-// curveView is the percentile curves of one metric, of all runs of both sides.
+// curveView is a chart of one metric, with the lines of all runs of both sides.
 type curveView struct {
-	Title string
-	Paths []curvePath
-	XTick []tick
-	YTick []tick // X is the height here
+	Title, Hint string
+	Paths       []curvePath
+	XTick       []tick
+	YTick       []tick // X is the height here
 }
 
 type curvePath struct {
-	Class, Points string
+	Class, Data string
 }
+
+// scale converts a value to a coordinate.
+type scale func(float64) float64
+
+// shownReasons limits the reasons that precede the charts.
+const shownReasons = 2
 
 // WritePage writes the comparison as one HTML file without scripts. groups must be those passed to Compare.
 func WritePage(w io.Writer, c *Comparison, groups []Group) error {
@@ -88,6 +99,10 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 		Comparison: c, Style: template.CSS(style), Title: groups[0].Label,
 		CSP: fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", report.SourceHash(style)),
 	}
+	code, reasons := Gate(c, groups)
+	page.Word, page.Class = pageVerdict(code)
+	shown := min(len(reasons), shownReasons)
+	page.Reasons, page.Folded = reasons[:shown], reasons[shown:]
 	for i := range c.Pairs {
 		p := &c.Pairs[i]
 		page.Title += " and " + p.B
@@ -95,7 +110,12 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 		for j := range p.Rows {
 			r := &p.Rows[j]
 			if n := len(v.Scenarios); n == 0 || v.Scenarios[n-1].Name != r.Scenario {
-				v.Scenarios = append(v.Scenarios, scenarioView{Name: r.Scenario, Curves: curves(&groups[0], &groups[i+1], r.Scenario)})
+				a, b := &groups[0], &groups[i+1]
+				v.Scenarios = append(v.Scenarios,
+					scenarioView{Name: r.Scenario, Timelines: timelines(a, b, r.Scenario), Curves: curves(a, b, r.Scenario)})
+			}
+			if r.Outcome == Better {
+				v.Improved = append(v.Improved, r.Scenario+" "+r.Metric+" "+r.change())
 			}
 			s := &v.Scenarios[len(v.Scenarios)-1]
 			s.Rows = append(s.Rows, rowView{r.Metric, r.change(), r.finding(), class(r.Outcome), dots(p, r)})
@@ -103,6 +123,19 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 		page.Pairs = append(page.Pairs, v)
 	}
 	return pageTemplate.Execute(w, page)
+}
+
+// pageVerdict returns the word and the CSS class for a result of Gate.
+func pageVerdict(code plan.ExitCode) (word, class string) {
+	switch code {
+	case plan.ExitPass:
+		return "NO REGRESSION", "ok"
+	case plan.ExitThreshold:
+		return "REGRESSION", "bad"
+	case plan.ExitInvalid:
+		return "INCONCLUSIVE", "warn"
+	}
+	return "FAIL", "bad"
 }
 
 func class(o Outcome) string {
@@ -170,11 +203,15 @@ func dots(p *Pair, r *Row) dotPlot {
 	return plot
 }
 
-// Percentile plot dimensions.
+// Line chart dimensions.
 const (
 	curveWidth, curveHeight = 520.0, 280.0
 	curveLeft, curveBottom  = 64.0, 26.0
+	curveSpan               = curveWidth - curveLeft - 26
 )
+
+// curveY returns the coordinate at a fraction of the vertical axis.
+func curveY(fraction float64) float64 { return (curveHeight - curveBottom) * (1 - fraction*.96) }
 
 // curves draws the percentile curves of the busiest stage, a line per run.
 func curves(a, b *Group, scenario string) (list []curveView) {
@@ -189,7 +226,8 @@ func curves(a, b *Group, scenario string) (list []curveView) {
 		}
 	}
 	for _, metric := range []string{"produce.latency", "e2e.latency"} {
-		v := curveView{Title: metric + ", stage " + stage}
+		v := curveView{Title: metric + ", stage " + stage,
+			Hint: "One line per run, up to the last percentile with ten samples beyond it; every step to the right is ten times rarer."}
 		var lines [][]report.CurvePoint
 		var classes []string
 		for i, g := range []*Group{a, b} {
@@ -235,22 +273,18 @@ func (v *curveView) draw(lines [][]report.CurvePoint, classes []string) {
 	if math.IsInf(low, 0) {
 		return
 	}
-	right, low, high = math.Ceil(math.Log10(right)), math.Floor(math.Log10(low)), math.Ceil(math.Log10(high*1.001))
-	x := func(inverse float64) float64 {
-		return curveLeft + math.Log10(inverse)/right*(curveWidth-curveLeft-26)
-	}
-	y := func(ns float64) float64 {
-		return (curveHeight - curveBottom) * (1 - (math.Log10(ns)-low)/(high-low)*.96)
-	}
+	right = math.Ceil(math.Log10(right))
+	x := func(inverse float64) float64 { return curveLeft + math.Log10(inverse)/right*curveSpan }
+	traces := make([]trace, len(lines))
 	for i, l := range lines {
-		var b strings.Builder
+		traces[i].class = classes[i]
 		for _, p := range l {
 			if p.ValueNs > 0 {
-				fmt.Fprintf(&b, "%.1f,%.1f ", x(p.Inverse), y(float64(p.ValueNs)))
+				traces[i].points = append(traces[i].points, point{p.Inverse, float64(p.ValueNs)})
 			}
 		}
-		v.Paths = append(v.Paths, curvePath{classes[i], strings.TrimSpace(b.String())})
 	}
+	v.drawTraces(traces, x, v.latencyAxis(low, high))
 	for n := 0.0; n <= right; n++ {
 		text := "0"
 		switch {
@@ -263,9 +297,16 @@ func (v *curveView) draw(lines [][]report.CurvePoint, classes []string) {
 		}
 		v.XTick = append(v.XTick, tick{x(math.Pow(10, n)), text})
 	}
+}
+
+// latencyAxis adds the ticks of a logarithmic vertical axis that holds low and high, in nanoseconds.
+func (v *curveView) latencyAxis(low, high float64) scale {
+	low, high = math.Floor(math.Log10(low)), math.Ceil(math.Log10(high*1.001))
+	y := func(ns float64) float64 { return curveY(max(math.Log10(ns)-low, 0) / (high - low)) }
 	for n := low; n <= high; n++ {
 		v.YTick = append(v.YTick, tick{y(math.Pow(10, n)), shortLatency(math.Pow(10, n))})
 	}
+	return y
 }
 
 // shortLatency formats a latency without trailing zeros: "10 ms".
