@@ -4,7 +4,6 @@ package columns
 import (
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -24,27 +23,6 @@ func Of(w io.Writer) int {
 
 // minWidth is the narrowest width to wrap to. Below it, wrapping is left to the terminal.
 const minWidth = 24
-
-// Help wraps a command's help text; 0 columns means no limit. Paragraphs are refilled, and descriptions of flags and
-// commands stay in their column. Examples are not wrapped, so they can be copied.
-func Help(text string, columns int) string {
-	heading := ""
-	return wrapBlocks(text, columns, func(block []string) []string {
-		before := heading
-		heading = block[len(block)-1]
-		switch flat := block[0][0] != ' '; {
-		// a list
-		case flat && slices.ContainsFunc(block,
-			func(l string) bool { return len(l) > 1 && strings.ContainsAny(l[:1], "*-#") && l[1] == ' ' }):
-			return block
-		case flat:
-			return fill(strings.Join(block, " "), columns)
-		case before == "Available Commands:" || strings.HasPrefix(strings.TrimSpace(block[0]), "-"):
-			return table(block, columns)
-		}
-		return block
-	})
-}
 
 // Tables wraps the last column of each table in text, and the paragraphs between the tables.
 func Tables(text string, columns int) string {
@@ -111,18 +89,26 @@ func table(block []string, columns int) (lines []string) {
 			last = max(last, len([]rune(l[:len(l)-len(text)+i+2])))
 		}
 	}
-	for _, l := range block {
-		r := []rune(l)
-		if len(r) <= columns || last == 0 || columns-last < minWidth || r[last-1] != ' ' {
-			lines = append(lines, l)
-			continue
+	var rows []string
+	for i, l := range block {
+		if i > 0 && last > 0 && indentOf(l) == last && Width(block[i-1]) > last && []rune(block[i-1])[last-1] == ' ' {
+			rows[len(rows)-1] += " " + l[last:] // the description continues
+		} else {
+			rows = append(rows, l)
 		}
-		for i, part := range fill(string(r[last:]), columns-last) {
-			if i == 0 {
-				lines = append(lines, string(r[:last])+part)
-			} else {
-				lines = append(lines, strings.Repeat(" ", last)+part)
-			}
+	}
+	const below = "          " // indents a description that has no room beside its row
+	for _, l := range rows {
+		switch r := []rune(l); {
+		case len(r) <= max(columns, last) || last == 0 || r[last-1] != ' ':
+			lines = append(lines, l)
+		case columns-last >= minWidth:
+			lines = append(lines, strings.TrimSuffix(Wrap(string(r[:last]), string(r[last:]), columns), "\n"))
+		case columns-len(below) >= minWidth:
+			lines = append(lines, strings.TrimRight(string(r[:last]), " "))
+			lines = append(lines, prefixed(below, string(r[last:]), columns)...)
+		default:
+			lines = append(lines, l)
 		}
 	}
 	return lines

@@ -17,14 +17,16 @@ Usage:
   do [flags]
 
 Examples:
-  do --all --slowly   # this one is left alone, too
+  do --all --slowly   # a comment moves above it
+  do --all --slowly --name 'one word for the shell'
 
 Available Commands:
   longer-name Does what it says
   short       Does much more than it says, and takes a while
 
 Flags:
-      --all    everything that there is, and what is still to come
+      --all    everything that there is, and what
+               is still to come
   -h, --help   help for do
 `
 
@@ -34,13 +36,17 @@ is, --all of it, one after the other.
   an example in the text, which is left as it is
 
 * a list, whose lines are not
-* joined, as they are no paragraph, but a list
+* joined, as they are no paragraph, but a
+  list
 
 Usage:
   do [flags]
 
 Examples:
-  do --all --slowly   # this one is left alone, too
+  # a comment moves above it
+  do --all --slowly
+  do --all --slowly --name \
+      'one word for the shell'
 
 Available Commands:
   longer-name Does what it says
