@@ -1,5 +1,4 @@
-// Package checks tests whether a machine is suitable for benchmarking. Results have the five columns of `rpk redpanda
-// check`: condition, required, current, severity, passed.
+// Package checks tests whether a machine is suitable for benchmarking.
 //
 // The checks change no settings, and the disk probe removes its file. A check is fatal only if its failure would
 // invalidate the results or prevent the run. The caller decides what to do about failures.
@@ -13,17 +12,8 @@ package checks
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"path/filepath"
-	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode/utf8"
-
-	"github.com/streambus/streambus/internal/columns"
 )
 
 // Severity is the consequence of a failed check.
@@ -55,68 +45,6 @@ func Fatal(all []Result) bool {
 		}
 	}
 	return false
-}
-
-// Print writes the results as a table, or as a list if w is a terminal too narrow for the table.
-func Print(w io.Writer, all []Result) error {
-	var table strings.Builder
-	if err := Table(&table, all); err != nil {
-		return err
-	}
-	text, width := table.String(), columns.Of(w)
-	conditions, _, _ := strings.Cut(text, "\n\n")
-	if width > 0 && slices.ContainsFunc(strings.Split(conditions, "\n"), func(l string) bool { return utf8.RuneCountInString(l) > width }) {
-		text = columns.Tables(list(all), width)
-	}
-	_, err := io.WriteString(w, text)
-	return err
-}
-
-// list formats the results as lines that can be wrapped.
-func list(all []Result) string {
-	var b strings.Builder
-	for _, r := range all {
-		state, do := "ok", ""
-		if !r.Passed {
-			state = string(r.Severity)
-		}
-		if r.Do != "" {
-			do = "; " + r.Do
-		}
-		fmt.Fprintf(&b, "%-7s  %s: %s (required: %s)%s\n", state, r.Condition, r.Current, r.Required, do)
-	}
-	return b.String()
-}
-
-// Table writes the results as a table, followed by advice for each failed check.
-func Table(w io.Writer, all []Result) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "CONDITION\tREQUIRED\tCURRENT\tSEVERITY\tPASSED")
-	for _, r := range all {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%t\n", r.Condition, r.Required, r.Current, r.Severity, r.Passed)
-	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	var b strings.Builder
-	for _, r := range all {
-		if !r.Passed && r.Do != "" {
-			fmt.Fprintf(&b, "%s: %s\n", r.Condition, r.Do)
-		}
-	}
-	if b.Len() == 0 {
-		return nil
-	}
-	_, err := io.WriteString(w, "\n"+b.String())
-	return err
-}
-
-// JSON writes the results as one JSON array.
-func JSON(w io.Writer, all []Result) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	return e.Encode(all)
 }
 
 // Options selects the checks. The zero value checks only the local machine.

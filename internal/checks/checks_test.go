@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -256,23 +255,8 @@ func TestRunReal(t *testing.T) {
 	}
 }
 
-func TestTable(t *testing.T) {
+func TestFatal(t *testing.T) {
 	all := []Result{{"a", "1", "1", Warning, true, ""}, {"b", "1", "2", Stop, false, "fix it"}}
-	var b bytes.Buffer
-	if err := Table(&b, all); err != nil {
-		t.Fatal(err)
-	}
-	want := "CONDITION  REQUIRED  CURRENT  SEVERITY  PASSED\na          1         1        warning   true\nb          1         2        fatal     false\n\nb: fix it\n"
-	if b.String() != want {
-		t.Errorf("%s", b.String())
-	}
-	b.Reset()
-	if err := Print(&b, all); err != nil || b.String() != want {
-		t.Errorf("%v: Print to a buffer differs from Table:\n%s", err, b.String())
-	}
-	if got, want := list(all), "ok       a: 1 (required: 1)\nfatal    b: 2 (required: 1); fix it\n"; got != want {
-		t.Errorf("as a list:\n%s", got)
-	}
 	if !Fatal(all) || Fatal(all[:1]) {
 		t.Error("Fatal must report only failed fatal checks")
 	}

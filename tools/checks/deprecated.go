@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/cpufreq"
 )
 
@@ -41,11 +42,17 @@ func Governor(s cpufreq.State, err error) []Result { return checks.Governor(s, e
 // Fatal reports whether a fatal check failed.
 func Fatal(all []Result) bool { return checks.Fatal(all) }
 
-// Print writes the results as a table, or as a list if w is a terminal too narrow for the table.
-func Print(w io.Writer, all []Result) error { return checks.Print(w, all) }
+// Print is Table, fitted to the width of w if that is a terminal.
+func Print(w io.Writer, all []Result) error {
+	_, err := io.WriteString(w, checks.Table(all, columns.Of(w)))
+	return err
+}
 
 // Table writes the results as a table, followed by advice for each failed check.
-func Table(w io.Writer, all []Result) error { return checks.Table(w, all) }
+func Table(w io.Writer, all []Result) error {
+	_, err := io.WriteString(w, checks.Table(all, 0))
+	return err
+}
 
 // JSON writes the results as one JSON array.
 func JSON(w io.Writer, all []Result) error { return checks.JSON(w, all) }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/cpufreq"
 )
 
@@ -21,7 +22,7 @@ Usage:
   governor --set performance   set the governor of every CPU; the previous ones are saved in ` + cpufreq.DefaultSaved + `
   governor --restore           restore the governors from before the first --set
 
-The output has five columns: condition, required, current, severity, passed. CPUs with the same governor share a
+The output lists the checks, failures first, and ends with a verdict. CPUs with the same governor share a
 row, and offline CPUs are left out. A machine without cpufreq, such as most virtual machines, passes. --set and
 --restore need root. A reboot resets the governors and the saved state.
 
@@ -79,27 +80,29 @@ func parse(args []string) (c command, err error) {
 func run(args []string, stdout, stderr io.Writer) int {
 	c, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		if _, err := io.WriteString(stdout, help); err != nil {
+		if _, err := io.WriteString(stdout, columns.Help(help, columns.Of(stdout))); err != nil {
 			return exitFailure
 		}
 		return exitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "governor: %v\nTry `governor --help`.\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "governor: %v\nTry `governor --help`.\n", err)
 		return exitUsage
 	}
 	if err := c.change(); err != nil {
-		fmt.Fprintf(stderr, "governor: %v\n", cpufreq.Explain(err, os.Args[0]+" "+strings.Join(args, " ")))
+		fmt.Fprintf(columns.Fit(stderr), "governor: %v\n", cpufreq.Explain(err, os.Args[0]+" "+strings.Join(args, " ")))
 		return exitFailure
 	}
 	state, err := c.tree.Read()
 	results := checks.Governor(state, err)
-	show := checks.Print
 	if c.json {
-		show = checks.JSON
+		err = checks.JSON(stdout, results)
+	} else {
+		width := columns.Of(stdout)
+		_, err = io.WriteString(stdout, checks.Table(results, width)+"\n"+checks.Verdict("The CPU frequency policy", results, width))
 	}
-	if err := show(stdout, results); err != nil {
-		fmt.Fprintf(stderr, "governor: %v\n", err)
+	if err != nil {
+		fmt.Fprintf(columns.Fit(stderr), "governor: %v\n", err)
 		return exitFailure
 	}
 	if checkOnly := c.set == "" && !c.restore; checkOnly && checks.Fatal(results) {

@@ -49,23 +49,23 @@ func governor(args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errs.String()
 }
 
-func TestColumns(t *testing.T) {
+func TestVerdicts(t *testing.T) {
 	for _, c := range []struct {
 		governor, driver string
 		code             int
 		want             []string
 	}{
-		{"performance", "acpi-cpufreq", exitOK, []string{"CPU governor, policy0", "performance (acpi-cpufreq)", "true"}},
-		{"schedutil", "acpi-cpufreq", exitOK, []string{"warning", "false", "governor --set performance"}},
-		{"powersave", "intel_pstate", exitOK, []string{"warning", "false"}}, // scales with load
-		{"powersave", "acpi-cpufreq", exitFailure, []string{"fatal", "false", "lowest frequency"}},
-		{"", "", exitOK, []string{"no cpufreq", "true"}},
+		{"performance", "acpi-cpufreq", exitOK, []string{"CPU governor, policy0", "performance (acpi-cpufreq)", " ok\n", "is ready for benchmarking: 1 check passed.\n"}},
+		{"schedutil", "acpi-cpufreq", exitOK, []string{"1 warning.\n", "governor --set performance"}},
+		{"powersave", "intel_pstate", exitOK, []string{"1 warning.\n"}}, // scales with load
+		{"powersave", "acpi-cpufreq", exitFailure, []string{"fatal", "is not ready", "lowest frequency"}},
+		{"", "", exitOK, []string{"no cpufreq", " ok\n", "is ready for benchmarking: 1 check passed.\n"}},
 	} {
 		code, out, errs := governor("--sys", sys(t, c.governor, c.driver))
 		if code != c.code || errs != "" {
 			t.Errorf("%s of %s: exit code %d, want %d: %s", c.governor, c.driver, code, c.code, errs)
 		}
-		for _, w := range append(c.want, "CONDITION", "REQUIRED", "CURRENT", "SEVERITY", "PASSED") {
+		for _, w := range c.want {
 			if !strings.Contains(out, w) {
 				t.Errorf("%s of %s: no %q in\n%s", c.governor, c.driver, w, out)
 			}
@@ -80,8 +80,8 @@ func TestLargeMachineIsSummarized(t *testing.T) {
 	}
 	code, out, _ := governor("--sys", root)
 	for _, want := range []string{"CPU governor, policy0 ", "CPU governor, policy1-191 ", "CPU clock limit, policy1-191 ", "2001 to 2191 MHz"} {
-		if code != exitOK || !strings.Contains(out, want) || strings.Count(out, "\n") > 7 {
-			t.Errorf("exit code %d; want %q and at most 7 lines in\n%s", code, want, out)
+		if code != exitOK || !strings.Contains(out, want) || strings.Count(out, "\n") > 9 {
+			t.Errorf("exit code %d; want %q and at most 9 lines in\n%s", code, want, out)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestSetRestore(t *testing.T) {
 	// The check of the restored governor is fatal, but the restore succeeds.
 	root, state := sys(t, "powersave", "acpi-cpufreq"), filepath.Join(t.TempDir(), "state.json")
 	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitOK ||
-		!strings.Contains(out, "true") {
+		!strings.Contains(out, "1 check passed") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
 	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "powersave") {

@@ -51,13 +51,13 @@ Exit code:
 
 Examples:
   logdump --verify /var/lib/streambus
-      Verify a data directory. An intact one gives "0 damaged" and exit code 0.
+      Verify a data directory. An intact one gives "0 corrupt" and exit code 0.
   logdump /var/lib/streambus/orders-0/00000000000000000000.log
       List the batches of a segment.
   logdump --records --values --from 4711 --max 3 /var/lib/streambus/orders-0
       Show record 4711 and the next rows.
-  logdump /var/lib/streambus/orders-0/*.log | awk '$1=="batch" {n[$13]++; b[$13]+=$5} END {for (c in n) print c, n[c], b[c]}'
-      Count batches and bytes by compression codec.
+  logdump /var/lib/streambus/orders-0/*.log | awk '$1=="batch" {b[$13]+=$5} END {for (c in b) print c, b[c]}'
+      Count bytes by compression codec.
   logdump --format json /var/lib/streambus/checkpoint | jq 'select(.kind=="log") | {name, start, end}'
       Show the start and end offset of each log.
   logdump /var/lib/streambus/commit | awk '$1=="frame" {print $5}' | sort -n | uniq -c

@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/inspect/show"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // Exit codes.
@@ -41,13 +42,13 @@ type command struct {
 func run(args []string, stdout, stderr io.Writer) int {
 	c, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		if _, err := io.WriteString(stdout, help); err != nil {
+		if _, err := io.WriteString(stdout, columns.Help(help, columns.Of(stdout))); err != nil {
 			return exitUsage
 		}
 		return exitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "logdump: %v\nTry `logdump --help`.\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "logdump: %v\nTry `logdump --help`.\n", err)
 		return exitUsage
 	}
 	buffered := bufio.NewWriterSize(stdout, 64<<10)
@@ -64,19 +65,19 @@ func run(args []string, stdout, stderr io.Writer) int {
 			return codeOf(out)
 		} else if err != nil {
 			bar.Clear()
-			fmt.Fprintf(stderr, "logdump: %v\n", explain(err))
+			fmt.Fprintf(columns.Fit(stderr), "logdump: %v\n", explain(err))
 			code = exitUsage
 			failed++
 		}
 	}
 	bar.Clear()
 	if err := buffered.Flush(); err != nil && !errors.Is(err, syscall.EPIPE) {
-		fmt.Fprintf(stderr, "logdump: %v\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "logdump: %v\n", err)
 		return exitUsage
 	}
 	if c.o.Verify && failed < len(c.paths) {
 		damage, notes := out.Found()
-		fmt.Fprintf(stderr, "logdump: %d damaged, %d notes\n", damage, notes)
+		fmt.Fprintf(columns.Fit(stderr), "logdump: %d corrupt, %d notes\n", damage, notes)
 	}
 	return max(code, codeOf(out))
 }

@@ -207,7 +207,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%v: exit %d, %q, %q", args, code, stdout, stderr)
 		}
 	}
-	if _, stderr, code := dump("--verify", "/does/not/exist"); code != exitUsage || strings.Contains(stderr, "0 damaged") {
+	if _, stderr, code := dump("--verify", "/does/not/exist"); code != exitUsage || strings.Contains(stderr, "0 corrupt") {
 		t.Errorf("a missing path verified as intact: exit %d, %q", code, stderr)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 const help = `preflight checks the machine, the disk and the network before a benchmark or load test.
@@ -23,13 +24,13 @@ const help = `preflight checks the machine, the disk and the network before a be
 Usage:
   preflight [flags]
 
-The output has five columns (condition, required, current, severity, passed), followed by advice for each failed
-check. A check is fatal only if its failure would invalidate the results or prevent the run. preflight changes no
+The output lists the failed checks with advice, then the measurements of the disk and the network, and ends with a
+verdict. A check is fatal only if its failure would invalidate the results or prevent the run. preflight changes no
 settings, and it removes the file that it writes in --dir.
 
 Local checks (one second):
   background CPU use, CPU steal, pressure (PSI), CPU governor, turbo, clock source, transparent huge pages, swap,
-  io_uring, and the limits on open files, locked memory and memory mappings
+  io_uring, and the limits on open files, locked memory and memory mappings.
 
 Flags:
   --dir DIR               the test's data directory (default: the current one). Checks the file system, mount options
@@ -48,6 +49,7 @@ Flags:
   --baseline DIR          directory of this machine's baseline results (default bin/baseline)
   --rollback-plan FILE    a document that describes how to stop the test and roll back
   --window DURATION       how long to sample background load (default 1s)
+  --all                   also list the checks that passed
   --json                  print the results as JSON
   --help                  show this help
 
@@ -71,7 +73,22 @@ func main() {
 	os.Exit(code)
 }
 
-func parse(args []string, notes io.Writer) (o checks.Options, asJSON bool, err error) {
+// output holds the flags that choose the format.
+type output struct{ json, all bool }
+
+func (o output) print(w io.Writer, results []checks.Result) error {
+	if o.json {
+		return checks.JSON(w, results)
+	}
+	render, width := checks.Summary, columns.Of(w)
+	if o.all {
+		render = checks.Table
+	}
+	_, err := io.WriteString(w, render(results, width)+"\n"+checks.Verdict("This machine", results, width))
+	return err
+}
+
+func parse(args []string, notes io.Writer) (o checks.Options, out output, err error) {
 	f := flag.NewFlagSet("preflight", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	size := func(p *int64) func(string) error {
@@ -104,16 +121,17 @@ func parse(args []string, notes io.Writer) (o checks.Options, asJSON bool, err e
 	f.StringVar(&o.Baseline, "baseline", "bin/baseline", "")
 	f.StringVar(&o.Rollback, "rollback-plan", "", "")
 	f.DurationVar(&o.Window, "window", time.Second, "")
-	f.BoolVar(&asJSON, "json", false, "")
+	f.BoolVar(&out.json, "json", false, "")
+	f.BoolVar(&out.all, "all", false, "")
 	if err := f.Parse(args); err != nil {
-		return o, asJSON, err
+		return o, out, err
 	}
 	o.Checklist, o.Limits = true, true
 	switch {
 	case f.NArg() > 0:
-		return o, asJSON, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
+		return o, out, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
 	case o.Window < 10*time.Millisecond || o.Window > time.Hour:
-		return o, asJSON, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
+		return o, out, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
 	}
 	var s client.Security
 	if *secure || *ca != "" {
@@ -126,7 +144,7 @@ func parse(args []string, notes io.Writer) (o checks.Options, asJSON bool, err e
 	if err == nil && o.Bandwidth && len(o.Brokers) == 0 {
 		err = errors.New("--bandwidth needs --brokers")
 	}
-	return o, asJSON, err
+	return o, out, err
 }
 
 // readProperties completes the brokers and TLS from a file. The checks do not authenticate.
@@ -146,15 +164,15 @@ func readProperties(path string, brokers []string, s *client.Security, notes io.
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	o, asJSON, err := parse(args, stderr)
+	o, out, err := parse(args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
-		if _, err := io.WriteString(stdout, help); err != nil {
+		if _, err := io.WriteString(stdout, columns.Help(help, columns.Of(stdout))); err != nil {
 			return exitFailure
 		}
 		return exitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "preflight: %v\nTry `preflight --help`.\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "preflight: %v\nTry `preflight --help`.\n", err)
 		return exitUsage
 	}
 	results := checks.Run(ctx, o)
@@ -162,12 +180,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "preflight: interrupted; temporary files were removed")
 		return exitFailure
 	}
-	show := checks.Print
-	if asJSON {
-		show = checks.JSON
-	}
-	if err := show(stdout, results); err != nil {
-		fmt.Fprintf(stderr, "preflight: %v\n", err)
+	if err := out.print(stdout, results); err != nil {
+		fmt.Fprintf(columns.Fit(stderr), "preflight: %v\n", err)
 		return exitFailure
 	}
 	if checks.Fatal(results) {

@@ -29,6 +29,15 @@ func preflight(args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errs.String()
 }
 
+func TestPassedChecksNeedAll(t *testing.T) {
+	for _, args := range [][]string{nil, {"--all"}} {
+		_, out, _ := preflight(append(args, "--window", "10ms", "--dir", "")...)
+		if strings.Contains(out, " ok\n") != (args != nil) || !strings.Contains(out, "\n\nThis machine is ") {
+			t.Errorf("%v:\n%s", args, out)
+		}
+	}
+}
+
 // The file names the broker and its CA. The broker closes a connection at its second request, like Kafka's SASL listeners.
 func TestCommandConfig(t *testing.T) {
 	const files = "../../internal/client/testdata/"

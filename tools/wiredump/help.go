@@ -27,9 +27,10 @@ Output:
   Other kinds of line are broken (not Kafka, or TLS), lost (a gap in the capture) and unanswered. ! marks a problem.
 
 Proxy:
-  Clients connect to the addresses that the broker advertises and would bypass the proxy, so advertise the proxy:
-  streambus broker --data-dir ./data --set advertised.listeners=PLAINTEXT://127.0.0.1:9192
+  Clients connect to the addresses that the broker advertises and would bypass the proxy, so advertise the proxy.
   Only plaintext traffic can be decoded.
+
+  streambus broker --set advertised.listeners=PLAINTEXT://127.0.0.1:9192
 
 Exit code:
   0  everything was decoded

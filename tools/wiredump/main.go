@@ -22,6 +22,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/tools/capture"
 )
 
@@ -112,17 +113,17 @@ func (c command) check() error {
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		if _, err := io.WriteString(stdout, help); err != nil {
+		if _, err := io.WriteString(stdout, columns.Help(help, columns.Of(stdout))); err != nil {
 			return exitUsage
 		}
 		return exitOK
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "wiredump: %v\nTry `wiredump --help`.\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "wiredump: %v\nTry `wiredump --help`.\n", err)
 		return exitUsage
 	}
 	p := &printer{w: bufio.NewWriterSize(stdout, 64<<10), json: c.json, all: c.all, maxElements: c.maxElements,
-		live: c.listen != "" || c.file == "-"}
+		live: c.listen != "" || c.file == "-", width: columns.Of(stdout)}
 	switch {
 	case c.listen != "":
 		err = c.runProxy(ctx, p, stderr)
@@ -135,10 +136,10 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	switch {
 	case errors.Is(err, syscall.EPIPE): // the reader closed the pipe
 	case errors.Is(err, capture.ErrFormat):
-		fmt.Fprintf(stderr, "wiredump: %v\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "wiredump: %v\n", err)
 		return exitProblem
 	case err != nil:
-		fmt.Fprintf(stderr, "wiredump: %v\n", err)
+		fmt.Fprintf(columns.Fit(stderr), "wiredump: %v\n", err)
 		return exitUsage
 	}
 	if p.problems > 0 {
@@ -199,7 +200,7 @@ func (c command) runProxy(ctx context.Context, p *printer, stderr io.Writer) (er
 	note := func(format string, a ...any) {
 		one.Lock()
 		defer one.Unlock()
-		fmt.Fprintf(stderr, "wiredump: "+format+"\n", a...)
+		fmt.Fprintf(columns.Fit(stderr), "wiredump: "+format+"\n", a...)
 	}
 	x := &proxy{to: c.to, maxFrame: c.maxFrame, logf: note, emit: p.event}
 	if c.save != "" {

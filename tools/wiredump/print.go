@@ -4,14 +4,16 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // printer writes events as text or as JSON lines. It is not safe for concurrent use.
 type printer struct {
+	width       int // of the terminal, or 0
 	w           *bufio.Writer
 	json        bool
 	all         bool // include fields at their default value
@@ -55,10 +57,10 @@ func (p *printer) event(e event) error {
 		p.member(m, 2)
 	}
 	if e.Problem != "" {
-		fmt.Fprintf(p.w, "    ! %s\n", e.Problem)
+		p.printf("    ! %s\n", e.Problem)
 	}
 	if e.Note != "" {
-		fmt.Fprintf(p.w, "    # %s\n", e.Note)
+		p.printf("    # %s\n", e.Note)
 	}
 	return p.end()
 }
@@ -121,7 +123,7 @@ func (p *printer) head(e event) {
 	if e.Took > 0 {
 		fmt.Fprintf(&b, " after %v", e.Took.Round(time.Microsecond))
 	}
-	_, _ = io.WriteString(p.w, b.String()+"\n") // end returns the error
+	p.printf("%s\n", columns.Hang(b.String(), 2, p.width))
 }
 
 // member writes a field and its children, indented.
@@ -129,14 +131,14 @@ func (p *printer) member(m member, depth int) {
 	indent := strings.Repeat("  ", depth)
 	switch v := m.value.(type) {
 	case object:
-		fmt.Fprintf(p.w, "%s%s:\n", indent, m.name)
+		p.printf("%s%s:\n", indent, m.name)
 		for _, inner := range v {
 			p.member(inner, depth+1)
 		}
 	case list:
 		p.list(m.name, v, indent, depth)
 	default:
-		fmt.Fprintf(p.w, "%s%s: %s%s\n", indent, m.name, scalar(v), meaning(m.name, v))
+		p.printf("%s%s: %s%s\n", indent, m.name, scalar(v), meaning(m.name, v))
 	}
 }
 
@@ -147,7 +149,7 @@ func (p *printer) list(name string, l list, indent string, depth int) {
 		shown = l[:p.maxElements]
 	}
 	if len(l) == 0 {
-		fmt.Fprintf(p.w, "%s%s: []\n", indent, name)
+		p.printf("%s%s: []\n", indent, name)
 		return
 	}
 	if _, deep := l[0].(object); !deep {
@@ -158,23 +160,23 @@ func (p *printer) list(name string, l list, indent string, depth int) {
 		if left := len(l) - len(shown); left > 0 {
 			items = append(items, fmt.Sprintf("and %d more", left))
 		}
-		fmt.Fprintf(p.w, "%s%s: [%s]\n", indent, name, strings.Join(items, ", "))
+		p.printf("%s%s: [%s]\n", indent, name, strings.Join(items, ", "))
 		return
 	}
-	fmt.Fprintf(p.w, "%s%s: %d\n", indent, name, len(l))
+	p.printf("%s%s: %d\n", indent, name, len(l))
 	for _, v := range shown {
 		o, ok := v.(object)
 		if line := flat(v); !ok || simple(o) {
-			fmt.Fprintf(p.w, "%s  - %s\n", indent, line)
+			p.printf("%s  - %s\n", indent, line)
 			continue
 		}
-		fmt.Fprintf(p.w, "%s  -\n", indent)
+		p.printf("%s  -\n", indent)
 		for _, inner := range o {
 			p.member(inner, depth+2)
 		}
 	}
 	if left := len(l) - len(shown); left > 0 {
-		fmt.Fprintf(p.w, "%s  … and %d more (--max 0 shows all)\n", indent, left)
+		p.printf("%s  … and %d more (--max 0 shows all)\n", indent, left)
 	}
 }
 
@@ -246,4 +248,9 @@ func meaning(name string, v any) string {
 		}
 	}
 	return ""
+}
+
+// printf prints whole lines.
+func (p *printer) printf(format string, args ...any) {
+	_, _ = p.w.WriteString(columns.Lines(fmt.Sprintf(format, args...), p.width)) // end returns the error
 }

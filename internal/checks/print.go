@@ -1,0 +1,88 @@
+package checks
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/text"
+)
+
+const passed = "ok"
+
+func (r Result) outcome() string {
+	if r.Passed {
+		return passed
+	}
+	return string(r.Severity)
+}
+
+// isMeasurement reports whether the value is of interest even if the check passes.
+func (r Result) isMeasurement() bool {
+	return slices.ContainsFunc([]string{"disk write", "flush", "volume", "round trip", "bandwidth"},
+		func(kind string) bool { return strings.HasPrefix(r.Condition, kind) })
+}
+
+func worstFirst(all []Result) []Result {
+	order := []string{string(Stop), string(Warning), passed}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Result) int {
+		return slices.Index(order, a.outcome()) - slices.Index(order, b.outcome())
+	})
+}
+
+// Table returns all results, failures first, and then the advice. A width of 0 means no limit.
+func Table(all []Result, width int) string {
+	t := columns.Table{Header: []string{"CHECK", "REQUIRED", "CURRENT", "RESULT"}}
+	advice := ""
+	for _, r := range worstFirst(all) {
+		t.Add(r.Condition, r.Required, r.Current, r.outcome())
+		if !r.Passed && r.Do != "" {
+			advice += columns.Hang(r.Condition+": "+r.Do, 2, width) + "\n"
+		}
+	}
+	if advice == "" {
+		return t.Render(width)
+	}
+	return t.Render(width) + "\n" + advice
+}
+
+// Summary returns the failures with their advice, and then the measurements of the disk and the network.
+func Summary(all []Result, width int) string {
+	var t columns.Table
+	for _, r := range worstFirst(all) {
+		if !r.Passed {
+			t.Add(r.outcome(), fmt.Sprintf("%s: %s (required: %s)", r.Condition, r.Current, r.Required))
+			t.Add("", "Advice: "+r.Do)
+		} else if r.isMeasurement() {
+			t.Add(passed, r.Condition+": "+r.Current)
+		}
+	}
+	return t.Render(width)
+}
+
+// Verdict returns a sentence that says whether subject is ready, and counts the results.
+func Verdict(subject string, all []Result, width int) string {
+	counts := map[string]int{}
+	for _, r := range all {
+		counts[r.outcome()]++
+	}
+	state, parts := "ready for benchmarking", []string{text.Plural(counts[passed], "check") + " passed"}
+	if n := counts[string(Stop)]; n > 0 {
+		state, parts = "not ready", append(parts, fmt.Sprint(n, " failed"))
+	}
+	if n := counts[string(Warning)]; n > 0 {
+		parts = append(parts, text.Plural(n, "warning"))
+	}
+	return columns.Wrap("", fmt.Sprintf("%s is %s: %s.", subject, state, strings.Join(parts, ", ")), width)
+}
+
+// JSON writes the results as one JSON array.
+func JSON(w io.Writer, all []Result) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	return e.Encode(all)
+}
