@@ -149,7 +149,7 @@ func warnUnmatchable(ctx context.Context, c *cobra.Command, client *admin.Client
 	for _, a := range all {
 		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
 		if why := rule.Unmatchable(true); err == nil && why != "" {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: ACL %q matches no request: %s\n", rule, why)
+			fmt.Fprintf(messages(c), "warning: ACL %q matches no request: %s\n", rule, why)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func warnUnmatchable(ctx context.Context, c *cobra.Command, client *admin.Client
 // warnOfGroups prints a warning if the cluster ignores the ACLs of groups. A failure to find out is not worth an error.
 func warnOfGroups(ctx context.Context, c *cobra.Command, a *admin.Client) {
 	if warning, _ := a.GroupACLsWarning(ctx); warning != "" {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
+		fmt.Fprintln(messages(c), "warning:", warning)
 	}
 }
 
@@ -231,7 +231,7 @@ func aclCreate(r *remote) *cobra.Command {
 			return nil, err
 		}
 		for _, warning := range append(u.wildcardWarnings(), u.unknownUserWarnings(ctx, a)...) {
-			fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
+			fmt.Fprintln(messages(c), "warning:", warning)
 		}
 		created, err := a.CreateACLs(ctx, all)
 		warnUnmatchable(ctx, c, a, created)

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // decision is the authorization result for one principal.
@@ -44,7 +45,7 @@ Only a user's token knows its groups, so name them with --member-of.`,
 			warnOfGroups(ctx, c, a)
 		}
 		if err == nil && len(all) == 1 && !r.format.json {
-			fmt.Fprintln(c.OutOrStdout(), all[0].Why)
+			fmt.Fprintln(columns.Fit(c.OutOrStdout()), all[0].Why)
 			if remedy != "" {
 				fmt.Fprintln(c.ErrOrStderr(), "to allow it:", remedy)
 			}

@@ -102,7 +102,7 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 // its final error.
 func guardOutput(root *cobra.Command) (stdout, stderr io.Writer) {
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP) // a terminal sends SIGHUP when it closes; a running broker reloads on it
-	stdout, stderr = &logWriter{to: os.Stdout}, &logWriter{to: os.Stderr}
+	stdout, stderr = &logWriter{to: os.Stdout}, &logWriter{to: terminalLog{os.Stderr}}
 	root.SetErr(stderr)
 	stdlog.SetOutput(stderr) // the default of libraries, such as net/http
 	return stdout, stderr

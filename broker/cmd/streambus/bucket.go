@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -41,7 +43,7 @@ The connection flags are those of `+"`streambus cluster`"+`. The cluster must be
 			if err := a.AwaitBackupExcept(ctx, func(b admin.Bucket) {
 				if time.Since(last) >= 10*time.Second {
 					last = time.Now()
-					fmt.Fprintf(c.ErrOrStderr(), "waiting for a complete backup; %d bytes are not uploaded yet. %s\n", b.LagBytes,
+					fmt.Fprintf(messages(c), "waiting for a complete backup; %d bytes are not uploaded yet. %s\n", b.LagBytes,
 						strings.Join(b.Warnings, " "))
 				}
 			}, except...); err != nil {
@@ -58,12 +60,12 @@ The connection flags are those of `+"`streambus cluster`"+`. The cluster must be
 
 func printBucket(ctx context.Context, c *cobra.Command, a *admin.Client, f format) error {
 	b, err := a.Bucket(ctx)
-	out := c.OutOrStdout()
+	out := columns.Fit(c.OutOrStdout())
 	switch {
 	case err != nil:
 		return err
 	case f.json:
-		return printJSON(out, b)
+		return printJSON(c.OutOrStdout(), b)
 	case b.State == status.Off:
 		return errors.New("the cluster has no bucket, and so no backups; set remote.storage.url on all brokers")
 	case b.LastBackup.IsZero():
@@ -72,13 +74,10 @@ func printBucket(ctx context.Context, c *cobra.Command, a *admin.Client, f forma
 		fmt.Fprintf(out, "Bucket %s: the last backup is %v old (%s).\n\n", b.URL,
 			time.Duration(b.BackupAgeSeconds)*time.Second, b.LastBackup.Format(timeLayout))
 	}
-	if err := printRows(c, f, b.Topics); err != nil {
-		return err
+	for _, w := range slices.Concat(b.Warnings, b.Exclusions) {
+		fmt.Fprintf(out, "%s\n\n", w)
 	}
-	for _, w := range append(b.Exclusions, b.Warnings...) {
-		fmt.Fprintf(out, "\n%s\n", w)
-	}
-	return nil
+	return printRows(c, f, b.Topics)
 }
 
 func claimCommand(r *remote) *cobra.Command {
@@ -102,12 +101,12 @@ choose another prefix.`,
 		if b, err := a.Bucket(ctx); err != nil {
 			return err
 		} else if b.State != status.Detached {
-			fmt.Fprintln(c.ErrOrStderr(), "the cluster is not detached, so there is nothing to claim")
+			fmt.Fprintln(messages(c), "the cluster is not detached, so there is nothing to claim")
 			return printBucket(ctx, c, a, r.format)
 		} else if err := r.confirm(c, "take %s from any other cluster that uses it", b.URL); err != nil {
 			return err
 		}
-		if err := a.ClaimBucket(ctx, force, func() { fmt.Fprintln(c.ErrOrStderr(), "still checking the bucket") }); err != nil {
+		if err := a.ClaimBucket(ctx, force, func() { fmt.Fprintln(messages(c), "still checking the bucket") }); err != nil {
 			return err
 		}
 		return printBucket(ctx, c, a, r.format)
@@ -270,15 +269,15 @@ func verifyBucket(ctx context.Context, at time.Time, v backup.Verifier) (*bucket
 }
 
 func (r *bucketReport) print(c *cobra.Command, f format) error {
-	out := c.OutOrStdout()
+	out := columns.Fit(c.OutOrStdout())
 	if f.json {
-		return printJSON(out, r)
+		return printJSON(c.OutOrStdout(), r)
 	}
 	fmt.Fprintf(out, "Cluster %s: %s, from %s to %s.\n", r.Cluster, text.Plural(r.Backups, "backup"),
 		r.Oldest.Format(timeLayout), r.Newest.Format(timeLayout))
-	fmt.Fprintf(out, "The backup of %s has %s, in %s with %d bytes.\n", r.Verified.Format(timeLayout),
-		text.Plural(r.Topics, "topic"), text.Plural(int(r.Objects), "object"), r.Bytes)
-	fmt.Fprintf(out, "Other backups and garbage take %s with %d bytes.\n\n", text.Plural(int(r.OtherObjects), "object"), r.OtherBytes)
+	fmt.Fprintf(out, "The backup of %s has %s, in %s with %s.\n", r.Verified.Format(timeLayout),
+		text.Plural(r.Topics, "topic"), text.Plural(int(r.Objects), "object"), text.Bytes(r.Bytes))
+	fmt.Fprintf(out, "Other backups and garbage take %s with %s.\n\n", text.Plural(int(r.OtherObjects), "object"), text.Bytes(r.OtherBytes))
 	findings := r.Defects
 	for _, name := range r.Unknown {
 		findings = append(findings, bucketFinding{name, "not written by StreamBus; harmless"})

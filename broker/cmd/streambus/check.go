@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 func checkCommand() *cobra.Command {
@@ -30,10 +31,10 @@ name, but opens no port and writes nothing.`,
 				s.file = args[0]
 			}
 			if s.file == "" && s.dataDir == "" && len(s.set) == 0 && !slices.ContainsFunc(os.Environ(), isSetting) {
-				_, err := fmt.Fprintln(c.OutOrStdout(), "nothing to check: specify a file, as in `streambus config check streambus.yaml`")
+				_, err := fmt.Fprintln(columns.Fit(c.OutOrStdout()), "nothing to check: specify a file, as in `streambus config check streambus.yaml`")
 				return err
 			}
-			if err := check(&s, c.OutOrStdout(), c.ErrOrStderr()); err != nil {
+			if err := check(&s, columns.Fit(c.OutOrStdout()), messages(c)); err != nil {
 				return failure{err}
 			}
 			return nil

@@ -77,7 +77,7 @@ broker behind a silent network partition. Raise the timeouts for a slow link or 
 				return fmt.Errorf("%w: listener %s (%s) requires authentication: specify --user", errUsage, a.Name, a.Address)
 			}
 			if a.TLS() && a.CA == "" {
-				fmt.Fprintln(c.ErrOrStderr(),
+				fmt.Fprintln(messages(c),
 					"note: the client will use the system's trust store; for a private CA, as from `streambus tls init`, pass --trust ca.pem")
 			}
 			return t.Execute(c.OutOrStdout(), a)

@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -43,7 +45,11 @@ drain it, stop it, unregister it.
 		if err != nil {
 			return err
 		}
-		return printOverview(c, r.format, o)
+		if r.format.json {
+			return printJSON(c.OutOrStdout(), o)
+		}
+		_, err = io.WriteString(c.OutOrStdout(), renderOverview(o, columns.Of(c.OutOrStdout())))
+		return err
 	})
 	c.Example = `  streambus cluster
   streambus cluster --format json | jq -e '.remarks == []'
@@ -54,34 +60,25 @@ drain it, stop it, unregister it.
 	return c
 }
 
-// printOverview prints the cluster's summary, broker table and warnings.
-func printOverview(c *cobra.Command, f format, o admin.Overview) error {
-	if f.json {
-		return printJSON(c.OutOrStdout(), o)
-	}
-	out := c.OutOrStdout()
-	fmt.Fprintf(out, "Cluster %s: %s, %s with %s.\n\n", o.Cluster, text.Plural(len(o.Brokers), "broker"),
-		text.Plural(o.Topics, "topic"), text.Plural(o.Partitions, "partition"))
-	if err := printRows(c, f, o.Brokers); err != nil {
-		return err
-	}
-	fmt.Fprintln(out)
-	for _, remark := range o.Remarks {
-		fmt.Fprintln(out, remark)
-	}
+// renderOverview returns the cluster's summary, its warnings and the table of brokers.
+func renderOverview(o admin.Overview, width int) string {
+	lines := []string{fmt.Sprintf("Cluster %s: %s, %s with %s.", o.Cluster, text.Plural(len(o.Brokers), "broker"),
+		text.Plural(o.Topics, "topic"), text.Plural(o.Partitions, "partition"))}
+	lines = append(lines, o.Remarks...)
 	if len(o.Remarks) == 0 {
-		fmt.Fprintln(out, "All replicas are in sync.")
+		lines = append(lines, "All replicas are in sync.")
 	}
 	if o.Moving > 0 {
-		fmt.Fprintf(out, "%s being reassigned.\n", text.Plural(o.Moving, "partition"))
+		lines = append(lines, text.Plural(o.Moving, "partition")+" being reassigned.")
 	}
 	if notice := o.Autopilot.Notice(); notice != "" {
-		fmt.Fprintln(out, notice)
+		lines = append(lines, notice)
 	}
-	for _, notice := range o.Placements.Notices() {
-		fmt.Fprintln(out, notice)
+	var out strings.Builder
+	for _, line := range append(lines, o.Placements.Notices()...) {
+		out.WriteString(columns.Hang(line, 2, width) + "\n")
 	}
-	return nil
+	return out.String() + "\n" + renderRows(o.Brokers, width)
 }
 
 func electCommand(r *remote) *cobra.Command {

@@ -100,7 +100,7 @@ func (r *remote) resolveFromFile(c *cobra.Command, servers string) error {
 // completeOptions asks for a missing password, and reads the properties file config unless that is empty. where ends the
 // prompt.
 func completeOptions(c *cobra.Command, o *admin.Options, config, where string) (err error) {
-	client.WarnUnused(c.ErrOrStderr(), o.SASL, o.TokenFile)
+	client.WarnUnused(messages(c), o.SASL, o.TokenFile)
 	if o.User != "" && o.PasswordFile == "" && isTerminal(os.Stdin) {
 		o.Password, err = askPassword(c, "password for "+o.User+where+": ")
 	}
@@ -109,7 +109,7 @@ func completeOptions(c *cobra.Command, o *admin.Options, config, where string) (
 	}
 	unused, err := o.ReadProperties(config)
 	if unused != "" {
-		fmt.Fprintln(c.ErrOrStderr(), "note:", unused)
+		fmt.Fprintln(messages(c), "note:", unused)
 	}
 	return err
 }

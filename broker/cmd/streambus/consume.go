@@ -84,7 +84,7 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 			silent := o.From.Kind != admin.AtEnd || o.ToEnd || o.Group+o.ShareGroup != "" || !isTerminal(c.ErrOrStderr())
 			o.Idle = func() error {
 				if !silent {
-					fmt.Fprintln(c.ErrOrStderr(), "waiting for new records; use --from start for existing records, or Ctrl-C to exit")
+					fmt.Fprintln(messages(c), "waiting for new records; use --from start for existing records, or Ctrl-C to exit")
 				}
 				silent = true
 				return out.Flush()
@@ -112,9 +112,9 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 			}
 			switch {
 			case n == 1:
-				fmt.Fprintln(c.ErrOrStderr(), "1 record")
+				fmt.Fprintln(messages(c), "1 record")
 			case err == nil || n > 0:
-				fmt.Fprintln(c.ErrOrStderr(), n, "records")
+				fmt.Fprintln(messages(c), n, "records")
 			}
 			return err
 		}),

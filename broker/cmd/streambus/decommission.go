@@ -131,7 +131,7 @@ The answer reserves nothing, so stop one broker at a time. With --wait, the comm
 controller or does not respond for --timeout.`,
 		Example: "  streambus cluster can-stop 2 --wait 10m && sudo systemctl restart streambus\n  streambus cluster can-stop 5 --leaving",
 	}
-	o.Notify = func(text string) { fmt.Fprintln(c.ErrOrStderr(), text) }
+	o.Notify = func(text string) { fmt.Fprintln(messages(c), text) }
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		if args = append(args, os.Getenv(nodeIDVariable)); args[0] == "" {
 			return nil, fmt.Errorf("%w: name the broker, as in `streambus cluster can-stop 2`", errUsage)

@@ -35,7 +35,7 @@ func groupDescribe(r *remote) *cobra.Command {
 	c := &cobra.Command{
 		Use: "describe GROUP...", Short: "Show the committed offsets, lag and members of groups", Args: cobra.MinimumNArgs(1),
 		Long: `Show the committed offsets, lag and members of groups. A share group has four more columns, also while it has no members:
-OLDEST_SECONDS is the age of the oldest unfinished record. RETRYING and DEAD_PENDING count the records that wait for another
+OLDEST-AGE is the age of the oldest unfinished record. RETRYING and DLQ-PENDING count the records that wait for another
 attempt and for their dead letters. LOST counts those that were deleted before they were finished, since the last reset.`,
 		Example: `  streambus group describe billing
   streambus group describe billing --members
@@ -45,7 +45,7 @@ attempt and for their dead letters. LOST counts those that were deleted before t
 	explainEmpty := func(groups []string, err error, shown func(group string) bool, what string) {
 		for _, g := range groups {
 			if err == nil && !shown(g) {
-				fmt.Fprintf(c.ErrOrStderr(), "group %s %s\n", g, what)
+				fmt.Fprintf(messages(c), "group %s %s\n", g, what)
 			}
 		}
 	}
@@ -134,7 +134,7 @@ A share group delivers all records from the new offsets on, including those that
 				return err
 			}
 		} else {
-			fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing was changed; pass --execute to commit these offsets")
+			fmt.Fprintln(messages(c), "dry run: nothing was changed; pass --execute to commit these offsets")
 		}
 		return printRows(c, r.format, plan)
 	})

@@ -151,7 +151,7 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 			if restored && (dry || newMetadata || newQuorum || len(giveUp) > 0) {
 				return fmt.Errorf("%w: run --restored by itself", errUsage)
 			}
-			keepOwner(c.ErrOrStderr(), args[0])
+			keepOwner(messages(c), args[0])
 			if restored {
 				if err := markRestored(c, args[0], f); err != nil {
 					return failure{err}
@@ -162,8 +162,8 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 				if err := runRecovery(c, args[0], f, broker.ForceNewQuorum); err != nil {
 					return failure{err}
 				}
-				fmt.Fprintln(c.ErrOrStderr(),
-					"this broker is the only quorum voter from its next start; the listed partitions stay offline until a broker with a complete replica (column WHOLE) returns, or until `streambus cluster elect --unclean`")
+				fmt.Fprintln(messages(c),
+					"this broker is the only quorum voter from its next start; the listed partitions stay offline until a broker with a complete replica (column ELIGIBLE-LEADERS) returns, or until `streambus cluster elect --unclean`")
 				return nil
 			}
 			if newMetadata {
@@ -212,7 +212,7 @@ func inspectPaths(c *cobra.Command, paths []string, o inspect.Options, f format,
 	}
 	corrupt, notes := printer.Found()
 	if o.Verify && len(errs) < len(paths) { // if every path failed, "0 corrupt" would mislead
-		fmt.Fprintf(c.ErrOrStderr(), "%d corrupt, %d notes\n", corrupt, notes)
+		fmt.Fprintf(messages(c), "%d corrupt, %d notes\n", corrupt, notes)
 	}
 	return corrupt, errors.Join(errs...)
 }
@@ -399,7 +399,7 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 // lockDataDir locks a data directory, once the writes of a killed broker have completed.
 func lockDataDir(c *cobra.Command, dir string) (io.Closer, error) {
 	return disk.AwaitLock(c.Context(), disk.OS{}, filepath.Join(dir, ".lock"), func(why error) {
-		c.PrintErrf("Waiting: %v. If this lasts, check the disk.\n", why)
+		fmt.Fprintf(messages(c), "Waiting: %v. If this lasts, check the disk.\n", why)
 	})
 }
 

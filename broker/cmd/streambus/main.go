@@ -38,7 +38,7 @@ func run(args []string) int {
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintln(root.ErrOrStderr(), "streambus:", err)
+	fmt.Fprintln(messages(root), "streambus:", err)
 	return exitCode(err)
 }
 

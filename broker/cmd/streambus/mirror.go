@@ -2,11 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // mirrorFlags are shared by `mirror` and its subcommands.
@@ -69,7 +73,11 @@ The exit code is 0 only if no consumer or producer would see a difference. Lag i
 		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			checks, err := target.VerifyMirror(ctx, source, m.o)
-			return printResult(c, &m.remote, checks, err)
+			if m.format.json || len(checks) == 0 {
+				return printResult(c, &m.remote, checks, err)
+			}
+			_, printErr := io.WriteString(c.OutOrStdout(), renderMirrorChecks(checks, columns.Of(c.OutOrStdout())))
+			return errors.Join(printErr, err)
 		}),
 	}
 }
@@ -92,10 +100,8 @@ caught up, or if nothing can be verified and the mirror had found a lasting diff
 			"  streambus mirror cutover --from primary-1:9092 --force   # the source is lost",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			m.o.Report = func(checks []admin.MirrorCheck) {
-				stderr := &cobra.Command{}
-				stderr.SetOut(c.ErrOrStderr())
 				clearLine(c.ErrOrStderr())
-				_ = printRows(stderr, format{}, checks) // like progress, it must not fail the cutover
+				fmt.Fprint(c.ErrOrStderr(), renderMirrorChecks(checks, columns.Of(c.ErrOrStderr())))
 			}
 			done, err := target.Cutover(ctx, source, m.o)
 			clearLine(c.ErrOrStderr())
@@ -168,6 +174,28 @@ func (m *mirrorFlags) run(f func(ctx context.Context, c *cobra.Command, target, 
 	})
 }
 
+// renderMirrorChecks returns the checks, differences first. A terminal gets a count in place of those that passed.
+func renderMirrorChecks(checks []admin.MirrorCheck, width int) string {
+	order := []string{"differs", "waived", "note", "ok"}
+	rows := slices.SortedStableFunc(slices.Values(checks), func(a, b admin.MirrorCheck) int {
+		return slices.Index(order, a.Result) - slices.Index(order, b.Result)
+	})
+	if width == 0 {
+		return renderRows(rows, 0)
+	}
+	counts := map[string]int{}
+	for _, c := range checks {
+		counts[c.Result]++
+	}
+	verdict := fmt.Sprintf("%s; %d of %s passed.\n", text.Plural(counts["differs"], "difference"), counts["ok"],
+		text.Plural(len(checks), "check"))
+	rows = slices.DeleteFunc(rows, func(c admin.MirrorCheck) bool { return c.Result == "ok" && c.Detail == "" })
+	if len(rows) == 0 {
+		return verdict
+	}
+	return verdict + "\n" + renderRows(rows, width)
+}
+
 // mirrorProgress prints notes and a progress line: on a terminal in place, otherwise every ten seconds and at the end.
 type mirrorProgress struct {
 	out           io.Writer
@@ -178,7 +206,7 @@ type mirrorProgress struct {
 func (p *mirrorProgress) show(rows []admin.MirrorRow, notes []string) {
 	clearLine(p.out)
 	for _, text := range notes {
-		fmt.Fprintln(p.out, "note:", text)
+		fmt.Fprintln(columns.Fit(p.out), "note:", text)
 	}
 	if p.line = progressLine(rows); isTerminal(p.out) {
 		fmt.Fprint(p.out, p.line)
@@ -208,7 +236,7 @@ func progressLine(rows []admin.MirrorRow) string {
 			failing++
 		}
 	}
-	line := fmt.Sprintf("%d topics, %d records copied, ", len(rows), copied)
+	line := fmt.Sprintf("%s, %d records copied, ", text.Plural(len(rows), "topic"), copied)
 	if unknown == 0 && failing == 0 {
 		return line + fmt.Sprintf("%d to go", lag)
 	}

@@ -27,13 +27,14 @@ offsets follow the new primary's. Before it deletes a topic, it saves every reco
 
 Without --save it deletes nothing. It may stop at any time, and resumes. To send the unmirrored records to the new primary:
 
-  streambus topic produce TOPIC --layout '` + admin.SavedLayout + `' < FILE`,
+  streambus topic produce TOPIC < FILE \
+    --layout '` + admin.SavedLayout + `'`,
 		Example: `  streambus mirror reverse --from standby-1:9092 --dry-run      # count the records and bytes
   streambus mirror reverse --from standby-1:9092 --save ./saved`,
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			m.o.Show = func(_ []admin.MirrorRow, notes []string) {
 				for _, text := range notes {
-					fmt.Fprintln(c.ErrOrStderr(), "note:", text)
+					fmt.Fprintln(messages(c), "note:", text)
 				}
 			}
 			rows, err := target.ReverseMirror(ctx, source, m.o, o)

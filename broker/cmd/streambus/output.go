@@ -7,10 +7,10 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // format is the value of --format.
@@ -36,9 +36,7 @@ func (f *format) Set(s string) error {
 // Type implements pflag.Value.
 func (f *format) Type() string { return "text|json" }
 
-// printRows prints a slice of structs as one JSON array, or as a table whose columns are the JSON field names. No cell
-// is empty ("-" stands for no value) or holds a control character. On a terminal, text appears verbatim. Otherwise each
-// cell but the last is one word, so that a group named "a b" does not shift the columns for awk.
+// printRows prints a slice of structs as one JSON array, or as a table.
 func printRows[T any](c *cobra.Command, f format, all []T) error {
 	if f.json {
 		if all == nil {
@@ -46,33 +44,12 @@ func printRows[T any](c *cobra.Command, f format, all []T) error {
 		}
 		return printJSON(c.OutOrStdout(), all)
 	}
-	t := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-	kind := reflect.TypeFor[T]()
-	text := quoteWord
-	if isTerminal(c.OutOrStdout()) {
-		text = quotePhrase
-	}
-	for i := range kind.NumField() {
-		name, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")
-		fmt.Fprint(t, strings.ToUpper(name), cellSeparator(i, kind))
-	}
-	for _, row := range all {
-		v := reflect.ValueOf(row)
-		last := kind.NumField() - 1
-		for i := range last {
-			fmt.Fprint(t, cellOf(v.Field(i), text), "\t")
-		}
-		fmt.Fprint(t, cellOf(v.Field(last), quotePhrase), "\n")
-	}
-	return t.Flush()
+	_, err := io.WriteString(c.OutOrStdout(), renderRows(all, columns.Of(c.OutOrStdout())))
+	return err
 }
 
-func cellSeparator(i int, t reflect.Type) string {
-	if i == t.NumField()-1 {
-		return "\n"
-	}
-	return "\t"
-}
+// messages returns standard error for sentences, which a terminal gets wrapped.
+func messages(c *cobra.Command) io.Writer { return columns.Fit(c.ErrOrStderr()) }
 
 // cellOf formats a field as a table cell. text is quoteWord or quotePhrase.
 func cellOf(v reflect.Value, text func(string) string) string {
@@ -91,7 +68,7 @@ func cellOf(v reflect.Value, text func(string) string) string {
 		sep = ";"
 	}
 	if len(items) == 0 {
-		return "-"
+		return noValue
 	}
 	return strings.Join(items, sep)
 }
@@ -99,7 +76,7 @@ func cellOf(v reflect.Value, text func(string) string) string {
 // quoteWord returns s as one word of printable characters. If necessary it quotes s as in Go, with \x20 for a space.
 func quoteWord(s string) string {
 	if s == "" {
-		return "-"
+		return noValue
 	}
 	for _, r := range s {
 		if r == ' ' || r == '"' || !strconv.IsPrint(r) || r == utf8.RuneError {
@@ -115,7 +92,7 @@ func quotePhrase(s string) string {
 	hidden := func(r rune) bool { return !strconv.IsPrint(r) }
 	switch {
 	case s == "":
-		return "-"
+		return noValue
 	case !utf8.ValidString(s), strings.ContainsFunc(s, hidden), strings.Contains(s, "  "), strings.TrimSpace(s) != s, s[0] == '"':
 		return strconv.Quote(s)
 	}

@@ -50,7 +50,7 @@ func TestTablesAreForAwk(t *testing.T) {
 		}
 	}
 	for i, want := range map[int]string{0: "NAME IDS WORDS COUNT", 1: "plain 1,2 a:0,1;b:2 1", 2: "- - - 0",
-		3: `"two\x20words" - "x\x20y" -1`} {
+		3: `"two\x20words" - "x\x20y" -`} {
 		if got := strings.Join(strings.Fields(lines[i]), " "); got != want {
 			t.Errorf("line %d: %q, want %q", i, got, want)
 		}

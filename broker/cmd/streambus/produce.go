@@ -15,7 +15,8 @@ const copyHelp = `
 To copy a topic, use the same layout for both commands. This one preserves key, value, headers, timestamp and partition:
 
   L='` + admin.ExactLayout + `'
-  streambus topic consume orders --from start -e --layout "$L" | streambus topic produce copy --layout "$L"`
+  streambus topic consume orders --from start -e --layout "$L" |
+    streambus topic produce copy --layout "$L"`
 
 func topicProduce(r *remote) *cobra.Command {
 	p := admin.ProduceOptions{}
@@ -60,7 +61,7 @@ is a tombstone, which deletes its key from a compacted topic.
 				return err
 			}
 			p.Made = func() {
-				fmt.Fprintf(c.ErrOrStderr(), "topic %s did not exist and was auto-created with the cluster's defaults\n", p.Topic)
+				fmt.Fprintf(messages(c), "topic %s did not exist and was auto-created with the cluster's defaults\n", p.Topic)
 			}
 			in := c.InOrStdin()
 			if encode.value && p.Layout == "%v\n" {

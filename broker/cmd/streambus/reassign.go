@@ -35,7 +35,7 @@ Unlike the autopilot, the command also moves pinned topics and fills emptied bro
 			return nil, err
 		}
 		if brokers > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "Waiting until %s are live.\n", text.Plural(brokers, "broker"))
+			fmt.Fprintf(messages(c), "Waiting until %s are live.\n", text.Plural(brokers, "broker"))
 			if err := a.AwaitBrokers(ctx, func(all []admin.Node) bool { return len(liveBrokers(all)) >= brokers }); err != nil {
 				return nil, err
 			}
@@ -131,10 +131,10 @@ func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func(
 	c.Flags().IntVar(&how.MaxDiskUsage, "max-disk-usage", 85, "do not fill a broker's disk beyond this `PERCENT`")
 	c.Flags().BoolVar(&how.DryRun, "dry-run", false, "print the plan without applying it")
 	how.Progress = func(left, all int) {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d partitions are in sync\n", max(all-left, 0), all)
+		fmt.Fprintf(messages(c), "%d of %d partitions are in sync\n", max(all-left, 0), all)
 	}
-	how.Held = func(why string) { fmt.Fprintln(c.ErrOrStderr(), why) }
-	how.Planned = func(disks []admin.DiskPlan) { printDiskPlan(c.ErrOrStderr(), disks) }
+	how.Held = func(why string) { fmt.Fprintln(messages(c), why) }
+	how.Planned = func(disks []admin.DiskPlan) { printDiskPlan(messages(c), disks) }
 	return func() error {
 		if how.MaxDiskUsage < 1 || how.MaxDiskUsage > 100 {
 			return fmt.Errorf("%w: --max-disk-usage must be a percentage from 1 to 100", errUsage)

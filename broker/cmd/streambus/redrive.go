@@ -53,17 +53,17 @@ and CREATE, READ and WRITE on the .redriven topic.
 		o.Progress = func(n int) {
 			if redriven = n; !o.DryRun && time.Since(shown) >= 2*time.Second {
 				shown = time.Now()
-				fmt.Fprintf(c.ErrOrStderr(), "redriven so far: %d\n", n)
+				fmt.Fprintf(messages(c), "redriven so far: %d\n", n)
 			}
 		}
-		o.Warn = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", text) }
+		o.Warn = func(text string) { fmt.Fprintln(messages(c), "warning:", text) }
 		switch rows, err = a.Redrive(ctx, o); {
 		case len(rows) == 0 && err == nil:
-			fmt.Fprintf(c.ErrOrStderr(), "group %s has no pending dead letters that match\n", o.Group)
+			fmt.Fprintf(messages(c), "group %s has no pending dead letters that match\n", o.Group)
 		case len(rows) > 0 && o.DryRun:
-			fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing was produced")
+			fmt.Fprintln(messages(c), "dry run: nothing was produced")
 		case len(rows) > 0:
-			fmt.Fprintf(c.ErrOrStderr(), "jobs redriven: %d\n", redriven)
+			fmt.Fprintf(messages(c), "jobs redriven: %d\n", redriven)
 		}
 		return rows, err
 	})
@@ -86,7 +86,7 @@ func warnCompactedDeadLetters(ctx context.Context, c *cobra.Command, a *admin.Cl
 		return
 	}
 	if s, _ := a.Settings(ctx, admin.Resource{Topic: topic}, true, "cleanup.policy"); len(s) == 1 && strings.Contains(s[0].Value, "compact") {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: %s is compacted, so it refuses dead letters without a key, and keeps only the latest "+
+		fmt.Fprintf(messages(c), "warning: %s is compacted, so it refuses dead letters without a key, and keeps only the latest "+
 			"of each key; set cleanup.policy=delete on it\n", topic)
 	}
 }

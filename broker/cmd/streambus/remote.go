@@ -32,7 +32,8 @@ const connectionHelp = `
 The command connects to --bootstrap-server (or its alias --brokers), else to $` + serversVariable + `, else to
 127.0.0.1:9092. It uses only the Kafka protocol, so it also works with other Kafka-compatible clusters; only the target of
 mirror must be StreamBus. Results go to stdout, and everything else to stderr. For scripts, use --format json. Tables also
-suit awk: unless stdout is a terminal, a space in any column but the last is printed as \x20.
+suit awk: unless stdout is a terminal, a space in any column but the last is printed as \x20. A narrow terminal
+gets fewer columns; a pipe gets all of them, with sizes in bytes.
 
 On a broker's host, --data-dir connects through the admin socket in the data directory, as a superuser and without
 authentication. Each --tls and --sasl flag takes its default from the environment: STREAMBUS_SASL_USER for --sasl-user.
@@ -95,7 +96,7 @@ func confirm(c *cobra.Command, yes bool, what string) error {
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return fmt.Errorf("%w: this would %s, and cannot be undone; pass --yes to confirm (stdin is not a terminal)", errNotConfirmed, what)
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "This will %s, and cannot be undone. Continue? [y/N] ", what)
+	fmt.Fprintf(messages(c), "This will %s, and cannot be undone. Continue? [y/N] ", what)
 	answer, _ := bufio.NewReader(in).ReadString('\n') // EOF counts as no
 	if a := strings.ToLower(strings.TrimSpace(answer)); a != "y" && a != "yes" {
 		return errNotConfirmed

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -51,7 +52,7 @@ the files belong to the owner of DIR or, if DIR is new, of its parent.
 	run := flags.run(func(ctx context.Context, c *cobra.Command, s bucket.Store, where bucket.Location, at time.Time) error {
 		report, done := progressTo(c)
 		o.Store, o.At, o.Progress = s, at, report
-		o.Logger = slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+		o.Logger = slog.New(slog.NewTextHandler(terminalLog{c.ErrOrStderr()}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		r, err := restore.Run(ctx, o)
 		if done(); err != nil {
 			return err
@@ -69,7 +70,7 @@ the files belong to the owner of DIR or, if DIR is new, of its parent.
 		case o.ReadOnly && o.Force:
 			return fmt.Errorf("%w: --force takes over the bucket, and --read-only leaves it alone; pass only one", errUsage)
 		}
-		keepOwner(c.ErrOrStderr(), o.Dir)
+		keepOwner(messages(c), o.Dir)
 		return run(c, args)
 	}
 	flags.add(c)
@@ -81,7 +82,8 @@ the files belong to the owner of DIR or, if DIR is new, of its parent.
 	return c
 }
 
-func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where bucket.Location, credentials string) {
+func printNextSteps(out io.Writer, r *restore.Result, o restore.Options, where bucket.Location, credentials string) {
+	w := columns.Fit(out)
 	fmt.Fprintf(w, "\nRestored cluster %s as of %s, and verified %s.\n", r.Image.ClusterID, r.AsOf().Format(timeLayout), o.Dir)
 	if e := r.Earlier; e != nil {
 		fmt.Fprintf(w, "That continues an earlier restore, made at %s, of the data as of %s.\n", e.At.Format(timeLayout),
@@ -112,11 +114,12 @@ func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where buc
 	for _, setting := range r.Static {
 		start += " --set " + quoteShell(setting)
 	}
-	fmt.Fprintf(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:\n  %s\n", start)
+	fmt.Fprintln(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:")
+	fmt.Fprintf(out, "  %s\n", start) // not wrapped, so that it can be copied
 	if n := r.Brokers(); n > 1 && !o.ReadOnly {
-		fmt.Fprintf(w, "\nThe cluster had %d brokers. Start all of them with their old cluster settings: one on this directory, and the others\n"+
-			"on empty ones. The topics then get their replication factors back, and the replicas are balanced. Writes with\n"+
-			"acks=all fail until a partition has min.insync.replicas again. A standalone broker accepts them with its one copy.\n", n)
+		fmt.Fprintf(w, "\nThe cluster had %d brokers. Start all of them with their old cluster settings: one on this directory, and the others "+
+			"on empty ones. The topics then get their replication factors back, and the replicas are balanced. Writes with "+
+			"acks=all fail until a partition has min.insync.replicas again. A standalone broker accepts them with its one replica.\n", n)
 	}
 }
 

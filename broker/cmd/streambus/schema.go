@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/wire/schema"
 )
 
@@ -165,7 +166,7 @@ with the place in the schema and a remedy, and exits with code 1. Run it in a bu
 				err = printJSON(c.OutOrStdout(), map[string]any{"compatible": reasons == nil,
 					"reasons": append([]string{}, reasons...)})
 			default:
-				_, err = fmt.Fprintln(c.OutOrStdout(), cmp.Or(strings.Join(reasons, "\n"), "compatible"))
+				_, err = fmt.Fprintln(columns.Fit(c.OutOrStdout()), cmp.Or(strings.Join(reasons, "\n"), "compatible"))
 			}
 			if reasons != nil {
 				return fmt.Errorf("%s is not compatible with %s", args[1], args[0])

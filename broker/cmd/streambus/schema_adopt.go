@@ -39,7 +39,7 @@ The topic must be compacted and have one partition. Adopting requires AlterConfi
 			if err := a.AdoptSchemas(ctx); err != nil {
 				return err
 			}
-			fmt.Fprintln(c.ErrOrStderr(), "not verified: to compare with the other registry, repeat the command with --from URL")
+			fmt.Fprintln(messages(c), "not verified: to compare with the other registry, repeat the command with --from URL")
 			return printRows(c, r.format, []admin.Result{{Kind: "topic", Name: "_schemas", Done: "adopted"}})
 		}),
 	}

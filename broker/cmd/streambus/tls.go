@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 func tlsCommand() *cobra.Command {
@@ -95,7 +96,7 @@ func tlsInit(c *cobra.Command, dir string, hosts []string, certificates bool) er
 		return err
 	}
 	for _, f := range append(files, name) {
-		fmt.Fprintf(c.OutOrStdout(), "%-14s %s\n", f, about[f])
+		fmt.Fprint(c.OutOrStdout(), columns.Wrap(fmt.Sprintf("%-14s ", f), about[f], columns.Of(c.OutOrStdout())))
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "\nstart the broker:  streambus broker --data-dir ./data --config %s\n%s\n", config, next)
 	return err
@@ -155,7 +156,7 @@ running broker reloads the certificate within seconds.`,
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid until %s\n", filepath.Join(args[0], certs.ServerFile),
 				until.UTC().Format(time.DateOnly))
 			if limitedByCA {
-				fmt.Fprintln(c.ErrOrStderr(), "warning: the CA expires on that day, so no renewal can last longer; create a new CA "+
+				fmt.Fprintln(messages(c), "warning: the CA expires on that day, so no renewal can last longer; create a new CA "+
 					"with `streambus tls init`, and give it to the clients before you switch the brokers to it")
 			}
 			return err
@@ -194,7 +195,7 @@ client with that certificate. Use --mapping-rules to try a value of ssl.principa
 			}
 			for _, x := range all {
 				if _, _, err := rules.Map(x); err != nil && !x.IsCA {
-					fmt.Fprintln(c.ErrOrStderr(), "note:", err)
+					fmt.Fprintln(messages(c), "note:", err)
 				}
 			}
 			return printRows(c, f, certificateRows(all, rules))

@@ -157,7 +157,7 @@ func warnNoEffect(ctx context.Context, c *cobra.Command, a *admin.Client, of adm
 	}
 	reasons, _ := a.WithoutEffect(ctx, of, keys)
 	for _, key := range slices.Sorted(maps.Keys(reasons)) {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: %s is stored but has no effect: %s\n", key, reasons[key])
+		fmt.Fprintf(messages(c), "warning: %s is stored but has no effect: %s\n", key, reasons[key])
 	}
 }
 

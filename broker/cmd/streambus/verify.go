@@ -49,7 +49,7 @@ The command needs Alter and DescribeConfigs on the cluster. Exit codes: 0 every 
 			if !ok {
 				return errors.Join(err, errors.New(summary))
 			}
-			fmt.Fprintln(c.ErrOrStderr(), summary)
+			fmt.Fprintln(messages(c), summary)
 			return err
 		}),
 	}
@@ -74,7 +74,7 @@ type verifyRow struct {
 	Detail     string `json:"detail"`
 }
 
-// verifyRows groups sorted results.
+// verifyRows groups sorted results, and puts the problems first.
 func verifyRows(all []admin.ReplicaVerification) (rows []verifyRow) {
 	partitions := map[verifyRow][]int32{}
 	for _, p := range all {
@@ -84,10 +84,16 @@ func verifyRows(all []admin.ReplicaVerification) (rows []verifyRow) {
 		}
 		partitions[row] = append(partitions[row], p.Partition)
 	}
-	for i, row := range rows {
-		rows[i].Partitions = formatRuns(partitions[row])
+	var failed, passed []verifyRow
+	for _, row := range rows {
+		row.Partitions = formatRuns(partitions[row])
+		if row.Result == admin.ReplicasAgree || row.Result == admin.ReplicaSingle {
+			passed = append(passed, row)
+		} else {
+			failed = append(failed, row)
+		}
 	}
-	return rows
+	return append(failed, passed...)
 }
 
 // formatRuns formats ascending numbers as in "0-3,5".

@@ -13,7 +13,7 @@ func TestVerifyOutput(t *testing.T) {
 		all = append(all, admin.ReplicaVerification{Topic: "t", Partition: n, Result: admin.ReplicasAgree})
 	}
 	all[3].Result, all[3].Detail = admin.ReplicasIncomplete, "it has no leader"
-	want := []verifyRow{{"t", "0-2,4-5", "agree", ""}, {"t", "3", "incomplete", "it has no leader"}}
+	want := []verifyRow{{"t", "3", "incomplete", "it has no leader"}, {"t", "0-2,4-5", "agree", ""}}
 	if got := verifyRows(all); !slices.Equal(got, want) {
 		t.Errorf("the rows are %v", got)
 	}

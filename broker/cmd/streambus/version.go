@@ -6,11 +6,11 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // versionInfo is the output of the version command.
@@ -37,19 +37,19 @@ func versionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "version",
 		Short:   "Print the version, the commit and the supported Kafka API versions",
-		Long:    "Print the version, the commit and the supported Kafka API versions. On a terminal, the API versions need --apis.",
+		Long:    "Print the version and the commit. With --apis or in JSON, also print the supported Kafka API versions.",
 		Example: "  streambus version\n  streambus version --apis\n  streambus version --json | jq -r .commit",
 		Args:    cobra.NoArgs,
 		RunE: asFailure(func(c *cobra.Command) error {
 			a := buildVersion()
 			if !asJSON && !f.json {
-				return a.print(c.OutOrStdout(), apis || !isTerminal(c.OutOrStdout()))
+				return a.print(c.OutOrStdout(), apis)
 			}
 			return printJSON(c.OutOrStdout(), a)
 		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "the same as --format json")
-	c.Flags().BoolVar(&apis, "apis", false, "print the Kafka API versions on a terminal too")
+	c.Flags().BoolVar(&apis, "apis", false, "also print the Kafka API versions")
 	c.Flags().Var(&f, "format", "output format: text or json")
 	return c
 }
@@ -90,15 +90,10 @@ func (a versionInfo) String() string {
 }
 
 func (a versionInfo) print(w io.Writer, apis bool) error {
-	fmt.Fprintf(w, "%s\ndisk I/O by %s\n", a, a.IO)
+	fmt.Fprintf(columns.Fit(w), "%s\ndisk I/O by %s\n", a, a.IO)
 	if !apis {
 		return nil
 	}
-	fmt.Fprintln(w)
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "KEY\tNAME\tMIN\tMAX")
-	for _, r := range a.APIs {
-		fmt.Fprintf(t, "%d\t%s\t%d\t%d\n", r.Key, r.Name, r.Min, r.Max)
-	}
-	return t.Flush()
+	_, err := io.WriteString(w, "\n"+renderRows(a.APIs, columns.Of(w)))
+	return err
 }
