@@ -18,6 +18,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/omb"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -252,7 +253,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	s, err := f.read(ctx, path, settings, stderr)
 	if err := loadError(ctx, path, err, stderr); err != nil {
 		if unknown := unknownSettings(cmd, path, s); unknown != nil {
-			fmt.Fprintf(stderr, "\nloadscript: %s\n", unknown)
+			report.Printf(stderr, "\nloadscript: %s\n", unknown)
 		}
 		return nil, err
 	}
@@ -285,10 +286,10 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 			"auto.commit.interval.ms")
 	}
 	for _, n := range s.Notes {
-		fmt.Fprintf(stderr, "%s:%d:%d: note: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message)
+		report.Printf(stderr, "%s:%d:%d: note: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message)
 	}
 	for _, n := range out.plan.Notes() {
-		fmt.Fprintf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)
+		report.Printf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)
 	}
 	return out, nil
 }

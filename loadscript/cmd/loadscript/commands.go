@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/docgen"
@@ -99,7 +100,7 @@ func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stde
 	fmt.Fprintf(&text, "Flags:\n%s", flags.FlagUsages())
 	_, _ = io.WriteString(stdout, columns.Help(text.String(), columns.Of(stdout)))
 	if loadErr != nil {
-		fmt.Fprintf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
+		report.Printf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
 	}
 	return nil
 }
@@ -145,17 +146,21 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	cmd := scriptCommand("run SCRIPT [flags]", "Run a script against a cluster", runLong,
 		`  loadscript run scripts/smoke.star
   loadscript run scripts/spike.star --duration 2m --rate 5k/s --spike-rate 50k/s
-  loadscript run scripts/spike.star --brokers host1:9092,host2:9092 --out results/today
+  loadscript run scripts/spike.star --brokers host1:9092,host2:9092 \
+      --out results/today
   loadscript run scripts/spike.star --command-config client.properties
-  loadscript run drill.star --brokers host1:9092 --hook restart='kubectl delete pod "kafka-$BROKER_ID"'
+  loadscript run drill.star --brokers host1:9092 \
+      --hook restart='kubectl delete pod "kafka-$BROKER_ID"'
   loadscript run drill.star --brokers host1:9092 --while ./upgrade.sh
   loadscript run scripts/latency.star --ab base=./old,cand=bin/streambus
   loadscript run scripts/failover.star --nodes 3
-  loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.4.0
+  loadscript run scripts/failover.star --nodes 3 --cluster kafka \
+      --kafka-home ~/kafka_2.13-4.4.0
   loadscript run scripts/spike.star --help
-  loadscript run @std/spike.star                         # the bundled script, ignoring local files
+  loadscript run @std/spike.star  # the bundled script, ignoring local files
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB
-  loadscript run --topic orders --brokers host1:9092 --schema-registry http://host1:8081
+  loadscript run --topic orders --brokers host1:9092 \
+      --schema-registry http://host1:8081
   loadscript run - < my.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			return run(cmd, cl, f, secure, repeats, part, opts)
 		})
@@ -257,8 +262,8 @@ func newCheck(stdout, stderr io.Writer) *cobra.Command {
 of gen.schema from --schema-registry. The exit code is 0 if there are no errors, 107 for script errors, and 104 if only
 the command line is invalid.`,
 		`  loadscript check scripts/*.star
-  loadscript check scripts/spike.star --duration 30s     # check with these parameters
-  loadscript check --format json scripts/spike.star      # for editors`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
+  loadscript check scripts/spike.star --duration 30s  # with these parameters
+  loadscript check --format json scripts/spike.star  # for editors`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			if err := checkFormat(format); err != nil {
 				return err
 			}
@@ -282,7 +287,7 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 	worst := plan.ExitPass
 	for _, path := range cl.scripts {
 		if strings.HasSuffix(path, script.TestSuffix) { // matched by *.star
-			fmt.Fprintf(stdout, "%s: test file; run it with `loadscript test`\n", path)
+			report.Printf(stdout, "%s: test file; run it with `loadscript test`\n", path)
 			continue
 		}
 		l, err := load(cmd.Context(), cmd, path, f, settings, stderr)
@@ -297,12 +302,12 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 				return err
 			}
 			if e.msg != "" {
-				fmt.Fprintf(stderr, "loadscript: %s\n", e.msg)
+				report.Printf(stderr, "loadscript: %s\n", e.msg)
 			}
 			worst = plan.Worse(worst, e.code)
 			continue
 		}
-		fmt.Fprintf(stdout, "%s: ok, %s\n", path, summary(l.plan))
+		report.Printf(stdout, "%s: ok, %s\n", path, summary(l.plan))
 	}
 	if worst != plan.ExitPass {
 		return &exit{code: worst}
@@ -368,7 +373,7 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 --json, it prints the plan exactly as the engine receives it and does not contact the cluster.`,
 		`  loadscript plan scripts/spike.star
   loadscript plan scripts/spike.star --spike-rate 50k/s --duration 1m
-  loadscript plan scripts/spike.star --brokers host:9092  # check for topics and groups in use
+  loadscript plan scripts/spike.star --brokers host:9092  # what is in use
   loadscript plan --json scripts/spike.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			path, settings, err := oneScript(cmd, cl, f)
 			if err != nil {
@@ -431,12 +436,6 @@ func newDoc(stdout io.Writer) *cobra.Command {
 			name := ""
 			if len(args) > 0 {
 				name = args[0]
-			}
-			if name == "" {
-				var index strings.Builder
-				docgen.Doc(&index, "")
-				_, err := io.WriteString(stdout, columns.Tables(index.String(), columns.Of(stdout)))
-				return err
 			}
 			if docgen.Doc(stdout, name) {
 				return nil

@@ -17,7 +17,7 @@ or a quoted glob pattern. The first argument is the baseline.
 
 Each run is one sample, because the records within a run are not independent. Medians have 95 % confidence intervals
 from six runs on. Differences are tested with the Mann-Whitney U test, with Holm's correction over all metrics. For a
-difference that is not significant ("~"), the smallest detectable change is shown. Ten interleaved runs per side are
+difference that is not significant ("noise"), the smallest detectable change is shown. Ten interleaved runs per side are
 recommended; run --ab does that.
 
 --gate exits with 0 only on evidence that nothing regressed. It exits with 99 on a significant regression beyond the
@@ -32,7 +32,7 @@ func newCompare(stdout io.Writer) *cobra.Command {
 		Use: "compare A B [C…]", Short: "Compare runs for significant differences", Long: compareLong,
 		Example: `  loadscript compare out/base out/cand
   loadscript compare 'results/monday-*' 'results/tuesday-*' --html compare.html
-  loadscript compare out/base out/cand --gate --margin 3    # for CI: fail on a regression`,
+  loadscript compare out/base out/cand --gate --margin 3  # for CI`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return usagef("compare needs at least two sides: loadscript compare out/base out/cand")

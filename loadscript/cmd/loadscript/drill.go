@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // drillFlags hold the commands with which a run disrupts the user's own cluster.
@@ -140,9 +141,10 @@ func (f *drillFlags) describe(w io.Writer) {
 		} else if f.restarts > 0 {
 			restarted = ", " + text.Plural(f.restarts, "broker") + " restarted,"
 		}
-		fmt.Fprintf(w, "\nthe last stage lasts until this command has exited%s and the cluster has recovered\n  %s\n", restarted, f.while)
+		report.Printf(w, "\nthe last stage lasts until this command has exited%s and the cluster has recovered\n", restarted)
+		fmt.Fprintf(w, "  %s\n", f.while)
 	case f.rolls:
-		fmt.Fprintf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
+		report.Printf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
 	case len(f.hooks) > 0:
 		fmt.Fprintf(w, "\nhooks apply the kill and restart faults\n")
 	}

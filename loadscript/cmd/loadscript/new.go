@@ -65,7 +65,7 @@ func newNew(stdout io.Writer) *cobra.Command {
 			}
 			// Use the name that the program was called by, such as bin/loadscript.
 			_, err = fmt.Fprintf(stdout,
-				"created %s\n  %[2]s run %[1]s                        # against an embedded broker\n  %[2]s run %[1]s --brokers host:9092\n",
+				"created %s\n  %[2]s run %[1]s  # against an embedded broker\n  %[2]s run %[1]s --brokers host:9092\n",
 				path, os.Args[0])
 			return err
 		},

@@ -91,26 +91,26 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 	}
 	if o.pusher != nil {
 		if err := o.pusher.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: %v\n", err)
+			report.Printf(stderr, "loadscript: %v\n", err)
 		}
 		o.pusher = nil
 	}
 	if o.server != nil {
 		if err := o.server.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: stop metrics server: %v\n", err)
+			report.Printf(stderr, "loadscript: stop metrics server: %v\n", err)
 		}
 		o.server = nil
 	}
 	if o.partial != nil {
 		if err := o.partial.close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
+			report.Printf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
 			o.code = plan.ExitInternal
 		}
 		o.partial = nil
 	}
 	if o.files != nil {
 		if err := o.files.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
+			report.Printf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
 			o.code = plan.ExitInternal
 		}
 		o.files = nil

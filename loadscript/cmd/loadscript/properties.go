@@ -69,9 +69,9 @@ func (c clientFiles) outcomes(notes io.Writer) (list []report.ClientProperty) {
 			list = append(list, report.ClientProperty{File: p.Path, Line: o.Line, Name: o.Name, Value: o.Value,
 				Status: string(o.Status), Reason: o.Reason})
 			if o.Status != client.Applied {
-				fmt.Fprintf(notes, "%s:%d: note: %s is not applied: %s\n", p.Path, o.Line, cmp.Or(o.Name, "this line"), o.Reason)
+				report.Printf(notes, "%s:%d: note: %s is not applied: %s\n", p.Path, o.Line, cmp.Or(o.Name, "this line"), o.Reason)
 			} else if o.Reason != "" {
-				fmt.Fprintf(notes, "%s:%d: note: %s is applied %s\n", p.Path, o.Line, o.Name, o.Reason)
+				report.Printf(notes, "%s:%d: note: %s is applied %s\n", p.Path, o.Line, o.Name, o.Reason)
 			}
 		}
 	}

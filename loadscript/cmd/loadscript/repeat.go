@@ -102,14 +102,14 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 		}
 	}
 	if ctx.Err() != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: stopped after %d of %d runs\n", done, m.repeat*len(sides))
+		report.Printf(opts.Stderr, "loadscript: stopped after %d of %d runs\n", done, m.repeat*len(sides))
 		code = plan.Worse(code, plan.ExitSignal)
 	}
 	if done < len(sides) {
 		return code // one side never ran, so there is nothing to summarize
 	}
 	if err := summarize(opts, root, groups); err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+		report.Printf(opts.Stderr, "loadscript: %v\n", err)
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
@@ -31,7 +32,7 @@ func usagef(format string, args ...any) error {
 // execute runs one command line and returns the exit code of the process.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.ExitCode {
 	if len(args) > 0 && strings.HasSuffix(args[0], ".star") {
-		fmt.Fprintf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
+		report.Printf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
 			strings.Join(args, " "))
 		return plan.ExitConfig
 	}
@@ -46,16 +47,16 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 		return plan.ExitPass
 	case errors.As(err, &e):
 		if e.msg != "" {
-			fmt.Fprintf(stderr, "loadscript: %s\n", e.msg)
+			report.Printf(stderr, "loadscript: %s\n", e.msg)
 		}
 		return e.code
 	default: // cobra's errors: unknown commands or flags, wrong argument counts
 		msg := strings.TrimSpace(err.Error())
-		fmt.Fprintf(stderr, "loadscript: %s\n", msg)
+		report.Printf(stderr, "loadscript: %s\n", msg)
 		if hint := unknownCommandHint(args, msg); hint != "" {
-			fmt.Fprintf(stderr, "  did you mean `%s`?\n", hint)
+			report.Printf(stderr, "  did you mean `%s`?\n", hint)
 		} else {
-			fmt.Fprintf(stderr, "  `loadscript --help` lists the commands\n")
+			report.Printf(stderr, "  `loadscript --help` lists the commands\n")
 		}
 		return plan.ExitConfig
 	}
@@ -83,17 +84,17 @@ verifies that no record was lost, duplicated, reordered or corrupted.
 
 A load test is a Starlark script. The shortest one:
 
-  scenario("smoke", produce("loadscript-orders"), rate = "1k/s", duration = "30s")
+  scenario("smoke", produce("loadscript-demo"), rate = "1k/s", duration = "30s")
 
 A script is evaluated into a plan before the run starts, so you can check it and preview its load without sending
 anything.`
 
-const rootExample = `  loadscript run scripts/smoke.star                      # against an embedded broker
+const rootExample = `  loadscript run scripts/smoke.star         # against an embedded broker
   loadscript run scripts/spike.star --brokers host:9092 --rate 5k/s
-  loadscript run scripts/spike.star --help               # list the script's parameters
-  loadscript plan scripts/spike.star                     # preview the load
-  loadscript check scripts/*.star                        # report errors, for CI
-  loadscript doc                                         # the language reference
+  loadscript run scripts/spike.star --help  # list the script's parameters
+  loadscript plan scripts/spike.star        # preview the load
+  loadscript check scripts/*.star           # report errors, for CI
+  loadscript doc                            # the language reference
   loadscript doc produce`
 
 func newRoot(stdout, stderr io.Writer) *cobra.Command {

@@ -66,7 +66,7 @@ func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Results, plan.ExitCode) {
 	own, err := opts.ownCluster(p)
 	if err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+		report.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	if problems := p.CheckOn(opts.Drill.extend(capabilities(opts.Brokers, own))); len(problems) > 0 {
@@ -75,13 +75,13 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	if opts.Registry != nil {
 		if err := opts.Registry.Register(ctx, p); err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
+			report.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
 			return nil, plan.ExitConfig
 		}
 	}
 	if opts.Out != "" {
 		if err := os.MkdirAll(opts.Out, 0o755); err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: results directory: %v\n", err)
+			report.Printf(opts.Stderr, "loadscript: results directory: %v\n", err)
 			return nil, plan.ExitConfig
 		}
 	}
@@ -97,7 +97,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	out, err := openOutputs(p, opts, progress.Note)
 	if err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+		report.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	defer out.close(opts.Stderr) // idempotent
@@ -111,10 +111,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		preflight = append(preflight, checkDataDir(p, own, progress.Note)...)
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {
-				fmt.Fprintln(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent")
+				report.Printf(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent\n")
 				return nil, plan.ExitSignal
 			}
-			fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+			report.Printf(opts.Stderr, "loadscript: %v\n", err)
 			switch {
 			case isConfigError(err):
 				return nil, plan.ExitConfig
@@ -126,7 +126,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	closeLog, err := opts.Drill.use(ctx, &options, opts.Out)
 	if err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
+		report.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	defer closeLog()
@@ -176,13 +176,13 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n",
+			report.Printf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n",
 				describeFileError(err))
 		}
 		if dir != "" {
 			files = []string{
 				"report   " + filepath.Join(dir, report.PageFile),
-				"results  " + filepath.Join(dir, report.ResultsFile) + ", " + report.SeriesFile + ", " + report.LatencyFile + ", …",
+				"results  " + filepath.Join(dir, report.ResultsFile),
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 		err = report.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))
 	}
 	if err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: print summary: %v\n", err)
+		report.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code

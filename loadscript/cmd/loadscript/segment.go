@@ -103,8 +103,10 @@ func newMerge(stdout, stderr io.Writer) *cobra.Command {
 	opts := runOptions{Stdout: stdout, Stderr: stderr}
 	cmd := &cobra.Command{
 		Use: "merge DIR…", Short: "Merge the segments of a distributed run", Long: mergeLong,
-		Example: `  loadscript run soak.star --brokers host:9092 --run-id today --segment 1/2 --out r1     # on machine 1
-  loadscript run soak.star --brokers host:9092 --run-id today --segment 2/2 --out r2     # on machine 2
+		Example: `  loadscript run soak.star --brokers host:9092 --run-id today \
+      --segment 1/2 --out r1     # on machine 1
+  loadscript run soak.star --brokers host:9092 --run-id today \
+      --segment 2/2 --out r2     # on machine 2
   loadscript merge r1 r2 --out all`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -132,7 +134,7 @@ func newMerge(stdout, stderr io.Writer) *cobra.Command {
 
 func merge(dirs []string, opts runOptions) plan.ExitCode {
 	fail := func(code plan.ExitCode, format string, a ...any) plan.ExitCode {
-		fmt.Fprintf(opts.Stderr, "loadscript: "+format+"\n", a...)
+		report.Printf(opts.Stderr, "loadscript: "+format+"\n", a...)
 		return code
 	}
 	var partials []*distributed.Partial

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -476,56 +475,4 @@ func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 		r.Failure = "the service time also shows the freeze: the in-flight limit was not enforced"
 	}
 	return r
-}
-
-// write prints the result as text.
-func (r *selftestResult) write(w io.Writer) error {
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(tw, "fault\t%s\n", strings.Join(r.Invariants, "\t"))
-	for _, t := range r.Trials {
-		fmt.Fprintf(tw, "%s", t.Fault)
-		for _, name := range r.Invariants {
-			cell := "."
-			switch fired := t.Counts[name] > 0; {
-			case fired && name == t.Fires:
-				cell = "fired"
-			case fired:
-				cell = "FALSE ALARM"
-			case name == t.Fires:
-				cell = "MISSED"
-			}
-			fmt.Fprintf(tw, "\t%s", cell)
-		}
-		fmt.Fprintln(tw)
-	}
-	tw.Flush()
-	fmt.Fprintf(tw, "\nverdict\texit code\n")
-	for _, v := range r.Verdicts {
-		outcome := "right"
-		if v.Failure != "" {
-			outcome = "WRONG"
-		}
-		fmt.Fprintf(tw, "%s\t%d\t%s\n", v.Case, v.ExitCode, outcome)
-	}
-	tw.Flush()
-	fmt.Fprintf(w, "\nlatency of %d records, delayed by a lognormal distribution\n\n", r.Latency.Records)
-	fmt.Fprintf(tw, "\tknown\tbroker\tmeasured\terror\n")
-	for _, p := range r.Latency.Rows {
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%+.2f %%\n", p.Name, report.FormatLatency(p.KnownNs), report.FormatLatency(p.BrokerNs),
-			report.FormatLatency(p.MeasuredNs), 100*p.Off)
-	}
-	tw.Flush()
-	fmt.Fprintf(w, "\na freeze of %s\n\n", report.FormatLatency(r.Freeze.PauseNs))
-	fmt.Fprintf(tw, "p99 from the intended send time\t%s\n", report.FormatLatency(r.Freeze.IntendedNs))
-	fmt.Fprintf(tw, "p99 from the actual send time\t%s\n", report.FormatLatency(r.Freeze.SentNs))
-	tw.Flush()
-	verdict := "PASS"
-	if !r.Pass {
-		verdict = "FAIL"
-	}
-	_, err := fmt.Fprintf(w, "\n%s in %s\n", verdict, time.Duration(r.ElapsedNs).Round(100*time.Millisecond))
-	for _, f := range r.Failures {
-		_, err = fmt.Fprintf(w, "  %s\n", f)
-	}
-	return err
 }

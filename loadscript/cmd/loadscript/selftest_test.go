@@ -94,7 +94,8 @@ func TestSelftestTable(t *testing.T) {
 	if err := r.write(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"lose     FALSE ALARM  MISSED", "reorder  fired        .", "FAIL", "lose: no_loss did not fire"} {
+	for _, want := range []string{"lose     FALSE ALARM from in_order, MISSED by no_loss", "reorder  in_order\n",
+		"FAIL", "lose: no_loss did not fire"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // duplicateWindow is the interval within which a second signal counts as a duplicate of the first. timeout(1) sends
@@ -42,7 +43,7 @@ func (p *process) printExitWarning() {
 		return
 	}
 	if text := (*f)(); text != "" {
-		fmt.Fprintln(os.Stderr, "loadscript: warning:", text)
+		report.Printf(os.Stderr, "loadscript: warning: %s\n", text)
 	}
 }
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
@@ -82,7 +82,7 @@ func choosePlainSchemas(ctx context.Context, o *script.Options, registry *schema
 		case !errors.Is(err, schema.ErrNoSubject):
 			return usagef("--schema-registry: %v", err)
 		case part.setting == "subject":
-			fmt.Fprintf(o.WithDefaults().Print, "loadscript: note: %v, so the values are random bytes; --subject names another\n", err)
+			report.Printf(o.WithDefaults().Print, "loadscript: note: %v, so the values are random bytes; --subject names another\n", err)
 		}
 	}
 	return nil

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // surveyTimeout limits how long plan waits for the cluster; the plan is printed regardless.
@@ -26,6 +28,6 @@ func survey(ctx context.Context, w io.Writer, l *loaded, security client.Securit
 	case len(notes) == 0:
 		notes = []string{"none of the plan's topics and groups is in use"}
 	}
-	_, err = fmt.Fprintf(w, "\non %s\n  %s\n", at, strings.Join(notes, "\n  "))
+	_, err = io.WriteString(w, report.WrapLines("\non "+at+"\n  "+strings.Join(notes, "\n  ")+"\n", columns.Of(w)))
 	return err
 }

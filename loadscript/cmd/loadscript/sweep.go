@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script/threshold"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 	"github.com/streambus/streambus/loadscript/internal/sweep"
@@ -40,10 +41,14 @@ type sweepFlags struct {
 func newSweep(stdout, stderr io.Writer) *cobra.Command {
 	f, common := &sweepFlags{}, &variantFlags{}
 	cmd := scriptCommand("sweep SCRIPT [flags]", "Chart latency against throughput for several settings or clusters", sweepLong,
-		`  loadscript sweep @std/latency.star --duration 30s --slo 'e2e.latency.p99 < 50ms'
-  loadscript sweep @std/load.star --vary linger=0ms,5ms,20ms --vary acks=1,all --slo 'produce.latency.p99 < 50ms'
-  loadscript sweep @std/latency.star --duration 30s --rates 5k/s,10k/s,20k/s --repeat 6 --out results/sweep
-  loadscript sweep @std/latency.star --duration 30s --variant 'old=--command-config old.properties' \
+		`  loadscript sweep @std/latency.star --duration 30s \
+      --slo 'e2e.latency.p99 < 50ms'
+  loadscript sweep @std/load.star --vary linger=0ms,5ms,20ms \
+      --vary acks=1,all --slo 'produce.latency.p99 < 50ms'
+  loadscript sweep @std/latency.star --duration 30s --rates 5k/s,10k/s,20k/s \
+      --repeat 6 --out results/sweep
+  loadscript sweep @std/latency.star --duration 30s \
+      --variant 'old=--command-config old.properties' \
       --variant 'new=--brokers new1:9092,new2:9092'`, stdout, stderr, &common.script, func(cmd *cobra.Command, cl commandLine) error {
 			return f.run(cmd, cl, common, stdout, stderr)
 		})
@@ -52,10 +57,10 @@ func newSweep(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringArrayVar(&f.vary, "vary", nil, "a variant for each value of a parameter or flag: `name=a,b,…`; several give all combinations")
 	flags.StringArrayVar(&f.variants, "variant", nil, "a named variant with parameters and flags of its own: `'name=--flag value …'`")
 	flags.StringArrayVar(&f.slo, "slo", nil, "a `threshold` that a rate must meet; repeatable (default: the script's thresholds)")
-	flags.StringVar(&f.rates, "rates", "auto", "the rates to measure, as `1k/s,5k/s,…`, or auto to search")
+	flags.StringVar(&f.rates, "rates", "auto", "the rates to measure, as a `list` like 1k/s,5k/s, or auto to search")
 	flags.StringVar(&f.maxRate, "max-rate", "", "the highest `rate` that the search may try")
 	flags.IntVar(&f.repeat, "repeat", 1, "run each point `N` times; from 6 on, points have confidence intervals")
-	flags.StringVarP(&f.out, "out", "o", "", "`directory` for the results, or of a sweep to resume (default loadscript-results/SCRIPT-sweep-TIME)")
+	flags.StringVarP(&f.out, "out", "o", "", "`directory` for the results, or of a sweep to resume (default: SCRIPT-sweep-TIME in loadscript-results)")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide the progress within each run")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the variants and the estimated time and bytes, and send no records")
 	return cmd
@@ -81,12 +86,13 @@ func (f *sweepFlags) run(cmd *cobra.Command, cl commandLine, common *variantFlag
 	}
 	s := sweep.New(variants, opts)
 	for _, v := range variants {
-		fmt.Fprintf(stdout, "variant  %s\n", v.Name)
+		report.Printf(stdout, "variant  %s\n", v.Name)
 	}
-	if fmt.Fprint(stdout, s.Estimate()); f.dryRun {
+	report.Printf(stdout, "%s", s.Estimate())
+	if f.dryRun {
 		return nil
 	}
-	fmt.Fprintf(stdout, "to resume after an interruption, repeat the command with --out %s\n\n", opts.Dir)
+	report.Printf(stdout, "to resume after an interruption, repeat the command with --out %s\n\n", opts.Dir)
 	if err := s.Run(cmd.Context()); err != nil {
 		return &exit{code: plan.Worse(s.ExitCode(), plan.ExitInternal), msg: fmt.Sprintf("results directory %s: %s", opts.Dir, describeFileError(err))}
 	}

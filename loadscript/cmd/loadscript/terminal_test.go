@@ -155,9 +155,10 @@ func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 	return strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
 }
 
-// Help texts and lists fit the terminal, except for examples.
+// Help texts, lists and the reference fit the terminal.
 func TestTextsFitATerminal(t *testing.T) {
-	for _, args := range [][]string{{"run", "--help"}, {"run", "@std/spike.star", "--help"}, {"list"}, {"doc"}} {
+	for _, args := range [][]string{{"run", "--help"}, {"run", "@std/spike.star", "--help"}, {"list"}, {"doc"}, {"--help"},
+		{"sweep", "--help"}, {"doc", "produce"}, {"doc", "thresholds"}, {"doc", "std"}, {"plan", "@std/cross_region.star"}} {
 		lines := onTerminal(t, func(tty *os.File) {
 			if code := execute(t.Context(), args, tty, io.Discard); code != plan.ExitPass {
 				t.Errorf("%q: exit code %d", args, code)
@@ -166,10 +167,8 @@ func TestTextsFitATerminal(t *testing.T) {
 		if len(lines) < 10 {
 			t.Errorf("%q shows %d lines", args, len(lines))
 		}
-		example := false
 		for _, l := range lines {
-			example = l == "Examples:" || example && l != ""
-			if !example && len([]rune(l)) > 80 {
+			if len([]rune(l)) > 80 {
 				t.Errorf("%q, %d columns: %q", args, len([]rune(l)), l)
 			}
 		}

@@ -145,7 +145,7 @@ func (f fileTests) print(w io.Writer, verbose bool) {
 			bad++
 			fmt.Fprintf(w, "FAIL  %s: %s\n", f.File, t.Name)
 			for _, d := range t.Failures {
-				io.WriteString(w, d.String())
+				script.Errors{d}.Print(w)
 			}
 		case verbose:
 			fmt.Fprintf(w, "ok    %s: %s\n", f.File, t.Name)

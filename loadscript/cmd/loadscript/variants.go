@@ -222,7 +222,7 @@ func checkVariant(v *sweep.Variant, opts runOptions) error {
 		return &exit{code: plan.ExitScript}
 	}
 	if len(opts.Brokers) == 0 && own.Kind == cluster.Kafka {
-		fmt.Fprintf(opts.Stderr, "loadscript: warning: variant %s starts a cold Kafka with a small JVM for each run, "+
+		report.Printf(opts.Stderr, "loadscript: warning: variant %s starts a cold Kafka with a small JVM for each run, "+
 			"which understates its performance: start Kafka yourself, and use --brokers\n", v.Name)
 	}
 	return nil
@@ -273,7 +273,7 @@ func (o runOptions) runPoint(ctx context.Context, p *plan.Plan, dir string) (*re
 	res, code := measure(ctx, p, o)
 	if res != nil {
 		if _, err := writeFiles(dir, res); err != nil { // fails the verdict
-			fmt.Fprintf(o.Stderr, "loadscript: the result files are incomplete: %s\n", describeFileError(err))
+			report.Printf(o.Stderr, "loadscript: the result files are incomplete: %s\n", describeFileError(err))
 		}
 	}
 	return res, code

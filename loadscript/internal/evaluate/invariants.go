@@ -82,7 +82,8 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	add("no_duplicates", want[plan.NoDuplicates], sum.Duplicates, fmt.Sprintf("%d duplicates", sum.Duplicates), ledger.Duplicate)
 	add("in_order", want[plan.InOrder], sum.Reordered, fmt.Sprintf("%d out of order", sum.Reordered), ledger.Reordered)
 	add("no_corruption", want[plan.NoCorruption], sum.Corrupt, fmt.Sprintf("%d corrupt", sum.Corrupt), ledger.Corrupt)
-	add("no_phantoms", any, sum.Phantom, fmt.Sprintf("%d in the log although never sent or rejected", sum.Phantom), ledger.Phantom)
+	add("no_phantoms", any, sum.Phantom,
+		fmt.Sprintf("%d records in the log that no producer sent, or that the broker had rejected", sum.Phantom), ledger.Phantom)
 	add("consistent_offsets", any && want[plan.NoLoss], sum.Inconsistent,
 		fmt.Sprintf("%d offsets with two records", sum.Inconsistent), ledger.Inconsistent)
 	if once != nil {

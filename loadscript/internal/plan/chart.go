@@ -6,21 +6,17 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/text"
 )
 
 // Chart prints each scenario's offered rate over time, stages and totals, followed by the cluster requirements. The
 // output is plain ASCII and at most width columns wide (minimum 60), so it survives email and CI logs.
 func (p *Plan) Chart(w io.Writer, width int) error {
-	out := &strings.Builder{}
-	fmt.Fprintf(out, "%s", p.Script)
-	if p.Title != "" {
-		fmt.Fprintf(out, ": %s", p.Title)
-	}
-	out.WriteString("\n")
+	out := &chartWriter{width: max(width, 60)}
+	out.wrap("", strings.TrimSuffix(p.Script+": "+p.Title, ": "))
 	p.chartParams(out)
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
@@ -29,7 +25,7 @@ func (p *Plan) Chart(w io.Writer, width int) error {
 			beside = fmt.Sprintf(", concurrent with %q", s.Beside)
 		}
 		fmt.Fprintf(out, "\nscenario %q%s\n\n", s.Name, beside)
-		s.chartRate(out, max(width, 60))
+		s.chartRate(out)
 		s.chartStages(out)
 		s.chartFaults(out)
 		s.chartTotals(out)
@@ -39,7 +35,15 @@ func (p *Plan) Chart(w io.Writer, width int) error {
 	return err
 }
 
-func (p *Plan) chartParams(out *strings.Builder) {
+// chartWriter builds text of a limited width.
+type chartWriter struct {
+	strings.Builder
+	width int
+}
+
+func (w *chartWriter) wrap(label, line string) { w.WriteString(columns.Wrap(label, line, w.width)) }
+
+func (p *Plan) chartParams(out *chartWriter) {
 	if len(p.Params) == 0 {
 		return
 	}
@@ -47,7 +51,7 @@ func (p *Plan) chartParams(out *strings.Builder) {
 	for _, prm := range p.Params {
 		words = append(words, fmt.Sprintf("%s=%s", prm.Name, quoteIfNeeded(prm.Value)))
 	}
-	fmt.Fprintf(out, "with %s\n", strings.Join(words, " "))
+	out.wrap("with ", strings.Join(words, " "))
 }
 
 // quoteIfNeeded quotes a parameter value that is empty or contains whitespace or quotes.
@@ -67,16 +71,16 @@ const chartHeight = 10
 //	    0 +-----------------
 //	      a    bc   d         <- where the stages start
 //	      0s        5m   10m
-func (s *Scenario) chartRate(out *strings.Builder, width int) {
+func (s *Scenario) chartRate(out *chartWriter) {
 	peak, total := s.PeakRate(), s.Duration()
 	if peak <= 0 || total <= 0 {
 		return
 	}
 	const left = 11
-	columns := min(width-left-2, 100)
-	heights := make([]int, columns)
+	cells := min(out.width-left-2, 100)
+	heights := make([]int, cells)
 	for c := range heights {
-		r := s.peakBetween(columnTime(total, c, columns), columnTime(total, c+1, columns))
+		r := s.peakBetween(columnTime(total, c, cells), columnTime(total, c+1, cells))
 		heights[c] = int(math.Round(r / peak * chartHeight))
 		if r > 0 && heights[c] == 0 {
 			heights[c] = 1 // keep a low rate distinguishable from zero
@@ -87,7 +91,7 @@ func (s *Scenario) chartRate(out *strings.Builder, width int) {
 		if row == chartHeight || row == chartHeight/2 {
 			label = FormatRate(peak * float64(row) / chartHeight)
 		}
-		line := make([]byte, columns)
+		line := make([]byte, cells)
 		for c, h := range heights {
 			line[c] = ' '
 			if h >= row {
@@ -96,16 +100,16 @@ func (s *Scenario) chartRate(out *strings.Builder, width int) {
 		}
 		fmt.Fprintf(out, "%*s |%s\n", left-2, label, strings.TrimRight(string(line), " "))
 	}
-	fmt.Fprintf(out, "%*s +%s\n", left-2, "0", strings.Repeat("-", columns))
-	fmt.Fprintf(out, "%*s  %s\n", left-2, "stage", s.stageMarks(total, columns))
+	fmt.Fprintf(out, "%*s +%s\n", left-2, "0", strings.Repeat("-", cells))
+	fmt.Fprintf(out, "%*s  %s\n", left-2, "stage", s.stageMarks(total, cells))
 	if len(s.Faults) > 0 {
-		fmt.Fprintf(out, "%*s  %s\n", left-2, "fault", s.faultMarks(total, columns))
+		fmt.Fprintf(out, "%*s  %s\n", left-2, "fault", s.faultMarks(total, cells))
 	}
-	fmt.Fprintf(out, "%*s  %s\n\n", left-2, "time", timeAxis(total, columns))
+	fmt.Fprintf(out, "%*s  %s\n\n", left-2, "time", timeAxis(total, cells))
 }
 
-func columnTime(total time.Duration, c, columns int) time.Duration {
-	return time.Duration(float64(total) * float64(c) / float64(columns))
+func columnTime(total time.Duration, c, cells int) time.Duration {
+	return time.Duration(float64(total) * float64(c) / float64(cells))
 }
 
 // peakBetween is the highest offered rate in [from, to).
@@ -130,15 +134,15 @@ func stageLetter(i int) byte {
 	return '*'
 }
 
-func (s *Scenario) stageMarks(total time.Duration, columns int) string {
-	line := []byte(strings.Repeat(" ", columns))
+func (s *Scenario) stageMarks(total time.Duration, cells int) string {
+	line := []byte(strings.Repeat(" ", cells))
 	var start time.Duration
 	for i, st := range s.Stages {
-		c := min(int(float64(start)/float64(total)*float64(columns)), columns-1)
-		for c < columns && line[c] != ' ' {
+		c := min(int(float64(start)/float64(total)*float64(cells)), cells-1)
+		for c < cells && line[c] != ' ' {
 			c++
 		}
-		if c < columns {
+		if c < cells {
 			line[c] = stageLetter(i)
 		}
 		start += st.Duration
@@ -146,47 +150,45 @@ func (s *Scenario) stageMarks(total time.Duration, columns int) string {
 	return strings.TrimRight(string(line), " ")
 }
 
-func timeAxis(total time.Duration, columns int) string {
+func timeAxis(total time.Duration, cells int) string {
 	end := FormatDuration(total)
 	middle := FormatDuration(total / 2)
-	if len(middle) > 8 || len(middle)+len(end)+8 > columns {
+	if len(middle) > 8 || len(middle)+len(end)+8 > cells {
 		middle = ""
 	}
-	line := []byte(strings.Repeat(" ", columns))
+	line := []byte(strings.Repeat(" ", cells))
 	copy(line, "0s")
-	copy(line[columns/2:], middle)
-	if len(end) < columns {
-		copy(line[columns-len(end):], end)
+	copy(line[cells/2:], middle)
+	if len(end) < cells {
+		copy(line[cells-len(end):], end)
 	}
 	return strings.TrimRight(string(line), " ")
 }
 
-func (s *Scenario) chartStages(out *strings.Builder) {
+func (s *Scenario) chartStages(out *chartWriter) {
 	if len(s.Stages) == 0 {
 		return
 	}
-	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  \tstage\tstart\tduration\trate\trecords")
+	table := columns.Table{Indent: "  ", Header: []string{"", "stage", "start", "duration", "rate", "records"}}
 	var start time.Duration
 	for i, st := range s.Stages {
 		n := CumulativeRecords(s.Stages, start+st.Duration) - CumulativeRecords(s.Stages, start)
-		fmt.Fprintf(tw, "  %c\t%s\t%s\t%s\t%s\t%s\n", stageLetter(i), st.Name, FormatDuration(start),
+		table.Add(string(stageLetter(i)), st.Name, FormatDuration(start),
 			FormatDuration(st.Duration), st.describeRate(),
 			FormatCount(int64(math.Round(n))))
 		start += st.Duration
 	}
-	tw.Flush()
+	out.WriteString(table.Render(out.width))
 	out.WriteString("\n")
 }
 
 // chartFaults lists the faults under the numbers that mark them in the chart.
-func (s *Scenario) chartFaults(out *strings.Builder) {
+func (s *Scenario) chartFaults(out *chartWriter) {
 	if len(s.Faults) == 0 {
 		return
 	}
 	length, known := s.Length()
-	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  \tfault\tat\tduration\ttimes")
+	table := columns.Table{Indent: "  ", Header: []string{"", "fault", "at", "duration", "times"}}
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		lasts, times := "-", "1"
@@ -202,9 +204,9 @@ func (s *Scenario) chartFaults(out *strings.Builder) {
 				times = fmt.Sprintf("%s: %s", times, FormatCount(int64(len(f.Occurrences(length, maxOccurrences)))))
 			}
 		}
-		fmt.Fprintf(tw, "  %c\t%s\t%s\t%s\t%s\n", faultDigit(i), f.describe(), FormatDuration(f.At), lasts, times)
+		table.Add(string(faultDigit(i)), f.describe(), FormatDuration(f.At), lasts, times)
 	}
-	tw.Flush()
+	out.WriteString(table.Render(out.width))
 	out.WriteString("\n")
 }
 
@@ -217,10 +219,10 @@ func faultDigit(i int) byte {
 }
 
 // faultMarks draws the start and duration of each fault: 1==== 2= 1====.
-func (s *Scenario) faultMarks(total time.Duration, columns int) string {
-	line := []byte(strings.Repeat(" ", columns))
+func (s *Scenario) faultMarks(total time.Duration, cells int) string {
+	line := []byte(strings.Repeat(" ", cells))
 	column := func(t time.Duration) int {
-		return min(max(int(float64(t)/float64(total)*float64(columns)), 0), columns-1)
+		return min(max(int(float64(t)/float64(total)*float64(cells)), 0), cells-1)
 	}
 	for i := range s.Faults {
 		for _, at := range s.Faults[i].Occurrences(total, maxOccurrences) {
@@ -239,10 +241,10 @@ func (s *Scenario) faultMarks(total time.Duration, columns int) string {
 	return strings.TrimRight(string(line), " ")
 }
 
-func (s *Scenario) chartTotals(out *strings.Builder) {
-	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+func (s *Scenario) chartTotals(out *chartWriter) {
+	table := columns.Table{Indent: "  "}
 	row := func(name, format string, args ...any) {
-		fmt.Fprintf(tw, "  %s\t%s\n", name, fmt.Sprintf(format, args...))
+		table.Add(name, fmt.Sprintf(format, args...))
 	}
 	t := s.Totals()
 	if s.Executor != nil {
@@ -296,7 +298,7 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 		row(name, "%s", line)
 		name = ""
 	}
-	tw.Flush()
+	out.WriteString(table.Render(out.width))
 }
 
 // Topics lists the topics of all scenarios once, in order of first use: what must exist before the clock starts.
@@ -337,21 +339,20 @@ func (s *Scenario) Topics() []Topic {
 
 // chartCluster prints the cluster requirements, topics first, so the user can review them before running against a
 // shared cluster.
-func (p *Plan) chartCluster(out *strings.Builder) {
+func (p *Plan) chartCluster(out *chartWriter) {
 	topics := p.Topics()
 	if len(topics) == 0 {
 		return
 	}
 	out.WriteString("\ncluster requirements (missing topics are created)\n\n")
-	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  topic\tpartitions\treplication\tconfig")
+	table := columns.Table{Indent: "  ", Header: []string{"topic", "partitions", "replication", "config"}}
 	brokers, largest := 1, 0
 	for _, t := range topics {
 		replication := orDefault(t.Replication, "3, or 1 per broker")
 		brokers = max(brokers, t.Replication)
-		fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\n", t.Name, orDefault(t.Partitions, "broker's default"), replication, t.configText())
+		table.Add(t.Name, orDefault(t.Partitions, "broker's default"), replication, t.configText())
 	}
-	tw.Flush()
+	out.WriteString(table.Render(out.width))
 	clients := 0
 	for _, s := range p.Scenarios {
 		n := 0
@@ -367,7 +368,7 @@ func (p *Plan) chartCluster(out *strings.Builder) {
 	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"),
 		text.Plural(clients, "client"), FormatSize(float64(largest)))
 	for _, need := range p.needs() {
-		fmt.Fprintf(out, "  %s\n", need)
+		out.wrap("  ", need)
 	}
 }
 

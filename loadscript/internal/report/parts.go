@@ -86,8 +86,7 @@ func (t *textWriter) parts(s *Scenario) {
 			}
 			rows = append(rows, row)
 		}
-		t.table("  ", rows)
-		t.line("")
+		t.table(rows, "max", "bytes", "p50")
 	}
 }
 

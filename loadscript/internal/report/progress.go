@@ -72,7 +72,7 @@ func (p *Progress) Note(text string) {
 	defer p.mu.Unlock()
 	var b strings.Builder
 	p.erase(&b)
-	b.WriteString("loadscript: " + text + "\n")
+	b.WriteString(WrapLines("loadscript: "+text+"\n", p.columns))
 	p.write(b.String())
 }
 

@@ -3,41 +3,61 @@ package report
 import (
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
-	"text/tabwriter"
+	"time"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// WriteVerdict prints the end-of-run summary. files lists the written outputs, and color enables ANSI colors.
+// WriteVerdict prints the end-of-run summary, fitted to w if it is a terminal. files lists the written outputs, and color
+// enables ANSI colors.
 func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
-	t := &textWriter{paint: paint(color)}
-	for i := range r.Scenarios {
-		t.scenario(&r.Scenarios[i])
+	_, err := io.WriteString(w, summaryText(r, files, columns.Of(w), color))
+	return err
+}
+
+// summaryText starts with the verdict and its reasons. It repeats the verdict at the end, where the terminal stops scrolling.
+func summaryText(r *Results, files []string, width int, color bool) string {
+	t := &textWriter{paint: paint(color), width: width}
+	word := t.paint.verdict(r.Verdict.Pass, r.word()) + "  "
+	t.wrap(word, strings.TrimPrefix(r.Verdict.Meaning, "passed: "))
+	for _, reason := range r.Verdict.Reasons {
+		t.wrap("    - ", reason)
 	}
 	if r.Cluster.Exit != "" {
-		t.line("%s", t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit))
-		t.line("")
+		t.b.WriteString(WrapLines(t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit)+"\n", width))
+	}
+	t.blank()
+	sizes := r.comparesSizes()
+	for i := range r.Scenarios {
+		s := &r.Scenarios[i]
+		if !sizes {
+			t.scenario(s, r.Verdict.Reasons)
+			continue
+		}
+		t.failedChecks(s, s.Name+": ", r.Verdict.Reasons)
+		t.warnings(s, s.Name+": ")
+	}
+	t.blank()
+	if len(r.Scenarios) > 1 {
+		t.overview(r)
 	}
 	if failed := FailedPreflight(r); failed != "" {
-		t.line("machine  %s", failed)
-		t.line("")
+		t.wrap("machine  ", failed)
 	}
 	for _, f := range files {
-		t.line("%s", f)
+		t.b.WriteString(WrapLines(f+"\n", width))
 	}
-	t.line("")
-	word := t.paint.good(r.word())
-	if !r.Verdict.Pass {
-		word = t.paint.bad(r.word())
+	t.blank()
+	t.wrap(word, fmt.Sprintf("exit code %d: %s", r.Verdict.ExitCode, r.tally()))
+	if sizes {
+		t.wrap("", t.paint.bold(r.supportedSize()))
 	}
-	t.line("%s  exit code %d: %s", word, r.Verdict.ExitCode, r.Verdict.Meaning)
-	for _, reason := range r.Verdict.Reasons {
-		t.line("      %s", reason)
-	}
-	_, err := io.WriteString(w, t.b.String())
-	return err
+	return t.b.String()
 }
 
 // FailedPreflight describes the failed preflight checks, or returns "" if all passed.
@@ -54,98 +74,43 @@ func FailedPreflight(r *Results) string {
 	return fmt.Sprintf("%d of %d preflight checks failed: %s", len(not), len(r.Preflight), strings.Join(not, "; "))
 }
 
-type paint bool
-
-func (p paint) good(s string) string { return p.with("32;1", s) }
-func (p paint) bad(s string) string  { return p.with("31;1", s) }
-func (p paint) dim(s string) string  { return p.with("2", s) }
-func (p paint) bold(s string) string { return p.with("1", s) }
-
-func (p paint) with(code, s string) string {
-	if !p {
-		return s
-	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
-}
-
-type textWriter struct {
-	b     strings.Builder
-	paint paint
-}
-
-func (t *textWriter) line(format string, a ...any) {
-	t.b.WriteString(strings.TrimRight(fmt.Sprintf(format, a...), " ") + "\n")
-}
-
-// table prints rows as columns; the first column is left aligned, the others right.
-func (t *textWriter) table(indent string, rows [][]string) {
-	var b strings.Builder
-	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
-	width := 0
-	for _, row := range rows {
-		width = max(width, len([]rune(row[0])))
-	}
-	for _, row := range rows {
-		head := row[0] + strings.Repeat(" ", width-len([]rune(row[0])))
-		fmt.Fprintln(tw, head+"\t"+strings.Join(row[1:], "\t")+"\t")
-	}
-	_ = tw.Flush() // cannot fail: writes to memory
-	for _, l := range strings.Split(strings.TrimRight(b.String(), "\n"), "\n") {
-		t.line("%s%s", indent, l)
-	}
-}
-
-// list prints name, text pairs as two left-aligned columns.
-func (t *textWriter) list(rows [][]string) {
-	var b strings.Builder
-	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
-	for _, row := range rows {
-		fmt.Fprintln(tw, strings.Join(row, "\t"))
-	}
-	_ = tw.Flush() // cannot fail: writes to memory
-	for _, l := range strings.Split(strings.TrimRight(b.String(), "\n"), "\n") {
-		t.line("  %s", l)
-	}
-}
-
 // shownFlows is how many flows the terminal lists: a scenario may have thousands.
 const shownFlows = 20
 
-func (t *textWriter) scenario(s *Scenario) {
-	t.line("%s", t.paint.bold("scenario "+s.Name))
+// scenario prints one scenario. reasons are the failures that the summary has already listed.
+func (t *textWriter) scenario(s *Scenario, reasons []string) {
+	defer t.blank()
+	t.wrap("", t.paint.bold("scenario "+s.Name))
 	for _, f := range s.Flows[:min(len(s.Flows), shownFlows)] {
-		t.line("  %s", t.paint.dim(f))
+		kind, settings, _ := strings.Cut(f, " ")
+		t.wrap("  "+kind+" ", t.paint.dim(settings))
 	}
 	if more := len(s.Flows) - shownFlows; more > 0 {
-		t.line("  %s", t.paint.dim(fmt.Sprintf("… and %s more flows", formatCount(int64(more)))))
+		t.wrap("  ", t.paint.dim(fmt.Sprintf("… and %s more flows", formatCount(int64(more)))))
 	}
 	if !s.Ran {
-		t.line("  %s", t.paint.bad("did not run: "+s.Error))
-		t.line("")
+		t.wrap("  ", t.paint.bad("did not run: "+s.Error))
 		return
 	}
+	t.blank()
 	if s.Partial {
-		t.line("")
-		t.line("  %s", t.paint.bad("PARTIAL RESULTS: the scenario did not finish, and its records were not verified"))
+		t.wrap("  ", t.paint.bad("PARTIAL RESULTS: the scenario did not finish, and its records were not verified"))
 	}
 	if !s.Validity.Valid {
-		t.line("")
-		t.line("  %s", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
+		t.wrap("  ", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
 	}
-	t.line("")
-	t.totals(s)
-	t.line("")
-	if !s.consumerOnly() {
-		t.latencies(s)
-		t.line("")
-		t.stages(s)
-		t.line("")
-		t.parts(s)
-	}
+	t.failedChecks(s, "", reasons)
+	t.blank()
 	t.recoveries(s)
 	t.probes(s)
-	t.checks(s)
-	t.line("")
+	t.totals(s)
+	if !s.consumerOnly() {
+		t.latencies(s)
+		t.stages(s)
+		t.parts(s)
+	}
+	t.warnings(s, "")
+	t.passedChecks(s)
 }
 
 // outcome describes how many records were acknowledged and, for acks=0, how many were found in the log.
@@ -178,48 +143,52 @@ const probeRecordsNote = "written before the load to check each partition; in no
 
 func (t *textWriter) totals(s *Scenario) {
 	n := &s.Totals
-	drain := "converged"
-	if !s.Drain.Converged {
-		drain = "did not converge: " + s.Drain.Detail
-	}
-	last := []string{"drain", FormatLatency(s.Drain.TookNs), drain}
-	if s.Partial {
-		last = []string{"drain", "-", "not finished"}
-	}
-	if s.consumerOnly() {
-		var rows [][]string
-		if len(s.Config.Consume) > 0 {
-			rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate),
-				fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
-		}
-		for _, note := range s.Notes {
-			rows = append(rows, []string{"", "", note})
-		}
-		t.list(append(rows, last))
-		return
-	}
-	rows := [][]string{
-		{"offered", FormatRate(n.OfferedRate), fmt.Sprintf("%s records", formatCount(n.Offered))},
-		{"achieved", FormatRate(n.AckedRate), s.outcome() + ", " + formatBytes(n.Bytes) + " of values"},
+	list := columns.Table{Indent: "  ", Right: []int{1}}
+	if !s.consumerOnly() {
+		list.Add("offered", FormatRate(n.OfferedRate), formatCount(n.Offered)+" records")
+		list.Add("achieved", FormatRate(n.AckedRate), s.outcome()+", "+formatBytes(n.Bytes)+" of values")
 	}
 	if len(s.Config.Consume) > 0 {
-		rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate),
-			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
+		list.Add("consumed", FormatRate(n.ConsumeRate),
+			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"]))))
 	}
 	if s.processes() {
-		rows = append(rows, []string{"processed", FormatRate(n.ProcessRate), formatCount(n.Processed) + " committed"})
+		list.Add("processed", FormatRate(n.ProcessRate), formatCount(n.Processed)+" committed")
 	}
-	rows = append(rows, shareRows(s)...)
-	if n.ProbeRecords > 0 {
-		rows = append(rows, []string{"probes", formatCount(n.ProbeRecords), probeRecordsNote})
-	}
+	list.Rows = append(list.Rows, shareRows(s)...)
 	if r := s.Replies; r != nil {
-		rows = append(rows, []string{"answered", formatCount(r.Answered), r.summary()})
+		list.Add("answered", formatCount(r.Answered), r.summary())
 	}
-	rows = append(rows, []string{"errors", plan.FormatPercent(n.ErrorsRate),
-		fmt.Sprintf("%s failed, %s unknown, %s dropped, %s late", formatCount(n.Failed), formatCount(n.Unknown),
-			formatCount(n.Dropped), formatCount(n.Late))})
-	t.list(append(rows, last))
+	if !s.consumerOnly() {
+		list.Add("errors", plan.FormatPercent(n.ErrorsRate), n.errorKinds())
+	}
+	if n.Dropped > 0 {
+		list.Add("dropped", formatCount(n.Dropped), "never sent, because backpressure delayed them too long")
+	}
+	if n.ProbeRecords > 0 {
+		list.Add("probes", formatCount(n.ProbeRecords), "extra records that tested the partitions beforehand")
+	}
+	switch took := FormatLatency(s.Drain.TookNs); {
+	case s.Partial:
+	case !s.Drain.Converged:
+		list.Add("drain", took, "after the load, the clients had not caught up: "+s.Drain.Detail)
+	case s.Drain.TookNs >= int64(time.Second):
+		list.Add("drain", took, "for the clients to catch up after the load")
+	}
+	t.b.WriteString(list.Render(t.width))
+	t.blank()
+}
+
+// errorKinds describes the produce errors, or returns "" if there were none.
+func (n *Totals) errorKinds() string {
+	var kinds []string
+	if n.Failed > 0 {
+		kinds = append(kinds, formatCount(n.Failed)+" failed")
+	}
+	if n.Unknown > 0 {
+		kinds = append(kinds, formatCount(n.Unknown)+" unacknowledged, but possibly written")
+	}
+	return strings.Join(kinds, "; ")
 }
 
 // quantileColumns are the columns of latency tables.
@@ -269,10 +238,14 @@ func (t *textWriter) latencies(s *Scenario) {
 	for i := range s.Metrics {
 		rows = append(rows, quantileRow(s.Metrics[i].Name, &s.Metrics[i].Whole))
 	}
-	t.table("  ", rows)
+	t.table(rows)
 }
 
+// stages prints the stage table. A single stage would only repeat the totals.
 func (t *textWriter) stages(s *Scenario) {
+	if len(s.Stages) < 2 {
+		return
+	}
 	farName, far := s.farLatency()
 	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", farName + " p99", "errors"}}
 	produce := s.metric("produce.latency")
@@ -289,7 +262,10 @@ func (t *textWriter) stages(s *Scenario) {
 		}
 		rows = append(rows, append(row, p.cell(0), p.cell(2), p.cell(4), e.cell(2), formatCount(st.Errors)))
 	}
-	t.table("  ", rows)
+	if !slices.ContainsFunc(s.Stages, func(st Stage) bool { return st.Errors > 0 }) {
+		rows = withoutColumn(rows, "errors")
+	}
+	t.table(rows, "length", "max", "p50")
 }
 
 // farLatency returns the latency that stage tables show next to the produce latency, or nil, and its short name.
@@ -310,17 +286,58 @@ func (s *Scenario) metric(name string) *Metric {
 	return nil
 }
 
-// recoveries prints the recovery from each fault.
+// recoveries prints the longest time without writes, and then each fault with its recovery.
 func (t *textWriter) recoveries(s *Scenario) {
 	if len(s.Recoveries) == 0 {
 		return
 	}
-	rows := [][]string{{s.disruption(), "at", "duration", "unavailable", "recovered after"}}
-	for _, r := range recoveries(s) {
-		rows = append(rows, []string{r.Fault + ", " + r.Target, r.At, r.Lasted, r.Unavailable, r.Recovery})
+	// Added network latency delays writes rather than stopping them.
+	outage := !s.consumerOnly() && !s.aboutDistance()
+	if outage {
+		t.wrap("  ", t.paint.bold("longest time without writes to a partition: "+formatUnavailable(s.longestUnavailable())))
+		t.blank()
 	}
-	t.table("  ", rows)
-	t.line("")
+	rows := [][]string{{s.disruption(), "at", "duration", "without writes", "recovery"}}
+	var notes []string
+	for i, r := range recoveries(s) {
+		if _, known := s.Recoveries[i].Took(); !known {
+			if note := "unknown: " + strings.TrimPrefix(r.Recovery, "unknown: "); !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+			r.Recovery = "unknown"
+		}
+		rows = append(rows, []string{s.Recoveries[i].shortName(), r.At, r.Lasted, r.Unavailable, r.Recovery})
+	}
+	if !outage {
+		rows = withoutColumn(rows, "without writes")
+	}
+	if s.aboutDistance() {
+		rows, notes = withoutColumn(rows, "recovery"), nil
+	}
+	t.table(rows, "duration")
+	for _, note := range notes {
+		t.wrap("  ", note)
+	}
+	t.blank()
+}
+
+var (
+	brokerAddress = regexp.MustCompile(` \(\S+:\d+\)`)
+	producerFlow  = regexp.MustCompile(`client\(produce:([^)]+)\)`)
+	groupFlow     = regexp.MustCompile(`client\(consume:[^:)]+:([^)]+)\)`)
+	brokerRole    = regexp.MustCompile(`\b(leader|follower|coordinator)\([^)]*\)`)
+	parentheses   = strings.NewReplacer("(", " ", ")", "")
+)
+
+// shortName names the fault, and its target unless the fault's name already does. It leaves the brokers' addresses,
+// and the partition or group that selected a broker, to the HTML report.
+func (r *Recovery) shortName() string {
+	name := groupFlow.ReplaceAllString(producerFlow.ReplaceAllString(r.Fault, "producers($1)"), "group($1)")
+	target := brokerAddress.ReplaceAllString(r.Target, "")
+	if target == "" || strings.Contains(parentheses.Replace(r.Fault)+" ", target+" ") {
+		return name
+	}
+	return strings.ReplaceAll(brokerRole.ReplaceAllString(name, "$1"), "()", "") + ", " + target
 }
 
 // maxRate formats the result of find_max_rate.
@@ -341,78 +358,19 @@ func (t *Trend) detail() string {
 
 // probes prints the rates that find_max_rate probed.
 func (t *textWriter) probes(s *Scenario) {
-	for _, p := range s.Probes {
-		t.line("  %s  %s  %s", t.mark(p.Pass), FormatRate(p.Rate), p.Detail)
-	}
 	if s.MaxRate > 0 {
 		line := "highest passing rate: " + s.maxRate()
 		if s.MaxRateCaveat != "" {
 			line += " (" + s.MaxRateCaveat + ")"
 		}
-		t.line("  %s", t.paint.bold(line))
+		t.wrap("  ", t.paint.bold(line))
 	}
-	if len(s.Probes) > 0 {
-		t.line("")
+	list := columns.Table{Indent: "  ", Right: []int{1}}
+	for _, p := range s.Probes {
+		list.Add(t.mark(p.Pass), FormatRate(p.Rate), p.Detail)
 	}
-}
-
-func (t *textWriter) mark(pass bool) string {
-	if pass {
-		return t.paint.good("ok  ")
-	}
-	return t.paint.bad("FAIL")
-}
-
-func (t *textWriter) checks(s *Scenario) {
-	width := 18
-	for _, v := range s.Invariants {
-		width = max(width, len(v.Name))
-	}
-	for _, v := range dedupeUnverified(s.Invariants) {
-		switch {
-		case v.Judged:
-			t.line("  %s  invariant  %-*s  %s", t.mark(v.Pass), width, v.Name, v.Detail)
-		case v.Count > 0:
-			t.line("  %s  invariant  %-*s  %s (not requested)", t.paint.dim("info"), width, v.Name, v.Detail)
-		}
-		for _, e := range v.Examples {
-			t.line("                      %s", e)
-		}
-	}
-	for i, h := range s.Thresholds {
-		text := h.Shown
-		if h.Detail != "" {
-			text += " (" + h.Detail + ")"
-		}
-		mark := t.mark(h.Pass)
-		if h.Skipped {
-			mark = t.paint.dim("skip")
-		}
-		t.line("  %s  threshold  %s: %s", mark, s.thresholdName(i), text)
-	}
-	for _, tr := range s.Trends {
-		mark, text := t.mark(tr.Pass), tr.Shown
-		if tr.Weak {
-			mark = t.paint.with("33;1", "warn")
-		}
-		if detail := tr.detail(); detail != "" {
-			text += " (" + detail + ")"
-		}
-		t.line("  %s  trend      %s: %s", mark, tr.Expr, text)
-	}
-	for _, f := range s.Validity.Findings {
-		mark, detail := t.mark(f.Pass), ""
-		if f.Warn {
-			mark, detail = t.paint.with("33;1", "warn"), ": "+f.Detail
-		}
-		t.line("  %s  validity   %s: %s (required %s)%s", mark, f.Name, f.Measured, f.Required, detail)
-	}
-	for _, n := range s.Notes {
-		if s.consumerOnly() { // totals has them
-			break
-		}
-		t.line("  %s  %s", t.paint.dim("note"), n)
-	}
+	t.b.WriteString(list.Render(t.width))
+	t.blank()
 }
 
 // WriteBrief prints one line per scenario for one of several repeated runs; dir is its results directory.
@@ -440,6 +398,6 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 		fmt.Fprintf(&b, "\n  %s", reason)
 	}
 	b.WriteByte('\n')
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, WrapLines(b.String(), columns.Of(w)))
 	return err
 }

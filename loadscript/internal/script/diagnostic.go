@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -66,11 +67,17 @@ func (e Errors) Print(w io.Writer) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		io.WriteString(w, d.String())
+		io.WriteString(w, wrapMessage(d.String(), columns.Of(w)))
 	}
 	if len(e) > 1 {
 		fmt.Fprintf(w, "\n%d errors\n", len(e))
 	}
+}
+
+// wrapMessage wraps the first line of a diagnostic. The rest is mostly code, which must stay aligned with the caret.
+func wrapMessage(diagnostic string, width int) string {
+	message, rest, _ := strings.Cut(diagnostic, "\n")
+	return strings.TrimPrefix(columns.Wrap("  ", message, width), "  ") + rest
 }
 
 func posText(p plan.Pos) string {

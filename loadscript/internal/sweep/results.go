@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/streambus/streambus/loadscript/internal/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -134,29 +133,6 @@ func (s *Sweep) verdict() (word, meaning string) {
 	default:
 		return "FAIL", code.String()
 	}
-}
-
-// WriteText prints the points, the highest rates, the names of the files and the verdict.
-func (s *Sweep) WriteText(w io.Writer) error {
-	var b strings.Builder
-	t := tabwriter.NewWriter(&b, 0, 0, 3, ' ', 0)
-	fmt.Fprintf(t, "\n%s\toffered\tachieved\tp50\tp99\tstatus\n", s.metric)
-	for _, l := range s.lines {
-		for _, p := range l.points {
-			r := s.row(p)
-			fmt.Fprintf(t, "  %s\t%s\t%s\t%s\t%s\t%s\n", l.Name, r.Offered, r.Achieved, r.P50, r.P99, r.Status)
-		}
-	}
-	fmt.Fprintf(t, "\nhighest rate within the SLO (%s)\n", s.slo())
-	for _, l := range s.lines {
-		f := l.finding(&s.opts)
-		fmt.Fprintf(t, "  %s\t%s\t%s\n", l.Name, f, f.note)
-	}
-	t.Flush() // to memory
-	word, meaning := s.verdict()
-	_, err := fmt.Fprintf(w, "%s\nreport   %s\nresults  %s, %s\n\n%s: %s\n", b.String(), filepath.Join(s.opts.Dir, PageFile),
-		filepath.Join(s.opts.Dir, CSVFile), ChartFile, word, meaning)
-	return err
 }
 
 // writeCSV writes one row per point. Unknown values are empty.

@@ -192,7 +192,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 		if done++; left.Assumed > 0 {
 			about = "about "
 		}
-		fmt.Fprintf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,
+		report.Printf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,
 			plan.FormatDuration(left.Load.Round(time.Second)), l.Name, report.FormatRate(rate))
 		res, code := l.Run(ctx, l.At(rate), full)
 		r := run{status: Failed, code: code, detail: "the run did not start: " + code.String()}
@@ -206,11 +206,11 @@ func (s *Sweep) Run(ctx context.Context) error {
 		}
 		if r.incident && r.status < Failed && disturbed[dir] < maxRetries {
 			disturbed[dir]++
-			fmt.Fprintf(s.opts.Log, "  discarded: %s\n", r.detail)
+			report.Printf(s.opts.Log, "  discarded: %s\n", r.detail)
 			return true
 		}
 		l.add(rate, r)
-		fmt.Fprintf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
+		report.Printf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
 		err = s.writeFiles()
 		return true
 	})

@@ -3,11 +3,13 @@
 package docgen
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
-	"text/tabwriter"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -61,7 +63,7 @@ func Doc(w io.Writer, name string) bool {
 	found := false
 	for _, m := range language.Modules {
 		if m.Name == name {
-			fmt.Fprintf(w, "%s: %s\n", m.Name, m.Doc)
+			printWrapped(w, m.Name+": ", m.Doc)
 			found = true
 		}
 	}
@@ -83,21 +85,20 @@ func Doc(w io.Writer, name string) bool {
 }
 
 func printIndex(w io.Writer) {
-	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n",
-		language.Example)
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	printProse(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n")
+	printCall(w, "  ", language.Example)
+	names, topics := columns.Table{Indent: "  "}, columns.Table{Indent: "  "}
 	for _, t := range language.Builtins {
-		fmt.Fprintf(tw, "  %s\t%s\n", t.Name, firstSentence(t.Doc))
+		names.Add(t.Name, firstSentence(t.Doc))
 	}
-	fmt.Fprintf(tw, "  print\tWrites to stderr while the script is evaluated.\n  load\tImports names from another file; see `loadscript doc load`.\n")
-	fmt.Fprintf(tw, "  math, json\tStarlark's standard modules.\n")
-	tw.Flush()
-	fmt.Fprintf(w, "\nMore:\n\n")
+	names.Add("print", "Writes to stderr while the script is evaluated.")
+	names.Add("load", "Imports names from another file; see `loadscript doc load`.")
+	names.Add("math, json", "Starlark's standard modules.")
 	for _, t := range docTopics {
-		fmt.Fprintf(tw, "  loadscript doc %s\t%s\n", t.name, t.title)
+		topics.Add("loadscript doc "+t.name, t.title)
 	}
-	fmt.Fprintf(tw, "  loadscript doc NAME\tone function or module, with its parameters\n")
-	tw.Flush()
+	topics.Add("loadscript doc NAME", "one function or module, with its parameters")
+	fmt.Fprintf(w, "\n%s\nMore:\n\n%s", names.Render(columns.Of(w)), topics.Render(columns.Of(w)))
 }
 
 // firstSentence returns the summary of a doc string.
@@ -131,27 +132,28 @@ func signature(t *script.Builtin) string {
 }
 
 func printBuiltin(w io.Writer, t *script.Builtin) {
-	fmt.Fprintf(w, "%s\n\n", wrap(signature(t), "    ", 100))
-	fmt.Fprintf(w, "  %s\n", wrap(t.Doc, "  ", 98))
+	printCall(w, "", signature(t))
+	fmt.Fprintln(w)
+	printWrapped(w, "  ", t.Doc)
 	if t.Returns != "" {
-		fmt.Fprintf(w, "  Returns %s.\n", wrap(t.Returns, "  ", 98))
+		printWrapped(w, "  ", "Returns "+t.Returns+".")
 	}
 	if len(t.Params) > 0 || t.Rest != nil {
 		fmt.Fprintln(w)
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := columns.Table{Indent: "  "}
 	for i, p := range t.Params {
-		printParam(tw, p)
+		table.Add(paramRow(p)...)
 		if i+1 == t.Max && t.Rest != nil {
-			fmt.Fprintf(tw, "  *%s\t%s\t\t%s\n", t.Rest.Name, t.Rest.TypeName()+"s", t.Rest.Doc)
+			table.Add("*"+t.Rest.Name, t.Rest.TypeName()+"s", "", t.Rest.Doc)
 		}
 	}
-	tw.Flush()
-	fmt.Fprintf(w, "\n  Example: %s\n", t.Example)
+	fmt.Fprint(w, table.Render(width(w)))
+	fmt.Fprintf(w, "\n%s\n", wrapCode("  Example: "+t.Example, columns.Of(w)))
 	fmt.Fprintf(w, "  Since %s.\n", t.Since)
 }
 
-func printParam(w io.Writer, p script.Param) {
+func paramRow(p script.Param) []string {
 	def := "required"
 	if p.Default != nil {
 		def = p.Default.String()
@@ -160,13 +162,7 @@ func printParam(w io.Writer, p script.Param) {
 	if p.Since != "" {
 		doc += " (since " + p.Since + ")"
 	}
-	for i, line := range strings.Split(wrap(doc, "", 72), "\n") {
-		if i == 0 {
-			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.Name, p.TypeName(), def, line)
-		} else {
-			fmt.Fprintf(w, "\t\t\t%s\n", line)
-		}
-	}
+	return []string{p.Name, p.TypeName(), def, doc}
 }
 
 // paramDoc returns a parameter's description with its unit and valid values.
@@ -181,39 +177,52 @@ func paramDoc(p script.Param) string {
 	return doc
 }
 
-// wrap breaks text at spaces.
-func wrap(text, indent string, width int) string {
-	var b strings.Builder
-	n := 0
-	for i, word := range strings.Fields(text) {
-		if i > 0 {
-			if n+1+len(word) > width {
-				b.WriteString("\n" + indent)
-				n = 0
-			} else {
-				b.WriteByte(' ')
-				n++
-			}
+// pipeWidth is the width of the text if it does not go to a terminal.
+const pipeWidth = 120
+
+func width(w io.Writer) int { return cmp.Or(columns.Of(w), pipeWidth) }
+
+func printWrapped(w io.Writer, label, text string) {
+	fmt.Fprint(w, columns.Wrap(label, text, width(w)))
+}
+
+// printProse refills paragraphs for a terminal. It leaves indented code as it is.
+func printProse(w io.Writer, text string) { fmt.Fprint(w, columns.Help(text, columns.Of(w))) }
+
+// printCall wraps a call, with its arguments indented to the opening parenthesis.
+func printCall(w io.Writer, indent, call string) {
+	i := strings.Index(call, "(") + 1
+	printWrapped(w, indent+call[:i], call[i:])
+}
+
+// codePiece matches code up to the next comma outside a string literal.
+var codePiece = regexp.MustCompile(`(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^,])*(?:, ?|$)`)
+
+// wrapCode breaks an example between arguments, so that it can still be copied. A limit of 0 means none.
+func wrapCode(code string, limit int) string {
+	done, line := "", ""
+	for _, piece := range codePiece.FindAllString(code, -1) {
+		if limit > 0 && line != "" && columns.Width(line+piece) > limit {
+			done, line = done+strings.TrimRight(line, " ")+"\n", "      "
 		}
-		b.WriteString(word)
-		n += len(word)
+		line += piece
 	}
-	return b.String()
+	return done + line
 }
 
 func printUnits(w io.Writer) {
-	fmt.Fprint(w, `Quantities are strings with a unit. Starlark has no 20_000 literal, so write "20k/s".
+	printProse(w, `Quantities are strings with a unit. Starlark has no 20_000 literal, so write "20k/s".
 
 `)
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(tw, "  duration\t\"30s\" \"1m30s\" \"1.5h\" \"2d\" \"200us\"\tunits ns us ms s m h d w; the unit is required\n")
-	fmt.Fprintf(tw, "  size\t\"512B\" \"1KiB\" \"1.5MB\" 1024\tKB MB GB are decimal, KiB MiB GiB binary; a number is bytes\n")
-	fmt.Fprintf(tw, "  rate\t\"500/s\" \"20k/s\" \"600/m\" 1000\trecords per second; k M G are decimal; a number is per second\n")
-	fmt.Fprintf(tw, "  \t\"50MiB/s\"\tbytes per second: divided by the mean value size of the scenario's flows\n")
-	fmt.Fprintf(tw, "  percent\t\"5%%\" 0.05 \"0.05\"\ta number is a fraction between 0 and 1\n")
-	fmt.Fprintf(tw, "  count\t1000 \"100k\" \"1.5M\"\ta whole number\n")
-	tw.Flush()
-	fmt.Fprint(w, `
+	table := columns.Table{Indent: "  "}
+	table.Add("duration", `"30s" "1m30s" "1.5h" "2d" "200us"`, "units ns us ms s m h d w; the unit is required")
+	table.Add("size", `"512B" "1KiB" "1.5MB" 1024`, "KB MB GB are decimal, KiB MiB GiB binary; a number is bytes")
+	table.Add("rate", `"500/s" "20k/s" "600/m" 1000`, "records per second; k M G are decimal; a number is per second")
+	table.Add("", `"50MiB/s"`, "bytes per second: divided by the mean value size of the scenario's flows")
+	table.Add("percent", `"5%" 0.05 "0.05"`, "a number is a fraction between 0 and 1")
+	table.Add("count", `1000 "100k" "1.5M"`, "a whole number")
+	fmt.Fprint(w, table.Render(width(w)))
+	printProse(w, `
 Spaces, thousands separators and spelled-out units also work: "5 min", "1_000/s", "1,000 records/sec".
 
 A script can compute with durations: dur("5m") - 2 * dur("2s"). See `+"`loadscript doc dur`"+`.
@@ -221,7 +230,7 @@ A script can compute with durations: dur("5m") - 2 * dur("2s"). See `+"`loadscri
 }
 
 func printThresholds(w io.Writer) {
-	fmt.Fprint(w, `A threshold is "metric.statistic comparison value", with one of < <= > >=. A run passes if all its thresholds
+	printProse(w, `A threshold is "metric.statistic comparison value", with one of < <= > >=. A run passes if all its thresholds
 pass. A threshold covers the whole run after the warm-up; threshold(…) can restrict it to a stage, to windows or to
 the time outside faults, and trend(…) limits a slope. Some metrics accept a topic or group label; see the table.
 
@@ -229,13 +238,13 @@ the time outside faults, and trend(…) limits a slope. Some metrics accept a to
       "produce.latency.p99 < 50ms",
       "produce.latency.p99{topic=payments} < 20ms",
       "consume.lag.max{group=billing} < 50k",
-      threshold("produce.latency.p99 < 40ms", window = "1m", of_windows = 0.999),
+      threshold("produce.latency.p99 < 40ms", window = "1m", of_windows = 0.99),
       trend("broker.memory.rss", slope = "< 1MiB/h"),
   ]
 
 `)
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  metric\tunit\tstatistics\tdescription")
+	table := columns.Table{Indent: "  "}
+	table.Add("metric", "unit", "statistics", "description")
 	for _, m := range plan.Metrics() {
 		stats := strings.Join(m.Stats, " ")
 		switch {
@@ -250,22 +259,16 @@ the time outside faults, and trend(…) limits a slope. Some metrics accept a to
 		if labels := m.Labels(); len(labels) > 0 {
 			doc += " (per " + strings.Join(labels, " or ") + ")"
 		}
-		for i, line := range strings.Split(wrap(doc, "", 72), "\n") {
-			if i == 0 {
-				fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\n", m.Name, m.Unit, stats, line)
-			} else {
-				fmt.Fprintf(tw, "\t\t\t%s\n", line)
-			}
-		}
+		table.Add(m.Name, fmt.Sprint(m.Unit), stats, doc)
 	}
-	tw.Flush()
+	fmt.Fprint(w, table.Render(width(w)))
 	latency, _ := plan.LookupMetric("produce.latency")
-	fmt.Fprintf(w, "\nLatency statistics: %s. (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n",
-		strings.Join(latency.Stats, " "))
+	printProse(w, "\nLatency statistics: "+strings.Join(latency.Stats, " ")+
+		". (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n")
 }
 
 func printParams(w io.Writer) {
-	fmt.Fprint(w, `A script declares its parameters:
+	printProse(w, `A script declares its parameters:
 
   rate = param("rate", "2k/s", help = "records per second")
   spike_rate = param("spike_rate", "20k/s")
@@ -283,9 +286,12 @@ brokers: that parameter is the flag --brokers (or --bootstrap-server), so a scri
 }
 
 func printLoad(w io.Writer) {
-	fmt.Fprint(w, `load("//lib/payloads.star", "order_event")        # relative to the script's directory
-load(":payloads.star", event = "order_event")      # relative to this file; with an alias
-load("@std/payloads.star", "log_line")             # from the standard library: `+"`loadscript doc std`"+`
+	printProse(w, `A module's path is relative to the script's directory (//), to this file (:), or to the standard library (@std/, see
+`+"`loadscript doc std`"+`). A keyword argument gives an alias.
+
+  load("//lib/payloads.star", "order_event")
+  load(":payloads.star", event = "order_event")
+  load("@std/payloads.star", "log_line")
 
 Modules are .star files of at most 1MiB under the script's directory; links that point outside it are not
 followed. Each module runs once. Its top level cannot call scenario() or param(), but its functions can when the
@@ -294,7 +300,7 @@ script calls them. A module's globals are frozen after it loads.
 }
 
 func printTests(w io.Writer) {
-	fmt.Fprint(w, `Tests are functions named test_… in files named …_test.star. `+"`loadscript test`"+` runs them offline:
+	printProse(w, `Tests are functions named test_… in files named …_test.star. `+"`loadscript test`"+` runs them offline:
 
   def test_short_spike():
       p = plan("spike.star", duration = "1m")
@@ -315,7 +321,7 @@ and verify. A test continues after a failed assertion and stops at a runtime err
 }
 
 func printDialect(w io.Writer) {
-	fmt.Fprint(w, `Scripts are written in Starlark, a dialect of Python: https://github.com/bazelbuild/starlark/blob/master/spec.md
+	printProse(w, `Scripts are written in Starlark, a dialect of Python: https://github.com/bazelbuild/starlark/blob/master/spec.md
 
 Also allowed: if and for at the top level, reassigning a global, set(). Not available: while, recursion, classes,
 exceptions, import, the clock, environment variables (use param()), the network, and files outside the script's
@@ -331,17 +337,17 @@ orders = topic("orders", partitions = 12); orders.partitions is 12.
 }
 
 func printExitCodes(w io.Writer) {
-	fmt.Fprint(w, "Exit codes follow k6 where it defines one. If several apply, the most severe wins.\n\n")
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	printProse(w, "Exit codes follow k6 where it defines one. If several apply, the most severe wins.\n\n")
+	table := columns.Table{Indent: "  "}
 	codes, docs := plan.ExitCodes()
 	for i, c := range codes {
-		fmt.Fprintf(tw, "  %d\t%s\n", int(c), docs[i])
+		table.Add(fmt.Sprint(int(c)), docs[i])
 	}
-	tw.Flush()
+	fmt.Fprint(w, table.Render(width(w)))
 }
 
 func printStd(w io.Writer) {
-	fmt.Fprint(w, `These modules are embedded in loadscript:
+	printProse(w, `These modules are embedded in loadscript:
 
   load("@std/payloads.star", "order_event")
 
@@ -351,9 +357,10 @@ func printStd(w io.Writer) {
 			fmt.Fprintln(w)
 		}
 		doc, functions := script.StdFunctions(label)
-		fmt.Fprintf(w, "%s: %s\n\n", label, doc)
+		printProse(w, label+": "+doc+"\n\n")
 		for _, f := range functions {
-			fmt.Fprintf(w, "  %s\n      %s\n", f.Signature, wrap(f.Doc, "      ", 94))
+			printCall(w, "  ", f.Signature)
+			printWrapped(w, "      ", strings.Join(strings.Fields(f.Doc), " "))
 		}
 	}
 }

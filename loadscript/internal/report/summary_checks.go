@@ -1,0 +1,111 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+func (t *textWriter) mark(pass bool) string {
+	if pass {
+		return t.paint.good("ok  ")
+	}
+	return t.paint.bad("FAIL")
+}
+
+func (t *textWriter) check(mark, prefix string, c check) {
+	line := prefix + c.Name + ": " + c.Measured
+	if c.Detail != "" {
+		line += " (" + c.Detail + ")"
+	}
+	t.wrap("  "+mark+"  ", line)
+	for _, e := range c.Examples {
+		t.wrap("        - ", e)
+	}
+}
+
+// failedChecks prints the failed checks about which there is more to say than the verdict's reasons do.
+func (t *textWriter) failedChecks(s *Scenario, prefix string, reasons []string) {
+	for _, c := range checks(s) {
+		listed := slices.ContainsFunc(reasons, func(reason string) bool {
+			return strings.Contains(reason, c.Name) && strings.Contains(reason, c.Detail)
+		})
+		if c.Class == "bad" && (!listed || len(c.Examples) > 0) {
+			t.check(t.mark(false), prefix, c)
+		}
+	}
+}
+
+// warnings prints the checks that neither failed nor clearly passed, and the notes.
+func (t *textWriter) warnings(s *Scenario, prefix string) {
+	warn := t.paint.with("33;1", "warn")
+	for i, h := range s.Thresholds {
+		if h.Pass && h.Weak {
+			t.check(warn, prefix, check{Name: s.thresholdName(i), Measured: h.Shown, Detail: h.Detail})
+		}
+	}
+	for _, c := range checks(s) {
+		switch {
+		case c.Class == "warn":
+			t.check(warn, prefix, c)
+		case c.Class == "info" && c.Kind == "threshold":
+			t.check(t.paint.dim("skip"), prefix, c)
+		case c.Class == "info":
+			t.check(t.paint.dim("info"), prefix, c)
+		}
+	}
+	for _, note := range s.Notes {
+		t.wrap("  "+t.paint.dim("note")+"  ", prefix+note)
+	}
+}
+
+// quotedInvariants are those whose counts the summary shows even if they pass.
+var quotedInvariants = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption, plan.ExactlyOnce}
+
+// passedChecks collapses the checks that passed into what was verified and a count of each kind.
+func (t *textWriter) passedChecks(s *Scenario) {
+	var verified, counts []string
+	passed := map[string]int{}
+	for _, c := range checks(s) {
+		if c.Class != "ok" {
+			continue
+		}
+		passed[c.Kind]++
+		if slices.Contains(quotedInvariants, plan.Invariant(c.Name)) {
+			verified = append(verified, c.Measured)
+		}
+	}
+	for _, noun := range []string{"invariant", "threshold", "trend", "validity check"} {
+		if n := passed[strings.TrimSuffix(noun, " check")]; n > 0 {
+			counts = append(counts, text.Plural(n, noun))
+		}
+	}
+	for _, list := range [][]string{verified, counts} {
+		if len(list) > 0 {
+			t.wrap("  "+t.mark(true)+"  ", strings.Join(list, ", "))
+		}
+	}
+}
+
+// tally sums up the run's checks for the last line. If no check explains a failure, it returns the exit code's meaning.
+func (r *Results) tally() string {
+	count := map[string]int{}
+	for i := range r.Scenarios {
+		for _, c := range checks(&r.Scenarios[i]) {
+			count[c.Class]++
+		}
+	}
+	switch {
+	case r.Verdict.Pass && count["warn"] > 0:
+		return text.Plural(count["ok"], "check") + " passed, " + text.Plural(count["warn"], "warning")
+	case r.Verdict.Pass:
+		return text.Plural(count["ok"], "check") + " passed"
+	case count["bad"] == 0:
+		return r.Verdict.Meaning
+	}
+	meaning, _, _ := strings.Cut(r.Verdict.Meaning, ": ")
+	return fmt.Sprintf("%s (%d of %s failed)", meaning, count["bad"], text.Plural(count["ok"]+count["warn"]+count["bad"], "check"))
+}
