@@ -38,7 +38,8 @@ func (s shape) firstPartition(i int) int { return i * s.partitions / s.producers
 // bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
 	shape
-	requests  int64 // in total
+	requests  int64         // in total
+	limit     time.Duration // if positive, run sends no more after it, and lowers requests; not with consumers
 	bulk      []*producer
 	small     []*producer // the connections of the small producer
 	consumers []*consumer
@@ -196,7 +197,11 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	left.Store(f.requests)
 	records := f.requests * f.requestRecords()
 	begin := time.Now()
-	closedLoop := func() (time.Time, bool) { return time.Now(), left.Add(-1) >= 0 }
+	closedLoop := func() (time.Time, bool) {
+		now := time.Now()
+		expired := f.limit > 0 && now.Sub(begin) > f.limit && left.Load() < f.requests
+		return now, !expired && left.Add(-1) >= 0
+	}
 	for _, p := range f.bulk {
 		start(&bulk, func() error { return p.run(closedLoop) })
 	}
@@ -212,6 +217,7 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	}
 	bulk.Wait()
 	f.elapsed = time.Since(begin)
+	f.requests -= max(left.Load(), 0)
 	over.Store(true)
 	for _, c := range f.consumers {
 		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)

@@ -56,6 +56,11 @@ func (s *suite) codecs(ctx context.Context, out io.Writer) error {
 	}
 	sides, all := s.codecSides(), results{}
 	for round := -codecWarmUps; round < s.count; round++ {
+		if round < 0 {
+			s.progress("warm-up %d of %d", round+codecWarmUps+1, codecWarmUps)
+		} else {
+			s.announce(round, 0, 1, codecsLoad)
+		}
 		for i, c := range codecs {
 			for _, side := range interleaved(sides, round+codecWarmUps) {
 				cost, err := s.codecCost(ctx, side, batches[i])

@@ -10,7 +10,7 @@
 //	driver.go      full clients in this process: franz-go and nats.go
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
-//	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
+//	sustained.go   sustained loads for StreamBus, for Kafka as it ships and flushing, and for the baseline
 //	steady.go      latency at a steady rate, with rolls and retention, and the floor that the disk sets for it
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
@@ -21,6 +21,7 @@
 //	disk.go        the raw device baseline and the disk's counters
 //	bareserver.go  the baseline that adds the network to the device
 //	backed.go      memory for the page cache that costs neither side a fault or a stall on a virtual machine
+//	progress.go    progress on standard error
 //	report.go      output
 //
 // Package bench/internal/harness has the processes and the raw client.
@@ -30,4 +31,20 @@
 // which are deleted afterwards. Before the first, the memory for the page cache is touched (see keepBacked).
 //
 // Nothing is tuned: brokers and clients use their defaults, except for the settings printed above the results.
+//
+// # Method
+//
+// A bulk load sends prebuilt requests with acks=all to 16 partitions, over 16 connections with 5 requests in flight each.
+// Unless it has consumers, the side kafka-flush stops sending after six times -round (flushing.go).
+//
+// In a steady load, 12 idempotent producers send batches of 16 KB on a fixed schedule. At any fixed rate, the first tenth
+// of a run is left out. The windowed p99, e2e-p99w, is the median of the p99s of four-second windows, which ignores a
+// rare stall. An overloaded side ends a steady load early (overload.go); "delivered" is its throughput until then.
+//
+// The baseline "device" writes with O_DIRECT and calls fdatasync, in blocks of 4 MiB or on the schedule of a steady load.
+// "bare-server" also receives the requests from a socket and computes their CRCs. Broker CPU leaves out the kernel's
+// writeback threads, which do much of Kafka's writing.
+//
+// The codecs load sends 100 MiB of JSON in each codec to Kafka, to StreamBus, and to StreamBus with
+// compressed.records.check=false ("trusting"). None of them flushes.
 package main

@@ -48,7 +48,7 @@ func payloads(bytes int) [][]byte {
 // driver is a client for one side.
 type driver interface {
 	// create creates an empty topic that is ready for use. It fails until the broker is ready.
-	create(ctx context.Context, topic string, partitions int) error
+	create(ctx context.Context, topic string, partitions int, settings ...string) error
 	// remove deletes a topic.
 	remove(ctx context.Context, topic string) error
 	// produce sends values at full speed until ctx ends, and returns the number acknowledged.
@@ -109,8 +109,8 @@ func (d *kafkaDriver) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
 }
 
-func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int) error {
-	return createTopic(ctx, d.addr, harness.Topic{Name: topic, Partitions: partitions})
+func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int, settings ...string) error {
+	return createTopic(ctx, d.addr, harness.Topic{Name: topic, Partitions: partitions, Settings: settings})
 }
 
 // createTopic returns when the partitions have leaders, because a client that sees none backs off.
@@ -220,7 +220,7 @@ func (d *natsDriver) close() {
 	}
 }
 
-func (d *natsDriver) create(ctx context.Context, topic string, _ int) (err error) {
+func (d *natsDriver) create(ctx context.Context, topic string, _ int, _ ...string) (err error) {
 	if d.conn == nil {
 		if d.conn, err = nats.Connect("nats://" + d.addr); err != nil {
 			return err

@@ -29,6 +29,7 @@ func (s *suite) history(ctx context.Context) error {
 	}
 	sides := []string{streambus, newBroker}
 	for round := range s.count {
+		s.announce(round, 0, 1, historyLoad)
 		for _, side := range interleaved(sides, round) {
 			for _, i := range historyOrders[round%len(historyOrders)] {
 				var got figures

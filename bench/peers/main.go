@@ -63,7 +63,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(errs)
 	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 4 to 16 times as long")
-	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle")
+	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle; 0 skips that measurement")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
@@ -232,8 +232,12 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	}
 	fmt.Fprintf(out, "# warm-up: %s\n", warmUp)
 	fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
+	fmt.Fprintf(out, "# overload: a round in which a record takes more than %v has latencies of +Inf\n", overloadLatency)
 	for _, s := range sides {
 		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)
+		if s.name == "kafka" && !p.only(sweepLoad) && !p.only(codecsLoad) {
+			fmt.Fprintf(out, "# settings-sustained-%s: %s\n", kafkaFlush, flushingSettings)
+		}
 	}
 	if jars, _ := filepath.Glob(filepath.Join(p.jars, "kafka_2.13-*.jar")); len(jars) > 0 { // the pattern is valid
 		fmt.Fprintf(out, "# version-kafka: %s\n", strings.TrimSuffix(filepath.Base(jars[0]), ".jar"))

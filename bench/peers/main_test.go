@@ -49,7 +49,7 @@ type counter struct {
 	atOnce, bytes int
 }
 
-func (c *counter) create(context.Context, string, int) error { return nil }
+func (c *counter) create(context.Context, string, int, ...string) error { return nil }
 
 func (c *counter) produce(_ context.Context, _ string, values [][]byte) (int, error) {
 	c.bytes += c.atOnce * len(values[0])

@@ -31,6 +31,9 @@ func (s *suite) memory(ctx context.Context, round int, l load) error {
 		}
 	}
 	for i, b := range brokers {
+		if s.idleTime == 0 {
+			break
+		}
 		if err := sleep.For(ctx, time.Until(ended[i].Add(s.idleTime))); err != nil {
 			return err
 		}

@@ -28,10 +28,11 @@ const (
 
 // replicatedWarmUps is each side's number of unmeasured rounds. Three JVMs have to compile their code on the same cores,
 // whereas StreamBus only has to create its commit log.
-var replicatedWarmUps = map[string]int{streambus: 1, "kafka": 4}
+var replicatedWarmUps = map[string]int{streambus: 1, "kafka": 3, kafkaFlush: 1}
 
 // replicatedWarmUp is printed above the results.
-const replicatedWarmUp = "1 round for StreamBus and 4 for Kafka, with replicated-rate at four times the rate for twice as long"
+const replicatedWarmUp = "1 round for StreamBus and 4 for Kafka, the last of them flushing, " +
+	"with replicated-rate at four times the rate for twice as long"
 
 // replicatedSettings is printed above the results.
 const replicatedSettings = "three brokers, replication factor 3, min.insync.replicas=2, 12 partitions; kgo: idempotent, " +
@@ -54,18 +55,19 @@ func (p *paths) clusters() []side {
 
 // replicated warms up the clusters, and runs the replicated loads on them.
 func (s *suite) replicated(ctx context.Context) error {
-	for _, b := range s.brokers {
+	for _, b := range withFlushing(s.brokers) {
 		for _, l := range slices.Repeat(replicatedLoads, replicatedWarmUps[b.name]) {
 			got, err := s.measureCluster(ctx, b, l, true)
 			if err != nil {
 				return err
 			}
-			s.progress("warm-up", b.name, got)
+			s.progress("warm-up of %s, %s: %s", b.name, l.name, got.headline())
 		}
 	}
 	for round := range s.count {
-		for _, l := range replicatedLoads {
-			for _, b := range interleaved(s.brokers, round) {
+		for i, l := range replicatedLoads {
+			s.announce(round, i, len(replicatedLoads), l.name)
+			for _, b := range interleaved(withFlushing(s.brokers), round) {
 				got, err := s.measureCluster(ctx, b, l, false)
 				if err != nil {
 					return err
@@ -132,8 +134,9 @@ func openCluster(addr string) driver { return &clusterDriver{kafkaDriver{addr: a
 
 // create returns when each partition has replicated one record, which consumers skip. Kafka's followers can take a
 // second to start fetching, and no measurement may include that.
-func (d *clusterDriver) create(ctx context.Context, topic string, partitions int) error {
-	if err := harness.CreateTopic(d.addr, harness.Topic{Name: topic, Partitions: partitions, ReplicationFactor: replicas}); err != nil {
+func (d *clusterDriver) create(ctx context.Context, topic string, partitions int, settings ...string) error {
+	t := harness.Topic{Name: topic, Partitions: partitions, ReplicationFactor: replicas, Settings: settings}
+	if err := harness.CreateTopic(d.addr, t); err != nil {
 		return err
 	}
 	client, err := d.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))

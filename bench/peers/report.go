@@ -28,7 +28,7 @@ type measure struct{ name, unit, better string }
 // shortPeers are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal
 // durability.
 var shortPeers = map[string][]string{
-	streambus: {"kafka", "kafka-flush", "nats", "nats-sync"},
+	streambus: {"kafka", kafkaFlush, "nats", "nats-sync"},
 	pageCache: {"kafka", "nats"},
 }
 
@@ -52,7 +52,7 @@ var shortMeasures = []struct {
 // sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
 	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
-	{"ack-p99", "us", "less"},
+	{"ack-p99", "us", "less"}, {"delivered", "MB_s", "more"},
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
@@ -85,7 +85,7 @@ func reportSustained(out io.Writer, all results) error {
 	var text strings.Builder
 	for _, l := range slices.Concat(loads, historyLoads, replicatedLoads) {
 		for _, m := range sustainedMeasures {
-			for _, c := range compareAll(all, streambus, []string{"kafka", device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
+			for _, c := range compareAll(all, streambus, []string{"kafka", kafkaFlush, device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
 					l.name, m.name, m.unit, m.better, c.peer, c.line)
 			}
@@ -162,6 +162,9 @@ func divided(a, b []float64) []float64 {
 	x := make([]float64, len(a))
 	for i := range x {
 		x[i] = a[i] / b[i]
+		if a[i] == b[i] { // two overloaded sides tie
+			x[i] = 1
+		}
 	}
 	return x
 }

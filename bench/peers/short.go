@@ -19,6 +19,7 @@ func (s *suite) short(ctx context.Context) error {
 		}
 	}
 	for round := range s.count {
+		s.announce(round, 0, 1, "short loads")
 		for _, b := range interleaved(brokers, round) {
 			m := meter{s.plan, b, figures{}}
 			if err := s.isolated(ctx, b, m.all); err != nil {
@@ -39,6 +40,7 @@ func (s *suite) warmUp(ctx context.Context, b *broker) error {
 		return nil
 	}
 	b.warm = true
+	s.progress("warm-up of %s", b.name)
 	return s.isolated(ctx, b, (&meter{plan: s.plan, b: b}).warm)
 }
 

@@ -52,7 +52,7 @@ func (p *paths) sides() []side {
 			command: harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), open: openKafka, kafka: true},
 		{name: "kafka", settings: "defaults, one node (KRaft), " + retentionCheck + " " + kafkaSettings,
 			command: harness.Kafka(p.jars, retentionCheck), open: openKafka, kafka: true, sustained: true},
-		{name: "kafka-flush", settings: "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
+		{name: kafkaFlush, settings: "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
 			command: harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), open: openKafka, kafka: true},
 		{name: "nats", settings: "JetStream, file storage, defaults (a flush every 2 minutes)", command: p.nats(), open: openNATS},
 		{name: "nats-sync", settings: "JetStream, file storage, sync_interval: always", command: p.nats("always"), open: openNATS},

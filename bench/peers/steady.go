@@ -49,10 +49,11 @@ func (s shape) position(producer, partition int, sequence batch.Sequence) int {
 type steadyLoad struct {
 	load
 	connections
-	senders  []*producer
-	index    map[harness.ProducerID]int // into senders
-	consumer *harness.Consumer
-	fetches  *harness.Conn
+	senders   []*producer
+	index     map[harness.ProducerID]int // into senders
+	consumer  *harness.Consumer
+	fetches   *harness.Conn
+	delivered int // batches that the consumer has received
 }
 
 // steady runs a steady load for d.
@@ -65,20 +66,27 @@ func (s *suite) steady(ctx context.Context, b *broker, l load, d time.Duration) 
 	var received []time.Duration
 	elapsed, cpu, err := harness.Timed(b.nodes, func() (err error) {
 		received, err = f.run(ctx, l.requestsIn(d)*l.producers)
+		if errors.Is(err, errOverloaded) {
+			return nil
+		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	got := endToEnd(received[len(received)/10:], d)
+	got := overloaded()
+	if received != nil {
+		got = endToEnd(received[len(received)/10:], d)
+	}
+	got["delivered"] = float64(f.delivered*l.records*valueBytes) / 1e6 / elapsed.Seconds()
 	got["cores"] = cpu.Seconds() / elapsed.Seconds()
 	return got, nil
 }
 
 // connect creates the topic and connects the clients.
 func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
-	topic := harness.Topic{Name: b.topicName(), Partitions: f.partitions, Settings: f.topicSettings()}
-	if err := createTopic(ctx, b.Addr, topic); err != nil {
+	topic, err := b.topic(ctx, f.partitions, f.topicSettings()...)
+	if err != nil {
 		return err
 	}
 	for i := range f.producers {
@@ -86,27 +94,30 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 		if err != nil {
 			return err
 		}
-		requests := harness.Idempotent(id, topic.Name, f.partitions, f.firstPartition(i), f.batches, randomBatch(f.records, valueBytes))
+		requests := harness.Idempotent(id, topic, f.partitions, f.firstPartition(i), f.batches, randomBatch(f.records, valueBytes))
 		p, err := f.producer(b.Addr, requests, steadyInFlight)
 		if err != nil {
 			return err
 		}
 		f.senders, f.index[id] = append(f.senders, p), i
 	}
-	f.consumer = harness.NewConsumer(topic.Name, 0, f.partitions, 1<<20)
+	f.consumer = harness.NewConsumer(topic, 0, f.partitions, 1<<20)
 	f.consumer.UseSession()
 	f.fetches, err = f.dial(b.Addr)
 	return err
 }
 
 // run sends the requests on schedule. It returns each batch's latency from the time that its request was due until the
-// consumer has it, in the order of the schedule. The first error closes all connections.
+// consumer has it, in the order of the schedule. The first error closes all connections. A batch that takes longer
+// than overloadLatency ends the run with errOverloaded.
 func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, error) {
 	clock, err := newSchedule(f.period())
 	if err != nil {
 		return nil, err
 	}
 	defer clock.close()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, f.close)()
 	queues := make([]chan time.Time, len(f.senders))
@@ -131,11 +142,15 @@ func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, er
 	f.consumer.Each = func(partition int, b batch.Batch) {
 		i := f.position(f.index[harness.ProducerOf(b)], partition, b.BaseSequence())
 		received[i] = time.Since(clock.due(i / f.batches))
+		f.delivered++
+		if received[i] > overloadLatency {
+			abort(errOverloaded)
+		}
 	}
 	c := &consumer{Consumer: f.consumer, conn: f.fetches}
 	g.Go(func() error { return c.run(int64(requests) * f.requestRecords()) })
 	if err := g.Wait(); err != nil {
-		return nil, err
+		return nil, context.Cause(ctx)
 	}
 	if i := slices.IndexFunc(received, func(d time.Duration) bool { return d <= 0 }); i >= 0 {
 		return nil, fmt.Errorf("batch %d of %d was not received, or before it was due", i, len(received))

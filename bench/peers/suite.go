@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
@@ -31,7 +30,7 @@ type broker struct {
 	nodes            []*harness.Process
 	d                driver
 	topics           []string // created and not yet deleted
-	serial           int      // of the last topic
+	topicSettings    []string // of every topic, as name=value
 	warm             bool
 }
 
@@ -135,32 +134,20 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 	return nil
 }
 
-// note records a round's figures and prints them as progress.
-func (s *suite) note(round int, side string, got figures) {
-	s.got.add(round, side, got)
-	s.progress(fmt.Sprintf("round %d of %d", round+1, s.count), side, got)
-}
-
-func (s *suite) progress(stage, side string, got figures) {
-	var line strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(got)) {
-		fmt.Fprintf(&line, " %s=%.4g", key, got[key])
-	}
-	fmt.Fprintf(s.errs, "%4.0f s, %s, %s:%s\n", time.Since(s.began).Seconds(), stage, side, line.String())
-}
+// lastTopic numbers the topics of all sides, because two sides can share a broker.
+var lastTopic atomic.Int64
 
 // topicName returns a name that was not used before, for a topic that deleteTopics will delete.
 func (b *broker) topicName() string {
-	b.serial++
-	name := fmt.Sprint("load", b.serial)
+	name := fmt.Sprint("load", lastTopic.Add(1))
 	b.topics = append(b.topics, name)
 	return name
 }
 
 // topic creates a new topic.
-func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
+func (b *broker) topic(ctx context.Context, partitions int, settings ...string) (string, error) {
 	name := b.topicName()
-	return name, b.d.create(ctx, name, partitions)
+	return name, b.d.create(ctx, name, partitions, slices.Concat(b.topicSettings, settings)...)
 }
 
 // deleteTopics returns when the broker has removed their segments, so that the removal is not part of the next

@@ -61,6 +61,7 @@ var loads = []load{
 	{name: javaLoad, divisor: 2},
 	{name: "rate-1KiB", bytes: 1 << 10, rounds: 4},
 	{name: "rate-10KiB", bytes: 10 << 10, rounds: 12},
+	{name: "steady-light", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 20, rounds: 6},
 	{name: "steady", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 100, cycle: 512 << 20, rounds: 16},
 	{name: "steady-wide", shape: shape{producers: 12, partitions: 200, records: 16, batches: 20}, mbps: 200, rounds: 8},
 	{name: memoryLoad, shape: largeBatches},
@@ -76,12 +77,15 @@ func loadNames() (names []string) {
 
 // runs reports whether a side takes part in a load.
 func (p *plan) runs(side string, l load) bool {
+	if side == kafkaFlush && l.name == memoryLoad { // it has no process of its own
+		return false
+	}
 	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
 }
 
 // running returns the brokers that take part in a load, in the order of a round.
 func (s *suite) running(l load, round int) []*broker {
-	return slices.DeleteFunc(interleaved(s.brokers, round), func(b *broker) bool { return !s.runs(b.name, l) })
+	return slices.DeleteFunc(interleaved(withFlushing(s.brokers), round), func(b *broker) bool { return !s.runs(b.name, l) })
 }
 
 // sustained runs the sustained loads. In a round the limits come first, and then each load on all sides.
@@ -89,11 +93,13 @@ func (s *suite) sustained(ctx context.Context) error {
 	if err := s.warmSustained(ctx); err != nil {
 		return err
 	}
+	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !s.runs(streambus, l) })
 	for round := range s.count {
 		if err := s.limits(ctx, round); err != nil {
 			return err
 		}
-		for _, l := range loads {
+		for i, l := range chosen {
+			s.announce(round, i, len(chosen), l.name)
 			if err := s.loadAll(ctx, round, l); err != nil {
 				return err
 			}
@@ -136,6 +142,7 @@ func (s *suite) warmSustained(ctx context.Context) error {
 			if err := s.warmUp(ctx, b); err != nil {
 				return err
 			}
+			s.progress("warm-up of %s, %s", b.name, l.name)
 			bytes := s.bytes / 10
 			if l.batches > 0 || l.records == 0 {
 				bytes = s.bytes / 2
@@ -145,7 +152,7 @@ func (s *suite) warmSustained(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return s.warmFlushing(ctx)
 }
 
 // limits measures the raw device and the bare server for the loads that are compared with them. On a file system without
@@ -155,6 +162,7 @@ func (s *suite) limits(ctx context.Context, round int) error {
 	if len(compared) == 0 {
 		return nil
 	}
+	s.progress("baselines, round %d of %d", round+1, s.count)
 	if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
 		return err
 	}
@@ -230,6 +238,9 @@ func (b *broker) fixedRate(ctx context.Context, partitions, rate, bytes int, d t
 		return nil, err
 	}
 	got := endToEnd(received, d)
+	if slices.Max(received) > overloadLatency {
+		got = overloaded()
+	}
 	got["cores"] = cores
 	return got, nil
 }
@@ -240,6 +251,9 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	defer f.close()
+	if b.name == kafkaFlush && l.consumers == 0 {
+		f.limit = flushingRounds * s.round
+	}
 	read, err := b.DiskRead()
 	if err != nil {
 		return nil, err
@@ -262,6 +276,9 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 	case l.synced():
 		err = cost.finish(got, mb, cpu)
 		got["synced"], got["ack-p99"] = mb/time.Since(cost.begin).Seconds(), percentile(f.acks, 99)
+		if b.name == kafkaFlush { // its batches are on disk when acknowledged; the small producer may take far longer
+			got["synced"] = got["produce"]
+		}
 	}
 	return got, err
 }

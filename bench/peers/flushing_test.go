@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// creations records the settings of each topic that is created.
+type creations struct {
+	driver
+	settings []string
+}
+
+func (c *creations) create(_ context.Context, _ string, _ int, settings ...string) error {
+	c.settings = append(c.settings, strings.Join(settings, " "))
+	return nil
+}
+
+func TestOnlyTheFlushingSidesTopicsFlush(t *testing.T) {
+	c := &creations{}
+	for _, b := range withFlushing([]*broker{{side: &side{name: streambus}, d: c}, {side: &side{name: "kafka"}, d: c}}) {
+		if _, err := b.topic(t.Context(), 1, "a=b"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := []string{"a=b", "a=b", "flush.messages=1 a=b"}; !slices.Equal(c.settings, want) {
+		t.Errorf("got %q, want %q", c.settings, want)
+	}
+}
+
+func TestOverloadedRoundsCountInTheMedian(t *testing.T) {
+	fast := figures{"e2e-p99": 5}
+	got, _ := compare([]figures{overloaded(), overloaded(), fast}, []figures{overloaded(), fast, fast}, "e2e-p99")
+	if want := "3\t+Inf streambus\t5 peer\t1 x-peer\t1 x-peer:min\t+Inf x-peer:max"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
