@@ -11,8 +11,14 @@ TOOL       = $(GO) tool -modfile=tools/dev/go.mod
 ##@ Everyday
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^##@ / {g = substr($$0, 5); if (!(g in list)) order[n++] = g} \
-		/^[a-z0-9-]+:.*## / {list[g] = list[g] sprintf("  %-20s %s\n", $$1, $$2)} \
+	@awk -F ':.*## ' 'function wrap(name, text,  words, count, i, line, out) { \
+			count = split(text, words, " "); line = sprintf("  %-20s", name); \
+			for (i = 1; i <= count; i++) { \
+				if (length(line " " words[i]) > 80) {out = out line "\n"; line = sprintf("%22s", "")} \
+				line = line " " words[i]} \
+			return out line "\n"} \
+		/^##@ / {g = substr($$0, 5); if (!(g in list)) order[n++] = g} \
+		/^[a-z0-9-]+:.*## / {list[g] = list[g] wrap($$1, $$2)} \
 		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
 .PHONY: build
@@ -134,7 +140,8 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 # of VOLUME_SIZE with VOLUME_FS. Its results stay apart from those of the machine's own disk.
 RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
-KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+SUMMARY := $(GO) run ./tools/benchreport summary
+KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
 
 ##@ Benchmarks
 .PHONY: benchmark
@@ -151,37 +158,37 @@ benchmark: ## the storage, protocol, client, load and peers suites and a report,
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
 benchmark-storage: export FILL ?= 0
-benchmark-storage: ## the storage engine beside bare programs, with summary tables, about 5 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside bare programs, about 5 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
-	$(KEPT) -name storage -brief -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
+	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
 		-bench '$(or $(value BENCH),^BenchmarkStorage_)' -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
-	@$(GO) run ./tools/benchreport storage $(RESULTS)/storage.txt
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms
 benchmark-protocol: COUNT ?= 5
 benchmark-protocol: ## Kafka protocol encoding, decoding and compression, about a minute; BENCHTIME=200ms COUNT=5 BENCH=regexp RECORD=1
 	@echo '== protocol: encoding, decoding and compression; no I/O'
-	$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
+	@$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
 
 .PHONY: benchmark-client
 benchmark-client: BENCHTIME ?= 500ms
 benchmark-client: COUNT ?= 5
 benchmark-client: build ## a broker process against a baseline server, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
-	@echo '== client: produce, consume and end-to-end latency against a baseline server with the same load'
-	$(KEPT) -name client -- -run '^$$' -bench '$(or $(value BENCH),.)' -benchtime $(COUNT)x -timeout 60m ./bench -args -round=$(BENCHTIME)
+	@echo '== client: produce, consume and end-to-end latency against a baseline server'
+	@$(KEPT) -name client -- -run '^$$' -bench '$(or $(value BENCH),.)' -benchtime $(COUNT)x -timeout 60m ./bench -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-load
 benchmark-load: BENCHTIME ?= 20s
 benchmark-load: COUNT ?= 1
 benchmark-load: build ## short runs of the bundled load scripts, in Go benchmark format, about 3 minutes; BENCHTIME=20s COUNT=1 SCRIPTS='spike latency' RECORD=1
 	@echo '== load: each script against its own broker for $(BENCHTIME)'
-	$(KEPT) -name load -exec -- $(GO) run ./bench/load -duration $(BENCHTIME) -count $(COUNT) $(SCRIPTS)
+	@$(KEPT) -name load -exec -- $(GO) run ./bench/load -duration $(BENCHTIME) -count $(COUNT) $(SCRIPTS)
 
 .PHONY: benchmark-loadscript
 benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about 2 minutes; RECORD=1
-	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test (skipped without its jars: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
+	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test'
+	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
+	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
 		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
 
 .PHONY: benchmark-failover
@@ -189,14 +196,15 @@ benchmark-failover: FAULTS ?= 100
 benchmark-failover: PEER_FAULTS ?= 10
 benchmark-failover: PARTITIONS ?= 1000
 benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; EVENTS=leader,silent FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 KAFKA_JARS=dir RECORD=1
-	@echo '== failover: three StreamBus brokers, then Apache Kafka (skipped without its jars: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(abspath $(or $(KAFKA_JARS),bin/clients/kafka-4))" $(KEPT) -name failover -- \
+	@echo '== failover: three StreamBus brokers, then Apache Kafka'
+	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
+	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(abspath $(or $(KAFKA_JARS),bin/clients/kafka-4))" $(KEPT) -name failover -- \
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
 
 .PHONY: benchmark-degraded
 benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, 3 runs of about 2 minutes; OTHER=path/streambus RECORD=1
-	@echo '== degraded: three brokers, one of them with a slow disk or a backlog; then full load on healthy disks'
-	$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
+	@echo '== degraded: one broker of three has a slow disk or a backlog; then full load'
+	@$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
 		-args -degraded $(if $(OTHER),-degraded.other=$(abspath $(OTHER)))
 
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
@@ -208,56 +216,56 @@ benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchm
 
 .PHONY: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier
 benchmark-brokertest: ## an embedded broker's time to the first record against kfake, and its memory
-	$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
+	@$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
 benchmark-console: ## the console's pages, its search, and what both cost producers
-	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker/tests/console ./broker/internal/console/search)
+	@$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker/tests/console ./broker/internal/console/search)
 benchmark-queues: ## share groups: throughput against a consumer group, pools of workers, and the pause of a failover
-	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker/tests/groups ./broker/internal/coordination/group)
+	@$(call FEATURE,queues,^BenchmarkShare_,1x,./broker/tests/groups ./broker/internal/coordination/group)
 benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
-	$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
+	@$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
 benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
-	$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker/tests/tier -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
+	@$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker/tests/tier -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
 
 .PHONY: benchmark-peers
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 35 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s OTHER=path/streambus VOLUME=cloud RECORD=1
-	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 45 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
 	sh bench/peers/install.sh
-	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
+	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
 .PHONY: benchmark-replicated
 benchmark-replicated: BENCHTIME ?= 1s
 benchmark-replicated: COUNT ?= 3
 benchmark-replicated: MIB ?= 1024
 benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 5 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
-	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds; settings are printed'
+	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds'
 	sh bench/peers/install.sh
-	$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
+	@$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
 
 .PHONY: benchmark-share
 benchmark-share: COUNT ?= 5
 benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
 	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
 	sh bench/peers/install.sh
-	$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
+	@$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
 		-args -kafka=$(abspath $(or $(KAFKA_JARS),bin/peers-kafka)) -share.rounds=$(COUNT)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5
 benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
-	@echo '== codecs: the same batches to StreamBus with and without compressed.records.check, and to Kafka'
+	@echo '== codecs: StreamBus with and without compressed.records.check, and Kafka'
 	sh bench/peers/install.sh
-	$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
+	@$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
 
 .PHONY: benchmark-sweep
 benchmark-sweep: BENCHTIME ?= 20s
 benchmark-sweep: OUT ?= bin/benchmarks/sweep
 benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir RECORD=1 (also writes docs/sweep.svg)
-	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs; settings are printed'
+	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs'
 	sh bench/peers/install.sh
-	$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
+	@$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
 	$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
 
 .PHONY: benchmark-rules
@@ -265,12 +273,12 @@ benchmark-rules: BENCHTIME ?= 300ms
 benchmark-rules: COUNT ?= 5
 benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
 	@echo '== ACLs: 10,000 against few or none'
-	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
+	@$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
 
 .PHONY: benchmark-report
 benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; FROM=bench/results shows the recorded runs; RECORD=1 writes docs/reference/benchmarks.md too
 	@echo '== a report of the last run of each suite'
-	$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
+	@$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
 # BASELINE is the directory with the older build and its results. A run has COUNT passes; fewer than 7 cannot detect a change.
@@ -281,8 +289,9 @@ benchmark-baseline: BENCHTIME ?= 300ms
 benchmark-baseline: COUNT ?= 8
 benchmark-baseline: ## save this commit's programs and results as the baseline for benchmark-compare, about 4 minutes; BASELINE=bin/baseline RECORD=1
 	@echo '== a baseline of this commit, in $(BASELINE)'
-	$(GO) run ./bench/versus -tags '$(TAGS)' -keep $(BASELINE) -count $(COUNT) -round $(BENCHTIME)
-	$(if $(RECORD),$(KEPT) -name baseline -exec -- cat $(BASELINE)/results.txt >/dev/null)
+	@$(GO) run ./bench/versus -tags '$(TAGS)' -keep $(BASELINE) -count $(COUNT) -round $(BENCHTIME)
+	@$(if $(RECORD),$(KEPT) -name baseline -exec -- cat $(BASELINE)/results.txt >/dev/null)
+	@$(SUMMARY) $(BASELINE)/results.txt
 
 .PHONY: benchmark-compare
 benchmark-compare: BENCHTIME ?= 300ms
@@ -291,9 +300,11 @@ benchmark-compare: MARGIN ?= 0.05
 benchmark-compare: DETECT ?= 0.5
 benchmark-compare: ## interleaved runs of this tree and the baseline, with a significance test, about 8 minutes; COUNT=8 MARGIN=0.05 DETECT=0.5 REMOVED=regexp BASELINE=bin/baseline; fails on a regression, or if it could have missed one
 	@echo '== the baseline in $(BASELINE) against this tree, in interleaved passes'
-	$(GO) run ./bench/versus -tags '$(TAGS)' -base $(BASELINE) -out bin/compare -count $(COUNT) -round $(BENCHTIME)
-	$(TOOL) benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt
-	$(GO) run ./tools/benchreport compare -margin $(MARGIN) -detect $(DETECT) $(if $(value REMOVED),-removed '$(value REMOVED)') bin/compare/base.txt bin/compare/new.txt
+	@$(if $(wildcard $(BASELINE)/results.txt),$(GO) run ./tools/benchreport plan -count $(COUNT) $(BASELINE)/results.txt)
+	@$(GO) run ./bench/versus -tags '$(TAGS)' -base $(BASELINE) -out bin/compare -count $(COUNT) -round $(BENCHTIME)
+	@$(TOOL) benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt >bin/compare/benchstat.txt
+	@echo 'written: bin/compare/benchstat.txt'
+	@$(GO) run ./tools/benchreport compare -margin $(MARGIN) -detect $(DETECT) $(if $(value REMOVED),-removed '$(value REMOVED)') bin/compare/base.txt bin/compare/new.txt
 
 # The profile targets profile the broker process under the load of BENCH.
 PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$

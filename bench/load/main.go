@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,6 +22,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // quarter is a placeholder for a quarter of the script's duration.
@@ -79,6 +82,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	var failures error
+	started, total := 0, *count*cmp.Or(f.NArg(), len(short))
 	for pass := range *count {
 		for _, s := range short {
 			if f.NArg() > 0 && !slices.Contains(f.Args(), s.script) {
@@ -91,6 +95,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 			if i := slices.Index(command, quarter); i >= 0 {
 				command[i] = (length / 4).String()
 			}
+			started++
+			fmt.Fprintf(errs, "[%d/%d] %s.star for %v\n", started, total, s.script, length)
 			failures = errors.Join(failures, runScript(ctx, *program, command, dir, out, errs))
 			if ctx.Err() != nil {
 				return errors.Join(failures, ctx.Err())
@@ -116,7 +122,7 @@ func checkScripts(scripts []string) error {
 
 // runScript runs a script and copies its results to out.
 func runScript(ctx context.Context, program string, command []string, dir string, out, errs io.Writer) error {
-	fmt.Fprintln(errs, program, strings.Join(command, " "))
+	fmt.Fprint(errs, columns.Wrap("   ", program+" "+strings.Join(command, " "), columns.Of(errs)))
 	cmd := exec.CommandContext(ctx, program, command...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 30 * time.Second

@@ -20,12 +20,18 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/columns"
+)
+
+const (
+	recordedDir = "bench/results"
+	incomplete  = "# incomplete: " // starts the output of a suite that failed
 )
 
 func main() {
@@ -46,7 +52,9 @@ type request struct {
 	durability string
 	dir        string // where to record results; empty to not record
 	last       string // where to save the latest output of each suite
-	brief      bool   // print no figures on a terminal
+	brief      bool   // print progress instead of figures on a terminal
+	program    bool   // command is not go test
+	summary    string // command that tabulates the saved output; may be empty
 	command    []string
 }
 
@@ -56,17 +64,18 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	f.StringVar(&q.name, "name", "", "name of the suite, as in bench/results/DATE-NAME-COMMIT.txt")
 	f.StringVar(&q.durability, "durability", "see each benchmark's name", "value of the durability comment")
 	keep := f.Bool("record", false, "save the output in -dir")
-	f.StringVar(&q.dir, "dir", "bench/results", "directory for recorded results")
+	f.StringVar(&q.dir, "dir", recordedDir, "directory for recorded results")
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
-	f.BoolVar(&q.brief, "brief", false, "on a terminal, print only the names of the benchmarks")
-	program := f.Bool("exec", false, "the arguments are a program to run, not arguments of go test")
+	f.BoolVar(&q.brief, "brief", false, "on a terminal, print progress instead of the results")
+	f.StringVar(&q.summary, "summary", "", "command to run at the end, with the saved output as its last argument")
+	f.BoolVar(&q.program, "exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
 		return q, err
 	}
 	if q.command = f.Args(); q.name == "" || strings.ContainsAny(q.name, "/ ") || len(q.command) == 0 {
 		return q, fmt.Errorf("want -name NAME (no slash, no space) and, after --, the arguments of go test")
 	}
-	if !*program {
+	if !q.program {
 		q.command = append([]string{"go", "test"}, q.command...)
 	}
 	if !*keep {
@@ -93,16 +102,22 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	c.set("durability", q.durability)
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
-	if q.brief && isTerminal(out) {
-		out = &namesOnly{w: out}
+	shown := out
+	if width := columns.Of(out); q.brief && width > 0 {
+		shown = &progress{out: out, width: width, counts: !q.program, expected: q.expectedCases(c.String())}
+		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}
-	both := io.MultiWriter(out, &kept)
-	fmt.Fprintf(errs, "running %s\nin %s\n", strings.Join(q.command, " "), tmp)
+	both := io.MultiWriter(shown, &kept)
+	fmt.Fprintf(errs, "Running the %s suite in %s\n", q.name, os.TempDir())
 	if _, err := io.WriteString(both, c.String()); err != nil {
 		return err
 	}
 	failure := execute(ctx, q.command, tmp, both, errs)
-	return q.save(kept.Bytes(), c.value("commit"), failure, errs)
+	err = q.save(kept.Bytes(), c.value("commit"), failure, errs)
+	if q.summary != "" && resultLine.Match(kept.Bytes()) && ctx.Err() == nil {
+		err = errors.Join(err, execute(ctx, append(strings.Fields(q.summary), q.lastFile()), tmp, out, errs))
+	}
+	return err
 }
 
 // commandLine joins a command's arguments, and quotes those that contain spaces.
@@ -116,8 +131,8 @@ func commandLine(command []string) string {
 	return strings.Join(words, " ")
 }
 
-// resultLine matches a line with a benchmark's name and iteration count.
-var resultLine = regexp.MustCompile(`(?m)^Benchmark\S*[ \t]+\d`)
+// lastFile returns the path of the suite's latest output.
+func (q *request) lastFile() string { return filepath.Join(q.last, q.name+".txt") }
 
 // save stores the output of a suite that ended with failure, which may be nil. A failed suite is never recorded.
 func (q *request) save(output []byte, commit string, failure error, errs io.Writer) error {
@@ -127,9 +142,9 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 	case !measured:
 		return errors.New("no benchmark was run, so nothing is recorded; list them with go test -list . PACKAGE, and note that each / in BENCH starts a sub-benchmark pattern")
 	case failure != nil:
-		output = append(fmt.Appendf(nil, "# incomplete: %v\n", failure), output...)
+		output = append(fmt.Appendf(nil, "%s%v\n", incomplete, failure), output...)
 	}
-	last := filepath.Join(q.last, q.name+".txt")
+	last := q.lastFile()
 	if err := errors.Join(os.MkdirAll(q.last, 0o755), os.WriteFile(last, output, 0o644)); err != nil {
 		return errors.Join(failure, err)
 	}
@@ -137,12 +152,12 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 		return fmt.Errorf("%w; the other results are in %s, and are not recorded", failure, last)
 	}
 	if q.dir == "" {
-		fmt.Fprintf(errs, "saved in %s, but not recorded (RECORD=1 saves it in bench/results)\n", last)
+		fmt.Fprintf(errs, "Saved in %s; RECORD=1 would also record it.\n", last)
 		return nil
 	}
 	name, err := keep(q.dir, fmt.Sprintf("%s-%s-%s", time.Now().UTC().Format(time.DateOnly), q.name, commit), output)
 	if err == nil {
-		fmt.Fprintln(errs, "recorded:", name)
+		fmt.Fprintln(errs, "Recorded in", name)
 	}
 	return err
 }

@@ -70,16 +70,30 @@ func TestResultsAreNeverOverwritten(t *testing.T) {
 	}
 }
 
-func TestNamesOnly(t *testing.T) {
+func TestProgressCountsBenchmarksAndShowsFailures(t *testing.T) {
 	var out bytes.Buffer
-	w := &namesOnly{w: &out}
-	for _, part := range []string{"pkg: x\nBench", "markA/b=1-2\t", "5\t7 ns/op\nok  \tx\t1s\n"} {
+	w := &progress{out: &out, width: 80, counts: true, expected: 1}
+	for _, part := range []string{"# go: 1\npkg: x\nBench", "markA/b=1-2\t", "5\t7 ns/op\nBenchmarkA/b=1-2 5 8 ns/op\n",
+		"BenchmarkB 1 2 ns/op\n--- FAIL: BenchmarkC\nok  \tx\t1s\n"} {
 		if _, err := w.Write([]byte(part)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := "pkg: x\nBenchmarkA/b=1-2\nok  \tx\t1s\n"; out.String() != want {
+	if want := "[1/1] A b=1\n[2] B\n--- FAIL: BenchmarkC\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
+
+func TestExpectedCasesNeedACompleteRunOfTheSameSelection(t *testing.T) {
+	const header, lines = "# command: go test -bench A ./x\n", "BenchmarkA/1-2 1\nBenchmarkA/1-2 1\nBenchmarkA/2-2 1\n"
+	q := request{name: "x", last: t.TempDir()}
+	for before, want := range map[string]int{header: 2, incomplete + "\n" + header: 0, "# command: go test -bench B\n": 0} {
+		if err := os.WriteFile(q.lastFile(), []byte(before+lines), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got := q.expectedCases(header); got != want {
+			t.Errorf("after %q: got %d, want %d", before, got, want)
+		}
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -102,7 +101,7 @@ func build(ctx context.Context, dir, tags string, errs io.Writer) error {
 		commands = append(commands, append(append([]string{"test", "-c"}, options...), "-o", filepath.Join(dir, pkg+".test"), "./"+pkg))
 	}
 	for _, args := range commands {
-		fmt.Fprintln(errs, "go", strings.Join(args, " "))
+		fmt.Fprintln(errs, "building", args[len(args)-1])
 		cmd := exec.CommandContext(ctx, "go", args...)
 		cmd.Stderr = errs
 		if err := cmd.Run(); err != nil {

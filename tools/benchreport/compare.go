@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/stats"
 )
 
@@ -162,6 +162,29 @@ func smallestP(n1, n2 int) float64 {
 	return 2 / ways
 }
 
+// enoughSamples returns the least number of samples per side with which one of the comparisons can be significant.
+func enoughSamples(comparisons int, alpha float64) int {
+	n := 1
+	for smallestP(n, n) > alpha/float64(comparisons) {
+		n++
+	}
+	return n
+}
+
+// warnIfBlind says, before a comparison runs, that count samples of the benchmarks in base are too few.
+func warnIfBlind(base string, count int, alpha float64, out io.Writer) error {
+	s, err := readFiles([]string{base})
+	if err != nil {
+		return err
+	}
+	comparisons := len(s.samples())
+	if enough := enoughSamples(comparisons, alpha); count < enough {
+		text := fmt.Sprintf("with COUNT=%d this run will end as INCONCLUSIVE: %d comparisons need COUNT=%d or more.", count, comparisons, enough)
+		_, err = io.WriteString(out, columns.Wrap("Warning: ", text, columns.Of(out)))
+	}
+	return err
+}
+
 func square(x float64) float64 { return x * x }
 
 // spread returns the standard deviation of a normal distribution with the same interquartile range, as a fraction of
@@ -219,8 +242,11 @@ func (g *gate) judge(c change) string {
 // verdict prints the changes and the overall verdict. It returns errRegression if any metric regressed, and otherwise
 // errInconclusive if the samples could not have shown that.
 func verdict(changes []change, missing []unmatched, g gate, out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "verdict\tbenchmark\tunit\tbase\tnew\tchange\tp\tn\tdetectable")
+	width := columns.Of(out)
+	say := func(format string, args ...any) {
+		fmt.Fprint(out, columns.Wrap("", fmt.Sprintf(format, args...), width))
+	}
+	t := columns.Table{Header: []string{"verdict", "benchmark", "base", "new", "change", "p", "detectable"}, Right: []int{2, 3, 4, 5, 6}}
 	count := map[string]int{}
 	var seen []float64 // the detectable changes
 	for _, c := range changes {
@@ -229,42 +255,47 @@ func verdict(changes []change, missing []unmatched, g gate, out io.Writer) error
 		if !math.IsInf(c.detectable, 1) {
 			seen = append(seen, c.detectable)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new,
-			100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.detectable))
+		name := c.name
+		if width > 0 { // lets the name wrap
+			name = strings.NewReplacer("/", " ", "_", " ").Replace(shorten.Replace(name))
+		}
+		t.Add(word, name+" "+heading(c.unit), cell(c.old, c.unit), cell(c.new, c.unit),
+			fmt.Sprintf("%+.1f%%", 100*(c.new/nonzero(c.old)-1)), fmt.Sprintf("%.3f", c.p), percent(c.detectable))
 	}
-	if err := w.Flush(); err != nil {
+	if _, err := io.WriteString(out, t.Render(width)+"\n"); err != nil {
 		return err
 	}
 	for _, m := range missing {
-		fmt.Fprintln(out, "not compared:", m.name, m.unit, map[bool]string{true: "is in the baseline only", false: "is new"}[m.lost])
+		say("not compared: %s %s %s", m.name, m.unit, map[bool]string{true: "is in the baseline only", false: "is new"}[m.lost])
 	}
-	fmt.Fprintf(out, "\n%d comparisons, Mann-Whitney U with Holm's correction at %.3g, margin %s:\n", len(changes), g.alpha, percent(g.margin))
-	fmt.Fprintf(out, "%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)\n",
+	say("%d comparisons of %d+%d samples, Mann-Whitney U with Holm's correction at %.3g, margin %s:",
+		len(changes), changes[0].n1, changes[0].n2, g.alpha, percent(g.margin))
+	say("%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)",
 		count[worse], count[better], count[noise]+count[small])
 	typical := 0.0
 	if len(seen) > 0 {
 		typical = stats.Median(seen)
-		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(slices.Min(seen)),
+		say("smallest detectable change (80 %% power): min %s, median %s, max %s", percent(slices.Min(seen)),
 			percent(typical), percent(slices.Max(seen)))
 	}
 	doubts := g.doubts(count, missing, typical, len(changes))
 	for _, d := range doubts {
-		fmt.Fprintln(out, d)
+		say("%s", d)
 	}
 	switch {
 	case count[worse] > 0:
-		fmt.Fprintln(out, "verdict: CHANGED FOR THE WORSE")
+		say("verdict: CHANGED FOR THE WORSE")
 		return fmt.Errorf("%d of %d: %w", count[worse], len(changes), errRegression)
 	case len(doubts) > 0:
-		fmt.Fprintln(out, "verdict: INCONCLUSIVE")
+		say("verdict: INCONCLUSIVE")
 		return errInconclusive
 	case count[better] > 0:
-		fmt.Fprintln(out, "verdict: changed for the better")
+		say("verdict: changed for the better")
 	case typical > g.margin:
-		fmt.Fprintf(out, "verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s\n",
+		say("verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s",
 			percent(typical))
 	default:
-		fmt.Fprintln(out, "verdict: not changed beyond noise and margin")
+		say("verdict: not changed beyond noise and margin")
 	}
 	return nil
 }
@@ -273,12 +304,8 @@ func verdict(changes []change, missing []unmatched, g gate, out io.Writer) error
 // the median detectable change.
 func (g *gate) doubts(count map[string]int, missing []unmatched, typical float64, comparisons int) (list []string) {
 	if n := count[blind]; n > 0 {
-		enough := 1
-		for smallestP(enough, enough) > g.alpha/float64(comparisons) {
-			enough++
-		}
 		list = append(list, fmt.Sprintf("%d blind: too few samples for a significant result; %d comparisons need COUNT=%d or more",
-			n, comparisons, enough))
+			n, comparisons, enoughSamples(comparisons, g.alpha)))
 	}
 	if n := count[suspect]; n > 0 {
 		list = append(list, fmt.Sprintf("%d suspect: worse by %s or more, and significant only without the correction; raise COUNT",

@@ -23,9 +23,23 @@ func published(dir string) (set, error) {
 	}), err
 }
 
-// document returns benchmarks.md. It leaves out the rows and sections that have no results.
-func document(s set) string {
-	d := &doc{results: s, shown: map[string]bool{}}
+// volumeDir is the subdirectory with the results on bench/volume.
+const volumeDir = "volume"
+
+// document returns benchmarks.md for the results in dir. It leaves out the rows and sections that have no results.
+func document(dir string) (string, error) {
+	s, err := published(dir)
+	if err != nil {
+		return "", err
+	}
+	volume, err := published(filepath.Join(dir, volumeDir))
+	if err != nil {
+		return "", err
+	}
+	for i := range volume {
+		volume[i].file = volumeDir + "/" + volume[i].file
+	}
+	d := &doc{results: s, volume: volume}
 	d.b.WriteString("# Benchmarks\n")
 	d.paragraph("Brokers and clients shared one machine: %s. Its speed varies, so compare only figures of the same run. "+
 		"Each run links to its result file by the commit that it measured.", machines(s))
@@ -35,16 +49,31 @@ func document(s set) string {
 	d.failover()
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
 	d.storage()
-	d.missedTargets()
+	d.targets()
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
-	return d.b.String()
+	d.preflight()
+	return d.b.String(), nil
+}
+
+// preflight lists the runs that started on a machine that failed a check.
+func (d *doc) preflight() {
+	var items string
+	for _, r := range slices.Concat(d.results, d.volume).runs() {
+		if failed := r.failedPreflight(); failed != "" {
+			items += fmt.Sprintf("* [%s](../../bench/results/%[1]s): `%s`\n", r.file, failed)
+		}
+	}
+	if items != "" {
+		d.section("Failed preflight checks", "These checks failed just before a run, so its figures may be noisy. Each requirement is in parentheses.")
+		d.b.WriteString("\n" + items)
+	}
 }
 
 // doc is the page so far.
 type doc struct {
 	b       strings.Builder
 	results set
-	shown   map[string]bool // the names of the results whose figures are on the page
+	volume  set // the results on the model of a network volume
 }
 
 func (d *doc) paragraph(format string, args ...any) { fmt.Fprintf(&d.b, "\n"+format+"\n", args...) }

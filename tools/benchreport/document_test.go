@@ -16,30 +16,38 @@ import (
 
 // The generated page must match the recorded results.
 func TestDocumentIsCurrent(t *testing.T) {
-	s, err := published("../../bench/results")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := document(s)
+	want := pageOf(t, "../../bench/results")
 	if got, err := os.ReadFile("../../docs/reference/benchmarks.md"); err != nil || string(got) != want {
 		t.Errorf("docs/reference/benchmarks.md does not match bench/results (%v): run make docs", err)
 	}
-	runs, _ := filepath.Glob("../../bench/results/*.txt") // the pattern is valid
-	for _, name := range runs {
-		if !slices.ContainsFunc(s, func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
-			t.Errorf("%s is superseded by newer runs: remove it", name)
+	for _, dir := range []string{"../../bench/results", "../../bench/results/volume"} {
+		s, err := published(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		runs, _ := filepath.Glob(dir + "/*.txt") // the pattern is valid
+		for _, name := range runs {
+			if !slices.ContainsFunc(s, func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
+				t.Errorf("%s is superseded by newer runs: remove it", name)
+			}
 		}
 	}
+}
+
+func recordedFiles() []string {
+	local, _ := filepath.Glob("../../bench/results/*.txt") // the patterns are valid
+	volume, _ := filepath.Glob("../../bench/results/volume/*.txt")
+	return append(local, volume...)
 }
 
 // pageOf returns benchmarks.md for the results in dir.
 func pageOf(t *testing.T, dir string) string {
 	t.Helper()
-	s, err := published(dir)
+	text, err := document(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return document(s)
+	return text
 }
 
 // reportOf returns the full report of a results file, in Markdown.
@@ -83,8 +91,8 @@ func TestTargetsUseNewestRun(t *testing.T) {
 		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
 		"BenchmarkFailover/event=throughput-2 1 90000 p50-records/s")
 	text := pageOf(t, dir)
-	wantAll(t, text, "meets 3 of its 5 performance targets", "| end-to-end p50 is 6 ms (5 ms) |",
-		"is 90,000 records/s (100,000 records/s) |", "results/a-new.txt")
+	wantAll(t, text, "meets 3 of 5 performance targets", "| end-to-end p50 | 6 ms | < 5 ms |",
+		"| MISSED | Three replicas | throughput | 90,000 records/s | > 100,000 records/s |", "results/a-new.txt")
 	if strings.Contains(text, "b-old") {
 		t.Error("the older run is still shown")
 	}
@@ -93,8 +101,7 @@ func TestTargetsUseNewestRun(t *testing.T) {
 // benchstat compares only results whose configuration lines are equal, so ours are just those that go test writes.
 func TestRecordedResultsCanBeCompared(t *testing.T) {
 	configuration := regexp.MustCompile(`(?m)^([a-z][^\sA-Z]*):\s`)
-	runs, _ := filepath.Glob("../../bench/results/*.txt") // the pattern is valid
-	for _, name := range runs {
+	for _, name := range recordedFiles() {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -110,8 +117,8 @@ func TestRecordedResultsCanBeCompared(t *testing.T) {
 func TestFailedOutcomeIsShown(t *testing.T) {
 	file := record(t, t.TempDir(), "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed",
 		"BenchmarkLoad/scenario=a/stage=all 5 2000000 p50-ns", "outcome: passed", "BenchmarkLoad/scenario=b/stage=all 5 7 records/s")
-	wantAll(t, reportOf(t, file), "| | records/s | p50 |", "| scenario=a/stage=all (a threshold failed) |  | 2 ms |",
-		"| scenario=b/stage=all | 7 |  |")
+	wantAll(t, reportOf(t, file), "| scenario=a/stage=all (a threshold failed) | 2 ms |",
+		"| scenario=b/stage=all | 7 |")
 }
 
 func TestPartialFailoverRunNamesEachRowsBuild(t *testing.T) {

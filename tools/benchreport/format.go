@@ -10,6 +10,9 @@ import (
 // number formats a value with three significant digits, and with thousands separators. A value with four digits keeps
 // them all, and one below 1 gets two.
 func number(v float64) string {
+	if math.IsInf(v, 1) {
+		return "∞"
+	}
 	digits := 3
 	if a := math.Abs(v); a < 1 {
 		digits = 2
@@ -26,8 +29,12 @@ func number(v float64) string {
 	return text
 }
 
-// duration formats nanoseconds in the largest unit that leaves a value of at least 1.
+// duration formats nanoseconds in the largest unit that leaves a value of at least 1. bench/peers reports the
+// latency of an overloaded broker as +Inf.
 func duration(ns float64) string {
+	if math.IsInf(ns, 1) {
+		return "overloaded"
+	}
 	for _, unit := range []string{"ns", "µs", "ms"} {
 		if math.Abs(ns) < 999.5 {
 			return number(ns) + " " + unit
@@ -73,6 +80,9 @@ func withUnit(v float64, unit string) string {
 	if unit = unit[strings.LastIndex(unit, "-")+1:]; unit == "ratio" || unit == "B/B" {
 		return number(v)
 	}
+	if unit == "s/Mrecord" { // the CPU time of one record
+		return duration(v * 1e3)
+	}
 	return number(v) + " " + unit
 }
 
@@ -83,6 +93,18 @@ func (r *result) unitOf(key string) string {
 		return strings.ReplaceAll(measure[strings.LastIndex(measure, "-")+1:], "_", "/")
 	}
 	return key
+}
+
+// figure formats one of a result's values for a column that is titled heading(key), or returns "-".
+func (r *result) figure(key string) string {
+	v, ok := r.values[key]
+	switch {
+	case !ok:
+		return "-"
+	case r.unitOf(key) != key:
+		return r.format(key)
+	}
+	return cell(v, key)
 }
 
 // format formats one of a result's values with its unit, or returns "not measured".

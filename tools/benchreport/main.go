@@ -1,7 +1,8 @@
 // Benchreport turns results in the Go benchmark format into tables, plots and comparisons.
 //
 //	benchreport report -o DIR FILE…           a self-contained DIR/benchmarks.html, and DIR/benchmarks.md
-//	benchreport storage FILE…                 the storage suite's main figures, for a terminal
+//	benchreport summary FILE…                 the main figures and the targets, for a terminal
+//	benchreport plan -count N BASE            warns if N rounds cannot make a comparison conclusive
 //	benchreport docs                          docs/reference/benchmarks.md, from bench/results
 //	benchreport compare -margin 0.05 BASE NEW significant changes, and the smallest detectable ones
 //
@@ -9,6 +10,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,6 +18,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+
+	"github.com/streambus/streambus/internal/columns"
 )
 
 const help = `benchreport turns results in the Go benchmark format into tables, plots and comparisons.
@@ -24,8 +28,10 @@ Usage:
   benchreport report [-o DIR] FILE...
       Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md, from the newest run of each benchmark.
       Default: -o bin/benchmarks.
-  benchreport storage FILE...
-      Print the main figures of the storage suite beside their baselines.
+  benchreport summary FILE...
+      Print the main figures beside their baselines, and the targets, met or missed. "storage" is an alias.
+  benchreport plan [-count 8] [-alpha 0.05] BASE
+      Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
       Write the manual's benchmarks.md. Default: -results bench/results -o docs/reference.
   benchreport compare [-margin 0.05] [-alpha 0.05] [-detect 0.5] [-removed REGEXP] BASE NEW
@@ -57,7 +63,7 @@ func main() {
 
 func run(args []string, out, errs io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("want a command: report, storage, docs or compare (see --help)")
+		return errors.New("want a command: report, summary, docs, plan or compare (see --help)")
 	}
 	f := flag.NewFlagSet("benchreport "+args[0], flag.ContinueOnError)
 	f.SetOutput(errs)
@@ -79,7 +85,7 @@ func run(args []string, out, errs io.Writer) error {
 			return err
 		}
 		return writeReport(s.newest(), *dir, errs)
-	case "storage":
+	case "summary", "storage":
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
@@ -87,19 +93,29 @@ func run(args []string, out, errs io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return writeStorage(s.newest(), out)
+		return writeSummary(s.newest(), cmp.Or(columns.Of(out), 80), out)
+	case "plan":
+		count := f.Int("count", 8, "samples of each benchmark on each side")
+		alpha := f.Float64("alpha", 0.05, "probability of any false positive over all comparisons")
+		if err := f.Parse(args[1:]); err != nil {
+			return err
+		}
+		if f.NArg() != 1 || *alpha <= 0 || *alpha >= 1 {
+			return errors.New("plan: want one file, and an -alpha between 0 and 1")
+		}
+		return warnIfBlind(f.Arg(0), *count, *alpha, out)
 	case "docs":
 		results := f.String("results", "bench/results", "directory of results")
 		dir := f.String("o", "docs/reference", "output directory for benchmarks.md")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		s, err := published(*results)
+		text, err := document(*results)
 		if err != nil {
 			return err
 		}
 		name := filepath.Join(*dir, "benchmarks.md")
-		if err := os.WriteFile(name, []byte(document(s)), 0o644); err != nil {
+		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 			return err
 		}
 		fmt.Fprintln(errs, "written:", name)
@@ -121,5 +137,5 @@ func run(args []string, out, errs io.Writer) error {
 		}
 		return compareFiles(f.Arg(0), f.Arg(1), g, out)
 	}
-	return fmt.Errorf("unknown command %q: want report, storage, docs or compare (see --help)", args[0])
+	return fmt.Errorf("unknown command %q: want report, summary, docs, plan or compare (see --help)", args[0])
 }

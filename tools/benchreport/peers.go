@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -11,12 +12,19 @@ import (
 type headline struct{ title, load, measure string }
 
 var oneReplica = []headline{
+	{"20 MB/s over 16 partitions: p50", "steady-light", "e2e-p50-us"},
+	{"… p99", "steady-light", "e2e-p99-us"},
 	{"100 MB/s with rolls and retention: p50", "steady", "e2e-p50-us"},
 	{"… p99", "steady", "e2e-p99-us"},
+	{"… delivered", "steady", "delivered-MB_s"},
+	{"200 MB/s over 200 partitions: p50", "steady-wide", "e2e-p50-us"},
+	{"… p99", "steady-wide", "e2e-p99-us"},
+	{"… delivered", "steady-wide", "delivered-MB_s"},
 	{"10,000 records/s of 1 KiB: p50", "rate-1KiB", "e2e-p50-us"},
 	{"… p99", "rate-1KiB", "e2e-p99-us"},
 	{"… broker CPU", "rate-1KiB", "cores-cores"},
-	{"10,000 records/s of 10 KiB: p99", "rate-10KiB", "e2e-p99-us"},
+	{"10,000 records/s of 10 KiB: p50", "rate-10KiB", "e2e-p50-us"},
+	{"… p99", "rate-10KiB", "e2e-p99-us"},
 	{"SIZE in 1 MB batches: acknowledged", "1MB", "produce-MB_s"},
 	{"… on disk", "1MB", "synced-MB_s"},
 	{"64 producers with default batches: acknowledged", "stock", "produce-MB_s"},
@@ -34,50 +42,105 @@ var threeReplicas = []headline{
 
 // kafka writes the main comparisons with Kafka, whichever side wins them.
 func (d *doc) kafka() {
-	one, three := d.headlines(oneReplica), d.headlines(threeReplicas)
-	if len(one)+len(three) == 0 {
+	one, three := headlines(d.results, oneReplica), headlines(d.results, threeReplicas)
+	remote, remoteThree := headlines(d.volume, oneReplica), headlines(d.volume, threeReplicas)
+	all := slices.Concat(one, remote, three, remoteThree)
+	if len(all) == 0 {
 		return
 	}
-	first := slices.Concat(one, three)[0].from
-	_, version, _ := strings.Cut(first.config["version-kafka"], "-")
+	_, version, _ := strings.Cut(all[0].from.config["version-kafka"], "-")
 	d.section("Comparison with Kafka", "StreamBus flushes each record before it acknowledges it. Apache Kafka "+version+
-		" is warm, has its default settings, and does not flush. Latencies are end-to-end. Figures are medians of "+
-		"interleaved rounds, and bold marks a side that won every round. The range is that of StreamBus / Kafka over the rounds.")
-	headings := []string{"", "StreamBus", "Kafka", "Range"}
+		" does not as it ships, and does with `flush.messages=1`. All sides are warm, and latencies are end-to-end. Figures are "+
+		"medians of interleaved rounds. Bold marks StreamBus if it beat both other sides in every round, and a Kafka side if it "+
+		"beat StreamBus in every round. The parentheses hold the range of StreamBus / that side over the rounds. "+
+		"An overloaded side fell seconds behind the offered rate "+method("sustained-load")+".")
+	cluster := "Three brokers share the cores and the disk, with `acks=all` " + method("three-replicas") + "."
 	if len(one) > 0 {
-		d.paragraph("### One replica")
-		d.table(headings, one)
-		d.unfilledNote(one)
+		d.comparison("One replica", "The brokers use the machine's own disk.", one)
 		d.otherMetrics()
 	}
+	if len(remote) > 0 {
+		d.comparison("One replica on a network volume", volumeNote(remote), remote)
+	}
 	if len(three) > 0 {
-		d.paragraph("### Three replicas")
-		d.paragraph("Three brokers share the cores and the disk, with `min.insync.replicas=2` and `acks=all` %s.", method("three-replicas"))
-		d.table(headings, three)
-		d.unfilledNote(three)
-		d.shrunkenISRs()
+		d.comparison("Three replicas", cluster, three)
+		d.shrunkenISRs(d.results)
+	}
+	if len(remoteThree) > 0 {
+		d.comparison("Three replicas on a network volume", cluster+" "+volumeNote(remoteThree), remoteThree)
+		d.shrunkenISRs(d.volume)
 	}
 }
 
-func (d *doc) headlines(list []headline) (rows []tableRow) {
+func volumeNote(rows []tableRow) string {
+	return fmt.Sprintf("The disk is a model of a cloud volume: %s %s. Kafka as it ships can exceed those limits for as long as "+
+		"the page cache absorbs the load.", rows[0].from.config["volume"], method("measure-on-a-network-volume"))
+}
+
+// sideSettings are the facts of a run that hold each side's settings, in the order of the columns.
+var sideSettings = []labelled{
+	{"settings-streambus-fsync", "StreamBus"}, {"settings-kafka", "Kafka as it ships"}, {"settings-sustained-kafka-flush", "Kafka, flushing"},
+}
+
+// comparison writes a table of the three sides, and the settings of its runs.
+func (d *doc) comparison(title, introduction string, rows []tableRow) {
+	d.paragraph("### %s\n\n%s", title, introduction)
+	headings := []string{""}
+	for _, side := range sideSettings {
+		headings = append(headings, side.title)
+	}
+	d.table(headings, rows)
+	var items []string
+	for _, fact := range slices.Concat(sideSettings, []labelled{{"command", "Command"}}) {
+		for _, w := range rows {
+			value := w.from.config[fact.name]
+			if item := fmt.Sprintf("* **%s:** `%s`", fact.title, value); value != "" && !slices.Contains(items, item) {
+				items = append(items, item)
+			}
+		}
+	}
+	if len(items) > 0 {
+		d.paragraph("%s", strings.Join(items, "\n"))
+	}
+	d.unfilledNote(rows)
+}
+
+func headlines(s set, list []headline) (rows []tableRow) {
 	for _, h := range list {
-		for _, r := range d.results.under("Sustained/load=" + h.load + "/measure=" + h.measure) {
+		for _, r := range s.under("Sustained/load=" + h.load + "/measure=" + h.measure) {
 			if part(r.name, "peer") != "kafka" {
 				continue
 			}
-			d.shown[r.name] = true
-			own, kafka, lo, hi := r.format("streambus"), r.format("peer"), r.values["x-peer:min"], r.values["x-peer:max"]
-			switch unanimous := lo > 1 || hi < 1; {
-			case unanimous && peerWins(r):
-				kafka = "**" + kafka + "**"
-			case unanimous:
+			kafka, won := peerCell(r)
+			flushing, wonToo := "not measured", true
+			if f, ok := s.find(r.name + "-flush"); ok && f.file == r.file {
+				flushing, wonToo = peerCell(f)
+			}
+			own := r.format("streambus")
+			if won && wonToo {
 				own = "**" + own + "**"
 			}
 			title := strings.Replace(h.title, "SIZE", r.config["sustained"], 1)
-			rows = append(rows, tableRow{r, []string{title, own, kafka, number(lo) + "–" + number(hi)}})
+			rows = append(rows, tableRow{r, []string{title, own, kafka, flushing}})
 		}
 	}
 	return rows
+}
+
+// peerCell formats the peer's figure with the range of the ratio, and reports whether StreamBus won every round. A
+// difference below 1% is a tie, as between two sides that both deliver the offered rate.
+func peerCell(r result) (text string, won bool) {
+	lo, ranged := r.values["x-peer:min"]
+	hi := r.values["x-peer:max"]
+	unanimous := ranged && (lo > 1.01 || hi < 0.99)
+	text = r.format("peer")
+	if unanimous && peerWins(r) {
+		text = "**" + text + "**"
+	}
+	if ranged && !math.IsInf(r.values["peer"]+r.values["streambus"], 1) {
+		text += " (" + number(lo) + "–" + number(hi) + ")"
+	}
+	return text, unanimous && !peerWins(r)
 }
 
 // unfilledNote names a run on memory that the host may not have backed.
@@ -88,10 +151,10 @@ func (d *doc) unfilledNote(rows []tableRow) {
 }
 
 // shrunkenISRs warns if a cluster dropped a follower under a replicated load.
-func (d *doc) shrunkenISRs() {
-	for _, r := range d.results.under("Sustained") {
+func (d *doc) shrunkenISRs(s set) {
+	for _, r := range s.under("Sustained") {
 		if own, kafka := r.values["streambus"], r.values["peer"]; part(r.name, "measure") == "ISR-replicas" &&
-			part(r.name, "peer") == "kafka" && own != kafka {
+			strings.HasPrefix(part(r.name, "peer"), "kafka") && own != kafka {
 			d.paragraph("The load `%s` is not comparable: its smallest ISR had %s replicas in StreamBus and %s in Kafka.",
 				part(r.name, "load"), number(own), number(kafka))
 		}
@@ -108,10 +171,15 @@ func (d *doc) otherMetrics() {
 		from, n := all[0], len(all)
 		return fmt.Sprintf("%d of %d", len(slices.DeleteFunc(all, func(r result) bool { return !peerWins(r) })), n), from
 	}
-	sustained, _ := count("Sustained", func(r result) bool {
-		return part(r.name, "peer") == "kafka" && !strings.HasPrefix(part(r.name, "load"), "replicated")
-	})
-	text := fmt.Sprintf("Over all sustained loads, Kafka is better in %s metrics %s.", sustained, method("sustained-load"))
+	var sides []string
+	for _, peer := range []labelled{{"kafka", "Kafka as it ships"}, {"kafka-flush", "flushing Kafka"}} {
+		if lost, _ := count("Sustained", func(r result) bool {
+			return part(r.name, "peer") == peer.name && !strings.HasPrefix(part(r.name, "load"), "replicated")
+		}); lost != "" {
+			sides = append(sides, fmt.Sprintf("%s is better in %s metrics", peer.title, lost))
+		}
+	}
+	text := "Over all sustained loads, " + strings.Join(sides, ", and ") + "."
 	lead := "In short loads at equal durability,"
 	for _, peer := range []labelled{{"kafka", "Kafka"}, {"nats", "NATS JetStream"}} {
 		if lost, from := count("Peer", func(r result) bool {

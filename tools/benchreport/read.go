@@ -33,7 +33,8 @@ type result struct {
 
 // configKeys lists the facts of a run to show, in order.
 var configKeys = []string{"incomplete", "commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
-	"filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
+	"filesystem", "disk", "volume", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
+	"settings-streambus-fsync", "settings-kafka", "settings-sustained-kafka-flush", "round", "overload",
 	"idle", "version-kafka", "version-baseline", "command"}
 
 // factComment matches a fact of a run, "# commit: abc". Facts are comments so that benchstat ignores them.
@@ -162,6 +163,9 @@ func quantity(s string) (value float64, length int) {
 
 // medians merges results of the same benchmark into one, with the median of each unit.
 func (s set) medians() result {
+	if len(s) == 1 {
+		return s[0]
+	}
 	all := map[string][]float64{}
 	for _, r := range s {
 		for unit, v := range r.values {
@@ -207,6 +211,24 @@ func (s set) families() (out []string) {
 	return out
 }
 
+// runs returns the first result of each file, which has the facts of that run.
+func (s set) runs() (out set) {
+	for _, r := range s {
+		if !slices.ContainsFunc(out, func(first result) bool { return first.file == r.file }) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// failedPreflight returns the checks that failed before the result's run, or "".
+func (r *result) failedPreflight() string {
+	if r.config["preflight"] == "passed" {
+		return ""
+	}
+	return r.config["preflight"]
+}
+
 // part returns the value of key=value in a benchmark name.
 func part(name, key string) string {
 	for p := range strings.SplitSeq(name, "/") {
@@ -240,6 +262,9 @@ func (s set) units() (out []string) {
 		for u := range r.values {
 			seen[u] = true
 		}
+	}
+	if seen["CPU-s/GB"] || seen["s/start"] || seen["cores"] || seen["cpu-ns/op"] {
+		delete(seen, "ns/op") // an op is a round of fixed duration
 	}
 	for _, u := range leading {
 		if seen[u] {

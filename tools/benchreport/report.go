@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/reportstyle"
 )
 
 //go:embed report.html
@@ -36,189 +38,143 @@ func writeReport(s set, dir string, errs io.Writer) error {
 
 // view is the model for both formats.
 type view struct {
-	Targets  []targetRow // empty if none was measured
-	Sizes    []size
-	Runs     []origin
-	Families []family
-}
-
-// targetRow is a target with its result for each record size.
-type targetRow struct {
-	What  string
-	Cells []targetCell
-}
-
-type targetCell struct {
-	Text   string
-	Missed bool
+	CSS         template.CSS
+	Tally       string
+	Missed, Met []targetCheck
+	Warnings    []string
+	Sections    []section
+	Runs        []origin
 }
 
 type origin struct {
 	File   string
-	Commit string
 	Config [][2]string
 }
 
-type family struct {
-	Name  string
-	Plots []template.HTML // escaped by plot.svg
-	Units []string
-	Rows  []row
+// section shows one group of results.
+type section struct {
+	Name      string
+	Charts    []chart
+	Main, All table
 }
 
-type row struct {
-	Name  string
-	Cells []string
+type chart struct {
+	Title, Hint string
+	SVG         template.HTML // escaped by plot.svg
 }
 
 func newView(s set) view {
-	v := view{Targets: targetRows(s), Sizes: sizes}
-	seen := map[string]bool{}
-	for _, r := range s {
-		if !seen[r.file] {
-			seen[r.file] = true
-			one := origin{File: r.file, Commit: r.config["commit"]}
-			for _, k := range configKeys {
-				if c := r.config[k]; c != "" {
-					one.Config = append(one.Config, [2]string{k, c})
-				}
+	checks := checkTargets(s)
+	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(checks), Warnings: s.warnings()}
+	v.Missed, v.Met = byVerdict(checks)
+	for _, r := range s.runs() {
+		one := origin{File: r.file}
+		for _, k := range configKeys {
+			if c := r.config[k]; c != "" {
+				one.Config = append(one.Config, [2]string{k, c})
 			}
-			v.Runs = append(v.Runs, one)
 		}
+		v.Runs = append(v.Runs, one)
 	}
-	for _, name := range s.families() {
-		v.Families = append(v.Families, newFamily(name, s.under(name)))
+	for _, g := range s.groups() {
+		one := section{Name: g.title, Main: g.table(), All: allFigures(g.results)}
+		for _, p := range g.plots() {
+			if len(p.bars) > 1 || (len(p.bars) == 1 && p.line > 0) { // a bar needs something to be compared with
+				one.Charts = append(one.Charts, chart{p.title, p.hint(), template.HTML(p.svg())})
+			}
+		}
+		v.Sections = append(v.Sections, one)
 	}
 	return v
 }
 
-// targetRows returns all targets, or none if the results measure none.
-func targetRows(s set) (out []targetRow) {
-	measured := false
-	for _, t := range targets {
-		one := targetRow{What: t.what + t.bound()}
-		for _, z := range sizes {
-			c := targetCell{Text: "not measured"}
-			if v, ok := t.measured(s, z); ok {
-				c, measured = targetCell{Text: t.format(v), Missed: !t.met(v)}, true
-			}
-			one.Cells = append(one.Cells, c)
-		}
-		out = append(out, one)
-	}
-	if !measured {
-		return nil
-	}
-	return out
+// plotted lists the units that can be a group's main chart, by preference.
+var plotted = []labelled{
+	{"ns/op", "Time per operation"}, {"MB/s", "Throughput in MB/s"}, {"MiB/s", "Throughput in MiB/s"},
+	{"e2e-p99-us", "End-to-end p99 latency"}, {"p50-us", "Median latency"}, {"p50-ms", "Median time"},
+	{"records/s", "Records per second"}, {"s/start", "Startup time"}, {"unclean-s", "Startup time"}, {"cores", "CPU cores"},
 }
 
-// newFamily tabulates all units, and plots the first available throughput, latency and ratio.
-func newFamily(name string, rows set) family {
-	f := family{Name: name, Units: rows.units()}
-	if slices.ContainsFunc(f.Units, supersedesTime) {
-		f.Units = slices.DeleteFunc(f.Units, func(u string) bool { return u == "ns/op" })
-	}
-	for _, choice := range [][]string{{"MB/s", "s/start", "cores", "ns/op"}, {"p99-us"},
-		{"x-device", "x-sink", "x-sendfile", "x-bare-reads", "x-bare-pread", "x-clean", "x-peer"}} {
-		for _, unit := range choice {
-			p := plot{title: name, unit: unit}
-			if strings.HasPrefix(unit, "x-") {
-				p.line = 1
-			}
-			for _, r := range rows {
-				if value, ok := r.values[unit]; ok {
-					p.bars = append(p.bars, bar{label: strings.TrimPrefix(shortLabel(name, r.tail()), "_ "),
-						value: value, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
+// plots returns charts of the group's main figure, and of its ratio to the baseline.
+func (g *group) plots() (all []plot) {
+	_, labels := g.labels()
+	add := func(title, unit string, line float64, match func(result) bool) {
+		p := plot{title: title, unit: unit, line: line}
+		for i, r := range g.results {
+			if v, ok := r.values[unit]; ok && match(r) {
+				name := labels[i]
+				if better := part(r.name, "better"); better != "" {
+					name += " (" + better + " is better)"
 				}
-			}
-			if svg := p.svg(); svg != "" {
-				f.Plots = append(f.Plots, template.HTML(svg))
-				break
+				p.bars = append(p.bars, bar{name, v, r.values[unit+":min"], r.values[unit+":max"]})
 			}
 		}
+		all = append(all, p)
 	}
-	for _, r := range rows {
-		one := row{Name: r.title()}
-		for _, u := range f.Units {
-			text := ""
-			if value, ok := r.values[u]; ok && r.unitOf(u) != u {
-				text = r.format(u)
-			} else if ok {
-				text = cell(value, u)
-			}
-			one.Cells = append(one.Cells, text)
+	if g.columns == nil {
+		for _, peer := range g.sides().Header[2:] {
+			add("StreamBus relative to "+peer, "x-peer", 1, func(r result) bool { return part(r.name, "peer") == peer })
 		}
-		if name == "Sustained" {
-			one.Cells = append(one.Cells, sustainedTargetCell(r))
+		return all
+	}
+	every := func(result) bool { return true }
+	for _, main := range plotted {
+		if slices.ContainsFunc(g.columns, func(c labelled) bool { return c.name == main.name }) {
+			add(main.title, main.name, 0, every)
+			break
 		}
-		f.Rows = append(f.Rows, one)
 	}
-	for i, u := range f.Units {
-		f.Units[i] = heading(u)
+	if last := g.columns[len(g.columns)-1].name; strings.HasPrefix(last, "x-") {
+		add("Relative to the baseline", last, 1, every)
 	}
-	if name == "Sustained" {
-		f.Units = append(f.Units, "target")
-	}
-	return f
+	return all
 }
 
-func sustainedTargetCell(r result) string {
-	switch c, ok := checkSustained(r); {
-	case !ok:
-		return ""
-	case c.met:
-		return c.limit + ", met"
-	default:
-		return c.limit + ", missed"
+// allFigures tabulates every unit of the results.
+func allFigures(s set) table {
+	t, units := table{Header: []string{""}}, s.units()
+	for _, u := range units {
+		t.Header = append(t.Header, heading(u))
 	}
-}
-
-// shortLabel removes the parts that all labels have in common.
-func shortLabel(family, tail string) string {
-	_, family, _ = strings.Cut(family, "_")
-	tail = strings.NewReplacer("durability=fsync/", "", "durability=", "", "codec=none/", "", "partitions=", "p=",
-		"client=", "").Replace(tail)
-	return family + " " + tail
-}
-
-// supersedesTime reports whether unit makes ns/op meaningless: an op is then a round of fixed duration.
-func supersedesTime(unit string) bool {
-	return unit == "CPU-s/GB" || unit == "s/start" || unit == "cores" || unit == "cpu-ns/op"
+	for _, r := range s {
+		row := []string{r.title()}
+		for _, u := range units {
+			row = append(row, r.figure(u))
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t
 }
 
 func (v *view) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "# Benchmarks\n")
-	if len(v.Targets) > 0 {
-		fmt.Fprintf(b, "\n| target |")
-		for _, z := range v.Sizes {
-			fmt.Fprintf(b, " %s |", z.Title)
-		}
-		fmt.Fprintf(b, "\n|---|%s\n", strings.Repeat("---|", len(v.Sizes)))
-		for _, t := range v.Targets {
-			fmt.Fprintf(b, "| %s |", t.What)
-			for _, c := range t.Cells {
-				if c.Missed {
-					c.Text = "**" + c.Text + ", missed**"
-				}
-				fmt.Fprintf(b, " %s |", c.Text)
-			}
-			fmt.Fprintln(b)
-		}
+	fmt.Fprintf(b, "# Benchmarks\n\n%s\n", v.Tally)
+	targets := table{Header: []string{"", "Load", "Metric", "Result", "Target"}}
+	for _, c := range slices.Concat(v.Missed, v.Met) {
+		targets.Rows = append(targets.Rows, []string{c.Verdict(), c.Load, c.What, c.Result, c.Limit})
 	}
+	targets.markdown(b)
+	for _, s := range v.Sections {
+		fmt.Fprintf(b, "\n## %s\n", s.Main.Title)
+		for _, c := range s.Charts {
+			fmt.Fprintf(b, "\n**%s** %s\n\n%s", c.Title, c.Hint, c.SVG)
+		}
+		s.All.markdown(b)
+	}
+	b.WriteString("\n## Runs\n")
 	for _, r := range v.Runs {
 		fmt.Fprintf(b, "\n`%s`\n\n", r.File)
 		for _, c := range r.Config {
 			fmt.Fprintf(b, "* %s: %s\n", c[0], c[1])
 		}
 	}
-	for _, f := range v.Families {
-		fmt.Fprintf(b, "\n## %s\n\n", f.Name)
-		for _, svg := range f.Plots {
-			fmt.Fprintf(b, "%s\n", svg)
-		}
-		fmt.Fprintf(b, "| | %s |\n|---|%s\n", strings.Join(f.Units, " | "), strings.Repeat("---|", len(f.Units)))
-		for _, r := range f.Rows {
-			fmt.Fprintf(b, "| %s | %s |\n", r.Name, strings.Join(r.Cells, " | "))
-		}
+}
+
+func (t table) markdown(b *strings.Builder) {
+	if len(t.Rows) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "\n| %s |\n|%s\n", strings.Join(t.Header, " | "), strings.Repeat("---|", len(t.Header)))
+	for _, row := range t.Rows {
+		fmt.Fprintf(b, "| %s |\n", strings.Join(row, " | "))
 	}
 }

@@ -19,9 +19,9 @@ var degraded = []sentence{
 
 var features = []sentence{
 	{"Share_Kafka", "**Share groups** drain a backlog at {records/s}, against {kafka-records/s} for Kafka"},
-	{"Share_Workers/broker=streambus", "**200 queue workers** on one partition reach {%-of-ideal} of the ideal rate; the target is 90%"},
+	{"Share_Workers/broker=streambus", "**200 queue workers** on one partition reach {%-of-ideal} of the ideal rate"},
 	{"Tier_Read/partitions=50/latency=30ms", "**Tiered storage** reads 50 partitions at {x-baseline} times the throughput of a " +
-		"bare S3 client; the target is 0.7"},
+		"bare S3 client"},
 	{"Schemas_LookupByID", "**The schema registry** looks up an ID in {p50-ms} (p50)"},
 	{"Console_Pages/topics", "**The console** lists 1,000 topics in {ns/op}"},
 	{"Brokertest_FirstRecord/brokers=1", "**brokertest** starts a broker and writes a record in {ms}, against {kfake-ms} for kfake"},

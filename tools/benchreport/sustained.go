@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 )
 
 // labelled is a component of a benchmark name and its title in the page.
@@ -14,23 +15,26 @@ type labelled struct{ name, title string }
 var (
 	sustainedLoads = []labelled{
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches with two consumers"},
-		{"stock", "64 producers with default batches"},
+		{"mixed", "1 MB batches with a small producer"}, {"stock", "64 producers with default batches"},
+		{"stock-java", "One Java producer with default settings"}, {"steady-light", "20 MB/s over 16 partitions"},
 		{"rate-1KiB", "10,000 records/s of 1 KiB"},
 		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"steady", "100 MB/s with rolls and retention"},
 		{"steady-wide", "200 MB/s over 200 partitions"}, {"memory", "1 MB batches, then idle"},
 		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
 		{"history-stock", "Default batches after other loads"}, {"history-1KB", "1 KB batches after other loads"},
+		{"replicated-rate", "Three replicas at 500 records/s"}, {"replicated-bulk", "Three replicas at full speed"},
 	}
-	// Only the metrics and peers with a target need a title.
 	sustainedMeasures = []labelled{
-		{"produce-MB_s", "throughput"}, {"synced-MB_s", "throughput to disk"}, {"disk-written-B_B", "write amplification"},
-		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "the share of the throughput without consumers"},
-		{"disk-read-MB", "the amount read from disk"}, {"small-p50-us", "a small producer's p50"}, {"cores-cores", "CPU"},
+		{"produce-MB_s", "throughput"}, {"synced-MB_s", "throughput to disk"}, {"disk-written-B_B", "disk writes per byte"},
+		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "throughput relative to no consumers"},
+		{"disk-read-MB", "read from disk"}, {"small-p50-us", "small producer p50"},
+		{"small-p99-us", "small producer p99"}, {"delivered-MB_s", "delivered"}, {"cores-cores", "CPU"},
 		{"e2e-p50-us", "p50"}, {"e2e-p95-us", "p95"}, {"e2e-p99-us", "p99"}, {"e2e-p99w-us", "windowed p99"},
-		{"e2e-p99.9-us", "p99.9"}, {"over-floor-ratio", "the ratio of the windowed p99 to the device's p50"},
+		{"e2e-p99.9-us", "p99.9"}, {"over-floor-ratio", "windowed p99 / device p50"},
 		{"RSS-loaded-MB", "memory"}, {"RSS-idle-MB", "idle memory"},
 	}
-	sustainedPeers = []labelled{{"kafka", "Kafka's"}, {"device", "the device's"}, {"baseline", "the baseline's"}, {"new", "a new broker's"}}
+	sustainedPeers = []labelled{{"kafka", "Kafka's"}, {"kafka-flush", "flushing Kafka's"},
+		{"device", "the device's"}, {"baseline", "the baseline's"}, {"new", "a new broker's"}}
 )
 
 // label returns the sort position and title of a name component. Unknown ones sort last and keep their name.
@@ -40,6 +44,15 @@ func label(list []labelled, r result, key string) (place int, title string) {
 		return i, list[i].title
 	}
 	return len(list), name
+}
+
+// measureTitle names the metric of a comparison. One without a title has its name, without the unit.
+func measureTitle(r result) string {
+	place, title := label(sustainedMeasures, r, "measure")
+	if i := strings.LastIndex(title, "-"); place == len(sustainedMeasures) && i > 0 {
+		return strings.ReplaceAll(title[:i], "-", " ")
+	}
+	return title
 }
 
 // sustainedTarget bounds StreamBus's ratio to a peer or, if peer is empty, its absolute value. The result's name gives
@@ -82,21 +95,16 @@ var sustainedTargets = []sustainedTarget{
 // because a new broker must not be slow either.
 const historyMargin = 0.15
 
-// targetCheck is a result beside its target, both formatted.
-type targetCheck struct {
-	result, limit string
-	met           bool
-	absolute      bool // the target is not a ratio to a peer
-}
-
 // checkSustained compares a result with its target. ok is false if it has none.
 func checkSustained(r result) (c targetCheck, ok bool) {
 	peer := part(r.name, "peer")
 	x, hasRatio := r.values["x-peer"]
 	_, whose := label(sustainedPeers, r, "peer")
-	c.result = number(x) + "× " + whose
+	c = targetCheck{from: r, What: measureTitle(r)}
+	_, c.Load = label(sustainedLoads, r, "load")
+	c.Result = number(x) + "× " + whose
 	if hasRatio && peer == "new" && part(r.name, "measure") == "produce-MB_s" {
-		c.limit, c.met = fmt.Sprintf("%s–%s×", number(1-historyMargin), number(1+historyMargin)), math.Abs(x-1) <= historyMargin
+		c.Limit, c.Met = fmt.Sprintf("%s–%s×", number(1-historyMargin), number(1+historyMargin)), math.Abs(x-1) <= historyMargin
 		return c, true
 	}
 	for _, t := range sustainedTargets {
@@ -106,23 +114,27 @@ func checkSustained(r result) (c targetCheck, ok bool) {
 		switch {
 		case t.peer == "" && (peer == "kafka" || peer == "none"): // check each absolute value in one row only
 			x = r.values["streambus"]
-			c = targetCheck{result: r.format("streambus"), limit: withUnit(t.limit, r.unitOf("streambus")), absolute: true}
+			c.Result, c.Limit = r.format("streambus"), withUnit(t.limit, r.unitOf("streambus"))
 		case t.peer == peer && hasRatio:
-			c.limit = number(t.limit) + "×"
+			c.Limit = number(t.limit) + "×"
 		default:
 			continue
 		}
-		if c.met = x <= t.limit; part(r.name, "better") == "more" {
-			c.met = x >= t.limit
+		if part(r.name, "better") == "more" {
+			c.Met, c.Limit = x >= t.limit, "≥ "+c.Limit
+		} else {
+			c.Met, c.Limit = x <= t.limit, "≤ "+c.Limit
+		}
+		if math.IsInf(r.values["streambus"], 1) { // even if the peer is overloaded too
+			c.Met, c.Result = false, "overloaded"
 		}
 		return c, true
 	}
 	return targetCheck{}, false
 }
 
-// sustainedRows returns the sustained-load results in table order.
-func sustainedRows(s set) set {
-	rows := s.under("Sustained")
+// sustainedOrder sorts the results of bench/peers into table order, and returns them.
+func sustainedOrder(rows set) set {
 	by := func(list []labelled, key string, a, b result) int {
 		i, _ := label(list, a, key)
 		j, _ := label(list, b, key)

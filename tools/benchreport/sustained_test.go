@@ -12,12 +12,15 @@ func TestSustainedTargets(t *testing.T) {
 		bench+"1MB/measure=disk-written-B_B/better=less/peer=kafka 3 1.2 streambus 1 peer 1.2 x-peer",
 		bench+"rate-10KiB/measure=e2e-p95-us/better=less/peer=none 3 30000 streambus",
 		bench+"rate-10KiB/measure=e2e-p99-us/better=less/peer=kafka 3 80000 streambus 40000 peer 2 x-peer",
+		bench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 +Inf streambus +Inf peer 1 x-peer",
 		bench+"history-1MB"+history+"130 streambus 100 peer 1.3 x-peer",
 		bench+"history-64KB"+history+"80 streambus 100 peer 0.8 x-peer",
 		bench+"history-1KB"+history+"90 streambus 100 peer 0.9 x-peer")
-	wantAll(t, pageOf(t, dir), "meets 3 of its 9 performance targets",
-		"| 1 MB batches | throughput to disk is 0.8× Kafka's (1.2×); write amplification is 1.2 (1.1) |",
-		"| p95 is 30 ms (20 ms); p99 is as above (50 ms) |",
-		"| throughput is 1.3× a new broker's (0.85–1.15×) |", "| throughput is 0.8× a new broker's (0.85–1.15×) |")
-	wantAll(t, reportOf(t, file), "| 450 MB/s | 400 MB/s | 0.89 | 0.85×, met |", "| 40 ms | 80 ms | 2 | 50 ms, missed |")
+	for _, text := range []string{pageOf(t, dir), reportOf(t, file)} {
+		wantAll(t, text, "meets 3 of 10 performance targets",
+			"| MISSED | 1 MB batches | throughput to disk | 0.8× Kafka's | ≥ 1.2× |",
+			"| met | 1 MB batches | throughput to disk | 0.89× the device's | ≥ 0.85× |",
+			"| MISSED | 200 MB/s over 200 partitions | p99 | overloaded |", "| p95 | 30 ms | ≤ 20 ms |",
+			"| MISSED | 1 MB batches after other loads | throughput | 1.3× a new broker's | 0.85–1.15× |")
+	}
 }

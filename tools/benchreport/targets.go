@@ -6,13 +6,10 @@ import (
 	"strings"
 )
 
-// size is a record size: one column of the targets table.
-type size struct{ Title, name, record string }
+// sizes are the record sizes that have targets.
+var sizes = []labelled{{"100B", "100 B"}, {"1KiB", "1 KiB"}, {"10KiB", "10 KiB"}}
 
-var sizes = []size{{"small, 100 B", "100 B", "100B"}, {"medium, 1 KiB", "1 KiB", "1KiB"}, {"large, 10 KiB", "10 KiB", "10KiB"}}
-
-// target is a performance target. SIZE in the benchmark name stands for the record size. A benchmark without it has
-// small records only.
+// target is a performance target. what has the form "load: metric". SIZE stands for each record size.
 type target struct {
 	what, bench, unit string
 	limit             float64
@@ -29,89 +26,95 @@ const (
 )
 
 var targets = []target{
-	{"end-to-end p50", endToEnd, "p50-us", 5, false, 1e-3, "ms"},
-	{"end-to-end p95", endToEnd, "p95-us", 20, false, 1e-3, "ms"},
-	{"end-to-end p99", endToEnd, "p99-us", 50, false, 1e-3, "ms"},
-	{"end-to-end p99.9", endToEnd, "p99.9-us", 100, false, 1e-3, "ms"},
-	{"one producer", producing, "records/s", 10_000, true, 1, "records/s"},
-	{"one consumer", consuming, "records/s", 10_000, true, 1, "records/s"},
-	{"three brokers, three replicas", clustered, "p50-records/s", 100_000, true, 1, "records/s"},
-	{"broker CPU at 10,000 records/s", endToEnd, "cores", 1, false, 1, "cores"},
-	{"broker peak memory at 10,000 records/s", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
-	{"produce network overhead", producing, "overhead-%", 10, false, 1, "%"},
-	{"consume network overhead", consuming, "overhead-%", 10, false, 1, "%"},
+	{"10,000 records/s of SIZE: end-to-end p50", endToEnd, "p50-us", 5, false, 1e-3, "ms"},
+	{"10,000 records/s of SIZE: end-to-end p95", endToEnd, "p95-us", 20, false, 1e-3, "ms"},
+	{"10,000 records/s of SIZE: end-to-end p99", endToEnd, "p99-us", 50, false, 1e-3, "ms"},
+	{"10,000 records/s of SIZE: end-to-end p99.9", endToEnd, "p99.9-us", 100, false, 1e-3, "ms"},
+	{"10,000 records/s of SIZE: broker CPU", endToEnd, "cores", 1, false, 1, "cores"},
+	{"10,000 records/s of SIZE: broker peak memory", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
+	{"SIZE records: one producer", producing, "records/s", 10_000, true, 1, "records/s"},
+	{"SIZE records: one consumer", consuming, "records/s", 10_000, true, 1, "records/s"},
+	{"Three replicas: throughput", clustered, "p50-records/s", 100_000, true, 1, "records/s"},
+	{"SIZE records: produce network overhead", producing, "overhead-%", 10, false, 1, "%"},
+	{"SIZE records: consume network overhead", consuming, "overhead-%", 10, false, 1, "%"},
+	{"200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", 90, true, 1, "%"},
+	{"Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", 0.7, true, 1, "ratio"},
 }
 
-// result returns the target's benchmark for a record size.
-func (t *target) result(s set, z size) (result, bool) {
-	return s.find(strings.ReplaceAll(t.bench, "SIZE", z.record))
+// targetCheck is a result beside its target, both formatted.
+type targetCheck struct {
+	from                      result
+	Load, What, Result, Limit string
+	Met                       bool
 }
 
-// measured returns the measured value for a record size, in the unit of the limit.
-func (t *target) measured(s set, z size) (float64, bool) {
-	r, ok := t.result(s, z)
-	v, has := r.values[t.unit]
-	return v * t.scale, ok && has && (z == sizes[0] || strings.Contains(t.bench, "SIZE"))
+// Verdict returns "met" or "MISSED".
+func (c targetCheck) Verdict() string {
+	if c.Met {
+		return "met"
+	}
+	return "MISSED"
 }
 
-// bound formats the limit, such as " < 5 ms".
-func (t *target) bound() string {
-	sign := "<"
+// check compares the result for a record size with the target. ok is false if there is none.
+func (t *target) check(s set, size labelled) (c targetCheck, ok bool) {
+	r, _ := s.find(strings.ReplaceAll(t.bench, "SIZE", size.name))
+	v, ok := r.values[t.unit]
+	v *= t.scale
+	limit := withUnit(t.limit, t.limitUnit)
+	c = targetCheck{from: r, Result: withUnit(v, t.limitUnit), Limit: "< " + limit, Met: v < t.limit}
 	if t.atLeast {
-		sign = ">"
+		c.Limit, c.Met = "> "+limit, v > t.limit
 	}
-	return " " + sign + " " + t.format(t.limit)
+	c.Load, c.What, _ = strings.Cut(strings.ReplaceAll(t.what, "SIZE", size.title), ": ")
+	return c, ok && (size == sizes[0] || strings.Contains(t.bench, "SIZE"))
 }
 
-// format formats a value in the unit of the limit.
-func (t *target) format(v float64) string { return withUnit(v, t.limitUnit) }
-
-func (t *target) met(v float64) bool {
-	if t.atLeast {
-		return v > t.limit
-	}
-	return v < t.limit
-}
-
-// missedTargets writes how many targets are met, and the others by load.
-func (d *doc) missedTargets() {
-	var rows []tableRow
-	checked, missed := 0, 0
-	check := func(met bool, r result, load, text string) {
-		if checked++; met {
-			return
-		}
-		missed++
-		if i := slices.IndexFunc(rows, func(w tableRow) bool { return w.cells[0] == load && w.from.file == r.file }); i >= 0 {
-			rows[i].cells[1] += "; " + text
-		} else {
-			rows = append(rows, tableRow{r, []string{load, text}})
-		}
-	}
-	for _, z := range sizes {
+// checkTargets returns the targets that the results measure, the missed ones first.
+func checkTargets(s set) (all []targetCheck) {
+	for _, size := range sizes {
 		for _, t := range targets {
-			if v, ok := t.measured(d.results, z); ok {
-				r, _ := t.result(d.results, z)
-				load := z.name + " records"
-				if t.bench == endToEnd {
-					load = "10,000 records/s of " + z.name + ", in the client suite's short rounds"
-				}
-				check(t.met(v), r, load, fmt.Sprintf("%s is %s (%s)", t.what, t.format(v), t.format(t.limit)))
+			if c, ok := t.check(s, size); ok {
+				all = append(all, c)
 			}
 		}
 	}
-	for _, r := range sustainedRows(d.results) {
+	for _, r := range sustainedOrder(s.under("Sustained")) {
 		if c, ok := checkSustained(r); ok {
-			if d.shown[r.name] && c.absolute {
-				c.result = "as above"
-			}
-			_, load := label(sustainedLoads, r, "load")
-			_, what := label(sustainedMeasures, r, "measure")
-			check(c.met, r, load, fmt.Sprintf("%s is %s (%s)", what, c.result, c.limit))
+			all = append(all, c)
 		}
 	}
-	if checked > 0 {
-		d.section("Targets", fmt.Sprintf("StreamBus meets %d of its %d performance targets.", checked-missed, checked))
-		d.table([]string{"Load", "Missed: result (target)"}, rows)
+	slices.SortStableFunc(all, func(a, b targetCheck) int { return btoi(a.Met) - btoi(b.Met) })
+	return all
+}
+
+// byVerdict splits the result of checkTargets.
+func byVerdict(all []targetCheck) (missed, met []targetCheck) {
+	if i := slices.IndexFunc(all, func(c targetCheck) bool { return c.Met }); i >= 0 {
+		return all[:i], all[i:]
 	}
+	return all, nil
+}
+
+// tally says how many targets are met.
+func tally(all []targetCheck) string {
+	if len(all) == 0 {
+		return "These benchmarks have no targets."
+	}
+	_, met := byVerdict(all)
+	return fmt.Sprintf("StreamBus meets %d of %d performance targets.", len(met), len(all))
+}
+
+// targets writes the missed and the met targets.
+func (d *doc) targets() {
+	all := checkTargets(d.results)
+	if len(all) == 0 {
+		return
+	}
+	d.section("Targets", tally(all)+" They apply to the local disk, and to Kafka as it ships.")
+	var rows []tableRow
+	for _, c := range all {
+		rows = append(rows, tableRow{c.from, []string{c.Verdict(), c.Load, c.What, c.Result, c.Limit}})
+	}
+	d.table([]string{"", "Load", "Metric", "Result", "Target"}, rows)
 }

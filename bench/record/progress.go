@@ -1,0 +1,84 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/columns"
+)
+
+// progress turns a suite's output into a line for each finished benchmark. It drops the figures and the facts of the run,
+// which are in the saved file, and passes on everything else, such as failures.
+type progress struct {
+	out      io.Writer
+	width    int
+	counts   bool // false for a program that reports its own progress
+	expected int  // number of benchmarks; 0 if unknown
+	done     []string
+	pending  []byte // an incomplete line
+}
+
+var (
+	// resultLine matches a line with a benchmark's name and iteration count.
+	resultLine = regexp.MustCompile(`(?m)^Benchmark(\S*?)(?:-\d+)?[ \t]+\d`)
+	// routineLine matches the other lines of the benchmark format, and go test's report of success.
+	routineLine = regexp.MustCompile(`^(# [a-z][^\sA-Z]*: |(goos|goarch|pkg|cpu): |Unit |ok\s|PASS$|$)`)
+	selection   = regexp.MustCompile(`(?m)^# command: .* -bench (\S+)`)
+)
+
+// Write implements io.Writer.
+func (p *progress) Write(b []byte) (int, error) {
+	p.pending = append(p.pending, b...)
+	for {
+		line, rest, complete := bytes.Cut(p.pending, []byte("\n"))
+		if !complete {
+			return len(b), nil
+		}
+		p.pending = rest
+		if _, err := io.WriteString(p.out, p.format(string(line))); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (p *progress) format(line string) string {
+	m := resultLine.FindStringSubmatch(line)
+	switch {
+	case m == nil && !routineLine.MatchString(line):
+		return line + "\n"
+	case m == nil || !p.counts || slices.Contains(p.done, m[1]):
+		return ""
+	}
+	p.done = append(p.done, m[1])
+	count := fmt.Sprintf("[%d] ", len(p.done))
+	if len(p.done) <= p.expected {
+		count = fmt.Sprintf("[%d/%d] ", len(p.done), p.expected)
+	}
+	return columns.Wrap(count, strings.ReplaceAll(m[1], "/", " "), p.width)
+}
+
+// expectedCases returns the number of benchmarks in the latest complete run of the suite with the -bench pattern of
+// header, or 0 if there is none. go test cannot list sub-benchmarks without running them.
+func (q *request) expectedCases(header string) int {
+	want := selection.FindStringSubmatch(header)
+	recorded, _ := filepath.Glob(filepath.Join(recordedDir, "*-"+q.name+"-*.txt")) // a bad pattern matches nothing
+	for _, file := range slices.Backward(append(recorded, q.lastFile())) {
+		text, _ := os.ReadFile(file) // an unreadable file has no pattern
+		got := selection.FindSubmatch(text)
+		if want == nil || got == nil || string(got[1]) != want[1] || bytes.HasPrefix(text, []byte(incomplete)) {
+			continue
+		}
+		names := map[string]bool{}
+		for _, m := range resultLine.FindAllSubmatch(text, -1) {
+			names[string(m[1])] = true
+		}
+		return len(names)
+	}
+	return 0
+}

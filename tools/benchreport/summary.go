@@ -1,0 +1,151 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/columns"
+)
+
+// table is the main figures of a group. Its first column names the rows.
+type table struct {
+	Title  string
+	Header []string
+	Rows   [][]string
+}
+
+// writeSummary writes the main figures and the targets for a terminal of the given width. No line has the form of a
+// result or a configuration line, so benchstat skips them.
+func writeSummary(s set, width int, out io.Writer) error {
+	if len(s) == 0 {
+		return errors.New("the files have no results")
+	}
+	var text strings.Builder
+	for _, g := range s.groups() {
+		text.WriteString(g.table().render(width))
+	}
+	g, _ := partitioned.take(s.under(partitioned.family))
+	text.WriteString(g.table().render(width) + backEnds(s).render(width) + "\n")
+	note := "figures are medians."
+	if strings.Contains(text.String(), "  ratio") {
+		note += " A ratio divides the two columns before it within each round: higher is better for throughput, and " +
+			"lower for time. A wide range means that the machine was busy."
+	}
+	if strings.Contains(text.String(), " p=") {
+		note += " p is the number of partitions."
+	}
+	text.WriteString(columns.Wrap("Note: ", note, width))
+	for _, warning := range s.warnings() {
+		text.WriteString(columns.Wrap("Warning: ", warning, width))
+	}
+	checks := checkTargets(s)
+	if len(checks) > 0 {
+		t := columns.Table{Header: []string{"Targets", "result", "target", ""}}
+		for i, c := range checks {
+			if i == 0 || c.Load != checks[i-1].Load {
+				t.Add(c.Load)
+			}
+			t.Add("  "+c.What, c.Result, c.Limit, c.Verdict())
+		}
+		text.WriteString("\n" + t.Render(width))
+	}
+	_, err := io.WriteString(out, text.String()+"\n"+tally(checks)+"\n")
+	return err
+}
+
+// warnings lists the reasons to distrust the results.
+func (s set) warnings() (all []string) {
+	for _, r := range s.runs() {
+		if why := r.config["incomplete"]; why != "" {
+			all = append(all, r.file+" is incomplete: "+why)
+		}
+		if failed := r.failedPreflight(); failed != "" {
+			all = append(all, "preflight checks failed for "+r.file+": "+failed)
+		}
+	}
+	return all
+}
+
+func (t table) render(width int) string {
+	if len(t.Rows) == 0 {
+		return ""
+	}
+	c := columns.Table{Header: t.Header, Rows: t.Rows, Indent: "  "}
+	for i := 1; i < len(t.Header); i++ {
+		c.Right = append(c.Right, i)
+	}
+	return "\n" + columns.Wrap("", t.Title, width) + c.Render(width)
+}
+
+func (g *group) table() table {
+	if g.columns == nil {
+		return g.sides()
+	}
+	title, labels := g.labels()
+	t := table{Title: title, Header: []string{""}}
+	for _, c := range g.columns {
+		t.Header = append(t.Header, c.title)
+	}
+	last := g.columns[len(g.columns)-1].name
+	ranged := slices.Contains(g.results.units(), last+":min")
+	if ranged {
+		t.Header = append(t.Header, "range")
+	}
+	for i, r := range g.results {
+		row := []string{labels[i]}
+		for _, c := range g.columns {
+			row = append(row, r.figure(c.name))
+		}
+		if ranged {
+			row = append(row, r.figure(last+":min")+"–"+r.figure(last+":max"))
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t
+}
+
+// sides tabulates a comparison of bench/peers, with a row for each metric and a column for each side.
+func (g *group) sides() table {
+	t := table{Title: g.title, Header: []string{"", "StreamBus"}}
+	for _, r := range g.results {
+		if peer := part(r.name, "peer"); peer != "none" && !slices.Contains(t.Header, peer) {
+			t.Header = append(t.Header, peer)
+		}
+	}
+	for _, r := range g.results {
+		what := measureTitle(r)
+		i := slices.IndexFunc(t.Rows, func(row []string) bool { return row[0] == what })
+		if i < 0 {
+			i = len(t.Rows)
+			t.Rows = append(t.Rows, append([]string{what, r.figure("streambus")}, make([]string, len(t.Header)-2)...))
+		}
+		if j := slices.Index(t.Header, part(r.name, "peer")); j >= 0 {
+			t.Rows[i][j] = r.figure("peer")
+		}
+	}
+	return t
+}
+
+// backEnds compares the storage results that differ only in their I/O back end.
+func backEnds(s set) table {
+	t := table{Title: "MB/s with io_uring and with system calls, in consecutive runs",
+		Header: []string{"", "io_uring", "syscalls", "ratio", "CPU ratio"}}
+	for _, ring := range s {
+		name, ok := strings.CutSuffix(ring.name, "/io=uring")
+		calls, paired := s.find(name + "/io=sync")
+		if !ok || !paired {
+			continue
+		}
+		ratio := func(unit string) string {
+			if calls.values[unit] == 0 {
+				return "-"
+			}
+			return number(ring.values[unit] / calls.values[unit])
+		}
+		name = strings.ReplaceAll(shorten.Replace(strings.TrimPrefix(name, "Storage_")), "/", " ")
+		t.Rows = append(t.Rows, []string{name, ring.figure("MB/s"), calls.figure("MB/s"), ratio("MB/s"), ratio("CPU-s/GB")})
+	}
+	return t
+}

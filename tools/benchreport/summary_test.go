@@ -1,0 +1,89 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/internal/columns"
+)
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
+
+func summaryOf(t *testing.T, file string, width int) (set, string) {
+	t.Helper()
+	s, err := readFiles([]string{file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := writeSummary(s.newest(), width, &out); err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.SplitSeq(out.String(), "\n") {
+		if columns.Width(line) > width {
+			t.Errorf("%s: wider than %d columns: %s", file, width, line)
+		}
+	}
+	return s, out.String()
+}
+
+func TestSummaryGolden(t *testing.T) {
+	for _, width := range []int{80, 120} {
+		_, got := summaryOf(t, "testdata/results.txt", width)
+		name := fmt.Sprintf("testdata/summary-%d.golden", width)
+		if *rewrite {
+			if err := os.WriteFile(name, []byte(got), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if want, err := os.ReadFile(name); err != nil || got != string(want) {
+			t.Errorf("%s differs (%v); -rewrite updates it. Got:\n%s", name, err, got)
+		}
+	}
+}
+
+func TestManualQuotesTheSummary(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/internals/benchmarking.md")
+	_, sample, found := strings.Cut(string(manual), "```text\n")
+	if err != nil || !found {
+		t.Fatalf("the manual has no sample (%v)", err)
+	}
+	sample, _, _ = strings.Cut(sample, "```")
+	_, got := summaryOf(t, "testdata/results.txt", 80)
+	wantAll(t, strings.Join(strings.Fields(got), " "), strings.Split(strings.Join(strings.Fields(sample), " "), "…")...)
+}
+
+// A suite's redirected output has its summary too, and benchstat must still read it.
+func TestSummariesFitAndDoNotDisturbResults(t *testing.T) {
+	for _, file := range recordedFiles() {
+		want, summary := summaryOf(t, file, 80)
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		both := filepath.Join(t.TempDir(), filepath.Base(file))
+		if err := os.WriteFile(both, append([]byte(summary), text...), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readFiles([]string{both}); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the summary changes the results (%v)", file, err)
+		}
+	}
+}
+
+func TestPlanWarnsOfTooFewRounds(t *testing.T) {
+	base := record(t, t.TempDir(), "b.txt", "2026-01-01T00:00:00Z", "BenchmarkA 1 1 MB/s 1 CPU-s/GB 1 p50-us 1 p99-us")
+	for count, warns := range map[string]bool{"4": true, "5": false} {
+		var out strings.Builder
+		err := run([]string{"plan", "-count", count, base}, &out, io.Discard)
+		if err != nil || strings.Contains(out.String(), "COUNT=5") != warns {
+			t.Errorf("-count %s: %v, %q", count, err, out.String())
+		}
+	}
+}
