@@ -204,7 +204,7 @@ func cards(s *Scenario) []card {
 		}
 		list = append(list, c)
 	}
-	c := card{"Errors", formatCount(t.Failed + t.Unknown), formatCount(t.Dropped) + " dropped, " + formatCount(t.Late) + " late", "good"}
+	c := card{"Errors", formatCount(t.Failed + t.Unknown), formatCount(t.Dropped) + " dropped", "good"}
 	if t.Failed+t.Unknown+t.Dropped > 0 {
 		c.Class = "bad"
 	}

@@ -146,7 +146,7 @@ func (c *canvas) swatch(x, y float64, n int) {
 		n%colors, dashes[n/colors], x, y)
 }
 
-// keyMarker draws a marker in a color that no variant has.
+// keyMarker draws a marker in a neutral color.
 func (c *canvas) keyMarker(x, y float64, key markerKey) {
 	c.WriteString(`<g class="key">`)
 	c.marker(x, y, key.status, key.text)

@@ -84,7 +84,7 @@
       const y = top + ((down || 0) + 3) * px;
       if (down) { // legible over lines
         const ink = ctx.fillStyle;
-        ctx.fillStyle = fade(color("card"), .82); ctx.fillRect(a + 2 * px, y - px, ctx.measureText(t).width + 4 * px, 14 * px); ctx.fillStyle = ink;
+        ctx.fillStyle = fade(color("card"), .65); ctx.fillRect(a + 2 * px, y - px, ctx.measureText(t).width + 4 * px, 14 * px); ctx.fillStyle = ink;
       }
       ctx.fillText(t, a + 4 * px, y);
     };
