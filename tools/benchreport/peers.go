@@ -73,7 +73,7 @@ func (d *doc) kafka() {
 }
 
 func volumeNote(rows []tableRow) string {
-	return fmt.Sprintf("The disk is a model of a cloud volume: %s %s. Kafka as it ships can exceed those limits for as long as "+
+	return fmt.Sprintf("The brokers use a simulated cloud volume, a %s %s. Kafka as it ships can exceed those limits for as long as "+
 		"the page cache absorbs the load.", rows[0].from.config["volume"], method("measure-on-a-network-volume"))
 }
 

@@ -49,9 +49,9 @@ func TestBothDisksShowThreeSides(t *testing.T) {
 	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "# settings-kafka: defaults, a=1",
 		bench+"kafka 3 2000 streambus 4000 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
 		bench+"kafka-flush 3 2000 streambus 2000 peer 1 x-peer 0.9 x-peer:min 1.1 x-peer:max")
-	record(t, volume, "p.txt", "2026-01-02T00:00:00Z", "# volume: 125 MB/s", "# preflight: swap is on (off)",
+	record(t, volume, "p.txt", "2026-01-02T00:00:00Z", "# volume: model with 125 MB/s", "# preflight: swap is on (off)",
 		bench+"kafka 3 8000 streambus 4000 peer 2 x-peer 1.5 x-peer:min 3 x-peer:max",
 		bench+"kafka-flush 3 8000 streambus +Inf peer 0 x-peer 0 x-peer:min 0 x-peer:max")
 	wantAll(t, pageOf(t, dir), "| 2 ms | 4 ms (0.4–0.6) | 2 ms (0.9–1.1) |", "| 8 ms | **4 ms** (1.5–3) | overloaded |",
-		"**Kafka as it ships:** `defaults, a=1`", "cloud volume: 125 MB/s", "results/volume/p.txt): `swap is on (off)`")
+		"**Kafka as it ships:** `defaults, a=1`", "a model with 125 MB/s", "results/volume/p.txt): `swap is on (off)`")
 }
