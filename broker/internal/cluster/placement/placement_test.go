@@ -367,3 +367,20 @@ func BenchmarkBalance(b *testing.B) {
 		})
 	}
 }
+
+// P7: broker 2 has its share, and is the only one with room for a replica from the full disk of broker 1.
+func TestRestartDoesNotRaiseTheShare(t *testing.T) {
+	const gib = 1 << 30
+	for _, down := range []bool{false, true} {
+		p := New([]Broker{{ID: 1, Total: gib, Used: gib}, {ID: 2, Total: 100 * gib},
+			{ID: 3, Total: gib, Used: gib, Down: down, Cordoned: down}}, Options{})
+		var parts []Partition
+		for n, id := range []int32{1, 2, 2, 3} {
+			parts = append(parts, Partition{Topic: "t", Index: int32(n), Bytes: gib, Before: []int32{id}, Replicas: []int32{id}})
+			p.Add(parts[n])
+		}
+		if p.Pursue(parts, Goals{Relieve: []int32{1}}); parts[0].Replicas[0] != 1 {
+			t.Errorf("broker 3 is down: %t; the replica moves to broker %d", down, parts[0].Replicas[0])
+		}
+	}
+}

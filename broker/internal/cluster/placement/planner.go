@@ -53,8 +53,8 @@ type Planner struct {
 	rng     *rand.Rand
 	racked  bool // some broker has a rack
 
-	replicas  int // of the added partitions, under the plan so far
-	receivers int // the brokers that are live, and neither cordoned nor emptied
+	replicas int // of the added partitions, under the plan so far
+	sharers  int // the brokers that count in the mean of P7
 }
 
 // broker is a Broker under the plan so far.
@@ -85,7 +85,7 @@ func New(brokers []Broker, o Options) *Planner {
 		limit := b.Limit(o.MaxUsage) - max(b.Total-b.Reserve-b.Other, 0)/100*int64(o.Headroom)
 		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: limit}
 		p.brokers, p.racked = append(p.brokers, p.byID[b.ID]), p.racked || b.Rack != ""
-		p.receivers += penalty(!b.Down && !b.Cordoned && !b.Emptied)
+		p.sharers += penalty(p.byID[b.ID].shares())
 	}
 	slices.SortFunc(p.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
 	return p
@@ -129,6 +129,7 @@ func (p *Planner) count(part *Partition, sign int) {
 	p.replicas += sign * len(part.Replicas)
 	for n, id := range part.Replicas {
 		b := p.broker(id)
+		p.sharers -= penalty(b.shares())
 		topic := b.topics[part.Topic]
 		topic.Replicas += sign
 		b.all.Replicas += sign
@@ -144,6 +145,7 @@ func (p *Planner) count(part *Partition, sign int) {
 			b.incoming += int64(sign) * part.Bytes
 			b.receives += sign
 		}
+		p.sharers += penalty(b.shares())
 	}
 }
 
@@ -180,8 +182,12 @@ func (p *Planner) inRack(replicas []int32, rack string) (n int) {
 	return n
 }
 
-// hasShare reports whether a broker has a third more replicas than the mean of those that may get some (P7).
-func (p *Planner) hasShare(b *broker) bool { return 3*b.all.Replicas*p.receivers >= 4*p.replicas }
+// shares reports whether a broker counts in the mean of P7: it has replicas, or may get some. If only the latter
+// counted, a restart would raise the others' shares and start moves.
+func (b *broker) shares() bool { return b.all.Replicas > 0 || b.movable() && !b.Emptied }
+
+// hasShare reports whether a broker has a third more replicas than the mean (P7).
+func (p *Planner) hasShare(b *broker) bool { return 3*b.all.Replicas*p.sharers >= 4*p.replicas }
 
 // Usage is the effect of a plan on a broker. Sizes are in bytes.
 type Usage struct {
