@@ -2,9 +2,8 @@
 
 Each size has a rate and a resource budget per 10,000 records per second: under one core, under 500 MB of memory, and
 under 10 % network overhead. Producers linger up to 20 ms, because requests of one or two records exceed that budget.
-Each size is a scenario with its own verdict, and the run passes if all do. The last line names the largest size that the
-machine supports. If the broker and loadscript share a machine, they compete for its cores, so a size that fails here may
-pass on two machines.
+The run passes if every size does, and its last line names the largest size that the machine supports. If the broker and
+loadscript share a machine, they compete for its cores, so a size that fails here may pass on two machines.
 Takes 6 minutes by default, 2 per size, plus the drain; --duration 30s shortens it, --only medium runs one size.
 """
 

@@ -44,7 +44,7 @@ func TestAFullDiskFailsTheRun(t *testing.T) {
 	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true,
 		Stdout: &out, Stderr: &errs})
 	if code != plan.ExitInternal || !strings.Contains(out.String(), "FAIL  exit code 1") ||
-		!strings.Contains(out.String(), "ok    invariant  no_loss") {
+		!strings.Contains(out.String(), "acknowledged, 0 lost") {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
 	if s := errs.String(); !strings.Contains(s, report.SeriesFile) || !strings.Contains(s, "no space left on device") ||
@@ -169,7 +169,7 @@ func TestRepeatAndCompare(t *testing.T) {
 		"--gate"}, &out, &errs); code != plan.ExitInvalid || !strings.Contains(errs.String(), "2 and 2 runs are too few") {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
-	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "too few runs to detect any change") {
+	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "too few runs to detect a change") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

@@ -67,6 +67,11 @@ var quotedInvariants = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InO
 
 // passedChecks collapses the checks that passed into what was verified and a count of each kind.
 func (t *textWriter) passedChecks(s *Scenario) {
+	for _, f := range s.Validity.Findings {
+		if f.Pass && f.Required == "completed" { // a drill, whose outcome is what the run was for
+			t.check(t.mark(true), "", check{Name: f.Name, Measured: f.Measured})
+		}
+	}
 	var verified, counts []string
 	passed := map[string]int{}
 	for _, c := range checks(s) {
