@@ -108,4 +108,55 @@
 //
 // An Append that finds space takes no operation lock. Close, and any request for the exclusive lock (Truncate, Drop, a
 // change of committer), interrupts the holder of the maintenance lock.
+//
+// A mutex in place of an operation lock would deadlock where a truncation waits for a checkpoint. The state snapshot
+// has its own operation lock. Under the segment-list lock, appends that need space would wait for it.
+//
+// Types that share a log's mutex stay in package engine. Separate packages would have to export the log's internals to
+// each other.
+//
+// Switching a log's durability moves it between committers, so Log.SetOptions waits until neither holds a batch. It
+// first checkpoints that the log bypasses the commit log, which is true in both directions while nothing is in flight.
+//
+// # Time
+//
+// The wall clock is used only for timestamps, and for whatever is compared with them. Components take one Clock: Stamp
+// dates what they write, and Age decides what they delete. After a jump, Age uses the earlier of the old and the new
+// clock until the jump is accepted. Downtime is a jump too, so checkpoint.clock carries that state across restarts.
+//
+// A jump back may be a fault or a correction, so Stamp follows it. If the jump is undone, the Clock remembers which
+// timestamps were too early, for the last eight such jumps. Only delete horizons and producer expiry, which clients do
+// not see, count from the later of the two clocks.
+//
+// Never pass the engine a time with a monotonic reading: Go would compare that reading, and see no jump.
+//
+// # Pages that sockets refer to
+//
+// Nothing says when the kernel has released the pages that were handed to a socket (E10). So the cache gives up the
+// pages that it has lent with vmsplice. A socket keeps whole huge pages, so a lent chunk also stays pinned until its
+// client has acknowledged it and asked for more, and at most half of the chunks are on loan. The kernel zeroes the rest
+// of a page that a truncation splits, so a deleted segment shrinks only by whole huge pages.
+//
+// # Direct writes
+//
+// The committer submits a group's direct writes and its frame together, to io_uring or else to several threads.
+// Acknowledged producers occupy the CPUs at just that time, so each further wait would leave the disk idle.
+//
+// The aligned buffer of a direct write doubles as the cache, because the page cache does not have those bytes. It
+// reaches twice as far back as its slowest recent reader. If slow readers pin all of it, or without O_DIRECT, portions
+// go through the page cache.
+//
+// Only compaction and repairs write with RWF_DONTCACHE, because their writes are whole pages. Batches end anywhere, and
+// each such write would wait for its first page.
+//
+// # Compaction
+//
+// A compaction amends the checkpoint with the state of its own log, because replay must not meet a compacted segment,
+// and a whole checkpoint grows with the number of logs.
+//
+// Logs are compacted in the order in which they became due. An express lane takes small and internal ones meanwhile,
+// because interrupting a large round would waste its key map.
+//
+// A follower's log may have offset gaps that its leader compacted. A checkpoint records that before the first gap is
+// accepted. In every other log, a gap is corruption.
 package engine

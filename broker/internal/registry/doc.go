@@ -27,4 +27,13 @@
 //	R12  References resolve only within the registry and the built-in imports (package wire/schema).
 //	R13  The size of schemas, the work for one, and the memory of the state and of parsed schemas are bounded.
 //	R14  Topics without validation never depend on the registry. Every change is audited.
+//
+// # Design
+//
+// Every broker serves reads from memory. A known ID never changes its meaning, so it is served at once. Any other read
+// first passes a barrier: the leader confirms with its ISR that it still leads, and names an offset that the reader
+// waits for.
+//
+// For R4, the state depends only on each key's last record. The highest ID would not survive a permanent deletion, so
+// each deletion also writes it in a record of its own.
 package registry

@@ -51,4 +51,16 @@
 // # Locks
 //
 // leader.mu, cache.mu and checkpoint.mu are never held across I/O. Only checkpoint.mu is taken with another held.
+//
+// # Reads
+//
+// A fetch below the local start never waits for the bucket. It returns cached chunks, or starts a download that wakes
+// it and may outlive it. A follower redirects such a fetch to the leader.
+//
+// Chunks and manifests share one cache of 256 MiB, or an eighth of the memory limit. There is no disk cache. Chunks are
+// in the Go heap, because the kernel's copies dominate and a buffer pool adds no measurable throughput. Those in an
+// unsent response count as response memory, so a client that stops reading cannot fill the cache.
+//
+// A lookup by timestamp returns the first match, so the local log can answer it only if no earlier record matches. Each
+// replica therefore keeps the largest timestamp of the segments that it has deleted.
 package tier

@@ -48,4 +48,36 @@
 //	    that lacks them is deposed.
 //	C9  A reassignment removes no replica while all that it keeps are known to be corrupt, nor before the leader has
 //	    verified them, if its release can.
+//
+// # Autopilot
+//
+// The clocks of healing are in memory. The controller copies them to all brokers every few seconds, and its successor
+// collects the copies. Timestamps in the metadata would depend on the wall clocks, and cost a write for each change of
+// an ISR.
+//
+// Catching up is judged per broker, by whether its replicas' lags shrink in total over a tenth of the delay. One
+// replica's lag grows while the broker fetches the others.
+//
+// Explicit placements need no new kind of record. A pin is a topic default, and the emptied brokers are settings of a
+// broker ID that cannot exist, so older releases keep both. A tagged field of AlterPartitionReassignments marks the
+// moves that a command has planned.
+//
+// # Demotion
+//
+// A broker subtracts scheduling delay from its flush latency. It measures how late a timer fires, which also shows the
+// delays that a cgroup's counters miss. Demoting a broker at its CPU limit would move the load, and the symptom, to the
+// next leader.
+//
+// A demotion changes only which ISR a leader proposes. The high watermark waits for a demoted member until the
+// controller has removed it, so a leader with stale metadata is only slow.
+//
+// A demotion keeps two racks in the ISR, not every rack. Two survive the loss of either. Keeping the third would
+// disable demotion wherever each replica has its own rack.
+//
+// # Clocks
+//
+// The brokers' probes compare their clocks, the first time before a broker opens its partitions. If the clocks differ,
+// a broker expires data by the latest time that a majority has reached, because suspending expiry would fill its disk.
+// For the same reason, a returning broker counts its downtime at once, as far as both the majority and a peer's
+// SteadyTime have advanced. The peers' wall clocks alone would not do, because they often share one wrong source.
 package decisions

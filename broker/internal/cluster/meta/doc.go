@@ -46,4 +46,9 @@
 //	M6  A snapshot is written once the log has a thousand records and twice as many as the snapshot would have. The
 //	    records before it are trimmed only when all of it is durable.
 //	M7  In a cluster, all brokers apply the same entries in the same order.
+//
+// # Snapshots
+//
+// Snapshots keep the metadata log short, not compaction. A snapshot is a run of batches that restates the whole image,
+// so records need no keys, and a start reads one log in one way.
 package meta

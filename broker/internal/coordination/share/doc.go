@@ -50,4 +50,30 @@
 //
 // Session.mu comes before Manager.mu, and that before sharePartition.mu. None is held across I/O or a blocking channel
 // operation. sharePartition.turn is held across reads of the log, and is taken with no lock held.
+//
+// # Ordering by key
+//
+// With share.delivery.order=key, the leader scans ahead of its deliveries, and keeps a queue of unfinished offsets for
+// each key's 64-bit hash. A collision only orders two keys together. A record is blocked unless it is first in its
+// queue. The queues are not stored, so a new leader scans the unfinished offsets again.
+//
+// The Save that commits a lock (K5) also finishes the key's previous record. A lock is stored like a back-off, so a new
+// leader holds the record and its key until the lock ends. If the Save fails or is late, the fetch returns nothing and
+// uses no attempt.
+//
+// A busy key adds nothing to the cost of a Save. Once 500 offsets are blocked, further ones join their key's backlog,
+// and the runs show them as Done, so they merge with their neighbours. The stored state has only a summary of each
+// backlog, and the start offset does not pass it.
+//
+// Where a key is unknown, scanning waits. A batch that cannot be decoded is delivered one record at a time, after all
+// keyed records before it and before anything after it. If retention or compaction has removed a record that an earlier
+// leader had locked, nothing after it is scanned until the lock ends.
+//
+// # Probes
+//
+// Only the coordinator knows where a group without consumers is, and only the leader knows the log. So the coordinator
+// periodically probes each leader with the start offset. The leader answers with the first offset that waits for a
+// consumer, and the age of the oldest unfinished record. If the next offsets are deleted, or have nothing to deliver,
+// it also opens the share partition to finish them, which corrects the lag. It skips only as far as the first record
+// that waits, because counting the markers behind it would mean reading the whole backlog.
 package share

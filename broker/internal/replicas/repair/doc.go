@@ -24,4 +24,12 @@
 //	    a deletion, because the leader's disk may fail before the replacement is complete.
 //	D3  A log is removed only while the metadata lets this broker not lead it (reconcile.Electable).
 //	D4  Leadership moves only to a replica without known corruption, so it does not circle among damaged ones.
+//
+// # Sources of a patch
+//
+// The source is not trusted (D1), so any replica may supply the batches, even one that is out of sync or damaged in the
+// same block.
+//
+// A compacted range is not merged with another replica's version. Each replica removes tombstones on its own schedule,
+// so a mix could resurrect a deleted key. If the bytes differ, the whole replica is replaced.
 package repair

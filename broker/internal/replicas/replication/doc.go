@@ -58,4 +58,16 @@
 //	    offset. A stale replica appends nothing more, and package reconcile replaces it.
 //	F8  A replica is in one lane at a time, and takes no response from an earlier time in that lane. The lanes are not
 //	    ordered, so a late divergence would truncate records that the replica has acknowledged in the other.
+//
+// # Design
+//
+// The window is up to four times replica.fetch.max.bytes per partition. Each response names the range that it covers,
+// because offsets alone cannot tell a dropped response from a compacted range. All extensions of Fetch are tagged
+// fields.
+//
+// On the connection for catching up, partitions below min ISR come first, and among them those with the fewest records
+// to send. Their responses are short and carry no other backlog. The leader chooses, because only it knows the backlog.
+//
+// A follower's buffer pool never blocks. When it is exhausted, responses go to the heap, so one stalled leader cannot
+// stop replication from the others.
 package replication

@@ -39,4 +39,10 @@
 //	    differs, and the leader has what the copy knows to be committed. If the broker is still a replica, its new log must
 //	    agree too. With two replicas the witness is the leader alone. For a replica that a reassignment has just removed,
 //	    V5's comparison counts.
+//
+// # Reassignments
+//
+// By V5, a departing replica remains a source for the repair of those that stay. Each broker reads for that comparison
+// at the receiver's throttle. A leader runs one step at a time, so "cluster verify" may wait for a throttled step: a
+// second of a plain log, or the whole of a compacted one.
 package verify

@@ -29,4 +29,16 @@
 //	    This assumes that no write of a backup is delayed by the whole retention time.
 //	K5  Collection is safe on a deposed controller. What depends on the current image follows a commit by the quorum.
 //	K6  A listing may have any order, and proves only what it shows. That something is missing takes a GET.
+//
+// # Garbage collection
+//
+// The horizon is the last backup that is older than remote.backup.retention.ms. If it is in the cluster's lineage, and
+// the cluster has not claimed the bucket in the last 24 hours, the controller deletes all older and all foreign
+// backups. It stops there if the horizon is a retry, which a copy of the cluster could have written under the same
+// nonce.
+//
+// Otherwise it checks that it still owns the bucket. It then deletes the objects that neither the horizon nor any later
+// manifest can reference, those of topics that the horizon shows as deleted, and those of unknown topics or future
+// leader epochs, which a former owner wrote. For the last kind, a new backup first proves that the controller is
+// current.
 package backup

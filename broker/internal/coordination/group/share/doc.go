@@ -23,4 +23,11 @@
 //	H4  After an Open, a reset or a deletion, no Save with an earlier token succeeds.
 //	H5  Under one token, a Save never replaces the state of a later one.
 //	H6  A partition with a backlog is assigned to every subscriber, unless its topic has more than 64 of them.
+//
+// # Assignment
+//
+// Each member gets the partitions of only a few brokers, because a session on every broker would cost it a long poll
+// there. A member is silent after two heartbeat intervals, and at least 2 s. It stays in the group, but the others
+// divide all partitions among themselves. Members learn of assignments from heartbeats, so they send one at least every
+// second unless all of them have every partition.
 package share
