@@ -28,7 +28,7 @@
 // # Samples of output
 //
 // A ```text block that follows a shell block, with only blank lines between them, is a sample of that block's standard
-// output and standard error at 80 columns. Its lines must appear in the real output, in order. The output may have more
+// output and standard error in a pipe. Its lines must appear in the real output, in order. The output may have more
 // lines. Write … where the sample omits whole words or lines.
 //
 // The comparison ignores whitespace, line breaks, bars and plural endings. Any number with its unit, timestamp, UUID,
