@@ -508,7 +508,7 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 		if err := files[f].commit(); err != nil {
 			return permanentf("save its records: %w", err)
 		}
-		r.progress.note(fmt.Sprintf("saved %d records in %s", *counts[f], files[f].path))
+		r.progress.note(fmt.Sprintf("saved %s in %s", text.Plural(int(*counts[f]), "record"), files[f].path))
 	}
 	if len(schemaIDs) > 0 {
 		remedy := "the saved file has their definitions"
