@@ -22,8 +22,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/streambus/streambus/internal/columns"
 )
 
 // quarter is a placeholder for a quarter of the script's duration.
@@ -122,7 +120,7 @@ func checkScripts(scripts []string) error {
 
 // runScript runs a script and copies its results to out.
 func runScript(ctx context.Context, program string, command []string, dir string, out, errs io.Writer) error {
-	fmt.Fprint(errs, columns.Wrap("   ", program+" "+strings.Join(command, " "), columns.Of(errs)))
+	fmt.Fprintln(errs, "  ", program, strings.Join(command, " "))
 	cmd := exec.CommandContext(ctx, program, command...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 30 * time.Second

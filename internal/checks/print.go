@@ -55,7 +55,9 @@ func Summary(all []Result, width int) string {
 	for _, r := range worstFirst(all) {
 		if !r.Passed {
 			t.Add(r.outcome(), fmt.Sprintf("%s: %s (required: %s)", r.Condition, r.Current, r.Required))
-			t.Add("", "Advice: "+r.Do)
+			for _, line := range r.advice(width) {
+				t.Add("", line)
+			}
 		} else if r.isMeasurement() {
 			t.Add(passed, r.Condition+": "+r.Current)
 		}
@@ -63,20 +65,34 @@ func Summary(all []Result, width int) string {
 	return t.Render(width)
 }
 
-// Verdict returns a sentence that says whether subject is ready, and counts the results.
+// advice returns the lines of r.Do for Summary. Advice that is too wide breaks after its last colon, where a command to
+// copy may follow.
+func (r Result) advice(width int) []string {
+	const label = "Advice: "
+	colon := strings.LastIndex(r.Do, ": ")
+	if colon < 0 || width == 0 || columns.Width(string(Warning)+"  "+label+r.Do) <= width {
+		return []string{label + r.Do}
+	}
+	return []string{label + r.Do[:colon+1], r.Do[colon+2:]}
+}
+
+// Verdict returns a sentence that says whether subject is ready, and counts the results. A warning rules out "ready".
 func Verdict(subject string, all []Result, width int) string {
 	counts := map[string]int{}
 	for _, r := range all {
 		counts[r.outcome()]++
 	}
-	state, parts := "ready for benchmarking", []string{text.Plural(counts[passed], "check") + " passed"}
+	state, parts := "is ready for benchmarking", []string{text.Plural(counts[passed], "check") + " passed"}
+	if counts[string(Warning)] > 0 {
+		state = "may give unreliable results"
+	}
 	if n := counts[string(Stop)]; n > 0 {
-		state, parts = "not ready", append(parts, fmt.Sprint(n, " failed"))
+		state, parts = "is not ready", append(parts, fmt.Sprint(n, " failed"))
 	}
 	if n := counts[string(Warning)]; n > 0 {
 		parts = append(parts, text.Plural(n, "warning"))
 	}
-	return columns.Wrap("", fmt.Sprintf("%s is %s: %s.", subject, state, strings.Join(parts, ", ")), width)
+	return columns.Wrap("", fmt.Sprintf("%s %s: %s.", subject, state, strings.Join(parts, ", ")), width)
 }
 
 // JSON writes the results as one JSON array.

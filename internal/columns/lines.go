@@ -6,7 +6,7 @@ import (
 )
 
 // Lines wraps each overlong line of text; 0 columns means no limit. The rest of an indented line is indented further.
-// Quoted text stays on one line if it fits, so that a name or a command can be copied.
+// Quoted text stays on one line if it fits, and a command in backticks always does, so that it can be copied.
 func Lines(text string, columns int) string {
 	lines := strings.Split(text, "\n")
 	for i, l := range lines {
@@ -25,7 +25,7 @@ func Hang(line string, indent, columns int) string {
 	for columns-indent >= minWidth && Width(line) > columns {
 		at := breakAt(line, columns, "\"`")
 		if at < 0 || Width(line[:at]) > columns {
-			at = breakAt(line, columns, "")
+			at = breakAt(line, columns, "`")
 		}
 		if at < 0 {
 			break
@@ -39,13 +39,11 @@ func Hang(line string, indent, columns int) string {
 // breakAt returns the index of the last space outside quotes that leaves at most columns before it, or else of the first
 // one, or -1.
 func breakAt(line string, columns int, quotes string) int {
-	at, column, indent := -1, 0, indentOf(line)
+	at, indent := -1, indentOf(line)
 	var open rune
 	escaped := false
 	for i, r := range line {
 		switch {
-		case column > columns && at >= 0:
-			return at
 		case escaped:
 			escaped = false
 		case r == '\\':
@@ -55,9 +53,11 @@ func breakAt(line string, columns int, quotes string) int {
 		case open == 0 && strings.ContainsRune(quotes, r):
 			open = r
 		case open == 0 && r == ' ' && i > indent:
+			if at >= 0 && Width(line[:i]) > columns {
+				return at
+			}
 			at = i
 		}
-		column++
 	}
 	return at
 }

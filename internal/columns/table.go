@@ -1,10 +1,8 @@
 package columns
 
 import (
-	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // Table is rows of cells in aligned columns. A row may be shorter than the others.
@@ -125,14 +123,4 @@ func Wrap(label, text string, columns int) string {
 		text = strings.Join(fill(text, columns-indent), "\n"+strings.Repeat(" ", indent))
 	}
 	return label + text + "\n"
-}
-
-var colour = regexp.MustCompile("\x1b\\[[0-9;]*m")
-
-// Width returns the number of characters in s, without its colour codes.
-func Width(s string) int {
-	if strings.ContainsRune(s, '\x1b') {
-		s = colour.ReplaceAllString(s, "")
-	}
-	return utf8.RuneCountInString(s)
 }

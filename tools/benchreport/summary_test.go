@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/golden"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -25,27 +24,15 @@ func summaryOf(t *testing.T, file string, width int) (set, string) {
 	if err := writeSummary(s.newest(), width, &out); err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.SplitSeq(out.String(), "\n") {
-		if columns.Width(line) > width {
-			t.Errorf("%s: wider than %d columns: %s", file, width, line)
-		}
-	}
+	golden.Fits(t, file, out.String(), width)
 	return s, out.String()
 }
 
 func TestSummaryGolden(t *testing.T) {
-	for _, width := range []int{80, 120} {
+	golden.Terminal(t, "summary", *rewrite, func(width int) string {
 		_, got := summaryOf(t, "testdata/results.txt", width)
-		name := fmt.Sprintf("testdata/summary-%d.golden", width)
-		if *rewrite {
-			if err := os.WriteFile(name, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile(name); err != nil || got != string(want) {
-			t.Errorf("%s differs (%v); -rewrite updates it. Got:\n%s", name, err, got)
-		}
-	}
+		return got
+	})
 }
 
 func TestManualQuotesTheSummary(t *testing.T) {

@@ -32,7 +32,7 @@ func preflight(args ...string) (code int, stdout, stderr string) {
 func TestPassedChecksNeedAll(t *testing.T) {
 	for _, args := range [][]string{nil, {"--all"}} {
 		_, out, _ := preflight(append(args, "--window", "10ms", "--dir", "")...)
-		if strings.Contains(out, " ok\n") != (args != nil) || !strings.Contains(out, "\n\nThis machine is ") {
+		if strings.Contains(out, " ok\n") != (args != nil) || !strings.Contains(out, "\n\nThis machine ") {
 			t.Errorf("%v:\n%s", args, out)
 		}
 	}

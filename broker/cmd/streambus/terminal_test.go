@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/golden"
 )
 
 // screens renders the output of common commands.
@@ -44,36 +45,14 @@ func screens(width int) []string {
 
 // TestGoldenOutput covers a pipe, whose width is 0, and two terminals.
 func TestGoldenOutput(t *testing.T) {
-	for _, width := range []int{0, 80, 120} {
-		got, file := strings.Join(screens(width), "---\n"), fmt.Sprintf("testdata/width-%d.golden", width)
-		if *rewrite {
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile(file); err != nil || got != string(want) {
-			t.Errorf("%s differs (%v); -rewrite accepts:\n%s", file, err, got)
-		}
-		if width > 0 {
-			expectFit(t, file, got, width)
-		}
-	}
-}
-
-func expectFit(t *testing.T, name, text string, width int) {
-	t.Helper()
-	for line := range strings.SplitSeq(text, "\n") {
-		if columns.Width(line) > width {
-			t.Errorf("%s: wider than %d columns: %s", name, width, line)
-		}
-	}
+	golden.Terminal(t, "width", *rewrite, func(width int) string { return strings.Join(screens(width), "---\n") }, 0)
 }
 
 func TestEveryHelpFits(t *testing.T) {
 	for queue := []*cobra.Command{rootCommand()}; len(queue) > 0; queue = append(queue[1:], queue[0].Commands()...) {
 		for _, width := range []int{80, 120} {
 			c := queue[0]
-			expectFit(t, c.CommandPath(), columns.Help(c.Long+"\n\n"+c.UsageString(), width), width)
+			golden.Fits(t, c.CommandPath(), columns.Help(c.Long+"\n\n"+c.UsageString(), width), width)
 		}
 	}
 }

@@ -141,7 +141,7 @@ func userDelete(r *remote) *cobra.Command {
 			}
 			if rules, err := a.ACLs(ctx, admin.ACL{Principal: "User:" + args[0]}); err == nil && len(rules) > 0 {
 				fmt.Fprintf(messages(c),
-					"%d ACLs still name this user and would apply to a new user of that name; to delete them: streambus acl delete --allow User:%[2]s --deny User:%[2]s\n",
+					"%d ACLs still name this user and would apply to a new user of that name; to delete them: `streambus acl delete --allow User:%[2]s --deny User:%[2]s`\n",
 					len(rules), args[0])
 			}
 			return printRows(c, r.format, []admin.Result{{Kind: "user", Name: args[0], Done: "deleted"}})

@@ -199,3 +199,14 @@ func TestRepeatWithProgress(t *testing.T) {
 		t.Errorf("%s%s", out.String(), errs.String())
 	}
 }
+
+func TestKafkaPerfFormatReportsFailures(t *testing.T) {
+	t.Parallel()
+	var res report.Results
+	res.Verdict.Fail(plan.ExitInvariant, "invariant violated: no_loss: 1 lost")
+	var out, errs bytes.Buffer
+	code := deliver(&res, runOptions{Format: "kafka-perf", Stdout: &out, Stderr: &errs})
+	if code != plan.ExitInvariant || out.Len() > 0 || !strings.Contains(errs.String(), "1 lost") {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, out.String(), errs.String())
+	}
+}

@@ -85,7 +85,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			return nil, plan.ExitConfig
 		}
 	}
-	progress := report.NewProgress(opts.Stderr, columns.Of(opts.Stderr), colored(opts.Stderr))
+	progress := report.NewProgress(opts.Stderr, ansiWidth(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare,
 		Segment: opts.Segment, RunID: opts.RunID,
@@ -195,6 +195,9 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 		err = report.WriteJSON(opts.Stdout, res)
 	case opts.Format == "kafka-perf":
 		err = report.WriteKafkaPerf(opts.Stdout, res)
+		for _, reason := range res.Verdict.Reasons { // Kafka's line has no place for a failure
+			report.Printf(opts.Stderr, "loadscript: %s\n", reason)
+		}
 	default:
 		err = report.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))
 	}
@@ -229,7 +232,15 @@ func writeFiles(dir string, res *report.Results) (string, error) {
 
 // colored reports whether w is a terminal with colors enabled (https://no-color.org).
 func colored(w io.Writer) bool {
-	return columns.Of(w) > 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	return ansiWidth(w) > 0 && os.Getenv("NO_COLOR") == ""
+}
+
+// ansiWidth returns the width of w if it is a terminal that interprets escape sequences, and otherwise 0.
+func ansiWidth(w io.Writer) int {
+	if os.Getenv("TERM") == "dumb" {
+		return 0
+	}
+	return columns.Of(w)
 }
 
 // local reports whether all brokers are on the loopback interface.

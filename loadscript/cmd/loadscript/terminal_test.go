@@ -174,3 +174,17 @@ func TestTextsFitATerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestDumbTerminalGetsNoEscapeSequences(t *testing.T) {
+	t.Setenv("TERM", "dumb")
+	opts := runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text"}
+	p := tinyPlan()
+	p.Scenarios[0].Stages[0].Duration = time.Second // long enough to show progress
+	shown := strings.Join(onTerminal(t, func(tty *os.File) {
+		opts.Stdout, opts.Stderr = tty, tty
+		runPlan(t.Context(), p, opts)
+	}), "\n")
+	if strings.Contains(shown, "\x1b") || !strings.Contains(shown, "scenario tiny") {
+		t.Errorf("the terminal got %q", shown)
+	}
+}

@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/golden"
 	"github.com/streambus/streambus/internal/stats"
-	"github.com/streambus/streambus/loadscript/internal/golden"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 var pages = flag.String("pages", "", "keep the rendered pages in this directory")
 
@@ -198,7 +200,7 @@ func TestWarnings(t *testing.T) {
 func TestText(t *testing.T) {
 	for name, runs := range map[string]int{"regression": 10, "few-runs": 2} {
 		c := Compare(groups(runs, .03, 1.2, 1), DefaultMargin)
-		golden.Terminal(t, name, func(width int) string { return comparisonText(c, width) })
+		golden.Terminal(t, name, *rewrite, func(width int) string { return comparisonText(c, width) })
 	}
 }
 

@@ -69,3 +69,11 @@ func TestAddedLatencyLeadsWithTheStages(t *testing.T) {
 		t.Errorf("lead cards %q, want the time without writes first", list)
 	}
 }
+
+func TestCardKeepsAFigureWithItsUnit(t *testing.T) {
+	r := sample("replies", 1, 10)
+	addReplies(&r.Scenarios[0])
+	if want := "p50 40.0\u00a0ms, max 600\u00a0ms"; !strings.Contains(render(t, r), want) {
+		t.Errorf("the page lacks %q", want)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -218,7 +219,7 @@ func (p *Progress) achieved(s Snapshot) string {
 func clock(d time.Duration) string { return plan.FormatDuration(d.Round(time.Second)) }
 
 // clip truncates a line to the terminal width. Escape sequences have zero width.
-func clip(s string, columns int) string {
+func clip(s string, width int) string {
 	var b strings.Builder
 	n, escape := 0, false
 	for _, r := range s {
@@ -227,10 +228,10 @@ func clip(s string, columns int) string {
 			escape = true
 		case escape:
 			escape = r != 'm'
-		case n >= columns:
-			continue // keep the escapes that reset the color
 		default:
-			n++
+			if n += columns.Width(string(r)); n > width {
+				continue // keep the escapes that reset the color
+			}
 		}
 		b.WriteRune(r)
 	}

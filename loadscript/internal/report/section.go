@@ -46,6 +46,9 @@ type section struct {
 
 type card struct{ Name, Value, Note, Class string }
 
+// UnbrokenNote returns the note with a no-break space between each figure and its unit.
+func (c card) UnbrokenNote() string { return joinQuantities(c.Note, "\u00a0") }
+
 type check struct {
 	Kind, Name, Measured, Detail string
 	Class                        string // "ok", "bad", "warn", "info"

@@ -50,7 +50,7 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 		t.wrap("machine  ", failed)
 	}
 	for _, f := range files {
-		t.b.WriteString(WrapLines(f+"\n", width))
+		t.b.WriteString(f + "\n") // not wrapped, so that the path can be copied
 	}
 	t.blank()
 	t.wrap(word, fmt.Sprintf("exit code %d: %s", r.Verdict.ExitCode, r.tally()))
@@ -381,7 +381,6 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 		mark = p.bad(fmt.Sprintf("FAIL %d", r.Verdict.ExitCode))
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s", mark, dir)
 	for i := range r.Scenarios {
 		s := &r.Scenarios[i]
 		fmt.Fprintf(&b, "\n  %s: ", s.Name)
@@ -398,6 +397,6 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 		fmt.Fprintf(&b, "\n  %s", reason)
 	}
 	b.WriteByte('\n')
-	_, err := io.WriteString(w, WrapLines(b.String(), columns.Of(w)))
+	_, err := io.WriteString(w, mark+"  "+dir+WrapLines(b.String(), columns.Of(w)))
 	return err
 }

@@ -98,14 +98,20 @@ func (t *textWriter) passedChecks(s *Scenario) {
 // tally sums up the run's checks for the last line. If no check explains a failure, it returns the exit code's meaning.
 func (r *Results) tally() string {
 	count := map[string]int{}
+	weak := 0 // thresholds that passed with a warning
 	for i := range r.Scenarios {
 		for _, c := range checks(&r.Scenarios[i]) {
 			count[c.Class]++
 		}
+		for _, h := range r.Scenarios[i].Thresholds {
+			if h.Pass && h.Weak {
+				weak++
+			}
+		}
 	}
 	switch {
-	case r.Verdict.Pass && count["warn"] > 0:
-		return text.Plural(count["ok"], "check") + " passed, " + text.Plural(count["warn"], "warning")
+	case r.Verdict.Pass && count["warn"]+weak > 0:
+		return text.Plural(count["ok"], "check") + " passed, " + text.Plural(count["warn"]+weak, "warning")
 	case r.Verdict.Pass:
 		return text.Plural(count["ok"], "check") + " passed"
 	case count["bad"] == 0:

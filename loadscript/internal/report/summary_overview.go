@@ -36,7 +36,8 @@ func (s *Scenario) passed() bool { return s.Ran && !s.Partial && s.ExitCode == 0
 
 // comparesSizes reports whether the scenarios run the same producers one after another, each at a higher constant rate.
 // Such a run asks how much load is supported, so the summary answers that instead of detailing each scenario. A run that
-// violated an invariant supports no load, and gets the full summary.
+// violated an invariant supports no load, and gets the full summary. So does one without thresholds, which passes
+// however slow the cluster is.
 func (r *Results) comparesSizes() bool {
 	same := func(a, b plan.Produce) bool {
 		return a.Producers == b.Producers && a.Acks == b.Acks && a.Compression == b.Compression && a.Linger == b.Linger &&
@@ -48,7 +49,7 @@ func (r *Results) comparesSizes() bool {
 		constant := len(c.Stages) == 1 && c.Stages[0].Kind == "hold" && c.Executor == nil
 		undisturbed := c.Beside == "" && len(c.Faults) == 0 && len(r.Scenarios[i].Recoveries) == 0
 		alike := len(c.Consume) == len(first.Consume) && slices.EqualFunc(c.Produce, first.Produce, same)
-		if !constant || !undisturbed || !alike || c.PeakRate() <= rate {
+		if !constant || !undisturbed || !alike || len(c.Thresholds) == 0 || c.PeakRate() <= rate {
 			return false
 		}
 		rate = c.PeakRate()

@@ -1,13 +1,16 @@
 package report
 
 import (
+	"flag"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/golden"
+	"github.com/streambus/streambus/internal/golden"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 func passingRun() *Results {
 	r := realisticRun(60, 1)
@@ -56,6 +59,7 @@ func sizingRun(codes [3]plan.ExitCode) *Results {
 		s, rate := base, float64(1000*(i+1))
 		s.Name, s.ExitCode, s.Totals.OfferedRate, s.Totals.AckedRate = name, int(codes[i]), rate, rate
 		s.Config.Stages = []plan.Stage{{Kind: "hold", Duration: time.Minute, From: rate, To: rate}}
+		s.Config.Thresholds = []plan.Threshold{{Metric: "produce.latency"}}
 		if codes[i] != plan.ExitPass {
 			r.Verdict.Fail(codes[i], name+": "+codes[i].String())
 		}
@@ -67,7 +71,7 @@ func sizingRun(codes [3]plan.ExitCode) *Results {
 func TestSummary(t *testing.T) {
 	for name, r := range map[string]*Results{"pass": passingRun(), "failure": failingRun(), "faults": runWithFaults(),
 		"sizing": sizingRun([3]plan.ExitCode{2: plan.ExitThreshold})} {
-		golden.Terminal(t, name, func(width int) string { return summaryText(r, []string{"report   out/report.html"}, width, false) })
+		golden.Terminal(t, name, *rewrite, func(width int) string { return summaryText(r, []string{"report   out/report.html"}, width, false) })
 	}
 }
 
@@ -90,6 +94,11 @@ func TestSummaryEndsWithTheSupportedSize(t *testing.T) {
 	if r.comparesSizes() {
 		t.Error("scenarios with different producers count as sizes of one load")
 	}
+	r = sizingRun([3]plan.ExitCode{})
+	r.Scenarios[2].Config.Thresholds = nil
+	if r.comparesSizes() {
+		t.Error("a load counts as supported although no threshold judged it")
+	}
 }
 
 func TestWrapLines(t *testing.T) {
@@ -98,5 +107,30 @@ func TestWrapLines(t *testing.T) {
 		if got := WrapLines(message, width); got != want {
 			t.Errorf("width %d: %q, want %q", width, got, want)
 		}
+	}
+}
+
+func TestPathsAndCommandsCanBeCopied(t *testing.T) {
+	const path = "report   my results/of the  nightly load test/report.html"
+	if got := summaryText(passingRun(), []string{path}, 40, false); !strings.Contains(got, path) {
+		t.Errorf("the summary alters the path:\n%s", got)
+	}
+	const command = "`loadscript run spike.star --rate 5k/s --duration 1m`"
+	if got := WrapLines("did you mean "+command+"?", 40); !strings.Contains(got, command) {
+		t.Errorf("the command is split: %q", got)
+	}
+}
+
+func TestClipCountsWideCharacters(t *testing.T) {
+	if got := clip("\x1b[1m決済サービスa\x1b[0m", 5); got != "\x1b[1m決済\x1b[0m" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestLastLineCountsAWeakThreshold(t *testing.T) {
+	r := &Results{Scenarios: []Scenario{{Thresholds: []Threshold{{Expr: "produce.latency.p99 < 1s", Pass: true, Weak: true}}}}}
+	r.Verdict.Pass = true
+	if got := r.tally(); !strings.HasSuffix(got, ", 1 warning") {
+		t.Errorf("got %q", got)
 	}
 }

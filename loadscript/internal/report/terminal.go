@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,12 +19,8 @@ func Printf(w io.Writer, format string, a ...any) {
 func WrapLines(text string, width int) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		if width == 0 || columns.Width(line) <= width {
-			continue
-		}
-		words := strings.TrimLeft(line, " ")
-		indent := strings.Repeat(" ", len(line)-len(words)+2)
-		lines[i] = strings.TrimSuffix(columns.Wrap(indent, words, width)[2:], "\n")
+		indent := len(line) - len(strings.TrimLeft(line, " "))
+		lines[i] = columns.Hang(line, indent+2, width)
 	}
 	return strings.Join(lines, "\n")
 }
@@ -58,13 +53,10 @@ type textWriter struct {
 	width int // of the terminal; 0: no limit
 }
 
-// quantity matches a number with its unit or noun, as in "23.6 ms" and ", 0 lost".
-var quantity = regexp.MustCompile(`(\d) ([nµm]?s\b|%)|(, [\d,]+) `)
-
 // wrap prints a paragraph without breaking a line inside a quantity.
 func (t *textWriter) wrap(label, text string) {
 	const noBreak = "\x00"
-	text = quantity.ReplaceAllString(text, "${1}${3}"+noBreak+"${2}")
+	text = joinQuantities(text, noBreak)
 	t.b.WriteString(strings.ReplaceAll(columns.Wrap(label, text, t.width), noBreak, " "))
 }
 

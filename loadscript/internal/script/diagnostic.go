@@ -77,7 +77,7 @@ func (e Errors) Print(w io.Writer) {
 // wrapMessage wraps the first line of a diagnostic. The rest is mostly code, which must stay aligned with the caret.
 func wrapMessage(diagnostic string, width int) string {
 	message, rest, _ := strings.Cut(diagnostic, "\n")
-	return strings.TrimPrefix(columns.Wrap("  ", message, width), "  ") + rest
+	return columns.Hang(message, 2, width) + "\n" + rest
 }
 
 func posText(p plan.Pos) string {
@@ -137,15 +137,15 @@ func (d Diagnostic) window() (line, pad string, width int) {
 	if to < len(runes) {
 		shownRunes[len(shownRunes)-1] = '…'
 	}
-	width = max(min(width, to-col), 1)
-	padding := make([]rune, 0, col-from)
-	for _, r := range runes[from:col] {
-		if r != '\t' {
-			r = ' '
+	width = max(columns.Width(string(shownRunes[col-from:min(col+width, to)-from])), 1)
+	for _, r := range shownRunes[:col-from] {
+		if r == '\t' {
+			pad += "\t"
+		} else {
+			pad += strings.Repeat(" ", columns.Width(string(r)))
 		}
-		padding = append(padding, r)
 	}
-	return string(shownRunes), string(padding), width
+	return string(shownRunes), pad, width
 }
 
 func clean(s string) string {

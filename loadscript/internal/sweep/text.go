@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // WriteText prints the verdict, the highest rates, the points and the names of the files, fitted to w if it is a terminal.
@@ -37,5 +36,5 @@ func (s *Sweep) summaryText(width int) string {
 		blocks = append(blocks, columns.Wrap("", s.metric+" of "+l.Name, width)+points.Render(width))
 	}
 	files := "report   " + filepath.Join(s.opts.Dir, PageFile) + "\nresults  " + filepath.Join(s.opts.Dir, CSVFile) + ", " + ChartFile + "\n"
-	return strings.Join(append(blocks, report.WrapLines(files, width), verdict), "\n")
+	return strings.Join(append(blocks, files, verdict), "\n")
 }

@@ -1,10 +1,13 @@
 package sweep
 
 import (
+	"flag"
 	"testing"
 
-	"github.com/streambus/streambus/loadscript/internal/golden"
+	"github.com/streambus/streambus/internal/golden"
 )
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 func TestText(t *testing.T) {
 	t.Parallel()
@@ -12,5 +15,5 @@ func TestText(t *testing.T) {
 	a.Name, b.Name = "linger=0ms acks=all", "linger=20ms acks=all"
 	s := sweepOf(t, t.Context(), Options{Rates: []float64{1000, 2000, 4000}, Repeat: 6}, a, b)
 	s.opts.Dir = "out"
-	golden.Terminal(t, "sweep", s.summaryText)
+	golden.Terminal(t, "sweep", *rewrite, s.summaryText)
 }
