@@ -41,19 +41,22 @@ func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now sl
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
 	result, err := reconcile.Partition(local, r.Node, t.Replicas.At(n), effectiveMinISR(r.live.View(), t.Topic, t.Replicas.At(n)), was.err)
 	if local.failed && err == nil {
-		r.logOffline(local.name(), was.err, result.Offline)
+		r.logOffline(local.name(), len(t.Replicas.At(n).Brokers) > 1, was.err, result.Offline)
 	}
 	local.err = result.Offline
 	return local.slot, result.Changed, err
 }
 
 // logOffline logs why a replica is offline. A shortage is retried every second, and logged once.
-func (r *replicaManager) logOffline(name string, was, now error) {
+func (r *replicaManager) logOffline(name string, replicated bool, was, now error) {
 	repeats := func(shortage error) bool { return errors.Is(was, shortage) && errors.Is(now, shortage) }
 	switch _, refills := now.(*partition.Refill); {
 	case refills, repeats(engine.ErrResourceExhausted), repeats(engine.ErrNoRoomForCopy), was != nil && now != nil && was.Error() == now.Error():
 	case errors.Is(now, engine.ErrNoRoomForCopy):
 		r.log.Error("replica must start over, and waits for disk space; free some, or reassign the partition", "partition", name, "err", now)
+	case replicated && errors.Is(now, engine.ErrCorrupt): // the engine's advice is for the only copy
+		r.log.Error("replica is offline until the broker has copied it from the leader; follow the advice in err only if no other "+
+			"replica is intact", "partition", name, "err", now)
 	default:
 		r.log.Error("replica is offline", "partition", name, "err", now)
 	}
