@@ -17,7 +17,7 @@ var variable = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)?`), "0"}, // timestamps
 	{regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`), "0"}, // UUIDs
 	{regexp.MustCompile(`\b[0-9a-f]{6,}\b`), "0"},                              // hexadecimal IDs
-	{regexp.MustCompile(`(< |[+-])?\b(\d+[hm])*\d+([.,:]\d+)*( ?([nµum]?s|min|[mhdkMG]|[kKMGT]?i?B)\b)?`), "#"},
+	{regexp.MustCompile(`(< |\B[+-])?\b(\d+[hm])*\d+([.,:]\d+)*( ?([nµum]?s|min|[mhdkMG]|[kKMGT]?i?B)\b)?`), "#"},
 	{regexp.MustCompile(`([a-z]{3})s\b`), "$1"}, // 1 record, 2 records
 }
 
@@ -77,6 +77,7 @@ func TestMatchSample(t *testing.T) {
 		{"123e4567-e89b-42d3-a456-426614174000", "ffffffff-0000-4abc-bcde-00000000000a", true},
 		{"took 5\n  ms for 2\n  records", "took 1 s for 1 record", true},
 		{"without writes: 246 ms", "without writes: < 100 ms", true},
+		{"saved-….txt", "saved-7B7ILW-740RWKvtiv9X39A.txt", true},
 		{"p99 < 5s", "p99 > 5s", false},
 		{"PASS", "FAIL", false},
 		{"PASS", "", false},
