@@ -417,9 +417,9 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 	return cmd
 }
 
-// chartWidth returns the requested width, the terminal's width, or 100.
+// chartWidth returns the requested width, the terminal's width, or 0.
 func chartWidth(w io.Writer, asked int) int {
-	return cmp.Or(max(asked, 0), columns.Of(w), 100)
+	return cmp.Or(max(asked, 0), columns.Of(w))
 }
 
 func newDoc(stdout io.Writer) *cobra.Command {

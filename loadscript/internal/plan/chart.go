@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -13,9 +14,13 @@ import (
 )
 
 // Chart prints each scenario's offered rate over time, stages and totals, followed by the cluster requirements. The
-// output is plain ASCII and at most width columns wide (minimum 60), so it survives email and CI logs.
+// output is plain ASCII and at most width columns wide (minimum 60), so it survives email and CI logs. With a
+// width of 0 it wraps no text, so that grep finds whole lines.
 func (p *Plan) Chart(w io.Writer, width int) error {
-	out := &chartWriter{width: max(width, 60)}
+	out := &chartWriter{}
+	if width > 0 {
+		out.width = max(width, 60)
+	}
 	out.wrap("", strings.TrimSuffix(p.Script+": "+p.Title, ": "))
 	p.chartParams(out)
 	for i := range p.Scenarios {
@@ -77,7 +82,7 @@ func (s *Scenario) chartRate(out *chartWriter) {
 		return
 	}
 	const left = 11
-	cells := min(out.width-left-2, 100)
+	cells := min(cmp.Or(out.width, 100)-left-2, 100)
 	heights := make([]int, cells)
 	for c := range heights {
 		r := s.peakBetween(columnTime(total, c, cells), columnTime(total, c+1, cells))
