@@ -23,7 +23,8 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
-	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
+	@echo 'building the programs in bin/'
+	@$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
 
 .PHONY: demo
 demo: build ## start a broker, run a short spike against it, verify every record, show the verdict (about a minute)
