@@ -28,10 +28,10 @@ const (
 
 // replicatedWarmUps is each side's number of unmeasured rounds. Three JVMs have to compile their code on the same cores,
 // whereas StreamBus only has to create its commit log.
-var replicatedWarmUps = map[string]int{streambus: 1, "kafka": 3, kafkaFlush: 1}
+var replicatedWarmUps = map[string]int{streambus: 1, "kafka": 4, kafkaFlush: 1}
 
 // replicatedWarmUp is printed above the results.
-const replicatedWarmUp = "1 round for StreamBus and 4 for Kafka, the last of them flushing, " +
+const replicatedWarmUp = "1 round for StreamBus and 5 for Kafka, the last of them flushing, " +
 	"with replicated-rate at four times the rate for twice as long"
 
 // replicatedSettings is printed above the results.
