@@ -90,7 +90,7 @@ func TestFiguresAreCurrent(t *testing.T) {
 				if err != nil {
 					continue
 				}
-				file, newest := newest(t, f[0], f[1])
+				file, newest := newest(t, filepath.Dir(m[1]), f[0], f[1])
 				if file != m[1] && (quoted > newest*maxRatio || newest > quoted*maxRatio) {
 					t.Errorf("%s says %s %s %s of %s; %s, which is newer, says %v", g, f[0], f[1], f[2], m[1], file, newest)
 				}
@@ -99,10 +99,10 @@ func TestFiguresAreCurrent(t *testing.T) {
 	}
 }
 
-// newest returns the latest recorded run that has this figure.
-func newest(t *testing.T, name, unit string) (newest string, value float64) {
+// newest returns the latest recorded run that has this figure, among those of one disk: dir is "." or "volume".
+func newest(t *testing.T, dir, name, unit string) (newest string, value float64) {
 	t.Helper()
-	all, err := filepath.Glob("../bench/results/*.txt")
+	all, err := filepath.Glob(filepath.Join("../bench/results", dir, "*.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func newest(t *testing.T, name, unit string) (newest string, value float64) {
 		_, date, _ := strings.Cut(string(b), "\n# date: ")
 		date, _, _ = strings.Cut(date, "\n")
 		if date >= last {
-			last, newest, value = date, filepath.Base(f), v
+			last, newest, value = date, filepath.Join(dir, filepath.Base(f)), v
 		}
 	}
 	return newest, value
