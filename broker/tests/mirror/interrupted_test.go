@@ -156,10 +156,9 @@ func TestMirrorConditionalDeletion(t *testing.T) {
 	}
 }
 
-// Wherever a rebuild stops, the target has a complete copy, old or new, and verification passes only with the new one.
-func TestMirrorRebuildInterrupted(t *testing.T) {
-	t.Parallel()
-	source, target := startSite(t), startSite(t)
+// startStaleCopy starts two clusters. The target's copy of the compacted topic t has a key that the source lacks.
+func startStaleCopy(t *testing.T, targetSettings ...string) (source, target *site) {
+	source, target = startSite(t), startSite(t, targetSettings...)
 	now := time.Now()
 	fill := func(s *site, settings map[string]string, keys ...string) {
 		s.create(settings, "t")
@@ -180,6 +179,13 @@ func TestMirrorRebuildInterrupted(t *testing.T) {
 	}
 	fill(source, map[string]string{"cleanup.policy": "compact"}, "kept", "last")
 	fill(target, map[string]string{"cleanup.policy": "compact", "mirror.enable": "true"}, "deleted", "last")
+	return source, target
+}
+
+// Wherever a rebuild stops, the target has a complete copy, old or new, and verification passes only with the new one.
+func TestMirrorRebuildInterrupted(t *testing.T) {
+	t.Parallel()
+	source, target := startStaleCopy(t)
 	copies := func() (complete, siblings int) {
 		ends, _ := target.adm.ListEndOffsets(target.ctx)
 		for name, partitions := range ends {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// startOpenSites starts two clusters that allow whatever no ACL covers. The first has the topics app-1 and app-2.
+// openACLs make a cluster allow whatever no ACL covers.
+var openACLs = []string{harness.EnforceACLs, "allow.everyone.if.no.acl.found=true"}
+
+// startOpenSites starts two clusters with openACLs. The first has the topics app-1 and app-2.
 func startOpenSites(t *testing.T) (a, b *site) {
-	open := []string{harness.EnforceACLs, "allow.everyone.if.no.acl.found=true"}
-	a, b = startSite(t, open...), startSite(t, open...)
+	a, b = startSite(t, openACLs...), startSite(t, openACLs...)
 	a.create(nil, "app-1", "app-2")
 	return a, b
 }
@@ -68,6 +71,11 @@ func TestFilteredListings(t *testing.T) {
 			if checks, err := b.VerifyMirror(b.ctx, a.Client, o); err != nil || !strings.Contains(fmt.Sprint(checks), c.want) {
 				t.Errorf("verification: %v, %v", checks, err)
 			}
+			if c.want != "" {
+				_, err := b.Cutover(b.ctx, a.Client, o)
+				wantError(t, err, "access mirror/"+c.want)
+				b.wantFenced("app-1")
+			}
 			if _, err := b.force(lost(t)); c.want == "" {
 				b.must(err)
 			} else {
@@ -75,6 +83,15 @@ func TestFilteredListings(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFilteredListingIsWaived(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.hide("TRANSACTIONAL_ID", "pay")
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{ACLs: true, Waive: []string{"access:mirror/*/transactional-id/*"}})
+	b.must(err)
+	b.write("app-1", "open")
 }
 
 func TestFilteredGroupsAfterRevocation(t *testing.T) {
@@ -118,6 +135,64 @@ func TestFilteredListingsInReverse(t *testing.T) {
 			_, err = a.ReverseMirror(a.ctx, b.Client, standbyOptions, admin.ReverseOptions{})
 			a.must(err)
 			a.wantFenced("app-2")
+		})
+	}
+}
+
+// Without the ACLs, a reversal cannot know that it sees every group and transaction. It fences, but deletes nothing.
+func TestReverseWithUnknownACLs(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.takeOver(a)
+	a.write("app-1", "unmirrored")
+	a.hide("CLUSTER", "kafka-cluster")
+	save := admin.ReverseOptions{Save: t.TempDir()}
+	_, err := a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{}, save)
+	wantError(t, err, "--waive 'access:mirror/target/cluster'")
+	a.wantFenced("app-1")
+	a.want("app-1", "unmirrored")
+	_, err = a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{Waive: []string{"access:mirror/target/cluster"}}, save)
+	a.must(err)
+	a.want("app-1", "")
+}
+
+// A topic that was never mirrored is in neither cluster's state, and keeps accepting producers if it is hidden.
+func TestReverseWithHiddenNewTopic(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.takeOver(a)
+	a.create(nil, "late")
+	a.hide("TOPIC", "late")
+	_, err := a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{}, admin.ReverseOptions{})
+	wantError(t, err, "--waive 'access:mirror/target/topic/late'")
+	a.wantFenced("app-1")
+	_, err = a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{Waive: []string{"access:mirror/target/topic/late"}}, admin.ReverseOptions{})
+	a.must(err)
+}
+
+// A rebuild deletes the topic, and with it the offsets of the target's own groups, visible or not.
+func TestRebuildSparesLocalGroups(t *testing.T) {
+	t.Parallel()
+	for want, hidden := range map[string]map[string]string{
+		"group local consumes it":      nil,
+		"GROUP_AUTHORIZATION_FAILED":   {"GROUP": "local"},
+		"access:mirror/target/cluster": {"GROUP": "local", "CLUSTER": "kafka-cluster"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			source, target := startStaleCopy(t, openACLs...)
+			target.commit("local", "t", 1)
+			for resource, name := range hidden {
+				target.hide(resource, name)
+			}
+			var notes []string
+			err := target.Mirror(target.ctx, source.Client, admin.MirrorOptions{Until: true,
+				Show: func(_ []admin.MirrorRow, more []string) { notes = append(notes, more...) }})
+			refusal := func(note string) bool { return strings.Contains(note, "cannot rebuild") && strings.Contains(note, want) }
+			if err == nil || !slices.ContainsFunc(notes, refusal) {
+				t.Errorf("%v, with the notes %q", err, notes)
+			}
+			target.want("t", "deleted last")
 		})
 	}
 }

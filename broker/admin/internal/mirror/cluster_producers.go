@@ -50,7 +50,7 @@ func compareTransactions(source, target listing, result string) (checks []Check)
 			id := fmt.Sprint("producer=", ours.ProducerID)
 			checks = append(checks, Check{"broker", "transactional-id/" + ours.TxnID, id, id, result,
 				"both clusters have given it the same producer ID, so its producer must not move without a restart; " +
-					"a producer that starts on an upgraded StreamBus cluster gets a new one"})
+					"restart it on an upgraded StreamBus cluster, which gives it a new ID, or stop it and pass --waive 'broker:transactional-id/*'"})
 		}
 	}
 	return checks

@@ -93,7 +93,7 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 	f := &m.found
 	resources := len(s.with(actionFollow)) + len(s.groups)
 	if len(f.installation) > 0 || resources != f.resources || time.Since(f.compared) >= installationInterval {
-		checks, err := m.checkInstallation(ctx, s, Differs, Differs)
+		checks, err := m.checkInstallation(ctx, s, Differs)
 		if err == nil {
 			var permissions []Check
 			permissions, err = m.target.checkPermissions(ctx, namesOf(s.with(actionFollow)))

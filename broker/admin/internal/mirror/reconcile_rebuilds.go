@@ -111,10 +111,7 @@ func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling, sourceClus
 	if old := m.store.siblingsOf(t.name); len(old) >= maxOldCopies && !slices.Contains(old, sibling) {
 		return permanentf("%d new copies in a row have failed their audits: raise delete.retention.ms on the source", len(old))
 	}
-	groups, err := m.target.listGroups(ctx)
-	if err == nil {
-		err = m.target.checkSeesAllGroups(ctx)
-	}
+	groups, err := m.listTargetGroups(ctx)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/internal/text"
 )
 
-// ReverseOptions say what Reverse may do. Of Options it uses Topics, Replicas, ACLs and the notes of Show.
+// ReverseOptions say what Reverse may do. Of Options it uses Topics, Replicas, ACLs, Waivers and the notes of Show.
 type ReverseOptions struct {
 	Options
 	Save   string // the directory for the records that only the target has; without it, no topic is deleted
@@ -167,12 +167,12 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 		names = slices.DeleteFunc(names, func(name string) bool { return name == c.Name })
 	}
 	hidden, err := r.target.hiddenTopics(ctx, r.selection)
-	if err != nil && !denied(err) {
+	if !denied(err) { // listTargetGroups reports a refusal, after the fence
 		errs = append(errs, err)
 	}
-	if len(hidden) > 0 {
-		r.progress.note("the principal lacks DESCRIBE on topic " + text.Abridge(hidden, 5, ", ") +
-			" on the former primary, so topics that it cannot see still accept producers")
+	for _, pattern := range hidden {
+		errs = append(errs, r.unlessWaived("access", "mirror/target/topic/"+pattern, fmt.Errorf(
+			"the principal lacks DESCRIBE on topic %s on the former primary, so topics that it cannot see still accept producers", pattern)))
 	}
 	slices.Sort(names)
 	var all []*topic
@@ -220,10 +220,7 @@ func newReverseTopic(t *topic) *reverseTopic {
 
 // localGroups returns the target's groups and their offsets.
 func (r *reverser) localGroups(ctx context.Context) (map[string]listedGroup, map[string]committed, error) {
-	groups, err := r.target.listGroups(ctx)
-	if err == nil {
-		err = r.target.checkSeesAllGroups(ctx)
-	}
+	groups, err := r.listTargetGroups(ctx)
 	offsets := r.target.fetchGroups(ctx, slices.Collect(maps.Keys(groups)), func(name string) bool { return groups[name].share })
 	for _, g := range offsets {
 		err = cmp.Or(err, g.err)

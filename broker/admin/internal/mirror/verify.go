@@ -58,7 +58,7 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
 	}
 	if len(s.with(actionFollow)) > 0 {
-		checks, _ := m.checkInstallation(ctx, s, m.cutoverOnly(), Note) // the error has its row
+		checks, _ := m.checkInstallation(ctx, s, m.cutoverOnly()) // the error has its row
 		v.checks = append(v.checks, checks...)
 		if !m.Force { // a forced cutover checks that with or without a verification
 			v.checks = append(v.checks, m.target.checkProducerIDs(ctx, m.cutoverOnly())...)
@@ -115,7 +115,7 @@ func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Chec
 	for _, name := range s.unselected {
 		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(name)})
 	}
-	hidden, err := m.checkVisibility(ctx, Note)
+	hidden, err := m.checkVisibility(ctx, m.cutoverOnly())
 	if err != nil {
 		hidden = append(hidden, unknown("access", "mirror/*", err))
 	}

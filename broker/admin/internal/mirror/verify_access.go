@@ -16,9 +16,9 @@ import (
 )
 
 // checkInstallation compares what the clients of a snapshot's topics and groups depend on besides their data: the brokers'
-// settings, and access. unread is the result of a check for which the principal lacks a permission on the target, and
-// running that of one which concerns only clients that keep running. It also returns the first transient error.
-func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, unread, running string) (checks []Check, transient error) {
+// settings, and access. result is that of a check for which the principal lacks a permission on the target, or which
+// concerns only clients that keep running. It also returns the first transient error.
+func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, result string) (checks []Check, transient error) {
 	failed := func(err error) bool {
 		if !permanent(err) {
 			transient = cmp.Or(transient, err)
@@ -29,19 +29,19 @@ func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, unread, run
 	failed(err)
 	target, targetErr := m.target.brokerSettings(ctx)
 	if failed(targetErr) {
-		checks = []Check{unreadable("broker", targetErr, unread)}
+		checks = []Check{unreadable("broker", targetErr, result)}
 	} else {
 		checks = compareBrokers(source, target, err)
 	}
 	transactions := m.source.transactions(ctx)
 	if len(transactions.ListedTransactions) > 0 || transactions.err != nil {
-		checks = append(checks, compareTransactions(transactions, m.target.transactions(ctx), running)...)
+		checks = append(checks, compareTransactions(transactions, m.target.transactions(ctx), result)...)
 	}
 
 	c := accessComparison{samePrincipals: m.ACLs}
 	c.target, err = m.target.policy(ctx, target, nil)
 	if failed(err) {
-		return append(checks, unreadable("access", err, unread)), transient
+		return append(checks, unreadable("access", err, result)), transient
 	}
 	if !c.target.enforced {
 		return append(checks, c.compare(nil)...), transient

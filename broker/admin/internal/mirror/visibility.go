@@ -54,6 +54,23 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 	return checks, failure
 }
 
+// listTargetGroups returns the target's groups to a caller that is about to delete a topic. It refuses a principal that may
+// not list the ACLs, because a DENY could then hide a group or an open transaction unnoticed.
+func (m *mirror) listTargetGroups(ctx context.Context) (map[string]listedGroup, error) {
+	_, err := m.target.describeACLs(ctx, new(probeName))
+	if denied(err) {
+		err = m.unlessWaived("access", "mirror/target/cluster",
+			fmt.Errorf("%w; without it, an ACL may hide a topic, a group or an open transaction", err))
+		if err == nil {
+			err = m.target.checkSeesAllGroups(ctx)
+		}
+	}
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return nil, err
+	}
+	return m.target.listGroups(ctx)
+}
+
 // hiddenTopics returns the patterns of topics that a selection's patterns may match and that the principal may not
 // describe. The error is an authorization failure if the principal may not list the ACLs that could hide more.
 func (c *Cluster) hiddenTopics(ctx context.Context, s selection) (hidden []string, failure error) {

@@ -36,6 +36,14 @@ func (w Waiver) covers(c Check) bool {
 	return match || c.Name == w.pattern
 }
 
+// unlessWaived returns the error of a check outside the verification table, with the waiver that accepts it.
+func (m *mirror) unlessWaived(kind, name string, err error) error {
+	if slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.covers(Check{Kind: kind, Name: name}) }) {
+		return nil
+	}
+	return fmt.Errorf("%w; --waive '%s:%s' accepts that", err, kind, name)
+}
+
 // waive changes the results of the differences that waivers cover.
 func waive(checks []Check, waivers []Waiver) {
 	for i, c := range checks {
