@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/text"
 	"golang.org/x/sys/unix"
 )
 
@@ -142,7 +143,7 @@ func (h *Health) lifecycleProblems(s metrics.State) (all []problem.Problem) {
 		add(problem.DiskUnwritable, err.Error())
 	}
 	if n := h.catchingUp(); s == metrics.Ready && n > 0 {
-		add(problem.CatchingUp, fmt.Sprintf("%d replicas are still catching up and not in the ISR; do not stop another broker yet", n))
+		add(problem.CatchingUp, text.Plural(n, "replica")+" still catching up and not in the ISR; do not stop another broker yet")
 	}
 	return all
 }

@@ -19,7 +19,7 @@ type Partitions struct{ *topics.Catalog }
 func (p Partitions) Problems() []problem.Problem {
 	if n := p.Offline(); n > 0 {
 		return []problem.Problem{{Code: problem.PartitionsOffline,
-			Message: fmt.Sprintf("%d partitions are offline on this broker; its log names them, the cause and the fix", n)}}
+			Message: text.Plural(n, "partition") + " offline on this broker; its log has the cause and the fix"}}
 	}
 	return nil
 }

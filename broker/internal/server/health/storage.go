@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // storage reports the problems of the engine, which does not know their codes.
@@ -32,7 +33,7 @@ func (s storage) Problems() []problem.Problem {
 	}
 	if n := e.CorruptRanges(); n > 0 {
 		all = append(all, problem.Problem{Code: problem.RecordsDamaged,
-			Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
+			Message: text.Plural(n, "offset range") + " corrupt and not served; the broker's log has the offsets and the fix"})
 	}
 	return all
 }
