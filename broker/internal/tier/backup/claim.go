@@ -111,6 +111,31 @@ func (c Claim) Write(ctx context.Context, s bucket.Store, i *meta.Image, v *conf
 	return errors.Join(err, s.Delete(ctx, c.ID().Name()))
 }
 
+// Protector returns the listed backup that protects b's objects from garbage collection. That is b, unless b is a claim
+// without a successor: its writer may have stopped before the check in Claim.Write, or be about to withdraw it. The backup
+// that it continues then counts instead. If that is gone, the error is ErrRefused.
+func Protector(ctx context.Context, s bucket.Store, listed []format.BackupID, b *Backup) (format.BackupID, error) {
+	successor := func(id format.BackupID) bool { return id.Nonce>>32 == b.ID.Nonce }
+	if b.ID.Number%ClaimStep != 0 || slices.ContainsFunc(listed, successor) || len(listed) == 1 { // a collection keeps its horizon
+		return b.ID, nil
+	}
+	at := slices.Index(lineage(b.Image.Tiers.Backup, listed), true)
+	if b.Origin != nil {
+		at = slices.IndexFunc(listed, func(id format.BackupID) bool { return id.Number == b.Origin.Number })
+	}
+	if at < 0 {
+		return b.ID, fmt.Errorf("%w: %s is from a restore or claim that may not have finished, and the backup that it continues "+
+			"has expired, so the former owner may be deleting its objects", ErrRefused, b.ID.Name())
+	} else if listed[at].Number >= b.ID.Number { // a restore that recorded no origin
+		return b.ID, nil
+	}
+	earlier, err := Read(ctx, s, listed[at])
+	if err != nil {
+		return b.ID, err
+	}
+	return Protector(ctx, s, listed, earlier)
+}
+
 // Claim makes a detached cluster the owner of its bucket. With force it accepts a running owner and missing objects, but
 // never the bucket of another cluster ID. Errors: ErrRefused, meta.ErrNotController, the store's.
 func (c *Controller) Claim(ctx context.Context, force bool) error {

@@ -26,7 +26,8 @@
 //	K3  Within a lineage, a backup with a higher number has a later image.
 //	K4  A claim stands only if the backup that it continues still exists after the claim is written. The previous owner
 //	    checks for claims between deleting backups and deleting objects, so one of the two notices the other.
-//	    This assumes that no write of a backup is delayed by the whole retention time.
+//	    This assumes that no write of a backup is delayed by the whole retention time. Only a later backup of its
+//	    cluster proves that a claim has passed that check.
 //	K5  Collection is safe on a deposed controller. What depends on the current image follows a commit by the quorum.
 //	K6  A listing may have any order, and proves only what it shows. That something is missing takes a GET.
 //

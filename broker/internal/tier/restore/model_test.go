@@ -42,7 +42,10 @@ func TestModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, seen := testenv.Seed(*modelSeed), map[string]int{}
-	seeds := []uint64{7147187342381266850} // a cluster and its copy retry the same backup
+	seeds := []uint64{
+		7147187342381266850, // a cluster and its copy retry the same backup
+		5326034828243865017, // a restore reads the claim of another, which is about to be withdrawn
+	}
 	for n := range uint64(*modelSeeds) {
 		seeds = append(seeds, first+n)
 	}

@@ -74,8 +74,9 @@ type Plan struct {
 	Missing []*backup.Defect // only with AllowMissing
 	Earlier *Earlier         // nil unless the backup is of a restored cluster
 
-	claim    *backup.Claim // nil if read-only
-	settings *config.View
+	claim     *backup.Claim   // nil if read-only
+	protector format.BackupID // must still exist after the claim
+	settings  *config.View
 }
 
 // NewPlan changes nothing. resumed is as for backup.Survey. Errors: backup.ErrRefused, the store's.
@@ -95,6 +96,11 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 	p := &Plan{Pinned: map[string]string{}}
 	if p.Backup, err = backup.Read(ctx, o.Store, id); err != nil {
 		return nil, fmt.Errorf("%w; --at TIME selects an earlier backup", err)
+	}
+	if p.protector = id; !o.ReadOnly && !o.AllowMissing {
+		if p.protector, err = backup.Protector(ctx, o.Store, listed, p.Backup); err != nil {
+			return nil, fmt.Errorf("%w; select another backup with --at TIME, or stop the former owner and pass --allow-missing", err)
+		}
 	}
 	used.Add(p.Backup.Image)
 	cluster, err := p.pinSettings()
@@ -197,7 +203,7 @@ func (p *Plan) Claim(ctx context.Context, s bucket.Store) error {
 	if p.claim == nil {
 		return nil
 	}
-	return p.claim.Write(ctx, s, p.Image, p.settings, func(id format.BackupID) bool { return id == p.Backup.ID })
+	return p.claim.Write(ctx, s, p.Image, p.settings, func(id format.BackupID) bool { return id == p.protector })
 }
 
 func (p *Plan) compacted(t *meta.Topic) bool {
