@@ -160,7 +160,7 @@
   };
   const powers = [...Array(45).keys()].map(i => 2 ** i); // ticks of sizes in bytes
   /** @type {(format: Format, floor?: number) => YAxis} */
-  const linear = (format, floor) => ({scales: {y: {range: (u, a, b) => [0, Math.max((b || 0) * 1.15, floor || 1)]}}, axes: [axis({values: (u, t) => t.map(format), size: 68, space: 32, ...(format == bytes ? {incrs: powers} : {})})]});
+  const linear = (format, floor) => ({scales: {y: {range: (u, a, b) => [0, Math.max((b || 0) * 1.3, floor || 1)]}}, axes: [axis({values: (u, t) => t.map(format), size: 68, space: 32, ...(format == bytes ? {incrs: powers} : {})})]});
 
   // Decades and, when there are few of them, their halves.
   /** @type {uPlot.Range.Function} */
