@@ -39,6 +39,17 @@ var targets = []target{
 	{"SIZE records: consume network overhead", consuming, "overhead-%", 10, false, 1, "%"},
 	{"200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", 90, true, 1, "%"},
 	{"Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", 0.7, true, 1, "ratio"},
+	{"Random reads: ratio to bare reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "x-bare-reads", 0.6, true, 1, "ratio"},
+	flushedAppends("64 KiB batches, 8 partitions", "batch=64KiB/writers=8x5/partitions=8"),
+	flushedAppends("1 KiB unpipelined, 1 partition", "record=1KiB/writers=64x1/partitions=1"),
+	flushedAppends("1 KiB unpipelined, 64 partitions", "record=1KiB/writers=64x1/partitions=64"),
+	flushedAppends("1 KiB unpipelined, 1,000 partitions", "record=1KiB/writers=1000x1/partitions=1000"),
+	flushedAppends("SIZE, 64 partitions", "record=SIZE/writers=64x5/partitions=64"),
+}
+
+// flushedAppends returns the target for a load of the storage suite.
+func flushedAppends(what, load string) target {
+	return target{"Flushed appends / bare group commit: " + what, "Storage_Write/durability=fsync/" + load, "x-bare-group", 0.7, true, 1, "ratio"}
 }
 
 // targetCheck is a result beside its target, both formatted.
