@@ -55,7 +55,7 @@ func FillCache(dir string, leave int64) (filled int64, err error) {
 		return 0, fmt.Errorf("fill the page cache: %w", err)
 	}
 	if lost := freeMemory() - leave; lost > max(size/2, 1<<30) {
-		fmt.Fprintf(os.Stderr, "warning: %d MiB of the page cache were reclaimed while it was filled, which can stall "+
+		fmt.Fprintf(os.Stderr, "warning: %d MiB of the page cache were reclaimed while it was filled,\nwhich can stall "+
 			"the disk; run again with FILL=0\n", lost>>20)
 	}
 	return size, nil

@@ -21,6 +21,14 @@ func Of(w io.Writer) int {
 	return 80
 }
 
+// ANSI is Of for output with escape sequences: it returns 0 for a terminal that does not interpret them, too.
+func ANSI(w io.Writer) int {
+	if os.Getenv("TERM") == "dumb" {
+		return 0
+	}
+	return Of(w)
+}
+
 // minWidth is the narrowest width to wrap to. Below it, wrapping is left to the terminal.
 const minWidth = 24
 
@@ -91,7 +99,7 @@ func table(block []string, columns int) (lines []string) {
 	}
 	var rows []string
 	for i, l := range block {
-		if i > 0 && last > 0 && indentOf(l) == last && Width(block[i-1]) > last && []rune(block[i-1])[last-1] == ' ' {
+		if i > 0 && last > 0 && indentOf(l) == last && len([]rune(block[i-1])) > last && []rune(block[i-1])[last-1] == ' ' {
 			rows[len(rows)-1] += " " + l[last:] // the description continues
 		} else {
 			rows = append(rows, l)

@@ -85,6 +85,14 @@ func TestTables(t *testing.T) {
 	}
 }
 
+// The second row is wider than the first column, but has fewer characters.
+func TestHelpWithWideCharacters(t *testing.T) {
+	const help = "  --duration  length\n  --持続時間の長さ\n              length\n"
+	if got := Help(help, 80); got != help {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
 func TestOf(t *testing.T) {
 	if n := Of(new(bytes.Buffer)); n != 0 {
 		t.Errorf("a buffer has %d columns", n)

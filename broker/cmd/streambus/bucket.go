@@ -165,7 +165,7 @@ func (f *backupFlags) run(body func(ctx context.Context, c *cobra.Command, s buc
 func progressTo(c *cobra.Command) (report func(step string, done, total int64), done func()) {
 	w, last, shown := c.ErrOrStderr(), time.Now(), false
 	interval, before, after := 10*time.Second, "", "\n"
-	if isTerminal(w) {
+	if columns.ANSI(w) > 0 {
 		interval, before, after = 250*time.Millisecond, "\r\x1b[K", ""
 	}
 	report = func(step string, done, total int64) {

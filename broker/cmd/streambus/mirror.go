@@ -208,7 +208,7 @@ func (p *mirrorProgress) show(rows []admin.MirrorRow, notes []string) {
 	for _, text := range notes {
 		fmt.Fprintln(columns.Fit(p.out), "note:", text)
 	}
-	if p.line = progressLine(rows); isTerminal(p.out) {
+	if p.line = progressLine(rows); columns.ANSI(p.out) > 0 {
 		fmt.Fprint(p.out, p.line)
 	} else if p.calls%10 == 0 {
 		fmt.Fprintln(p.out, p.line)
@@ -245,7 +245,7 @@ func progressLine(rows []admin.MirrorRow) string {
 
 // clearLine removes the progress line from a terminal.
 func clearLine(out io.Writer) {
-	if isTerminal(out) {
+	if columns.ANSI(out) > 0 {
 		fmt.Fprint(out, "\r\x1b[K")
 	}
 }

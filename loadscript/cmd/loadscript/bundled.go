@@ -2,14 +2,12 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -165,8 +163,7 @@ line of their docstring. Without an argument it also lists the bundled scripts, 
 }
 
 func listScripts(cmd *cobra.Command, w io.Writer, paths []string) error {
-	var table strings.Builder
-	tw := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	var table columns.Table
 	for _, path := range paths {
 		title, err := script.Title(path)
 		if bundled(path) {
@@ -177,9 +174,8 @@ func listScripts(cmd *cobra.Command, w io.Writer, paths []string) error {
 		if err != nil {
 			title = "(" + err.Error() + ")"
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\n", path, length(cmd, path), title)
+		table.Add(path, length(cmd, path), title)
 	}
-	_ = tw.Flush() // cannot fail: writes to memory
-	_, err := io.WriteString(w, columns.Tables(table.String(), columns.Of(w)))
+	_, err := io.WriteString(w, table.Render(columns.Of(w)))
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,16 +110,15 @@ func printParams(w io.Writer, path string, params []plan.Param) {
 		return
 	}
 	fmt.Fprintf(w, "Parameters of %s:\n", path)
-	tw := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	table := columns.Table{Indent: "      "}
 	for _, p := range params {
 		help := p.Help
 		if p.Default != "" {
 			help = strings.TrimSpace(help + " (default " + p.Default + ")")
 		}
-		fmt.Fprintf(tw, "      --%s\t%s\n", script.Dashed(p.Name), help)
+		table.Add("--"+script.Dashed(p.Name), help)
 	}
-	tw.Flush()
-	fmt.Fprintln(w)
+	fmt.Fprintln(w, table.Render(0))
 }
 
 const runLong = `Runs a script's load against a cluster, evaluates its thresholds, and verifies that no record was lost, duplicated,

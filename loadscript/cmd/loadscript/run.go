@@ -85,7 +85,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			return nil, plan.ExitConfig
 		}
 	}
-	progress := report.NewProgress(opts.Stderr, ansiWidth(opts.Stderr), colored(opts.Stderr))
+	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare,
 		Segment: opts.Segment, RunID: opts.RunID,
@@ -232,15 +232,7 @@ func writeFiles(dir string, res *report.Results) (string, error) {
 
 // colored reports whether w is a terminal with colors enabled (https://no-color.org).
 func colored(w io.Writer) bool {
-	return ansiWidth(w) > 0 && os.Getenv("NO_COLOR") == ""
-}
-
-// ansiWidth returns the width of w if it is a terminal that interprets escape sequences, and otherwise 0.
-func ansiWidth(w io.Writer) int {
-	if os.Getenv("TERM") == "dumb" {
-		return 0
-	}
-	return columns.Of(w)
+	return columns.ANSI(w) > 0 && os.Getenv("NO_COLOR") == ""
 }
 
 // local reports whether all brokers are on the loopback interface.
