@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -188,7 +190,9 @@ func TestRebuildSparesLocalGroups(t *testing.T) {
 			var notes []string
 			err := target.Mirror(target.ctx, source.Client, admin.MirrorOptions{Until: true,
 				Show: func(_ []admin.MirrorRow, more []string) { notes = append(notes, more...) }})
-			refusal := func(note string) bool { return strings.Contains(note, "cannot rebuild") && strings.Contains(note, want) }
+			refusal := func(note string) bool {
+				return strings.Contains(note, "cannot rebuild") && strings.Contains(note, want)
+			}
 			if err == nil || !slices.ContainsFunc(notes, refusal) {
 				t.Errorf("%v, with the notes %q", err, notes)
 			}
@@ -205,4 +209,63 @@ func TestMirrorWithoutListTransactions(t *testing.T) {
 	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true}))
 	_, err := b.force(lost(t))
 	b.must(err)
+}
+
+// A DENY that makes the mirror read-only on the source must not lock it out of the target.
+func TestOwnDenialIsNotMirrored(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	own, other := a.setACL("DENY", "ANONYMOUS", "WRITE", "TOPIC", "*"), a.setACL("DENY", "app", "WRITE", "TOPIC", "*")
+	b.takeOver(a)
+	b.write("app-1", "open")
+	if acls, err := b.ACLs(b.ctx, admin.ACL{}); err != nil || slices.Contains(acls, own) || !slices.Contains(acls, other) {
+		t.Errorf("the target's ACLs: %v, %v", acls, err)
+	}
+}
+
+func TestOffsetsCatchUpWithoutWaivedGroup(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.commit("g", "app-1", 0)
+	a.hide("GROUP", "g")
+	ctx, stop := context.WithCancel(b.ctx)
+	defer stop()
+	b.must(b.Mirror(ctx, a.Client, admin.MirrorOptions{Waive: []string{"group:g"}, Observe: func(s admin.MirrorStatus) {
+		if !s.OffsetsCaughtUp.IsZero() {
+			stop()
+		}
+	}}))
+	if b.ctx.Err() != nil {
+		t.Error("the committed offsets never caught up")
+	}
+}
+
+func TestHiddenRegistryIsNoted(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.hide("TOPIC", "_s*")
+	b.catchUp(a)
+	if checks, err := b.VerifyMirror(b.ctx, a.Client, standbyOptions); err != nil || !strings.Contains(fmt.Sprint(checks), "topic/_schemas") {
+		t.Errorf("verification: %v, %v", checks, err)
+	}
+}
+
+// Kafka never responds to a request for all users from a principal that lacks DESCRIBE on the cluster.
+func TestUsersAreNotListedWithoutPermission(t *testing.T) {
+	t.Parallel()
+	source, from := fakeSource(t, nil)
+	source.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp, nil, true
+	})
+	source.ControlKey(int16(kmsg.DescribeUserSCRAMCredentials), func(kmsg.Request) (kmsg.Response, error, bool) {
+		t.Error("the mirror asked for the users")
+		return nil, nil, false
+	})
+	b := startSite(t, openACLs...)
+	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true, ACLs: true, Waive: []string{"acl"}}))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -45,9 +46,31 @@ type aclPlan struct {
 	equal      []acl
 	revoked    []acl // deleted on the target, and never created again
 	targetOnly []acl // the target's own
+	withheld   []acl // not created, because they would deny the mirror itself
 	outOfScope int   // ACLs of the source that are not mirrored
 
 	statuses map[acl]aclStatus // changes to the state that need no request first
+}
+
+// withholdOwnDenials keeps the plan from creating a DENY for a mirror's principal on the target: user, or one that may write
+// as mirrorID. A DENY that makes it read-only on the source would stop the mirror, and even a forced cutover.
+func (p *aclPlan) withholdOwnDenials(user string, target map[acl]bool) {
+	own := map[string]bool{"User:" + user: user != ""}
+	for a := range target {
+		if a.Resource == kmsg.ACLResourceTypeTransactionalId && a.Name == mirrorID && a.Principal != anyUser &&
+			(rules{a}).allow(grantee{a.Principal, a.Host}, kmsg.ACLOperationWrite) && strings.HasPrefix(a.Principal, "User:") {
+			own[a.Principal] = true
+		}
+	}
+	var create []acl
+	for _, a := range p.create {
+		if a.Permission == kmsg.ACLPermissionTypeDeny && own[a.Principal] {
+			p.withheld = append(p.withheld, a)
+		} else {
+			create = append(create, a)
+		}
+	}
+	p.create = create
 }
 
 // planACLs is a three-way merge of both clusters, with the state as the common ancestor.

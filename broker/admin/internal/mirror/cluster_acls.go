@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -101,6 +102,10 @@ func (c *Cluster) deleteACLs(ctx context.Context, acls []acl) (done []acl, failu
 
 // scramUsers returns the users that have SCRAM credentials.
 func (c *Cluster) scramUsers(ctx context.Context) (kadm.DescribedUserSCRAMs, error) {
+	// Kafka never responds to an unauthorized request for all users. DescribeACLs needs the same permission.
+	if _, err := c.describeACLs(ctx, new(probeName)); denied(err) {
+		return nil, c.wrap(kerr.ClusterAuthorizationFailed, "list users", "DESCRIBE on the cluster")
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return kadm.NewClient(c.Client).DescribeUserSCRAMs(ctx)

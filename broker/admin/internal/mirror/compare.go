@@ -358,6 +358,7 @@ func compareACLs(p aclPlan, err error) []Check {
 		rows(p.create, "present", "-", Differs, "`streambus mirror` creates it, or says why the target refuses it"),
 		rows(p.delete, "-", "present", Differs, "it was revoked on the source; `streambus mirror` deletes it"),
 		rows(p.revoked, "present", "-", Note, "it was revoked on the target, and is not created again"),
+		rows(p.withheld, "present", "-", Note, "it is not mirrored, because it would deny the mirror's own principal"),
 		rows(p.targetOnly, "-", "present", Note, "only the target has it; if it was revoked on the source, delete it"),
 	)
 }

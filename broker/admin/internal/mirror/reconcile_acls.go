@@ -29,6 +29,7 @@ func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
 	m.noteACLs("created on the target", created)
 	m.noteACLs("deleted on the target, because they were revoked on the source", deleted)
 	m.noteACLs("revoked on the target, and not created again", p.revoked)
+	m.noteACLs("not mirrored, because they would deny the mirror's own principal", p.withheld)
 	for _, a := range created {
 		p.statuses[a] = aclMirrored
 	}

@@ -41,7 +41,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, observe func(conte
 	for _, g := range groups {
 		if g.err != nil {
 			m.reportAbout("group", g.name, g.err)
-			complete = false
+			complete = complete && denied(g.err) && m.unlessWaived("group", g.name, g.err) == nil
 			continue
 		}
 		frozen := compareFrozen(g)

@@ -322,6 +322,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	})
 	switch n := len(source) - p.outOfScope; {
 	case targetErr == nil:
+		p.withholdOwnDenials(m.target.User, target)
 		s.revoked = p.revoked
 		return p, nil
 	case !errors.Is(targetErr, kerr.SecurityDisabled):

@@ -41,6 +41,16 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 	for _, pattern := range topics {
 		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
 	}
+	if len(m.selection) == 0 { // not a difference, because selectRegistry also leaves out a registry that it may not read
+		if named, err := m.source.metadata(ctx, schemasTopic); err != nil {
+			failed(err)
+		} else if t := named.topics[schemasTopic]; t != nil && denied(t.err) {
+			lacks("source", "topic/"+schemasTopic, "topic "+schemasTopic, "a schema registry, if there is one, is not mirrored")
+			note := &checks[len(checks)-1]
+			note.Result = Note
+			m.progress.note(note.Detail)
+		}
+	}
 	transactions := func(side string, c *Cluster) {
 		ids, err := c.hiddenTransactionalIDs(ctx)
 		failed(err)
