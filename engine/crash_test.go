@@ -68,16 +68,16 @@ func keyOf(value string) string {
 // invented, and no dropped log returns.
 func TestCrashAnywhere(t *testing.T) {
 	seed := testenv.Seed(*crashSeed)
-	n := *crashStates
-	recovered := 0
-	for i := range n {
-		rng := rand.New(rand.NewPCG(seed+uint64(i), 1))
-		if err := crashOnce(rng); err != nil {
-			t.Fatalf("%v\nrepeat: go test ./engine -run TestCrashAnywhere -crash.seed=%d -crash.states=1", err, seed+uint64(i))
-		}
-		recovered++
+	seeds := []uint64{189695135606375310} // a padded segment is trimmed away, and the crash loses its successor's file
+	for i := range uint64(*crashStates) {
+		seeds = append(seeds, seed+i)
 	}
-	t.Logf("%d crash states, first seed %d", recovered, seed)
+	for _, seed := range seeds {
+		if err := crashOnce(rand.New(rand.NewPCG(seed, 1))); err != nil {
+			t.Fatalf("%v\nrepeat: go test ./engine -run TestCrashAnywhere -crash.seed=%d -crash.states=1", err, seed)
+		}
+	}
+	t.Logf("%d crash states, first seed %d", *crashStates, seed)
 }
 
 // A checkpoint that overlaps a Drop omits the log while its directory exists. Verification cannot know then that the log

@@ -278,8 +278,7 @@ func (l *logVerifier) segments() error {
 				return err
 			}
 		}
-		// A running engine may have compacted it since. One that a frame has trimmed away may have kept its padding.
-		if l.plan != nil && !l.o.Online && (i+1 == len(l.bases) || l.bases[i+1] > l.plan.State.Start) {
+		if l.plan != nil && !l.o.Online { // a running engine may have compacted it since
 			ext.final, _ = l.plan.RolledAt(base)
 		}
 		end, err := l.checkSegment(name, base, ext)

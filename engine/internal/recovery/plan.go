@@ -84,10 +84,18 @@ func (l *LogPlan) Overwrites(base batch.Offset) (from int64, ok bool) {
 	return from, slices.Contains(l.written, base)
 }
 
-// RolledAt returns the final size of a segment that the frames show to have rolled.
+// RolledAt returns the final size of a segment that the frames show to have rolled. A segment that they have also trimmed
+// away has none, because it may have kept its padding.
 func (l *LogPlan) RolledAt(base batch.Offset) (size int64, ok bool) {
 	i := slices.IndexFunc(l.rolled, func(r Range) bool { return r.Segment == base })
 	if i < 0 {
+		return 0, false
+	}
+	next := l.State.Segment
+	if i+1 < len(l.rolled) {
+		next = l.rolled[i+1].Segment
+	}
+	if next <= l.State.Start {
 		return 0, false
 	}
 	return l.rolled[i].Hi, true
