@@ -222,7 +222,7 @@ func (s *site) takeOver(primary *site, way string, topicChanged bool) {
 		}
 	}
 	out, err := s.command("mirror", "cutover", "--force", "--from", primary.address(), "--timeout", "5s").CombinedOutput()
-	sawChange := topicChanged && strings.Contains(string(out), "topics accept producers now, but")
+	sawChange := topicChanged && strings.Contains(string(out), "producers can write to ")
 	if err != nil && !sawChange {
 		s.t.Fatalf("the forced cutover: %v\n%s", err, out)
 	}

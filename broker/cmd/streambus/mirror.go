@@ -240,7 +240,7 @@ func progressLine(rows []admin.MirrorRow) string {
 	if unknown == 0 && failing == 0 {
 		return line + fmt.Sprintf("%d to go", lag)
 	}
-	return line + fmt.Sprintf("lag unknown for %d topics, %d failing", max(unknown, failing), failing)
+	return line + fmt.Sprintf("lag unknown for %s, %d failing", text.Plural(max(unknown, failing), "topic"), failing)
 }
 
 // clearLine removes the progress line from a terminal.

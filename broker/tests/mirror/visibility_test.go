@@ -242,13 +242,21 @@ func TestOffsetsCatchUpWithoutWaivedGroup(t *testing.T) {
 	}
 }
 
-func TestHiddenRegistryIsNoted(t *testing.T) {
+// A failover would have no schemas. A planned cutover leaves the registry to a later one anyway.
+func TestUnreadableRegistry(t *testing.T) {
 	t.Parallel()
-	a, b := startOpenSites(t)
-	a.hide("TOPIC", "_s*")
-	b.catchUp(a)
-	if checks, err := b.VerifyMirror(b.ctx, a.Client, standbyOptions); err != nil || !strings.Contains(fmt.Sprint(checks), "topic/_schemas") {
-		t.Errorf("verification: %v, %v", checks, err)
+	for _, operation := range []string{"DESCRIBE", "DESCRIBE_CONFIGS", "READ"} {
+		t.Run(operation, func(t *testing.T) {
+			t.Parallel()
+			a, b := startOpenSites(t)
+			a.create(map[string]string{"cleanup.policy": "compact"}, "_schemas")
+			a.setACL("ALLOW", "*", "ALL", "TOPIC", "_s*")
+			a.setACL("DENY", "ANONYMOUS", operation, "TOPIC", "_s*")
+			b.catchUp(a)
+			_, err := b.force(lost(t))
+			wantError(t, err, "access mirror/source/topic/_schemas")
+			startSite(t, openACLs...).takeOver(a)
+		})
 	}
 }
 

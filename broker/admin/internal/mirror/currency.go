@@ -29,13 +29,31 @@ const (
 	currencyStepPerTopic = 10 * time.Millisecond
 )
 
-// recordCurrency saves what the progress says about the mirrored topics, if that is a step ahead of the state.
-func (m *mirror) recordCurrency(ctx context.Context, s *snapshot, step time.Duration) error {
-	topics, caughtUp := s.with(actionFollow), map[string]time.Time{}
+// recordsCaughtUp returns up to which time the target has each topic's records.
+func (m *mirror) recordsCaughtUp() map[string]time.Time {
+	caughtUp := map[string]time.Time{}
 	for _, r := range m.progress.rows(m.streams) {
 		caughtUp[r.Topic] = r.CaughtUp
 	}
-	offsets := m.offsetsCaughtUp
+	return caughtUp
+}
+
+// offsetsCurrency returns up to which time the target has the groups' offsets, once it has committed those that were read
+// at a time. An offset that stops at the target's end is only as current as the topic's records.
+func (s *snapshot) offsetsCurrency(groups []*group, read time.Time, final bool) time.Time {
+	for _, g := range groups {
+		for _, p := range g.positions {
+			if records := s.caughtUp[p.topic]; p.next(final) != p.want() && records.Before(read) {
+				read = records
+			}
+		}
+	}
+	return read
+}
+
+// recordCurrency saves what the progress says about the mirrored topics, if that is a step ahead of the state.
+func (m *mirror) recordCurrency(ctx context.Context, s *snapshot, step time.Duration) error {
+	topics, caughtUp, offsets := s.with(actionFollow), m.recordsCaughtUp(), m.offsetsCaughtUp
 	var recorded []string
 	var entries []entry
 	for _, t := range topics {

@@ -68,7 +68,7 @@ func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 	}
 	err = verdict(checks)
 	if err != nil {
-		err = fmt.Errorf("%d topics accept producers now, but %w", len(o.topics), err)
+		err = fmt.Errorf("producers can write to %s now, but %w", text.Plural(len(o.topics), "topic"), err)
 	}
 	return o.topics, errors.Join(err, o.err)
 }

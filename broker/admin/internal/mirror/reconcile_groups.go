@@ -99,8 +99,8 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, observe func(conte
 			entries = append(entries, c.after...)
 		}
 	}
-	if complete && errors.Join(failures...) == nil {
-		m.offsetsCaughtUp = began
+	if at := s.offsetsCurrency(groups, began, final); complete && errors.Join(failures...) == nil && at.After(m.offsetsCaughtUp) {
+		m.offsetsCaughtUp = at
 	}
 	return m.store.write(ctx, entries)
 }

@@ -260,7 +260,7 @@ func (r *reverser) silence(ctx context.Context, topics []*reverseTopic) error {
 		return err
 	}
 	if err := r.checkNoMembers(ctx, topics); err != nil {
-		return fmt.Errorf("the topics refuse producers now, but %w, and run the command again", err)
+		return fmt.Errorf("the topics refuse producers now, but %w; then run the command again", err)
 	}
 	return r.awaitTransactions(ctx, fenced)
 }

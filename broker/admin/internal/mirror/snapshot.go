@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,8 +17,9 @@ import (
 type snapshot struct {
 	sourceCluster string
 	targetBrokers int
-	topics        []*topic // sorted by name
-	unselected    []string // topics that only the default selection leaves out
+	topics        []*topic             // sorted by name
+	unselected    []string             // topics that only the default selection leaves out
+	caughtUp      map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
 
 	// The rest is set once groups and ACLs have been read.
 	groups  []*group
@@ -37,6 +39,7 @@ func (s *snapshot) with(a action) (topics []*topic) {
 // observe takes a snapshot. The order of its reads keeps another process from making a topic look diverged: the target's
 // offsets come before the source's, and before the setting that says whether producers may have raised them.
 func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
+	caughtUp := m.recordsCaughtUp()
 	source, target, err := m.listTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -48,6 +51,7 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 		}
 	}
 	s := m.pair(source, target, names, m.includes)
+	s.caughtUp = caughtUp
 	m.target.describeSettings(ctx, m.describeSides(ctx, s))
 	// Reverse records a topic as pending before it makes it a mirror topic, so the state must be newer than the settings.
 	if err := m.store.refresh(ctx); err != nil {

@@ -41,15 +41,9 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 	for _, pattern := range topics {
 		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
 	}
-	if len(m.selection) == 0 { // not a difference, because selectRegistry also leaves out a registry that it may not read
-		if named, err := m.source.metadata(ctx, schemasTopic); err != nil {
-			failed(err)
-		} else if t := named.topics[schemasTopic]; t != nil && denied(t.err) {
-			lacks("source", "topic/"+schemasTopic, "topic "+schemasTopic, "a schema registry, if there is one, is not mirrored")
-			note := &checks[len(checks)-1]
-			note.Result = Note
-			m.progress.note(note.Detail)
-		}
+	if len(m.selection) == 0 {
+		registry, err := m.checkRegistryAccess(ctx, result)
+		checks, failure = append(checks, registry...), cmp.Or(failure, err)
 	}
 	transactions := func(side string, c *Cluster) {
 		ids, err := c.hiddenTransactionalIDs(ctx)
@@ -62,6 +56,23 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 	transactions("source", m.source)
 	transactions("target", m.target)
 	return checks, failure
+}
+
+// checkRegistryAccess returns a row if the principal may not read schemasTopic, which the default selection then leaves out.
+// A planned cutover only notes that, because it does not include the registry.
+func (m *mirror) checkRegistryAccess(ctx context.Context, result string) ([]Check, error) {
+	t, err := m.source.describe(ctx, schemasTopic)
+	if err == nil && t != nil && len(t.logs) > 0 {
+		err = m.source.probeRead(ctx, t.logs[0])
+	}
+	if !denied(err) {
+		return nil, err
+	}
+	if m.cutover && !m.Force {
+		result = Note
+	}
+	return []Check{{"access", "mirror/source/topic/" + schemasTopic, "denied", "", result,
+		"a schema registry, if the source has one, is not mirrored: " + err.Error()}}, nil
 }
 
 // listTargetGroups returns the target's groups to a caller that is about to delete a topic. It refuses a principal that may
