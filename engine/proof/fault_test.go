@@ -110,6 +110,9 @@ func (f *faulty) inject(c *victim.Call, do func() error) error {
 	if c.Op == "sync" {
 		disk.FailWriteBack(c.File)
 	}
+	if c.Op == "syncdir" && c.Name == "/" && f.err == syscall.EROFS {
+		_ = do() // a writable directory in a read-only one is a mount point, whose name is durable
+	}
 	// wrapped as the OS would
 	return fmt.Errorf("%w: %w", errInjected, &fs.PathError{Op: string(c.Op), Path: c.Name, Err: f.err})
 }
@@ -175,6 +178,7 @@ func TestEveryOperationFails(t *testing.T) {
 		if *faultsFlag == 1 {
 			cases = chooseFaults(cases, newRand(seed, 9))
 		}
+		cases = append(cases, fault{"syncdir", 1, syscall.EROFS, false, seed}) // of the data directory's parent
 		table := runFaults(t, cases, repeat(seed, ""))
 		t.Logf("%d runs, each restarted after two power cuts and without one; seed %d\n%s", len(cases), seed, table)
 	}
