@@ -154,3 +154,14 @@ func TestStandaloneBrokerOnlyPatches(t *testing.T) {
 		t.Error("a repaired replica is remembered")
 	}
 }
+
+func TestLackOfRoomIsReportedOnce(t *testing.T) {
+	r := newRun(t, 2, 1, 2, 3)
+	for _, want := range []bool{true, false} {
+		r.d.At.Epoch++
+		r.core.Step(r.now, []Damaged{r.d})
+		if got := r.core.LacksRoom(r.d.Partition); got != want {
+			t.Errorf("in epoch %d, LacksRoom returns %t", r.d.At.Epoch, got)
+		}
+	}
+}
