@@ -47,8 +47,8 @@ type logState struct {
 	placing     bool
 	cleaned     batch.Offset
 	prefixes    uint32
-	rolled      int64 // number of earlier segments that are not sealed
-	initialSync bool  // a replica in initial sync
+	rolled      map[batch.Offset]uint32 // the prefix sums of earlier segments that are not sealed
+	initialSync bool                    // a replica in initial sync
 }
 
 // checkpoint reads a checkpoint file. k is nil if it is invalid.
@@ -178,11 +178,16 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 		return nil, 0, fmt.Sprintf("name of %d bytes (limit %d) and %d rolled segments, with %d bytes remaining", n,
 			maxName, rolled, w.size-pos-logStateSize), nil
 	}
-	s.rolled = rolled
 	if b, err = w.bytes(pos+logStateSize, int(n)); err != nil {
 		return nil, 0, "", err
 	}
-	s.name = string(b)
+	s.name, s.rolled = string(b), map[batch.Offset]uint32{}
+	for i := range rolled {
+		if b, err = w.bytes(pos+logStateSize+n+i*chainSize, chainSize); err != nil {
+			return nil, 0, "", err
+		}
+		s.rolled[batch.Offset(le.Uint64(b))] = le.Uint32(b[8:])
+	}
 	return s, logStateSize + n + rolled*chainSize, "", nil
 }
 
@@ -190,7 +195,7 @@ func (s *logState) fields(pos int64) []Field {
 	return []Field{
 		{"at", pos}, {"id", s.id}, {"start", int64(s.start)}, {"end", int64(s.end)}, {"segment", int64(s.segment)}, {"position", s.position},
 		{"lsn", s.lsn}, {"cuts", int64(s.truncations)}, {"unlogged", s.unlogged}, {"cutting", s.truncating}, {"compacted", s.compacted},
-		{"cleaned", int64(s.cleaned)}, {"prefixes", hex32(s.prefixes)}, {"rolled", s.rolled}, {"half", s.initialSync}, {"name", s.name},
+		{"cleaned", int64(s.cleaned)}, {"prefixes", hex32(s.prefixes)}, {"rolled", int64(len(s.rolled))}, {"half", s.initialSync}, {"name", s.name},
 	}
 }
 

@@ -24,8 +24,8 @@
 // looks torn is a note.
 //
 // Some corruption is undetectable. A last frame that was flushed and then lost looks torn unless a mark follows it. No
-// checksum covers the padding after a frame, or the leader epochs of batches above the checkpoint or in a rolled,
-// unsealed segment.
+// checksum covers the padding after a frame, or the leader epochs of batches above the checkpoint or, after a crash, in
+// an unsealed segment of a compacted log.
 //
 // # Invariants
 //

@@ -283,7 +283,11 @@ func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 		s = &logState{id: id} // created after the checkpoint
 	}
 	if base < s.segment {
-		return everything
+		ext := everything
+		if sum := s.rolled[base]; sum != 0 && (k.clean || !s.compacted) { // otherwise compaction may have rewritten it since
+			ext.prefixes, ext.sumSource = sum, "the checkpoint"
+		}
+		return ext
 	}
 	ext := extent{next: batch.NoOffset, limit: batch.NoOffset, cut: s.truncating}
 	if base == s.segment {

@@ -437,6 +437,21 @@ func TestVerifyFindsBytesAfterAnySegment(t *testing.T) {
 	found.report(t, repeat(seed, ""))
 }
 
+// A batch's CRC does not cover its leader epoch. This image has a rolled segment whose sum is only in the checkpoint.
+func TestVerifyFindsEpochInAnySegment(t *testing.T) {
+	const epochBit = 12*8 + 1
+	im := buildImages(t, 4414987507589169579)[0]
+	for name, data := range im.files {
+		if kind(name) != "*.log" || len(data) == 0 {
+			continue
+		}
+		files := maps.Clone(im.files)
+		if flip(name, epochBit).do(files); passesVerification(files) {
+			t.Errorf("%s passes with another leader epoch", name)
+		}
+	}
+}
+
 func (im *image) tryAll(list []corruption, found *findings) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
