@@ -197,6 +197,15 @@ func TestDamageIsNeverServedAndIsRepaired(t *testing.T) {
 	}
 }
 
+// In this log, a batch begins just before the end of a checked block, so the search for it reads into the next block.
+func TestUnreadablePageAfterAHeaderIsQuarantined(t *testing.T) {
+	c := newCopy(t, disk.NewMem(), 3174200397408293999)
+	if err := damages["unreadable"](c, partsOf(c.Log)[1].seg.Path, 132<<10); err != nil {
+		t.Fatal(err)
+	}
+	c.mustStopAtDamage(t, 1)
+}
+
 // Three replicas are corrupt in the same block, each in another batch, and one of them in a batch's leader epoch.
 func TestReplicasRepairEachOther(t *testing.T) {
 	var all []copyOf

@@ -366,7 +366,9 @@ type Location struct {
 }
 
 // Find locates the batch that holds offset or, if the offset is in a gap, the next batch. ok is false at the end.
+// After an error, at ends where the search has stopped.
 func (s *Segment) Find(offset batch.Offset, from, end int64) (at Location, ok bool, err error) {
+	at.Pos = from
 	err = s.Walk(from, end, func(pos int64, h batch.Batch, size int64) bool {
 		at = Location{pos, size, h.NextOffset()}
 		ok = at.Next > offset
