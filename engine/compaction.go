@@ -467,7 +467,7 @@ func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegme
 	for _, old := range group { // sealed, so their entries are constant
 		for _, a := range old.seg.Aborted().Entries() {
 			if _, gone := slices.BinarySearch(w.markers, a.Last); !gone {
-				fresh.Aborted().Carry(a)
+				fresh.Aborted().Add(a)
 			}
 		}
 	}

@@ -188,10 +188,14 @@ func histories(t *testing.T, tell func(rng *rand.Rand, told *strings.Builder) er
 	seed := testenv.Seed(*txnSeed)
 	n := *txnHistories
 	t.Logf("%d histories, first seed %d", n, seed)
+	seeds := []uint64{218606456133653970} // a truncation reactivates an index of aborted transactions that was rebuilt after a trim
 	for i := range uint64(n) {
+		seeds = append(seeds, seed+i)
+	}
+	for _, seed := range seeds {
 		var told strings.Builder
-		if err := tell(rand.New(rand.NewPCG(seed+i, 7)), &told); err != nil {
-			t.Fatalf("%v\nrepeat: go test ./engine -run '^%s$' -txn.seed=%d -txn.histories=1\n%s", err, t.Name(), seed+i, told.String())
+		if err := tell(rand.New(rand.NewPCG(seed, 7)), &told); err != nil {
+			t.Fatalf("%v\nrepeat: go test ./engine -run '^%s$' -txn.seed=%d -txn.histories=1\n%s", err, t.Name(), seed, told.String())
 		}
 	}
 }

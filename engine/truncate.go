@@ -144,7 +144,7 @@ func (c *truncation) reopen() error {
 	seg.SetAllocated(c.pos)
 	for _, a := range old.Aborted().Entries() {
 		if a.Last < c.end {
-			seg.Aborted().Carry(a)
+			seg.Aborted().Add(a)
 		}
 	}
 	for _, d := range c.segment.corrupt {

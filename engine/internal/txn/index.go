@@ -26,20 +26,15 @@ type Index struct {
 	entries []Aborted // T4
 }
 
-// Add appends an entry. It panics if the entry violates T4.
+// Add appends an entry, and keeps LastStable from decreasing: an entry that was rebuilt after a trim counts an open
+// transaction from its first remaining record, and one from a snapshot's state from its beginning. It panics if the entry
+// violates T4 otherwise.
 func (x *Index) Add(a Aborted) {
+	a.LastStable = max(a.LastStable, x.last().LastStable)
 	if !a.follows(x.last()) {
 		panic(fmt.Sprintf("T4: %+v after %+v", a, x.last()))
 	}
 	x.entries = append(x.entries, a)
-}
-
-// Carry appends an entry from a segment that this one replaces; Last must increase. An index that was rebuilt after
-// earlier segments were deleted may have higher last stable offsets than its successor, so Carry keeps LastStable from
-// decreasing.
-func (x *Index) Carry(a Aborted) {
-	a.LastStable = max(a.LastStable, x.last().LastStable)
-	x.Add(a)
 }
 
 func (x *Index) last() Aborted {

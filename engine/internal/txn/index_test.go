@@ -78,7 +78,6 @@ func TestAddRejectsInvalidEntries(t *testing.T) {
 	for what, bad := range map[string]Aborted{
 		"the same marker":                        {4, 41, 50, 51},
 		"a marker before the last":               {4, 41, 49, 51},
-		"a decreasing last stable offset":        {4, 41, 55, 50},
 		"a last stable offset beyond the marker": {4, 41, 55, 57},
 		"an end before the start":                {4, 60, 55, 56},
 		"an end at the start":                    {4, 55, 55, 56},
@@ -99,19 +98,13 @@ func TestAddRejectsInvalidEntries(t *testing.T) {
 }
 
 // A segment that was rebuilt without its predecessors may have higher last stable offsets than its successor.
-func TestCarry(t *testing.T) {
+func TestLastStableNeverDecreases(t *testing.T) {
 	x := indexOf([]Aborted{{1, 3, 10, 11}})
-	x.Carry(Aborted{2, 20, 25, 2})
-	x.Carry(Aborted{1, 30, 35, 36})
+	x.Add(Aborted{2, 20, 25, 2})
+	x.Add(Aborted{1, 30, 35, 36})
 	if want := []Aborted{{1, 3, 10, 11}, {2, 20, 25, 11}, {1, 30, 35, 36}}; !slices.Equal(x.Entries(), want) {
 		t.Errorf("%v, want %v", x.Entries(), want)
 	}
-	defer func() {
-		if recover() == nil {
-			t.Error("an out-of-order marker was accepted")
-		}
-	}()
-	x.Carry(Aborted{2, 20, 34, 36})
 }
 
 func TestEntriesStayAsTheyAre(t *testing.T) {
