@@ -37,13 +37,18 @@ func isLatency(metric string) bool {
 	return false
 }
 
+// overlap returns how much of a sample lies in a window.
+func overlap(t measure.Sample, w workload.Window) time.Duration {
+	return max(min(time.Duration(t.TNs), w.To)-max(time.Duration(t.TNs-t.WidthNs), w.From), 0)
+}
+
 // add accumulates the part of the sample that lies in the window.
 func (g *aggregate) add(t measure.Sample, w workload.Window) {
-	lo, hi := max(time.Duration(t.TNs-t.WidthNs), w.From), min(time.Duration(t.TNs), w.To)
-	if hi <= lo || t.WidthNs <= 0 {
+	inside := overlap(t, w)
+	if inside == 0 {
 		return
 	}
-	part := float64(hi-lo) / float64(t.WidthNs)
+	part := float64(inside) / float64(t.WidthNs)
 	switch {
 	case isLatency(g.metric):
 		// a histogram goes to the window that covers most of it
@@ -67,12 +72,12 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 		v, ok := t.Gauge(g.metric, g.topic, g.group)
 		if !ok {
 			if !t.Disturbed {
-				g.missing += (hi - lo).Seconds()
+				g.missing += inside.Seconds()
 			}
 			return
 		}
 		g.n++
-		g.sum, g.width = g.sum+v*(hi-lo).Seconds(), g.width+(hi-lo).Seconds()
+		g.sum, g.width = g.sum+v*inside.Seconds(), g.width+inside.Seconds()
 		g.max = max(g.max, v)
 		// Only a full second can be a rate's minimum, because window edges split samples.
 		if part > 0.95 && t.WidthNs >= int64(time.Second)/2 || !isThroughput(g.metric) {

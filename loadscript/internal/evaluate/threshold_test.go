@@ -145,6 +145,23 @@ func TestOutsideFaults(t *testing.T) {
 	}
 }
 
+// The last sample before the fault reaches 5 ms into a window that the fault otherwise covers.
+func TestFaultThatCoversAWindow(t *testing.T) {
+	t.Parallel()
+	s := minute(t, plan.Threshold{Metric: "produce.latency", Stat: "p99", Op: "<", Value: 50e6, Window: 10 * time.Second, OutsideFaults: true})
+	for end := 1; end <= 60; end++ {
+		if end == 31 {
+			s.monitor.timeline.Add(report.Event{Kind: "fault", Name: "pause", TNs: 30.01e9, EndNs: 41e9})
+		}
+		row := second(end, 1000, 1000, 5)
+		row.TNs += 5e6
+		s.feed(row, 5*time.Millisecond)
+	}
+	if out := s.first(); !out.Pass || !strings.HasPrefix(out.Shown, "4 of 4 windows held") {
+		t.Errorf("%+v", out)
+	}
+}
+
 func TestDroppedOutsideFaults(t *testing.T) {
 	t.Parallel()
 	for droppedAt, pass := range map[int]bool{41: true, 55: false} {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -125,7 +126,10 @@ func (w *tracker) observe(t measure.Sample) {
 	for time.Duration(t.TNs) > w.current.From && w.current.To <= w.w.To {
 		if !excluded {
 			w.open.add(t, w.current)
-			w.busy = w.busy || t.Handed+t.Dropped > 0 || t.InFlight > 0 && t.Offered > 0
+			// Samples end a little late, and a fault may exclude all of the window but that overlap.
+			if 2*overlap(t, w.current) >= min(time.Duration(t.WidthNs), w.plan.Window) {
+				w.busy = w.busy || t.Handed+t.Dropped > 0 || t.InFlight > 0 && t.Offered > 0
+			}
 		}
 		if time.Duration(t.TNs) < w.current.To {
 			return
@@ -256,9 +260,9 @@ func (w *tracker) windowResult(out *report.Threshold) {
 	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)),
 		plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
 	if out.Weak = w.weak > 0; out.Weak {
-		out.Detail = fmt.Sprintf("%d windows have too few samples: %s means little in them", w.weak, w.plan.Stat)
+		out.Detail = fmt.Sprintf("too few samples in %s: %s means little there", text.Plural(w.weak, "window"), w.plan.Stat)
 	}
 	if math.IsInf(out.Value, 0) {
-		out.Value = -1
+		out.Value, out.Detail = -1, "a window had load, but no measurement"
 	}
 }
