@@ -101,7 +101,7 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 		}
 		if err == nil {
 			var hidden []Check
-			hidden, err = m.checkVisibility(ctx, Differs)
+			hidden, err = m.checkVisibility(ctx, s, Differs)
 			checks = append(checks, hidden...)
 		}
 		m.report("access", err)

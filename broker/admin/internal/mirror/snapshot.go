@@ -15,11 +15,12 @@ import (
 
 // snapshot is the selected topics of both clusters at about one time.
 type snapshot struct {
-	sourceCluster string
-	targetBrokers int
-	topics        []*topic             // sorted by name
-	unselected    []string             // topics that only the default selection leaves out
-	caughtUp      map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
+	sourceCluster  string
+	targetBrokers  int
+	topics         []*topic             // sorted by name
+	unselected     []string             // topics that only the default selection leaves out
+	registryDenied error                // set if schemasTopic is among them for lack of a permission
+	caughtUp       map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
 
 	// The rest is set once groups and ACLs have been read.
 	groups  []*group
@@ -154,7 +155,7 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 	}
 	switch {
 	case begins && denied(t.source.err):
-		m.whyNoRegistry = "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
+		s.registryDenied, m.whyNoRegistry = t.source.err, "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
 	case t.target != nil && t.target.err == nil && !t.target.settings.everMirrored():
 		m.whyNoRegistry = "the target has a schema registry of its own (see `streambus schema import`)"
 	default:

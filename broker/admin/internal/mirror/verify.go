@@ -115,7 +115,7 @@ func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Chec
 	for _, name := range s.unselected {
 		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(name)})
 	}
-	hidden, err := m.checkVisibility(ctx, m.cutoverOnly())
+	hidden, err := m.checkVisibility(ctx, s, m.cutoverOnly())
 	if err != nil {
 		hidden = append(hidden, unknown("access", "mirror/*", err))
 	}

@@ -18,7 +18,7 @@ import (
 
 // checkVisibility returns a row with a result for each permission whose lack can make a listing incomplete, and the first
 // other error. The target's topics and groups need no row: the mirror names them in its requests, which then fail.
-func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []Check, failure error) {
+func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
 	lacks := func(side, name, what, consequence string) {
 		checks = append(checks, Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
 			fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)})
@@ -42,7 +42,7 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
 	}
 	if len(m.selection) == 0 {
-		registry, err := m.checkRegistryAccess(ctx, result)
+		registry, err := m.checkRegistryAccess(ctx, s, result)
 		checks, failure = append(checks, registry...), cmp.Or(failure, err)
 	}
 	transactions := func(side string, c *Cluster) {
@@ -60,19 +60,17 @@ func (m *mirror) checkVisibility(ctx context.Context, result string) (checks []C
 
 // checkRegistryAccess returns a row if the principal may not read schemasTopic, which the default selection then leaves out.
 // A planned cutover only notes that, because it does not include the registry.
-func (m *mirror) checkRegistryAccess(ctx context.Context, result string) ([]Check, error) {
-	t, err := m.source.describe(ctx, schemasTopic)
-	if err == nil && t != nil && len(t.logs) > 0 {
-		err = m.source.probeRead(ctx, t.logs[0])
-	}
-	if !denied(err) {
+func (m *mirror) checkRegistryAccess(ctx context.Context, s *snapshot, result string) ([]Check, error) {
+	named, err := m.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
+	refusal := cmp.Or(s.registryDenied, cmp.Or(named.topics[schemasTopic], &side{}).err)
+	if !denied(refusal) {
 		return nil, err
 	}
 	if m.cutover && !m.Force {
 		result = Note
 	}
 	return []Check{{"access", "mirror/source/topic/" + schemasTopic, "denied", "", result,
-		"a schema registry, if the source has one, is not mirrored: " + err.Error()}}, nil
+		"a schema registry, if the source has one, is not mirrored: " + refusal.Error()}}, nil
 }
 
 // listTargetGroups returns the target's groups to a caller that is about to delete a topic. It refuses a principal that may
