@@ -267,7 +267,7 @@ benchmark-sweep: build ## chart latency against throughput for StreamBus and Apa
 	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs'
 	sh bench/peers/install.sh
 	@$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
-	$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
+	@$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
 
 .PHONY: benchmark-rules
 benchmark-rules: BENCHTIME ?= 300ms

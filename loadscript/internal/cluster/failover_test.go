@@ -136,8 +136,8 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 		o.Binary = testenv.Program(b, "streambus")
 	}
 	fail := b.Errorf
-	if kind == Kafka {
-		fail = b.Logf // the StreamBus results are still useful
+	if kind == Kafka { // the StreamBus results are still useful, and b.Logf would print only with -v
+		fail = func(format string, args ...any) { fmt.Fprintf(os.Stderr, "warning: "+format+"\n", args...) }
 	}
 	c, err := Start(b.Context(), o)
 	if err != nil {
