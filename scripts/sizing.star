@@ -30,7 +30,7 @@ def budget(rate):
     return [
         "broker.cpu < %g" % tens,
         "broker.memory.rss.max < %dMB" % int(500 * tens),
-        "broker.net.in < %dKiB/s" % int(per * value_bytes * 1.1 / 1024),
+        "broker.net.in < %dKiB/s" % int((per + 1000 * tens) * value_bytes / 1024),
     ]
 
 for name, rate in [("small", small), ("medium", medium), ("large", large)]:
