@@ -64,15 +64,16 @@ func sometimes(n int, match func(c *victim.Call) bool,
 
 func skipOp(*victim.Call, func() error) error { return nil }
 
+// plantedBugs must each fail at least a quarter of the histories. Scheduling decides which ones, whatever the seed, so a
+// rarer bug would make the test flaky.
 var plantedBugs = []plantedBug{
 	{name: "acknowledged before the flush",
 		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
-	{name: "one flush in ten left out",
-		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
+	{name: "one flush left out", around: skippedFlush},
 	{name: "segments not synced before a checkpoint",
 		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && path.Ext(c.Name) == ".log" }, skipOp)},
 	{name: "direct write not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isPlaced(c) }, skipOp)},
-	{name: "direct write dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) }, skipOp)},
+	{name: "direct write dropped", around: sometimes(2, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) }, skipOp)},
 	{name: "direct write forgets the start of its first page",
 		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) },
 			func(c *victim.Call, do func() error) error {
@@ -129,6 +130,25 @@ func offsetOf(bufs [][]byte, b []byte) (at int64) {
 		at += int64(len(one))
 	}
 	panic("not one of the buffers")
+}
+
+// skippedFlush leaves out one of the commit log's first flushes. The next flush would hide that, so the power fails there.
+func skippedFlush(rng *rand.Rand) func(*victim.Call, func() error) error {
+	var flushes atomic.Int64
+	var cut atomic.Bool
+	skipped := 1 + rng.Int64N(10)
+	return func(c *victim.Call, do func() error) error {
+		if c.Op == "sync" && flushes.Load() >= skipped {
+			cut.Store(true)
+		}
+		switch {
+		case cut.Load():
+			return errPowerCut
+		case c.Op == "sync" && isCommit(c.Name) && flushes.Add(1) == skipped:
+			return nil
+		}
+		return do()
+	}
 }
 
 // retriedSync imitates an engine that retries a failed flush. Linux reports the error once and marks the pages clean,
