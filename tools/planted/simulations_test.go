@@ -310,7 +310,7 @@ const (
 // plantedBackup are bugs of backups, garbage collection and restore.
 var plantedBackup = []bug{
 	{"an upload in progress is collected", []edit{{backupGarbage, "format.Stamp(p.Manifest)) <= 0", "format.Stamp(p.Manifest)) <= 1"}}},
-	{"an unchecked claim protects its objects", []edit{{backupClaim, "b.ID.Number%ClaimStep != 0 ||", "true ||"}}},
+	{"an unchecked claim protects its objects", []edit{{backupClaim, "id.Number%ClaimStep != 0 ||", "true ||"}}},
 	{"a deposed leader's orphans stay", []edit{{backupGarbage, "n.Stamp.Epoch < decisions", "n.Stamp.Epoch+1<<20 < decisions"}}},
 	{"a deleted topic is collected while a backup has it", []edit{{backupGarbage, "return !deleted && horizon", "return deleted || horizon"}}},
 	{"expired backups outlive their objects", []edit{{backupLineage, "if n < at || own[at]", "if n < at-1 || own[at]"}}},

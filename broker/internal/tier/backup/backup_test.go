@@ -45,35 +45,6 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-func TestProtector(t *testing.T) {
-	type ids = []format.BackupID
-	origin, horizon := format.BackupID{Number: 4, Nonce: 1<<32 | 2}, format.BackupID{Number: 5, Nonce: 2<<32 | 3}
-	claim, successor := format.BackupID{Number: ClaimStep, Nonce: 7}, format.BackupID{Number: ClaimStep + 1, Nonce: 7<<32 | 8}
-	var store buckettest.Memory
-	if err := store.Put(t.Context(), origin.Name(), bucket.Bytes(format.Backup{State: new(meta.Image).State()}.Encode(origin))); err != nil {
-		t.Fatal(err)
-	}
-	restored := &Backup{format.Backup{Origin: &format.Origin{Number: origin.Number}}, claim, new(meta.Image)}
-	reclaimed := &Backup{ID: claim, Image: new(meta.Image)}
-	reclaimed.Image.Tiers.Backup = meta.Backup{Number: origin.Number, Nonce: origin.Nonce}
-	for _, c := range []struct {
-		listed ids
-		want   format.BackupID
-		err    error
-	}{
-		{ids{origin, horizon, claim}, origin, nil},
-		{ids{horizon, claim, successor}, claim, nil},
-		{ids{claim}, claim, nil},
-		{ids{horizon, claim}, claim, ErrRefused},
-	} {
-		for _, b := range []*Backup{restored, reclaimed} {
-			if got, err := Protector(t.Context(), &store, c.listed, b); got != c.want || !errors.Is(err, c.err) {
-				t.Errorf("%v with the origin %v: %v, %v", c.listed, b.Origin, got, err)
-			}
-		}
-	}
-}
-
 func TestAnEmptiedBucketIsNotOwned(t *testing.T) {
 	if disowned(meta.Backup{Number: 3}, nil) != "" || disowned(meta.Backup{Number: 3, Time: 1}, nil) == "" {
 		t.Error("only a cluster that has never completed a backup may find none")

@@ -111,29 +111,26 @@ func (c Claim) Write(ctx context.Context, s bucket.Store, i *meta.Image, v *conf
 	return errors.Join(err, s.Delete(ctx, c.ID().Name()))
 }
 
-// Protector returns the listed backup that protects b's objects from garbage collection. That is b, unless b is a claim
-// without a successor: its writer may have stopped before the check in Claim.Write, or be about to withdraw it. The backup
-// that it continues then counts instead. If that is gone, the error is ErrRefused.
-func Protector(ctx context.Context, s bucket.Store, listed []format.BackupID, b *Backup) (format.BackupID, error) {
-	successor := func(id format.BackupID) bool { return id.Nonce>>32 == b.ID.Nonce }
-	if b.ID.Number%ClaimStep != 0 || slices.ContainsFunc(listed, successor) || len(listed) == 1 { // a collection keeps its horizon
-		return b.ID, nil
+// Protector returns the listed backup that protects the objects of the backup id from garbage collection. That is id,
+// unless it is a claim without a successor: its writer may have stopped before the check in Claim.Write, or be about to
+// withdraw it. The backup that it continues then counts instead. If that is gone or unknown, the error is ErrRefused.
+func Protector(ctx context.Context, s bucket.Store, listed []format.BackupID, id format.BackupID) (format.BackupID, error) {
+	if id.Number%ClaimStep != 0 || slices.ContainsFunc(listed, func(next format.BackupID) bool { return next.Nonce>>32 == id.Nonce }) {
+		return id, nil
 	}
-	at := slices.Index(lineage(b.Image.Tiers.Backup, listed), true)
-	if b.Origin != nil {
-		at = slices.IndexFunc(listed, func(id format.BackupID) bool { return id.Number == b.Origin.Number })
-	}
-	if at < 0 {
-		return b.ID, fmt.Errorf("%w: %s is from a restore or claim that may not have finished, and the backup that it continues "+
-			"has expired, so the former owner may be deleting its objects", ErrRefused, b.ID.Name())
-	} else if listed[at].Number >= b.ID.Number { // a restore that recorded no origin
-		return b.ID, nil
-	}
-	earlier, err := Read(ctx, s, listed[at])
+	b, err := Read(ctx, s, id)
 	if err != nil {
-		return b.ID, err
+		return id, err
 	}
-	return Protector(ctx, s, listed, earlier)
+	at := slices.Index(lineage(b.Image.Tiers.Backup, listed), true) // id itself, if a restore has recorded no origin
+	if o := b.Origin; o != nil {
+		at = slices.IndexFunc(listed, func(id format.BackupID) bool { return id.Number == o.Number && id.Time == o.DataMs })
+	}
+	if at < 0 || listed[at].Number >= id.Number {
+		return id, fmt.Errorf("%w: %s is from a restore or claim that may not have finished, and the backup that it continues "+
+			"may have expired, so the former owner may be deleting its objects", ErrRefused, id.Name())
+	}
+	return Protector(ctx, s, listed, listed[at])
 }
 
 // Claim makes a detached cluster the owner of its bucket. With force it accepts a running owner and missing objects, but
@@ -174,7 +171,7 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 	}
 	continues := func(format.BackupID) bool { return true }
 	if !force {
-		if continues, err = c.checkClaim(ctx, image, listed); err != nil {
+		if continues, err = c.checkClaim(ctx, image, listed, found.ID == ""); err != nil {
 			return err
 		}
 	}
@@ -197,7 +194,9 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 }
 
 // checkClaim verifies that the owner has deleted nothing that the image needs, and returns the argument for Claim.Write.
-func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed []format.BackupID) (func(format.BackupID) bool, error) {
+// unowned says that neither the listing nor a GET (K6) has found a cluster in the bucket.
+func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed []format.BackupID, unowned bool) (
+	func(format.BackupID) bool, error) {
 	const advice = "Restore the bucket's own backup instead, or stop its owner and pass --force to accept any loss"
 	r, err := Verifier{Store: c.Store, Parallel: c.Parallel}.Verify(ctx, image)
 	if err != nil {
@@ -207,7 +206,7 @@ func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed [
 		return nil, fmt.Errorf("%w: %d objects that this cluster needs are missing or corrupt, such as %v. %s", ErrRefused,
 			len(r.Defects), r.Defects[0], advice)
 	}
-	if len(listed) == 0 { // so no other cluster collects garbage
+	if unowned { // so no other cluster collects garbage
 		return func(format.BackupID) bool { return true }, nil
 	}
 	at := slices.Index(lineage(image.Tiers.Backup, listed), true)
@@ -215,5 +214,9 @@ func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed [
 		return nil, fmt.Errorf("%w: the bucket has no backup of this cluster any more, so its owner may delete this cluster's "+
 			"objects at any time. %s", ErrRefused, advice)
 	}
-	return func(id format.BackupID) bool { return id == listed[at] }, nil
+	protector, err := Protector(ctx, c.Store, listed, listed[at]) // a read-only restore may have begun from any claim
+	if errors.Is(err, ErrRefused) {
+		err = fmt.Errorf("%w. %s", err, advice)
+	}
+	return func(id format.BackupID) bool { return id == protector }, err
 }

@@ -97,9 +97,10 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 	if p.Backup, err = backup.Read(ctx, o.Store, id); err != nil {
 		return nil, fmt.Errorf("%w; --at TIME selects an earlier backup", err)
 	}
-	if p.protector = id; !o.ReadOnly && !o.AllowMissing {
-		if p.protector, err = backup.Protector(ctx, o.Store, listed, p.Backup); err != nil {
-			return nil, fmt.Errorf("%w; select another backup with --at TIME, or stop the former owner and pass --allow-missing", err)
+	if !o.ReadOnly {
+		if p.protector, err = backup.Protector(ctx, o.Store, listed, id); err != nil {
+			return nil, fmt.Errorf("%w. Select another backup with --at TIME; or stop the former owner, restore with --read-only, "+
+				"start the broker and run `streambus bucket claim --force`", err)
 		}
 	}
 	used.Add(p.Backup.Image)
