@@ -3,9 +3,10 @@ package show
 import (
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // Progress shows a progress line on a terminal.
@@ -25,11 +26,7 @@ const (
 // NewProgress returns a Progress for stderr. It shows nothing unless stderr is a terminal.
 func NewProgress(stderr io.Writer) *Progress {
 	p := &Progress{begun: time.Now()}
-	f, ok := stderr.(*os.File)
-	if !ok {
-		return p
-	}
-	if st, err := f.Stat(); err == nil && st.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb" {
+	if columns.ANSI(stderr) > 0 {
 		p.w = stderr
 	}
 	return p

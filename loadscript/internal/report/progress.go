@@ -33,9 +33,12 @@ type plain struct {
 // plainEvery is the interval between non-terminal lines within a stage.
 const plainEvery = 5 * time.Second
 
-// NewProgress returns a Progress that writes to w. columns is the terminal width, or 0 if w is not a terminal.
-func NewProgress(w io.Writer, columns int, color bool) *Progress {
-	return &Progress{w: w, columns: columns, paint: paint(color), last: map[string]plain{}}
+// NewProgress returns a Progress that writes to w. width is that of the terminal, or 0 if w cannot redraw lines.
+func NewProgress(w io.Writer, width int, color bool) *Progress {
+	if width == 0 {
+		w = columns.Fit(w)
+	}
+	return &Progress{w: w, columns: width, paint: paint(color), last: map[string]plain{}}
 }
 
 // Show draws a snapshot.
