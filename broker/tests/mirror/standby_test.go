@@ -211,6 +211,14 @@ func (s *site) force(source *site) ([]admin.Result, error) {
 	return s.Cutover(harness.Context(s.t), lost, o)
 }
 
+// forceVerified forces a cutover from a running source, with enough time for a verification.
+func (s *site) forceVerified(source *site) error {
+	o := standbyOptions
+	o.Force = true
+	_, err := s.Cutover(harness.Context(s.t), source.Client, o)
+	return err
+}
+
 // reverse returns a line for each topic: its name, the action, and the unmirrored, aborted and history records.
 func (s *site) reverse(source *site, o admin.ReverseOptions) (string, error) {
 	rows, err := s.ReverseMirror(harness.Context(s.t), source.Client, standbyOptions, o)

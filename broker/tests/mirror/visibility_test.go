@@ -156,6 +156,8 @@ func TestReverseWithUnknownACLs(t *testing.T) {
 	_, err = a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{Waive: []string{"access:mirror/target/cluster"}}, save)
 	a.must(err)
 	a.want("app-1", "")
+	_, err = a.ReverseMirror(a.ctx, b.Client, admin.MirrorOptions{}, save) // no visible topic is pending
+	wantError(t, err, "--waive 'access:mirror/target/cluster'")
 }
 
 // A topic that was never mirrored is in neither cluster's state, and keeps accepting producers if it is hidden.
@@ -211,20 +213,6 @@ func TestMirrorWithoutListTransactions(t *testing.T) {
 	b.must(err)
 }
 
-// A DENY that makes the mirror read-only on the source must not lock it out of the target.
-func TestOwnDenialIsNotMirrored(t *testing.T) {
-	t.Parallel()
-	a, b := startOpenSites(t)
-	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
-	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
-	own, other := a.setACL("DENY", "ANONYMOUS", "WRITE", "TOPIC", "*"), a.setACL("DENY", "app", "WRITE", "TOPIC", "*")
-	b.takeOver(a)
-	b.write("app-1", "open")
-	if acls, err := b.ACLs(b.ctx, admin.ACL{}); err != nil || slices.Contains(acls, own) || !slices.Contains(acls, other) {
-		t.Errorf("the target's ACLs: %v, %v", acls, err)
-	}
-}
-
 func TestOffsetsCatchUpWithoutWaivedGroup(t *testing.T) {
 	t.Parallel()
 	a, b := startOpenSites(t)
@@ -255,7 +243,29 @@ func TestUnreadableRegistry(t *testing.T) {
 			b.catchUp(a)
 			_, err := b.force(lost(t))
 			wantError(t, err, "access mirror/source/topic/_schemas")
+			wantError(t, startSite(t, openACLs...).forceVerified(a), "access mirror/source/topic/_schemas")
 			startSite(t, openACLs...).takeOver(a)
+		})
+	}
+}
+
+// A forced cutover that leaves the source's schemas out fails, whether or not the source answers.
+func TestRegistryLeftOut(t *testing.T) {
+	t.Parallel()
+	compact := map[string]string{"cleanup.policy": "compact"}
+	for want, own := range map[string]bool{"a schema registry of its own": true, "stays a mirror topic": false} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			a, b, c := startSite(t), startSite(t), startSite(t)
+			a.create(compact, "app-1", "_schemas")
+			if own {
+				b.create(compact, "_schemas")
+				c.create(compact, "_schemas")
+			}
+			b.catchUp(a)
+			_, err := b.force(lost(t))
+			wantError(t, err, want)
+			wantError(t, c.forceVerified(a), want)
 		})
 	}
 }

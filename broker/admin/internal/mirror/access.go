@@ -20,6 +20,12 @@ type resource struct {
 	name string
 }
 
+// The mirror's own resources on the target.
+var (
+	stateResource  = resource{kmsg.ACLResourceTypeTopic, StateTopic}
+	mirrorResource = resource{kmsg.ACLResourceTypeTransactionalId, mirrorID}
+)
+
 func (r resource) String() string {
 	return strings.ReplaceAll(strings.ToLower(r.kind.String()), "_", "-") + "/" + r.name
 }
@@ -46,7 +52,7 @@ type policy struct {
 }
 
 func newPolicy(acls map[acl]bool, fallback string) policy {
-	p := policy{enforced: true, fallback: fallback, literal: map[resource][]acl{}, mirrors: map[string]bool{}}
+	p := policy{enforced: true, fallback: fallback, literal: map[resource][]acl{}, mirrors: mirrorPrincipals(acls, "")}
 	for a := range acls {
 		r := resource{a.Resource, a.Name}
 		if a.Pattern == kmsg.ACLResourcePatternTypePrefixed || a.Name == "*" {
@@ -54,11 +60,20 @@ func newPolicy(acls map[acl]bool, fallback string) policy {
 		} else {
 			p.literal[r] = append(p.literal[r], a)
 		}
-		if r == (resource{kmsg.ACLResourceTypeTransactionalId, mirrorID}) && a.Principal != anyUser {
-			p.mirrors[a.Principal] = true
-		}
 	}
 	return p
+}
+
+// mirrorPrincipals returns those that may write as mirrorID by an ACL for just that, and the mirror's user unless it is "".
+func mirrorPrincipals(acls map[acl]bool, user string) map[string]bool {
+	mirrors := map[string]bool{"User:" + user: user != ""}
+	for a := range acls {
+		if (resource{a.Resource, a.Name}) == mirrorResource && a.Principal != anyUser &&
+			(rules{a}).allow(grantee{a.Principal, a.Host}, kmsg.ACLOperationWrite) {
+			mirrors[a.Principal] = true
+		}
+	}
+	return mirrors
 }
 
 const anyUser = "User:*"
@@ -91,7 +106,7 @@ type rules []acl
 func (p policy) rulesOf(r resource) rules {
 	all := slices.Clone(p.literal[r])
 	for _, a := range p.patterns {
-		if a.Resource == r.kind && (a.Pattern != kmsg.ACLResourcePatternTypePrefixed || strings.HasPrefix(r.name, a.Name)) {
+		if a.matches(r) {
 			all = append(all, a)
 		}
 	}
@@ -110,12 +125,11 @@ func (g grantee) String() string {
 
 func (all rules) allow(g grantee, op kmsg.ACLOperation) (allowed bool) {
 	for _, a := range all {
-		if (a.Principal == g.principal || a.Principal == anyUser) && (a.Host == g.host || a.Host == "*") &&
-			(a.Operation == op || a.Operation == kmsg.ACLOperationAll) {
-			if a.Permission == kmsg.ACLPermissionTypeDeny {
+		if (a.Principal == g.principal || a.Principal == anyUser) && (a.Host == g.host || a.Host == "*") {
+			if a.denies(op) {
 				return false
 			}
-			allowed = true
+			allowed = allowed || a.Operation == op || a.Operation == kmsg.ACLOperationAll
 		}
 	}
 	return allowed
@@ -188,7 +202,8 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	mirrors := maps.Clone(c.target.mirrors)
 	maps.Copy(mirrors, c.source.mirrors)
 	grantees := slices.Concat(want, have).grantees(mirrors)
-	var lost, unusable, unknown []string
+	grants := slices.DeleteFunc(slices.Clone(have), func(a acl) bool { return a.Permission == kmsg.ACLPermissionTypeDeny })
+	var lost, unusable, unknown, fenced []string
 	for _, a := range want { // also a DENY, which would expose the resource
 		if c.samePrincipals && c.source.knows(a.Principal) && !c.target.knows(a.Principal) && !slices.Contains(unknown, a.Principal) {
 			unknown = append(unknown, a.Principal)
@@ -197,16 +212,21 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	slices.Sort(unknown)
 	for _, op := range r.operations() {
 		used, usable := !restricted, false
+		granted := len(grants) == 0 && c.target.fallback == "true" // usable but for the DENY ACLs
 		for _, g := range grantees {
 			before := c.source.knows(g.principal) && want.allow(g, op)
 			after := c.target.knows(g.principal) && have.allow(g, op)
 			used, usable = used || before, usable || after
+			granted = granted || c.target.knows(g.principal) && grants.allow(g, op)
 			if before && !after && c.samePrincipals {
 				lost = append(lost, fmt.Sprintf("%s for %s", op, g))
 			}
 		}
 		if used && !usable {
 			unusable = append(unusable, op.String())
+		}
+		if granted && !usable {
+			fenced = append(fenced, op.String())
 		}
 	}
 	switch {
@@ -215,6 +235,9 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 			"; set "+groupsClaim+" for groups, or create ACLs for the members and waive this check")
 	case len(lost) > 0:
 		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+text.Abridge(lost, 5, ", "))
+	case len(fenced) > 0: // even if the source agrees: that is how operators stop its clients before a cutover
+		return row("", "nobody", Differs, "because of a DENY, no application may "+strings.Join(fenced, " or ")+" on the target; "+
+			"delete it there with `streambus acl delete`, or waive this check if that is intended")
 	case len(unusable) > 0 && restricted:
 		return row("allowed", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or "))
 	case len(unusable) > 0:

@@ -31,6 +31,25 @@ func (a acl) String() string {
 	return s
 }
 
+// matches reports whether the ACL applies to a resource.
+func (a acl) matches(r resource) bool {
+	if a.Pattern == kmsg.ACLResourcePatternTypePrefixed {
+		return a.Resource == r.kind && strings.HasPrefix(r.name, a.Name)
+	}
+	return a.Resource == r.kind && (a.Name == r.name || a.Name == "*")
+}
+
+// denies reports whether the ACL keeps its principal from an operation. Clients must describe a resource to use it.
+func (a acl) denies(op kmsg.ACLOperation) bool {
+	return a.Permission == kmsg.ACLPermissionTypeDeny &&
+		(a.Operation == op || a.Operation == kmsg.ACLOperationAll || a.Operation == kmsg.ACLOperationDescribe)
+}
+
+// deniesEveryone reports whether the ACL leaves a resource to superusers.
+func (a acl) deniesEveryone(r resource) bool {
+	return a.Principal == anyUser && a.Host == "*" && a.matches(r) && slices.ContainsFunc(r.operations(), a.denies)
+}
+
 // aclStatus is what the state says about an ACL of the source. The zero value means nothing.
 type aclStatus string
 
@@ -47,30 +66,34 @@ type aclPlan struct {
 	revoked    []acl // deleted on the target, and never created again
 	targetOnly []acl // the target's own
 	withheld   []acl // not created, because they would deny the mirror itself
+	fences     []acl // not created, because they would deny everyone, the mirror included
 	outOfScope int   // ACLs of the source that are not mirrored
 
 	statuses map[acl]aclStatus // changes to the state that need no request first
 }
 
-// withholdOwnDenials keeps the plan from creating a DENY for a mirror's principal on the target: user, or one that may write
-// as mirrorID. A DENY that makes it read-only on the source would stop the mirror, and even a forced cutover.
-func (p *aclPlan) withholdOwnDenials(user string, target map[acl]bool) {
-	own := map[string]bool{"User:" + user: user != ""}
-	for a := range target {
-		if a.Resource == kmsg.ACLResourceTypeTransactionalId && a.Name == mirrorID && a.Principal != anyUser &&
-			(rules{a}).allow(grantee{a.Principal, a.Host}, kmsg.ACLOperationWrite) && strings.HasPrefix(a.Principal, "User:") {
-			own[a.Principal] = true
-		}
-	}
-	var create []acl
-	for _, a := range p.create {
-		if a.Permission == kmsg.ACLPermissionTypeDeny && own[a.Principal] {
+// keepOwnAccess removes the changes that would lock the mirror out of the target, and so stop even a forced cutover. An
+// operator makes them on the source to fence it, or to make the mirror read-only there.
+func (p *aclPlan) keepOwnAccess(mirrors map[string]bool) {
+	own := func(a acl) bool { return mirrors[a.Principal] && strings.HasPrefix(a.Principal, "User:") } // a group has other members
+	p.create = slices.DeleteFunc(p.create, func(a acl) bool {
+		switch {
+		case a.Permission == kmsg.ACLPermissionTypeDeny && own(a):
 			p.withheld = append(p.withheld, a)
-		} else {
-			create = append(create, a)
+		case a.deniesEveryone(stateResource) || a.deniesEveryone(mirrorResource):
+			p.fences = append(p.fences, a)
+		default:
+			return false
 		}
-	}
-	p.create = create
+		return true
+	})
+	p.delete = slices.DeleteFunc(p.delete, func(a acl) bool {
+		kept := a.Permission == kmsg.ACLPermissionTypeAllow && own(a)
+		if kept {
+			p.targetOnly = append(p.targetOnly, a)
+		}
+		return kept
+	})
 }
 
 // planACLs is a three-way merge of both clusters, with the state as the common ancestor.

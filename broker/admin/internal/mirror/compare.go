@@ -357,8 +357,18 @@ func compareACLs(p aclPlan, err error) []Check {
 		[]Check{{"acl", "*", n, n, OK, ""}},
 		rows(p.create, "present", "-", Differs, "`streambus mirror` creates it, or says why the target refuses it"),
 		rows(p.delete, "-", "present", Differs, "it was revoked on the source; `streambus mirror` deletes it"),
+		compareFences(p.fences),
 		rows(p.revoked, "present", "-", Note, "it was revoked on the target, and is not created again"),
 		rows(p.withheld, "present", "-", Note, "it is not mirrored, because it would deny the mirror's own principal"),
 		rows(p.targetOnly, "-", "present", Note, "only the target has it; if it was revoked on the source, delete it"),
 	)
+}
+
+// compareFences returns the rows of aclPlan.fences. They differ, because the target allows what the source denies.
+func compareFences(fences []acl) (checks []Check) {
+	for _, a := range fences {
+		checks = append(checks, Check{"acl", a.String(), "present", "-", Differs, "it is not mirrored, because it would lock the " +
+			"mirror out; waive this check if it only stops the source's clients, and otherwise create it on the target"})
+	}
+	return checks
 }

@@ -64,7 +64,7 @@ func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 		checks = append(checks, Check{"registry", schemasTopic, "?", "", Note, detail})
 	}
 	if m.Report != nil {
-		m.Report(slices.Concat(cmp.Or(f.verified, &verification{}).checks, checks))
+		m.Report(union(cmp.Or(f.verified, &verification{}).checks, checks))
 	}
 	err = verdict(checks)
 	if err != nil {
@@ -302,8 +302,19 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 				"it was being mirrored again, and may lack records; its earlier copy is in topic " + key.Name})
 		}
 	}
+	if len(s.unselected) > 0 {
+		waivable = append(waivable, Check{"topic", schemasTopic, "?", "", Differs,
+			"it belongs to another schema registry, and stays a mirror topic; cut it over with --topic " + schemasTopic})
+	}
 	if f.verified == nil {
 		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
+	} else { // Force accepts its differences, unless they leave a topic or the registry closed
+		waivable = append(waivable, f.target.checkUsable(ctx, namesOf(opening), true)...)
+		for _, c := range sortedDifferences(f.verified.checks) {
+			if c.Name == schemasTopic || c.Name == registryAccess {
+				waivable = union(waivable, []Check{c})
+			}
+		}
 	}
 	waivable = slices.DeleteFunc(waivable, func(c Check) bool { // the mirror recorded it, perhaps before an upgrade
 		return c.Kind == "broker" && strings.HasPrefix(c.Name, "producer-ids/")
@@ -313,13 +324,18 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	return append(waivable, checks...)
 }
 
+// union returns checks, followed by those of more that are not among them.
+func union(checks, more []Check) []Check {
+	seen := map[Check]bool{}
+	for _, c := range checks {
+		seen[c] = true
+	}
+	return slices.Concat(checks, slices.DeleteFunc(slices.Clone(more), func(c Check) bool { return seen[c] }))
+}
+
 // compareUnverified returns what the target alone can tell in place of a verification.
 func (f *failover) compareUnverified(ctx context.Context, s *snapshot, opening []*topic) []Check {
 	checks := []Check{{"cluster", s.sourceCluster, "?", "", Note, "nothing is verified: " + strings.ReplaceAll(f.cause.Error(), "\n  ", " ")}}
-	if len(s.unselected) > 0 {
-		checks = append(checks, Check{"topic", schemasTopic, "?", "", Differs,
-			"it belongs to another schema registry, and stays a mirror topic; cut it over with --topic " + schemasTopic})
-	}
 	compared := false
 	for _, cluster := range f.sources {
 		differences, recorded := f.store.differencesOf(cluster)
@@ -330,9 +346,7 @@ func (f *failover) compareUnverified(ctx context.Context, s *snapshot, opening [
 			}
 		}
 	}
-	if !compared {
-		checks = append(checks, f.target.checkUsable(ctx, namesOf(opening))...)
-	}
+	checks = union(checks, f.target.checkUsable(ctx, namesOf(opening), compared))
 	return append(checks, f.checkMissingOffsets(ctx, s.sourceCluster, opening)...)
 }
 

@@ -69,6 +69,9 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 		if err := r.silence(ctx, pending); err != nil {
 			return nil, errors.Join(append(errs, err)...)
 		}
+	} else { // a hidden topic may still be pending
+		_, err := r.listTargetGroups(ctx)
+		errs = append(errs, err)
 	}
 
 	var rows []Reversed

@@ -20,6 +20,7 @@ type snapshot struct {
 	topics         []*topic             // sorted by name
 	unselected     []string             // topics that only the default selection leaves out
 	registryDenied error                // set if schemasTopic is among them for lack of a permission
+	ownRegistry    bool                 // set if it is among them because the target has its own
 	caughtUp       map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
 
 	// The rest is set once groups and ACLs have been read.
@@ -157,7 +158,7 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 	case begins && denied(t.source.err):
 		s.registryDenied, m.whyNoRegistry = t.source.err, "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
 	case t.target != nil && t.target.err == nil && !t.target.settings.everMirrored():
-		m.whyNoRegistry = "the target has a schema registry of its own (see `streambus schema import`)"
+		s.ownRegistry, m.whyNoRegistry = true, "the target has a schema registry of its own (see `streambus schema import`)"
 	default:
 		return
 	}
@@ -327,7 +328,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	})
 	switch n := len(source) - p.outOfScope; {
 	case targetErr == nil:
-		p.withholdOwnDenials(m.target.User, target)
+		p.keepOwnAccess(mirrorPrincipals(target, m.target.User))
 		s.revoked = p.revoked
 		return p, nil
 	case !errors.Is(targetErr, kerr.SecurityDisabled):

@@ -91,14 +91,22 @@ func unreadable(kind string, err error, refused string) Check {
 	return row
 }
 
-// checkUsable returns a row for each topic that no application may use, without knowing whom the source allows.
-func (c *Cluster) checkUsable(ctx context.Context, topics []string) []Check {
+// checkUsable returns a row for each topic that no application may use, without knowing whom the source allows. If a mirror
+// has compared both clusters, only a DENY counts, which it may have copied since.
+func (c *Cluster) checkUsable(ctx context.Context, topics []string, compared bool) []Check {
 	broker, _ := c.brokerSettings(ctx) // without them, the ACLs decide
 	p, err := c.policy(ctx, broker, nil)
-	if err != nil {
+	comparison := accessComparison{source: newPolicy(nil, ""), target: p}
+	switch {
+	case compared && denied(err): // that comparison has its row
+		return nil
+	case err != nil:
 		return []Check{unreadable("access", err, Differs)}
+	case compared:
+		comparison.source = p
+		comparison.source.fallback = cmp.Or(p.fallback, "false")
 	}
-	return sortedDifferences(accessComparison{source: newPolicy(nil, ""), target: p}.compare(topicResources(topics)))
+	return sortedDifferences(comparison.compare(topicResources(topics)))
 }
 
 // topicOperations are those that a mirror needs on its topics sooner or later, and a cutover at the worst time.
@@ -141,9 +149,6 @@ func (c *Cluster) policy(ctx context.Context, broker settings, without []acl) (p
 	}
 	maps.DeleteFunc(acls, func(a acl, _ bool) bool { return slices.Contains(without, a) })
 	p := newPolicy(acls, strings.ToLower(broker[allowEveryone].value))
-	p.types = principalTypes(broker)
-	if c.User != "" {
-		p.mirrors["User:"+c.User] = true
-	}
+	p.types, p.mirrors = principalTypes(broker), mirrorPrincipals(acls, c.User)
 	return p, err
 }

@@ -42,7 +42,7 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
 	}
 	if len(m.selection) == 0 {
-		registry, err := m.checkRegistryAccess(ctx, s, result)
+		registry, err := m.checkRegistry(ctx, s, result)
 		checks, failure = append(checks, registry...), cmp.Or(failure, err)
 	}
 	transactions := func(side string, c *Cluster) {
@@ -58,30 +58,37 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 	return checks, failure
 }
 
-// checkRegistryAccess returns a row if the principal may not read schemasTopic, which the default selection then leaves out.
-// A planned cutover only notes that, because it does not include the registry.
-func (m *mirror) checkRegistryAccess(ctx context.Context, s *snapshot, result string) ([]Check, error) {
+// registryAccess names the check that the principal may read the source's schemasTopic.
+const registryAccess = "mirror/source/topic/" + schemasTopic
+
+// checkRegistry returns a row if the default selection leaves schemasTopic out, because the target has its own or because
+// the principal may not read it. A planned cutover only notes that, because it does not include the registry.
+func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) ([]Check, error) {
+	if m.cutover && !m.Force {
+		result = Note
+	}
+	if s.ownRegistry && result == Differs { // checkSelection has the note
+		return []Check{{"topic", schemasTopic, "present", "present", Differs,
+			"the source's schemas are not mirrored, because " + m.whyNoRegistry + "; waive this check if it has all that clients need"}}, nil
+	}
 	named, err := m.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
 	refusal := cmp.Or(s.registryDenied, cmp.Or(named.topics[schemasTopic], &side{}).err)
 	if !denied(refusal) {
 		return nil, err
 	}
-	if m.cutover && !m.Force {
-		result = Note
-	}
-	return []Check{{"access", "mirror/source/topic/" + schemasTopic, "denied", "", result,
+	return []Check{{"access", registryAccess, "denied", "", result,
 		"a schema registry, if the source has one, is not mirrored: " + refusal.Error()}}, nil
 }
 
-// listTargetGroups returns the target's groups to a caller that is about to delete a topic. It refuses a principal that may
-// not list the ACLs, because a DENY could then hide a group or an open transaction unnoticed.
+// listTargetGroups returns the target's groups to a reversal or a rebuild. It refuses a principal that may
+// not list the ACLs, because a DENY could then hide a topic, a group or an open transaction unnoticed.
 func (m *mirror) listTargetGroups(ctx context.Context) (map[string]listedGroup, error) {
 	_, err := m.target.describeACLs(ctx, new(probeName))
 	if denied(err) {
 		err = m.unlessWaived("access", "mirror/target/cluster",
 			fmt.Errorf("%w; without it, an ACL may hide a topic, a group or an open transaction", err))
 		if err == nil {
-			err = m.target.checkSeesAllGroups(ctx)
+			err = m.target.checkDescribesAnyGroup(ctx)
 		}
 	}
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {

@@ -36,9 +36,13 @@ func (w Waiver) covers(c Check) bool {
 	return match || c.Name == w.pattern
 }
 
+func waived(c Check, waivers []Waiver) bool {
+	return slices.ContainsFunc(waivers, func(w Waiver) bool { return w.covers(c) })
+}
+
 // unlessWaived returns the error of a check outside the verification table, with the waiver that accepts it.
 func (m *mirror) unlessWaived(kind, name string, err error) error {
-	if slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.covers(Check{Kind: kind, Name: name}) }) {
+	if waived(Check{Kind: kind, Name: name}, m.Waivers) {
 		return nil
 	}
 	return fmt.Errorf("%w; --waive '%s:%s' accepts that", err, kind, name)
@@ -47,7 +51,7 @@ func (m *mirror) unlessWaived(kind, name string, err error) error {
 // waive changes the results of the differences that waivers cover.
 func waive(checks []Check, waivers []Waiver) {
 	for i, c := range checks {
-		if c.Result == Differs && slices.ContainsFunc(waivers, func(w Waiver) bool { return w.covers(c) }) {
+		if c.Result == Differs && waived(c, waivers) {
 			checks[i].Result = Waived
 		}
 	}

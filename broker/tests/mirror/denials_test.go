@@ -1,0 +1,86 @@
+package mirror
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+)
+
+// A DENY that makes the mirror read-only on the source must not lock it out of the target.
+func TestOwnDenialIsNotMirrored(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	own, other := a.setACL("DENY", "ANONYMOUS", "WRITE", "TOPIC", "*"), a.setACL("DENY", "app", "WRITE", "TOPIC", "*")
+	b.takeOver(a)
+	b.write("app-1", "open")
+	if acls, err := b.ACLs(b.ctx, admin.ACL{}); err != nil || slices.Contains(acls, own) || !slices.Contains(acls, other) {
+		t.Errorf("the target's ACLs: %v, %v", acls, err)
+	}
+}
+
+func TestOwnGrantIsNotRevoked(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	own, other := a.setACL("ALLOW", "ANONYMOUS", "READ", "TOPIC", "*"), a.setACL("ALLOW", "app", "READ", "TOPIC", "*")
+	b.catchUp(a)
+	for _, acl := range []admin.ACL{own, other} {
+		_, err := a.DeleteACLs(a.ctx, acl)
+		a.must(err)
+	}
+	b.catchUp(a)
+	if acls, err := b.ACLs(b.ctx, admin.ACL{}); err != nil || !slices.Contains(acls, own) || slices.Contains(acls, other) {
+		t.Errorf("the target's ACLs: %v, %v", acls, err)
+	}
+}
+
+// An operator stops the producers of one topic with a DENY, which follows.
+func TestDenialOfOneTopic(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	b.catchUp(a)
+	deny := a.setACL("DENY", "*", "WRITE", "TOPIC", "app-1")
+	_, err := b.Cutover(b.ctx, a.Client, standbyOptions)
+	wantError(t, err, "no application may WRITE")
+	b.wantFenced("app-2")
+	wantError(t, startSite(t, openACLs...).forceVerified(a), "no application may WRITE")
+	_, err = b.DeleteACLs(b.ctx, deny)
+	b.must(err)
+	b.takeOver(a)
+	b.write("app-1", "open")
+}
+
+// The source is lost before a mirror has compared access again.
+func TestDenialAfterTheLastComparison(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	b.catchUp(a)
+	b.setACL("DENY", "*", "WRITE", "TOPIC", "app-1")
+	_, err := b.force(lost(t))
+	wantError(t, err, "no application may WRITE")
+}
+
+// A DENY for every user and topic would keep even a forced cutover from writing the mirror's state.
+func TestDenialOfEverything(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	a.write("app-1", "last")
+	a.setACL("DENY", "*", "WRITE", "TOPIC", "*")
+	wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, ACLs: true}), "lock the mirror out")
+	_, err := b.force(lost(t))
+	wantError(t, err, "lock the mirror out")
+	b.write("app-1", "open")
+	b.want("app-1", "last open")
+
+	c := startSite(t, openACLs...)
+	_, err = c.Cutover(c.ctx, a.Client, admin.MirrorOptions{ACLs: true, Waive: []string{"acl:DENY*"}})
+	c.must(err)
+	c.write("app-1", "open")
+}
