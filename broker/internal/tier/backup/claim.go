@@ -216,7 +216,7 @@ func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed [
 	}
 	protector, err := Protector(ctx, c.Store, listed, listed[at]) // a read-only restore may have begun from any claim
 	if errors.Is(err, ErrRefused) {
-		err = fmt.Errorf("%w. %s", err, advice)
+		err = fmt.Errorf("%w. Stop that cluster, check the objects with `streambus bucket verify`, and pass --force", err)
 	}
 	return func(id format.BackupID) bool { return id == protector }, err
 }
