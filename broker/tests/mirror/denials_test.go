@@ -38,17 +38,21 @@ func TestOwnGrantIsNotRevoked(t *testing.T) {
 	}
 }
 
-// An operator stops the producers of one topic with a DENY, which follows.
-func TestDenialOfOneTopic(t *testing.T) {
+// An operator stops a topic's only producer with a DENY, which follows.
+func TestDenialOfTheProducer(t *testing.T) {
 	t.Parallel()
 	a, b := startOpenSites(t)
-	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	a.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
+	a.setACL("ALLOW", "ANONYMOUS", "ALL", "TOPIC", "*")
+	a.setACL("ALLOW", "app", "ALL", "TOPIC", "*")
 	b.catchUp(a)
-	deny := a.setACL("DENY", "*", "WRITE", "TOPIC", "app-1")
+	deny := a.setACL("DENY", "app", "WRITE", "TOPIC", "app-1")
 	_, err := b.Cutover(b.ctx, a.Client, standbyOptions)
 	wantError(t, err, "no application may WRITE")
 	b.wantFenced("app-2")
-	wantError(t, startSite(t, openACLs...).forceVerified(a), "no application may WRITE")
+	c := startSite(t, openACLs...)
+	c.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
+	wantError(t, c.forceVerified(a), "because of DENY User:app WRITE on TOPIC app-1")
 	_, err = b.DeleteACLs(b.ctx, deny)
 	b.must(err)
 	b.takeOver(a)
@@ -66,21 +70,39 @@ func TestDenialAfterTheLastComparison(t *testing.T) {
 	wantError(t, err, "no application may WRITE")
 }
 
-// A DENY for every user and topic would keep even a forced cutover from writing the mirror's state.
-func TestDenialOfEverything(t *testing.T) {
+// A DENY for every user would keep even a forced cutover from writing the last records, or the mirror's state.
+func TestDenialOfEveryone(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"*", "app-1"} {
+		t.Run(topic, func(t *testing.T) {
+			t.Parallel()
+			a, b := startOpenSites(t)
+			a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+			a.write("app-1", "last")
+			a.setACL("DENY", "*", "WRITE", "TOPIC", topic)
+			waiver := "acl:DENY User:* WRITE on TOPIC " + topic
+			wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, ACLs: true}), waiver)
+			_, err := b.force(lost(t))
+			wantError(t, err, waiver)
+			c := startSite(t, openACLs...)
+			_, err = c.Cutover(c.ctx, a.Client, admin.MirrorOptions{ACLs: true, Waive: []string{waiver}})
+			c.must(err)
+			for _, target := range []*site{b, c} {
+				target.write("app-1", "open")
+				target.want("app-1", "last open")
+			}
+		})
+	}
+}
+
+// No waiver makes a forced cutover succeed without records that the source has delivered.
+func TestTargetRefusesTheLastRecords(t *testing.T) {
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
+	b.catchUp(a)
 	a.write("app-1", "last")
-	a.setACL("DENY", "*", "WRITE", "TOPIC", "*")
-	wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, ACLs: true}), "lock the mirror out")
-	_, err := b.force(lost(t))
-	wantError(t, err, "lock the mirror out")
-	b.write("app-1", "open")
-	b.want("app-1", "last open")
-
-	c := startSite(t, openACLs...)
-	_, err = c.Cutover(c.ctx, a.Client, admin.MirrorOptions{ACLs: true, Waive: []string{"acl:DENY*"}})
-	c.must(err)
-	c.write("app-1", "open")
+	b.setACL("DENY", "ANONYMOUS", "WRITE", "TOPIC", "app-1")
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Force: true, Waive: []string{"access", "topic", "partition"}})
+	wantError(t, err, "lacks the source's records from offset 0")
 }

@@ -135,6 +135,18 @@ func (all rules) allow(g grantee, op kmsg.ACLOperation) (allowed bool) {
 	return allowed
 }
 
+// denials lists the DENY ACLs.
+func (all rules) denials() string {
+	var names []string
+	for _, a := range all {
+		if a.Permission == kmsg.ACLPermissionTypeDeny {
+			names = append(names, a.String())
+		}
+	}
+	slices.Sort(names)
+	return text.Abridge(names, 3, ", ")
+}
+
 // grantees returns everyone whom rules may tell apart, except mirrors.
 func (all rules) grantees(mirrors map[string]bool) []grantee {
 	named, hosts := map[grantee]bool{}, map[string]bool{}
@@ -203,7 +215,7 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	maps.Copy(mirrors, c.source.mirrors)
 	grantees := slices.Concat(want, have).grantees(mirrors)
 	grants := slices.DeleteFunc(slices.Clone(have), func(a acl) bool { return a.Permission == kmsg.ACLPermissionTypeDeny })
-	var lost, unusable, unknown, fenced []string
+	var lost, unusable, unknown, fenced, stopped []string
 	for _, a := range want { // also a DENY, which would expose the resource
 		if c.samePrincipals && c.source.knows(a.Principal) && !c.target.knows(a.Principal) && !slices.Contains(unknown, a.Principal) {
 			unknown = append(unknown, a.Principal)
@@ -217,7 +229,11 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 			before := c.source.knows(g.principal) && want.allow(g, op)
 			after := c.target.knows(g.principal) && have.allow(g, op)
 			used, usable = used || before, usable || after
-			granted = granted || c.target.knows(g.principal) && grants.allow(g, op)
+			if c.target.knows(g.principal) && grants.allow(g, op) {
+				if granted = true; !after && op == kmsg.ACLOperationWrite {
+					stopped = append(stopped, g.String())
+				}
+			}
 			if before && !after && c.samePrincipals {
 				lost = append(lost, fmt.Sprintf("%s for %s", op, g))
 			}
@@ -236,14 +252,17 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 	case len(lost) > 0:
 		return row("allowed", "denied", Differs, "the target's ACLs deny what the source's allow: "+text.Abridge(lost, 5, ", "))
 	case len(fenced) > 0: // even if the source agrees: that is how operators stop its clients before a cutover
-		return row("", "nobody", Differs, "because of a DENY, no application may "+strings.Join(fenced, " or ")+" on the target; "+
-			"delete it there with `streambus acl delete`, or waive this check if that is intended")
+		return row("", "nobody", Differs, "no application may "+strings.Join(fenced, " or ")+" on the target, because of "+have.denials()+
+			"; delete that there with `streambus acl delete`, or pass --waive 'access:"+r.String()+"' if it is intended")
 	case len(unusable) > 0 && restricted:
 		return row("allowed", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or "))
 	case len(unusable) > 0:
 		return row("acls=0", "nobody", Differs, "no ACL of the target allows an application to "+strings.Join(unusable, " or ")+
 			"; the source may allow that by "+allowEveryone+", IAM policies, roles or having no authorizer. "+
 			"Create ACLs with `streambus acl create`, or waive this check if only superusers need it")
+	case len(stopped) > 0: // as likely an exception to a wider grant
+		return row("", "denied", Note, "a DENY overrides WRITE for "+text.Abridge(stopped, 5, ", ")+
+			"; if it was only to stop the source's producers, delete it on the target")
 	case !restricted:
 		return row("acls=0", "restricted", Note, "only the principals in the target's ACLs may use it; the source may allow others")
 	}

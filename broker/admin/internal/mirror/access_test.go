@@ -77,6 +77,14 @@ func TestCompareAccess(t *testing.T) {
 	}
 }
 
+func TestDeniedProducerIsNamed(t *testing.T) {
+	p := policyOf(t, "; allow ops all *; allow app all t-1; deny app write t-1; deny bob write *")
+	got := accessComparison{p, p, true, nil}.compare(topicResources([]string{"t-1"}))[0]
+	if got.Result != Note || !strings.Contains(got.Detail, "WRITE for User:app;") {
+		t.Error(got)
+	}
+}
+
 func TestCompareBrokers(t *testing.T) {
 	of := func(timeout, create string) settings {
 		return settings{"transaction.max.timeout.ms": {value: timeout}, "auto.create.topics.enable": {value: create}}

@@ -45,9 +45,12 @@ func (a acl) denies(op kmsg.ACLOperation) bool {
 		(a.Operation == op || a.Operation == kmsg.ACLOperationAll || a.Operation == kmsg.ACLOperationDescribe)
 }
 
-// deniesEveryone reports whether the ACL leaves a resource to superusers.
-func (a acl) deniesEveryone(r resource) bool {
-	return a.Principal == anyUser && a.Host == "*" && a.matches(r) && slices.ContainsFunc(r.operations(), a.denies)
+// isFence reports whether the ACL keeps every user, and so the mirror, from writing records or from using its own resources.
+// Any other DENY on a mirrored topic follows, because the target would otherwise expose the records.
+func (a acl) isFence() bool {
+	closes := func(r resource) bool { return a.matches(r) && slices.ContainsFunc(r.operations(), a.denies) }
+	return a.Permission == kmsg.ACLPermissionTypeDeny && a.Principal == anyUser && a.Host == "*" &&
+		(a.Resource == kmsg.ACLResourceTypeTopic && a.Operation == kmsg.ACLOperationWrite || closes(stateResource) || closes(mirrorResource))
 }
 
 // aclStatus is what the state says about an ACL of the source. The zero value means nothing.
@@ -80,7 +83,7 @@ func (p *aclPlan) keepOwnAccess(mirrors map[string]bool) {
 		switch {
 		case a.Permission == kmsg.ACLPermissionTypeDeny && own(a):
 			p.withheld = append(p.withheld, a)
-		case a.deniesEveryone(stateResource) || a.deniesEveryone(mirrorResource):
+		case a.isFence():
 			p.fences = append(p.fences, a)
 		default:
 			return false

@@ -368,7 +368,7 @@ func compareACLs(p aclPlan, err error) []Check {
 func compareFences(fences []acl) (checks []Check) {
 	for _, a := range fences {
 		checks = append(checks, Check{"acl", a.String(), "present", "-", Differs, "it is not mirrored, because it would lock the " +
-			"mirror out; waive this check if it only stops the source's clients, and otherwise create it on the target"})
+			"mirror out; pass --waive 'acl:" + a.String() + "', and create it after the cutover if the target needs it"})
 	}
 	return checks
 }

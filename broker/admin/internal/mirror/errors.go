@@ -26,6 +26,11 @@ func (e permanentError) Unwrap() error { return e.error }
 
 func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
 
+// writeError is the target's failure to store records that the source has delivered.
+type writeError struct{ error }
+
+func (e writeError) Unwrap() error { return e.error }
+
 // resolvedByNextRound are codes that clients must not simply retry, but that a fresh snapshot resolves.
 var resolvedByNextRound = []*kerr.Error{
 	kerr.OffsetOutOfRange, kerr.UnknownProducerID, kerr.OutOfOrderSequenceNumber, kerr.UnknownServerError,

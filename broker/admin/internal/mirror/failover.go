@@ -86,8 +86,8 @@ func (f *failover) catchUp(ctx context.Context) error {
 	var source *metadata
 	if m, err := f.source.metadata(attempt); err == nil {
 		source = &m
-	} else {
-		f.cause = err
+	} else if f.cause = err; errors.Is(err, context.Canceled) {
+		f.cause = errors.New("the source has not responded within --timeout")
 	}
 	f.sources, err = lostSources(mirrored, source, f.selection)
 	switch {
@@ -293,7 +293,7 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	}
 	for _, t := range opening {
 		waivable = append(waivable, uncertainties(f.store.state, t, time.Now())...)
-		checks = append(checks, knownDefects(f.store.state, t)...)
+		checks = append(append(checks, knownDefects(f.store.state, t)...), f.refusedWrites(t)...)
 	}
 	for key, old := range f.store.oldCopies {
 		if slices.Contains(f.sources, old.SourceCluster) && (len(f.selection) == 0 || f.selection.includes(old.Topic)) &&
@@ -322,6 +322,17 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	waivable = append(waivable, f.target.checkProducerIDs(ctx, Differs)...)
 	waive(waivable, f.Waivers)
 	return append(waivable, checks...)
+}
+
+// refusedWrites returns a row for each partition that lacks records through the target's fault.
+func (f *failover) refusedWrites(t *topic) (checks []Check) {
+	for _, l := range t.target.logs {
+		if err := f.streams.state(l.partitionID).err; errors.As(err, new(writeError)) && permanent(err) {
+			checks = append(checks, Check{"partition", l.String(), "?", "", Differs,
+				fmt.Sprintf("it lacks the source's records from offset %d, which `streambus mirror reverse` saves: %v", l.end, err)})
+		}
+	}
+	return checks
 }
 
 // union returns checks, followed by those of more that are not among them.
