@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -59,5 +63,36 @@ func TestWaitersShareACheckpoint(t *testing.T) {
 		if err := e.Close(); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// A checkpoint that cannot open a log's directory leaves its sync to the next one, which supersedes the frames.
+func TestCheckpointRepeatsTheWorkOfAFailedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var armed atomic.Bool
+		mem := disk.NewMem()
+		e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+			if op == "syncdir" && name == "/d/t-0" && armed.Load() {
+				return &fs.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
+			}
+			return nil
+		}), "/d"))
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 500})
+		armed.Store(true) // for background checkpoints too
+		for range 10 { // into further segments
+			appendAll(t, l, w, makeBatch("record", 1, 0))
+		}
+		if err := e.checkpoints.await(); !errors.Is(err, ErrResourceExhausted) {
+			t.Fatalf("the first checkpoint returns %v", err)
+		}
+		synctest.Wait()
+		armed.Store(false)
+		must(t, e.checkpoints.await())
+		after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), "/d"))
+		if got := values(t, mustLog(t, after, "t-0", LogOptions{}), 0, 1000); len(got) != 10 {
+			t.Errorf("%d of 10 records survived a power cut", len(got))
+		}
+		must(t, errors.Join(e.Close(), after.Close()))
 	})
 }

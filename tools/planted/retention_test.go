@@ -105,6 +105,8 @@ var retention = slices.Concat(
 		guard{"a checkpoint releases the commit log after a failure", "TestNoCheckpointAfterAConcurrentFailure",
 			never("if «err == nil» {\n\t\terr = c.e.Err()")},
 		guard{"a failed checkpoint releases the commit log", "TestCheckpointSeesTheErrorOfAConcurrentSync",
+			never("c.replaceFile(&p) }); «err != nil»")},
+		guard{"a checkpoint skips the syncs that a failed one has left", "TestCheckpointRepeatsTheWorkOfAFailedOne",
 			never("if «err != nil» {\n\t\tfor _, d := range work")},
 		guard{"a checkpoint releases frames whose batches are in no segment", "TestCheckpointKeepsFramesThatAreInNoSegment",
 			never("l.writeOut(); «err != nil»")},
