@@ -86,8 +86,10 @@ func (f *failover) catchUp(ctx context.Context) error {
 	var source *metadata
 	if m, err := f.source.metadata(attempt); err == nil {
 		source = &m
-	} else if f.cause = err; errors.Is(err, context.Canceled) {
+	} else if errors.Is(err, context.Canceled) {
 		f.cause = errors.New("the source has not responded within --timeout")
+	} else {
+		f.cause = err
 	}
 	f.sources, err = lostSources(mirrored, source, f.selection)
 	switch {

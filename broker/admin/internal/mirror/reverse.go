@@ -70,8 +70,10 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 			return nil, errors.Join(append(errs, err)...)
 		}
 	} else { // a hidden topic may still be pending
-		_, err := r.listTargetGroups(ctx)
-		errs = append(errs, err)
+		errs = append(errs, retry(ctx, target.Timeout, func() error {
+			_, err := r.listTargetGroups(ctx)
+			return err
+		}))
 	}
 
 	var rows []Reversed

@@ -94,8 +94,12 @@ func unreadable(kind string, err error, refused string) Check {
 // checkUsable returns a row for each topic that no application may use, without knowing whom the source allows. If a mirror
 // has compared both clusters, only a DENY counts, which it may have copied since.
 func (c *Cluster) checkUsable(ctx context.Context, topics []string, compared bool) []Check {
-	broker, _ := c.brokerSettings(ctx) // without them, the ACLs decide
-	p, err := c.policy(ctx, broker, nil)
+	var p policy
+	err := retry(ctx, c.Timeout, func() (err error) {
+		broker, _ := c.brokerSettings(ctx) // without them, the ACLs decide
+		p, err = c.policy(ctx, broker, nil)
+		return err
+	})
 	comparison := accessComparison{source: newPolicy(nil, ""), target: p}
 	switch {
 	case compared && denied(err): // that comparison has its row
