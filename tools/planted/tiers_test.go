@@ -98,7 +98,7 @@ var tiers = slices.Concat(
 			never("c.Store, id); «err != nil»")},
 		guard{"a collection continues after the bucket was reclaimed", "TestCollectionNeedsProof",
 			never("now.First != state.First")},
-		guard{"a detached cluster deletes objects", "broker/internal/tier/restore.TestModel",
+		guard{"a detached cluster deletes objects", "TestCollectionNeedsProof",
 			never("c.Metadata.Image().Tiers.Backup.Detached")},
 		guard{"foreign partial files are deleted", "TestCollectionNeedsProof", always("partial && «ok»")},
 		guard{"a backup in progress is deleted", "TestCollectionNeedsProof", always("id.Number < s.horizon.ID.Number")},
