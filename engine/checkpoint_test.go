@@ -80,7 +80,7 @@ func TestCheckpointRepeatsTheWorkOfAFailedOne(t *testing.T) {
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 500})
 		armed.Store(true) // for background checkpoints too
-		for range 10 { // into further segments
+		for range 10 {    // into further segments
 			appendAll(t, l, w, makeBatch("record", 1, 0))
 		}
 		if err := e.checkpoints.await(); !errors.Is(err, ErrResourceExhausted) {
