@@ -272,23 +272,43 @@ func TestPeersConfirmDowntime(t *testing.T) {
 	c.Brokers[0].WantLog("retention follows the wall clock again")
 }
 
-// A new machine whose clock is a year behind has no earlier time of its own, and stamps by the majority's.
+// A new machine whose clock is a year behind has no earlier time of its own. It stamps even its first record by the others'
+// time, whether it bootstraps the cluster or joins it, and also after a restart in which no majority can agree.
 func TestNewBrokerWithTheClockBehind(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, harness.MemDir, "log.message.timestamp.type=LogAppendTime")
-	faults, own := harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
-	c.Failpoints[0] = own
-	c.StartAll()
-	faults.Recv()
-	cl := c.Client(kgo.ConsumeTopics("t"), kgo.DefaultProduceTopic("t"))
-	harness.AwaitController(t, cl)
-	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "t")
-	harness.Reassign(t, kadm.NewClient(cl), "t", 1)
-	testenv.Eventually(t, "broker 1 stamps a record with the true time", func() bool {
-		harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr())
-		records := cl.PollFetches(harness.Context(t)).Records()
-		return len(records) > 0 && time.Since(records[len(records)-1].Timestamp) < time.Hour
-	})
+	for slow, name := range []string{"bootstraps", "joins"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := harness.NewCluster(t, harness.MemDir, "log.message.timestamp.type=LogAppendTime", "broker.session.timeout.ms=6000")
+			setClockBack := func() {
+				_, c.Failpoints[slow] = harness.NewFailpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
+			}
+			wantTrueTime := func(offset int64) {
+				t.Helper()
+				cl := c.Brokers[slow].Client(kgo.DefaultProduceTopic("t"))
+				defer cl.Close()
+				harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord("x")).FirstErr())
+				newest, err := kadm.NewClient(cl).ListMaxTimestampOffsets(harness.Context(t), "t")
+				harness.Must(t, err)
+				if got := newest["t"][0]; got.Offset != offset || time.Since(time.UnixMilli(got.Timestamp)) > time.Hour {
+					t.Errorf("offset %d does not have the true time; the newest record is %+v", offset, got)
+				}
+			}
+			setClockBack()
+			c.StartAll()
+			harness.CreateReplicated(t, c.Brokers[slow].Admin(), 1, "t")
+			harness.Reassign(t, c.Brokers[slow].Admin(), "t", int32(slow+1))
+			wantTrueTime(0)
+
+			harness.AwaitController(t, c.Client())
+			for _, b := range c.Brokers {
+				b.Stop()
+			}
+			setClockBack()
+			c.Start(0, 1)
+			wantTrueTime(1)
+		})
+	}
 }
 
 // Whatever the broker writes has its clock's time, which in a cluster is the majority's.

@@ -69,7 +69,8 @@ func (c *Clock) Confirmed(others []PeerClock) (reached time.Time) {
 }
 
 // Agreed returns the time by which a broker dates what it writes: the one on which the clocks of a majority agree. Without such
-// a majority, last stays, which was that time once; a broker without one takes it from another. Zero means its own clock.
+// a majority, last stays, which was that time once; a broker without one takes it from another. If none has one, the latest clock
+// counts, because data that is dated too early would expire early. Zero means its own clock.
 func Agreed(own, last time.Time, others []PeerClock, brokers int) time.Time {
 	if brokers <= 1 {
 		return time.Time{}
@@ -82,9 +83,12 @@ func Agreed(own, last time.Time, others []PeerClock, brokers int) time.Time {
 		}
 	}
 	slices.Sort(skews)
-	median := skews[len(skews)/2]
+	median, latest := skews[len(skews)/2], slices.Max(skews)
 	if agreeing := slices.DeleteFunc(skews, func(s time.Duration) bool { return (s - median).Abs() > MaxClockSkew }); len(agreeing) > brokers/2 {
 		return own.Add(median)
+	}
+	if last.IsZero() && latest > MaxClockSkew {
+		return own.Add(latest)
 	}
 	return last
 }

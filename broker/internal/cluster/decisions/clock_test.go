@@ -139,7 +139,10 @@ func TestAgreed(t *testing.T) {
 		"and the third has stopped":      {0, 0, []peer{{-wrong, none}}, 3, 0},
 		"behind, while the third is out": {-wrong, none, []peer{{0, 0}}, 3, 0},
 		"a wrong peer knows the time":    {0, none, []peer{{wrong, 0}}, 3, 0},
-		"no majority has ever agreed":    {0, none, []peer{{wrong, none}}, 3, none},
+		"no majority has ever agreed":    {0, none, []peer{{-wrong, none}}, 3, none},
+		"so the later clock counts":      {-wrong, none, []peer{{0, none}}, 3, 0},
+		"even if it is wrong":            {0, none, []peer{{wrong, none}}, 3, wrong},
+		"but not after an agreement":     {0, 0, []peer{{wrong, none}}, 3, 0},
 		"two of five":                    {0, none, []peer{{0, none}}, 5, none},
 		"the only broker":                {wrong, 0, nil, 1, none},
 	} {

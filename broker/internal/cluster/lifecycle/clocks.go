@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func (s skewedClocks) update(greetings []rpc.Greeting) (added []rpc.Greeting) {
 // CheckClock compares this broker's clock with those of the others. The broker must have registered, and must call it
 // before it opens logs that expire. From then on, monitorLinks repeats the comparison.
 func (l *Lifecycle) CheckClock(ctx context.Context) {
-	if l.compareClocks(l.checkLinks(ctx, false)) {
+	if l.compareClocks(append(l.greetJoining(ctx), l.checkLinks(ctx, false)...)) {
 		return
 	}
 	// After a restart of the whole cluster, the other voters may still be fenced, and slow.
@@ -74,6 +75,24 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 	}
 }
 
+// greetJoining greets the bootstrap servers if some cannot have registered yet, as in a new cluster. Their clocks count,
+// because they will apply retention to what this broker dates.
+func (l *Lifecycle) greetJoining(ctx context.Context) (links []link) {
+	image := l.o.Store.Image()
+	if len(image.Registered) >= len(l.o.Servers) {
+		return nil
+	}
+	greetings, errs := l.peers.GreetAll(ctx, l.o.Servers)
+	l.clockMu.Lock()
+	defer l.clockMu.Unlock()
+	for i, g := range greetings {
+		if errs[i] == nil && g.Node != l.peers.Node && (g.Cluster == image.ClusterID || g.Cluster == meta.UUID{}) {
+			links, l.joining[g.Node] = append(links, link{broker: g.Node, greeting: g}), true
+		}
+	}
+	return links
+}
+
 // compareClocks makes this broker date data by the majority's time, and limits the time by which it expires data to about
 // that. Below that limit, a time that another broker has accepted needs no wait, so a broker's downtime does not delay
 // retention. It reports whether a majority has responded.
@@ -81,14 +100,16 @@ func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
 	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
 	defer l.clockMu.Unlock()
-	var others []decisions.PeerClock
+	clocks := map[int32]decisions.PeerClock{} // a broker may have several addresses
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			others = append(others, decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady, Agreed: g.Agreed})
+			clocks[k.broker] = decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady, Agreed: g.Agreed}
 			l.skews[k.broker] = g.ClockSkew
 		}
 	}
-	wasAhead, brokers := l.clock.Ahead, len(l.o.Store.Image().Registered)
+	registered := l.o.Store.Image().Registered
+	maps.DeleteFunc(l.joining, func(id int32, _ bool) bool { return registered[id] != nil })
+	others, wasAhead, brokers := slices.Collect(maps.Values(clocks)), l.clock.Ahead, len(registered)+len(l.joining)
 	l.o.Expiry.SetMajorityTime(decisions.Agreed(own, l.o.Expiry.MajorityTime(), others, brokers))
 	limit, set, conclusive := l.clock.Compare(own, others, brokers)
 	if !set {

@@ -82,9 +82,10 @@ type Lifecycle struct {
 
 	objections chan decisions.Objection
 
-	clockMu sync.Mutex // guards clock and skews, and orders the calls of Options.Expiry
+	clockMu sync.Mutex // guards clock, skews and joining, and orders the calls of Options.Expiry
 	clock   decisions.Clock
 	skews   clockSkews
+	joining map[int32]bool // brokers that CheckClock has met, until they register
 
 	started time.Time // since when it has been taking calls
 	callers callers
@@ -102,7 +103,7 @@ type Lifecycle struct {
 // New returns a Lifecycle, which does nothing until Run.
 func New(o Options) *Lifecycle {
 	return &Lifecycle{
-		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1), skews: clockSkews{},
+		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1), skews: clockSkews{}, joining: map[int32]bool{},
 		objections: make(chan decisions.Objection, maxObjections),
 		isr:        isrQueue{wake: make(chan struct{}, 1), pending: map[decisions.Partition]isrChange{}},
 	}
