@@ -223,7 +223,7 @@ func (s *site) takeOver(primary *site, way string, topicChanged bool) {
 		}
 	}
 	out, err := s.command("mirror", "cutover", "--force", "--from", primary.address(), "--timeout", "5s").CombinedOutput()
-	sawChange := topicChanged && regexp.MustCompile(`producers can write to \d+ topics? now, but`).Match(out)
+	sawChange := topicChanged && regexp.MustCompile(`cut over \d+ topics?, but`).Match(out)
 	if err != nil && !sawChange {
 		s.t.Fatalf("the forced cutover: %v\n%s", err, out)
 	}

@@ -69,7 +69,7 @@ offset and the last batch, shown as START..END/CHECKSUM. It also compares the se
 accepts, the committed offsets, the ACLs and the brokers' limits for clients, and checks that applications are authorized on the
 target. For a topic that is cut over, it looks for later writes to the source.
 
-The exit code is 0 only if no consumer or producer would see a difference. Lag is a difference, so stop the clients first.`,
+The exit code is 1 if a consumer or producer would see a difference. Read the notes too: a cutover refuses some of them. Lag is a difference, so stop the clients first.`,
 		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			checks, err := target.VerifyMirror(ctx, source, m.o)

@@ -94,15 +94,3 @@ func TestDenialOfEveryone(t *testing.T) {
 		})
 	}
 }
-
-// No waiver makes a forced cutover succeed without records that the source has delivered.
-func TestTargetRefusesTheLastRecords(t *testing.T) {
-	t.Parallel()
-	a, b := startOpenSites(t)
-	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")
-	b.catchUp(a)
-	a.write("app-1", "last")
-	b.setACL("DENY", "ANONYMOUS", "WRITE", "TOPIC", "app-1")
-	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Force: true, Waive: []string{"access", "topic", "partition"}})
-	wantError(t, err, "lacks the source's records from offset 0")
-}

@@ -59,6 +59,10 @@ func TestFilteredListings(t *testing.T) {
 		"topic":             {func(a, _ *site) { a.hide("TOPIC", "app-2") }, nil, "source/topic/app-2"},
 		"topic prefix":      {func(a, _ *site) { a.hide("TOPIC", "app-2*") }, []string{"app-*"}, "source/topic/app-2*"},
 		"unselected topics": {func(a, _ *site) { a.hide("TOPIC", "_internal*") }, nil, ""},
+		"ALLOW for some topics": {func(a, _ *site) {
+			a.setACL("ALLOW", "app", "ALL", "TOPIC", "*")
+			a.setACL("ALLOW", "ANONYMOUS", "ALL", "TOPIC", "app*")
+		}, nil, "source/topic/*"},
 		"prefixed ALLOW": {func(a, _ *site) {
 			a.setACL("ALLOW", "app", "ALL", "TOPIC", "*")
 			a.setACL("ALLOW", "ANONYMOUS", "ALL", "TOPIC", "app*")
@@ -69,9 +73,11 @@ func TestFilteredListings(t *testing.T) {
 			a, b := startOpenSites(t)
 			c.cause(a, b)
 			o := admin.MirrorOptions{Until: true, Topics: c.topics, Waive: []string{"access:topic/*"}}
-			b.must(b.Mirror(b.ctx, a.Client, o))
-			if checks, err := b.VerifyMirror(b.ctx, a.Client, o); err != nil || !strings.Contains(fmt.Sprint(checks), c.want) {
-				t.Errorf("verification: %v, %v", checks, err)
+			once := b.Mirror(b.ctx, a.Client, o)
+			checks, err := b.VerifyMirror(b.ctx, a.Client, o)
+			omits := strings.HasPrefix(c.want, "source/topic/app") // a DENY hides records
+			if (once != nil) != omits || (err != nil) != omits || !strings.Contains(fmt.Sprint(checks), c.want) {
+				t.Errorf("mirror: %v; verification: %v, %v", once, checks, err)
 			}
 			if c.want != "" {
 				_, err := b.Cutover(b.ctx, a.Client, o)
@@ -241,7 +247,9 @@ func TestUnreadableRegistry(t *testing.T) {
 			a.setACL("ALLOW", "*", "ALL", "TOPIC", "_s*")
 			a.setACL("DENY", "ANONYMOUS", operation, "TOPIC", "_s*")
 			b.catchUp(a)
-			_, err := b.force(lost(t))
+			_, err := b.VerifyMirror(b.ctx, a.Client, standbyOptions)
+			wantError(t, err, "access mirror/source/topic/_schemas")
+			_, err = b.force(lost(t))
 			wantError(t, err, "access mirror/source/topic/_schemas")
 			wantError(t, startSite(t, openACLs...).forceVerified(a), "access mirror/source/topic/_schemas")
 			startSite(t, openACLs...).takeOver(a)
@@ -268,6 +276,31 @@ func TestRegistryLeftOut(t *testing.T) {
 			wantError(t, c.forceVerified(a), want)
 		})
 	}
+}
+
+// Verification agrees with readiness until a planned cutover, after which the operator imports the schemas.
+func TestVerifyWithOwnRegistry(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t), startSite(t)
+	compact := map[string]string{"cleanup.policy": "compact"}
+	a.create(compact, "app-1", "_schemas")
+	b.create(compact, "_schemas")
+	wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true}), "--waive topic:_schemas")
+	_, err := b.VerifyMirror(b.ctx, a.Client, admin.MirrorOptions{})
+	wantError(t, err, "--waive topic:_schemas")
+	_, err = b.VerifyMirror(b.ctx, a.Client, admin.MirrorOptions{Waive: []string{"topic:_schemas"}})
+	b.must(err)
+	b.takeOver(a)
+	_, err = b.VerifyMirror(b.ctx, a.Client, admin.MirrorOptions{})
+	b.must(err)
+}
+
+func TestHiddenTopicInVerifiedForcedCutover(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.hide("TOPIC", "app-2")
+	wantError(t, b.forceVerified(a), "access mirror/source/topic/app-2")
+	b.write("app-1", "open")
 }
 
 // Kafka never responds to a request for all users from a principal that lacks DESCRIBE on the cluster.

@@ -51,8 +51,8 @@ type policy struct {
 	types    []string        // the types of principal that clients can have, such as User; nil if unknown
 }
 
-func newPolicy(acls map[acl]bool, fallback string) policy {
-	p := policy{enforced: true, fallback: fallback, literal: map[resource][]acl{}, mirrors: mirrorPrincipals(acls, "")}
+func newPolicy(acls map[acl]bool, fallback, user string) policy {
+	p := policy{enforced: true, fallback: fallback, literal: map[resource][]acl{}, mirrors: mirrorPrincipals(acls, user)}
 	for a := range acls {
 		r := resource{a.Resource, a.Name}
 		if a.Pattern == kmsg.ACLResourcePatternTypePrefixed || a.Name == "*" {

@@ -31,7 +31,7 @@ func policyOf(t *testing.T, text string) policy {
 		}
 		acls[a] = true
 	}
-	return newPolicy(acls, parts[0])
+	return newPolicy(acls, parts[0], "")
 }
 
 func TestCompareAccess(t *testing.T) {
@@ -142,7 +142,7 @@ func TestCompareAccessOfGroups(t *testing.T) {
 	} {
 		granted := readOrders
 		granted.Principal, granted.Permission = c.principal, c.permission
-		source := newPolicy(map[acl]bool{readOrders: true, granted: true}, "false")
+		source := newPolicy(map[acl]bool{readOrders: true, granted: true}, "false", "")
 		target := source
 		source.types, target.types = principalTypes(c.source), principalTypes(c.target)
 		err := verdict(accessComparison{source, target, true, nil}.compare(topicResources([]string{"orders"})))

@@ -20,8 +20,6 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 	m.cutover = true
 	// The old registry's clients keep using it for a while, and the target needs the schemas that they add.
 	m.alsoSelected[schemasTopic] = o.Force
-	m.whyNoRegistry = "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic +
-		", or run `streambus schema import` if the target has its own"
 	if o.Force {
 		return m.failOver(ctx)
 	}

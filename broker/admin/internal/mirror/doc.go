@@ -22,6 +22,7 @@
 //	            compare.go    the verification table; waivers.go accepts differences in it
 //	            state.go      what must survive a restart
 //	            currency.go   up to which time a copy is known to be complete
+//	            shortfall.go  which records a forced cutover is known to leave on the source
 //	shell       cluster*.go   Kafka requests, batched, each with its own timeout
 //	            store.go      the state, in a compacted topic
 //	            snapshot.go   reading both clusters; zip.go reads two logs side by side

@@ -13,10 +13,11 @@ import (
 var ErrDifferent = errors.New("the clusters differ")
 
 var (
-	errAllCutOver = errors.New("the selected topics have already been cut over to this cluster: --from names the cluster that the clients leave")
-	errNoTopics   = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
-	errBackwards  = errors.New("the selected topics of --from are mirrors of this cluster's: exchange --from and --bootstrap-server")
-	errNoResponse = errors.New("the broker's response does not mention it")
+	errAllCutOver  = errors.New("the selected topics have already been cut over to this cluster: --from names the cluster that the clients leave")
+	errNoTopics    = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
+	errBackwards   = errors.New("the selected topics of --from are mirrors of this cluster's: exchange --from and --bootstrap-server")
+	errOwnRegistry = errors.New("the target has a schema registry of its own (see `streambus schema import`)")
+	errNoResponse  = errors.New("the broker's response does not mention it")
 )
 
 // permanentError is a failure that lasts until an operator acts.
@@ -25,11 +26,6 @@ type permanentError struct{ error }
 func (e permanentError) Unwrap() error { return e.error }
 
 func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
-
-// writeError is the target's failure to store records that the source has delivered.
-type writeError struct{ error }
-
-func (e writeError) Unwrap() error { return e.error }
 
 // resolvedByNextRound are codes that clients must not simply retry, but that a fresh snapshot resolves.
 var resolvedByNextRound = []*kerr.Error{

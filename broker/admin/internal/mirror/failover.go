@@ -27,18 +27,31 @@ type failover struct {
 	sources  []string      // the IDs of the clusters whose mirror topics it opens
 	verified *verification // nil unless every check could be made
 	cause    error         // why there is no verification
+	failed   failedWrites
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
 // and was current at a known time.
 func (m *mirror) failOver(ctx context.Context) ([]string, error) {
-	f := &failover{mirror: m}
+	f := &failover{mirror: m, failed: failedWrites{}}
+	m.streams.sink = f.failed.watch(ctx, m.streams.sink)
 	if err := f.catchUp(ctx); err != nil {
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
-	s, err := f.observeTarget(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("no topic was cut over: %w", err)
+	var s *snapshot
+	err := retry(ctx, m.target.Timeout, func() (err error) { // a partition may be electing a leader
+		if s, err = f.observeTarget(ctx); err != nil {
+			return permanentError{err}
+		}
+		for _, t := range s.with(actionOpen) {
+			for _, l := range t.target.logs {
+				err = cmp.Or(err, l.err)
+			}
+		}
+		return err
+	})
+	if s == nil || ctx.Err() != nil { // a partition's error has its row
+		return nil, fmt.Errorf("no topic was cut over: %w", cmp.Or(ctx.Err(), err))
 	}
 	opening := slices.Concat(s.with(actionOpen), s.with(actionSalvage))
 	switch done := namesOf(s.with(actionNone)); {
@@ -68,7 +81,7 @@ func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 	}
 	err = verdict(checks)
 	if err != nil {
-		err = fmt.Errorf("producers can write to %s now, but %w", text.Plural(len(o.topics), "topic"), err)
+		err = fmt.Errorf("cut over %s, but %w", text.Plural(len(o.topics), "topic"), err)
 	}
 	return o.topics, errors.Join(err, o.err)
 }
@@ -226,6 +239,15 @@ func lostSources(mirrored []*topic, source *metadata, selected selection) ([]str
 		strings.Join(lists, "\n  "))
 }
 
+// seen returns the topics of the last round, by name.
+func (f *failover) seen() map[string]*topic {
+	seen := map[string]*topic{}
+	for _, t := range cmp.Or(f.last, &snapshot{}).topics {
+		seen[t.name] = t
+	}
+	return seen
+}
+
 // observeTarget takes a snapshot of the topics that the failover concerns. What the source has shown of a topic while the
 // failover caught up can only add a defect.
 func (f *failover) observeTarget(ctx context.Context) (*snapshot, error) {
@@ -233,10 +255,7 @@ func (f *failover) observeTarget(ctx context.Context) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := map[string]*topic{}
-	for _, t := range cmp.Or(f.last, &snapshot{}).topics {
-		seen[t.name] = t
-	}
+	seen := f.seen()
 	s, sides := &snapshot{}, map[string]*side{}
 	if len(f.sources) > 0 {
 		s.sourceCluster = f.sources[0]
@@ -293,9 +312,10 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	if len(opening) == 0 {
 		return waivable
 	}
+	seen := f.seen()
 	for _, t := range opening {
 		waivable = append(waivable, uncertainties(f.store.state, t, time.Now())...)
-		checks = append(append(checks, knownDefects(f.store.state, t)...), f.refusedWrites(t)...)
+		checks = append(append(checks, knownDefects(f.store.state, t)...), shortfalls(t, seen[t.name], f.failed)...)
 	}
 	for key, old := range f.store.oldCopies {
 		if slices.Contains(f.sources, old.SourceCluster) && (len(f.selection) == 0 || f.selection.includes(old.Topic)) &&
@@ -310,10 +330,10 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	}
 	if f.verified == nil {
 		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
-	} else { // Force accepts its differences, unless they leave a topic or the registry closed
+	} else { // Force accepts its differences, unless they leave a topic or the registry out, or closed
 		waivable = append(waivable, f.target.checkUsable(ctx, namesOf(opening), true)...)
 		for _, c := range sortedDifferences(f.verified.checks) {
-			if c.Name == schemasTopic || c.Name == registryAccess {
+			if c.Name == schemasTopic || strings.HasPrefix(c.Name, sourceTopicAccess) {
 				waivable = union(waivable, []Check{c})
 			}
 		}
@@ -324,17 +344,6 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	waivable = append(waivable, f.target.checkProducerIDs(ctx, Differs)...)
 	waive(waivable, f.Waivers)
 	return append(waivable, checks...)
-}
-
-// refusedWrites returns a row for each partition that lacks records through the target's fault.
-func (f *failover) refusedWrites(t *topic) (checks []Check) {
-	for _, l := range t.target.logs {
-		if err := f.streams.state(l.partitionID).err; errors.As(err, new(writeError)) && permanent(err) {
-			checks = append(checks, Check{"partition", l.String(), "?", "", Differs,
-				fmt.Sprintf("it lacks the source's records from offset %d, which `streambus mirror reverse` saves: %v", l.end, err)})
-		}
-	}
-	return checks
 }
 
 // union returns checks, followed by those of more that are not among them.

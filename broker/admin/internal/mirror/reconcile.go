@@ -361,6 +361,6 @@ func (m *mirror) reportTopics(s *snapshot) {
 		}
 	}
 	for _, name := range s.unselected {
-		m.progress.noteTopic(name, "not selected, because "+m.whyUnselected(name))
+		m.progress.noteTopic(name, "not selected, because "+m.whyUnselected(s, name))
 	}
 }

@@ -266,7 +266,7 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 	failures := r.sink(ctx, pending)
 	for _, d := range pending {
 		if err := failures[d.source.partitionID]; err != nil {
-			r.fail(ctx, d.stream, writeError{err})
+			r.fail(ctx, d.stream, err)
 		}
 	}
 	r.mu.Lock()

@@ -72,8 +72,7 @@ type mirror struct {
 	offsetsCaughtUp time.Time
 	usersCompared   time.Time
 
-	alsoSelected  map[string]bool // topics that the default selection includes although their names begin with _
-	whyNoRegistry string          // why it leaves schemasTopic out
+	alsoSelected map[string]bool // topics that the default selection includes although their names begin with _
 }
 
 func newMirror(source, target *Cluster, o Options) *mirror {

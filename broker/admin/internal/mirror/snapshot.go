@@ -15,13 +15,12 @@ import (
 
 // snapshot is the selected topics of both clusters at about one time.
 type snapshot struct {
-	sourceCluster  string
-	targetBrokers  int
-	topics         []*topic             // sorted by name
-	unselected     []string             // topics that only the default selection leaves out
-	registryDenied error                // set if schemasTopic is among them for lack of a permission
-	ownRegistry    bool                 // set if it is among them because the target has its own
-	caughtUp       map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
+	sourceCluster string
+	targetBrokers int
+	topics        []*topic             // sorted by name
+	unselected    []string             // topics that only the default selection leaves out
+	noRegistry    error                // why schemasTopic is among them although it was wanted: errOwnRegistry, or a missing permission
+	caughtUp      map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
 
 	// The rest is set once groups and ACLs have been read.
 	groups  []*group
@@ -135,9 +134,16 @@ func (m *mirror) includes(topic string) bool {
 }
 
 // whyUnselected explains why the default selection leaves a topic out.
-func (m *mirror) whyUnselected(topic string) string {
-	if topic == schemasTopic && m.whyNoRegistry != "" {
-		return m.whyNoRegistry
+func (m *mirror) whyUnselected(s *snapshot, topic string) string {
+	switch {
+	case topic != schemasTopic:
+	case denied(s.noRegistry):
+		return "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
+	case s.noRegistry != nil:
+		return s.noRegistry.Error()
+	case m.cutover:
+		return "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic +
+			", or run `streambus schema import` if the target has its own"
 	}
 	return "its name begins with _; --topic '*' selects all topics"
 }
@@ -156,9 +162,9 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 	}
 	switch {
 	case begins && denied(t.source.err):
-		s.registryDenied, m.whyNoRegistry = t.source.err, "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
+		s.noRegistry = t.source.err
 	case t.target != nil && t.target.err == nil && !t.target.settings.everMirrored():
-		s.ownRegistry, m.whyNoRegistry = true, "the target has a schema registry of its own (see `streambus schema import`)"
+		s.noRegistry = errOwnRegistry
 	default:
 		return
 	}

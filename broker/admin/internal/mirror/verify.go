@@ -113,7 +113,7 @@ func (m *mirror) readHeads(ctx context.Context, topics []*topic) map[partitionID
 // checkSelection points out topics that the operator may believe to be mirrored, and what the principal cannot list.
 func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Check) {
 	for _, name := range s.unselected {
-		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(name)})
+		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(s, name)})
 	}
 	hidden, err := m.checkVisibility(ctx, s, m.cutoverOnly())
 	if err != nil {

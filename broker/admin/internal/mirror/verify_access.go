@@ -48,7 +48,7 @@ func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, result stri
 	}
 	c.source, err = m.source.policy(ctx, source, s.revoked)
 	if denied(err) {
-		c.source = newPolicy(nil, "")
+		c.source = newPolicy(nil, "", "")
 	} else if failed(err) {
 		return append(checks, unknown("access", "*", err)), transient
 	}
@@ -100,7 +100,7 @@ func (c *Cluster) checkUsable(ctx context.Context, topics []string, compared boo
 		p, err = c.policy(ctx, broker, nil)
 		return err
 	})
-	comparison := accessComparison{source: newPolicy(nil, ""), target: p}
+	comparison := accessComparison{source: newPolicy(nil, "", ""), target: p}
 	switch {
 	case compared && denied(err): // that comparison has its row
 		return nil
@@ -152,7 +152,7 @@ func (c *Cluster) policy(ctx context.Context, broker settings, without []acl) (p
 		return policy{}, nil
 	}
 	maps.DeleteFunc(acls, func(a acl, _ bool) bool { return slices.Contains(without, a) })
-	p := newPolicy(acls, strings.ToLower(broker[allowEveryone].value))
-	p.types, p.mirrors = principalTypes(broker), mirrorPrincipals(acls, c.User)
+	p := newPolicy(acls, strings.ToLower(broker[allowEveryone].value), c.User)
+	p.types = principalTypes(broker)
 	return p, err
 }

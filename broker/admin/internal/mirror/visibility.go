@@ -19,7 +19,7 @@ import (
 // checkVisibility returns a row with a result for each permission whose lack can make a listing incomplete, and the first
 // other error. The target's topics and groups need no row: the mirror names them in its requests, which then fail.
 func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
-	lacks := func(side, name, what, consequence string) {
+	lacks := func(result, side, name, what, consequence string) {
 		checks = append(checks, Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
 			fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)})
 		if c := &checks[len(checks)-1]; side == "source" {
@@ -32,24 +32,32 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 		}
 	}
 	if _, err := m.source.describeACLs(ctx, new(probeName)); denied(err) {
-		lacks("source", "cluster", "the cluster", "it cannot tell whether an ACL hides topics, groups or transactional IDs from it")
+		lacks(result, "source", "cluster", "the cluster", "it cannot tell whether an ACL hides topics, groups or transactional IDs from it")
 	} else if !permanent(err) {
 		failed(err)
 	}
 	topics, err := m.source.hiddenTopics(ctx, m.selection)
 	failed(err)
+	// Copying needs no grant beyond the mirrored topics. But a DENY shows that something is left out.
+	ungranted := func(pattern string) bool {
+		return slices.ContainsFunc(m.selection.prefixes(), func(prefix string) bool { return pattern == prefix+"*" })
+	}
+	hidden := Differs
+	if slices.ContainsFunc(topics, ungranted) {
+		hidden = result
+	}
 	for _, pattern := range topics {
-		lacks("source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
+		lacks(hidden, "source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
 	}
 	if len(m.selection) == 0 {
-		registry, err := m.checkRegistry(ctx, s, result)
+		registry, err := m.checkRegistry(ctx, s, hidden)
 		checks, failure = append(checks, registry...), cmp.Or(failure, err)
 	}
 	transactions := func(side string, c *Cluster) {
 		ids, err := c.hiddenTransactionalIDs(ctx)
 		failed(err)
 		for _, pattern := range ids {
-			lacks(side, "transactional-id/"+pattern, "transactional ID "+pattern,
+			lacks(result, side, "transactional-id/"+pattern, "transactional ID "+pattern,
 				"it cannot tell whether a transactional producer has the same producer ID on both clusters")
 		}
 	}
@@ -58,25 +66,27 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 	return checks, failure
 }
 
-// registryAccess names the check that the principal may read the source's schemasTopic.
-const registryAccess = "mirror/source/topic/" + schemasTopic
+// sourceTopicAccess begins the name of a check that the principal may read some topics of the source.
+const sourceTopicAccess = "mirror/source/topic/"
 
 // checkRegistry returns a row if the default selection leaves schemasTopic out, because the target has its own or because
-// the principal may not read it. A planned cutover only notes that, because it does not include the registry.
+// the principal may not read it. result applies if the principal cannot tell whether the source has it.
 func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) ([]Check, error) {
-	if m.cutover && !m.Force {
+	switch {
+	case m.cutover && !m.Force || len(s.with(actionNone)) == len(s.topics): // the registry moves after a planned cutover
 		result = Note
-	}
-	if s.ownRegistry && result == Differs { // checkSelection has the note
-		return []Check{{"topic", schemasTopic, "present", "present", Differs,
-			"the source's schemas are not mirrored, because " + m.whyNoRegistry + "; waive this check if it has all that clients need"}}, nil
+	case errors.Is(s.noRegistry, errOwnRegistry):
+		return []Check{{"topic", schemasTopic, "present", "present", Differs, "the source's schemas are not mirrored, because " +
+			errOwnRegistry.Error() + "; if it has all that clients need, pass --waive topic:" + schemasTopic}}, nil
+	case s.noRegistry != nil:
+		result = Differs
 	}
 	named, err := m.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
-	refusal := cmp.Or(s.registryDenied, cmp.Or(named.topics[schemasTopic], &side{}).err)
+	refusal := cmp.Or(s.noRegistry, cmp.Or(named.topics[schemasTopic], &side{}).err)
 	if !denied(refusal) {
 		return nil, err
 	}
-	return []Check{{"access", registryAccess, "denied", "", result,
+	return []Check{{"access", sourceTopicAccess + schemasTopic, "denied", "", result,
 		"a schema registry, if the source has one, is not mirrored: " + refusal.Error()}}, nil
 }
 
