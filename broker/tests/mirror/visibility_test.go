@@ -58,6 +58,7 @@ func TestFilteredListings(t *testing.T) {
 		"unknown ACLs":      {func(a, _ *site) { a.hide("CLUSTER", "kafka-cluster") }, nil, "source/cluster"},
 		"topic":             {func(a, _ *site) { a.hide("TOPIC", "app-2") }, nil, "source/topic/app-2"},
 		"topic prefix":      {func(a, _ *site) { a.hide("TOPIC", "app-2*") }, []string{"app-*"}, "source/topic/app-2*"},
+		"selected prefix":   {func(a, _ *site) { a.hide("TOPIC", "app-2*") }, []string{"app-1", "app-2*"}, "source/topic/app-2*"},
 		"unselected topics": {func(a, _ *site) { a.hide("TOPIC", "_internal*") }, nil, ""},
 		"ALLOW for some topics": {func(a, _ *site) {
 			a.setACL("ALLOW", "app", "ALL", "TOPIC", "*")
@@ -295,12 +296,18 @@ func TestVerifyWithOwnRegistry(t *testing.T) {
 	b.must(err)
 }
 
-func TestHiddenTopicInVerifiedForcedCutover(t *testing.T) {
+// No mirror has recorded the hidden topic. A producer keeps the second cutover from verifying.
+func TestHiddenTopicInForcedCutover(t *testing.T) {
 	t.Parallel()
 	a, b := startOpenSites(t)
-	a.hide("TOPIC", "app-2")
-	wantError(t, b.forceVerified(a), "access mirror/source/topic/app-2")
+	c := startSite(t, openACLs...)
+	c.catchUp(a)
+	a.create(nil, "late")
+	a.hide("TOPIC", "late")
+	wantError(t, b.forceVerified(a), "access mirror/source/topic/late")
 	b.write("app-1", "open")
+	_, err := c.Cutover(c.ctx, a.Client, admin.MirrorOptions{Force: true, Observe: func(admin.MirrorStatus) { a.write("app-1", "busy") }})
+	wantError(t, err, "access mirror/source/topic/late")
 }
 
 // Kafka never responds to a request for all users from a principal that lacks DESCRIBE on the cluster.

@@ -23,6 +23,8 @@ type Cluster struct {
 	Client  *kgo.Client
 	Timeout time.Duration                      // of each request
 	Explain func(what string, err error) error // adds advice to an error, and wraps it
+
+	waits waitMeter
 }
 
 // Items per request, so that each request fits into the timeout however large the cluster is.
@@ -35,7 +37,9 @@ const (
 func send[R kmsg.Response](ctx context.Context, c *Cluster, via kmsg.Requestor, req kmsg.Request) (resp R, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
 	defer cancel()
+	c.waits.begin()
 	got, err := via.Request(ctx, client.ByName(req))
+	c.waits.end(err)
 	if err != nil {
 		return resp, err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -18,9 +19,6 @@ type unreachableError struct{ error }
 
 func (e unreachableError) Unwrap() error { return e.error }
 
-// errSourceSlow ends a forced cutover's attempt to catch up.
-var errSourceSlow = errors.New("the source has not delivered everything and become idle within --timeout")
-
 // failover is one forced cutover. The target's state decides what it opens. The source only adds what it can deliver in time.
 type failover struct {
 	*mirror
@@ -28,6 +26,8 @@ type failover struct {
 	verified *verification // nil unless every check could be made
 	cause    error         // why there is no verification
 	failed   failedWrites
+	omitted  []Check // the result of checkOmissions
+	checked  bool    // that result is complete
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
@@ -94,8 +94,10 @@ func (f *failover) catchUp(ctx context.Context) error {
 	}
 	attempt, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	deadline := time.AfterFunc(f.source.Timeout, func() { giveUp(errSourceSlow) })
-	defer deadline.Stop()
+	limit := deadline{timeout: f.source.Timeout, target: &f.target.waits, expire: giveUp,
+		rows: func() []Row { return f.progress.rows(f.streams) }}
+	limit.restart()
+	defer limit.timer.Stop()
 	var source *metadata
 	if m, err := f.source.metadata(attempt); err == nil {
 		source = &m
@@ -128,13 +130,13 @@ func (f *failover) catchUp(ctx context.Context) error {
 		}
 		if sum != copied {
 			copied = sum
-			deadline.Reset(f.source.Timeout)
+			limit.restart()
 		}
 		if observe != nil {
 			observe(s)
 		}
 	}
-	v, err := f.run(attempt, f.mirror)
+	v, err := f.run(attempt, f)
 	switch {
 	case ctx.Err() != nil || (errors.Is(err, errBackwards) && len(mirrored) == 0):
 		return err
@@ -149,6 +151,20 @@ func (f *failover) catchUp(ctx context.Context) error {
 		return nil
 	}
 	return errors.Join(f.recordCurrency(ctx, f.last, time.Nanosecond), f.recordStale(ctx, v))
+}
+
+// reconcile is a round that also finds out what is left out, because a busy source never gets as far as a verification.
+func (f *failover) reconcile(ctx context.Context, final bool) (*snapshot, error) {
+	s, err := f.mirror.reconcile(ctx, final)
+	// An error would end the first round's run, but only the deadline can tell which cluster is at fault.
+	for err != nil && !permanent(err) && sleep.For(ctx, shortInterval) == nil {
+		s, err = f.mirror.reconcile(ctx, final)
+	}
+	if err == nil && !f.checked {
+		omitted, err := f.checkOmissions(ctx, s, Differs)
+		f.omitted, f.checked = union(f.omitted, omitted), err == nil
+	}
+	return s, err
 }
 
 // recordStale puts the audits on record that a verification, which may be nil, has failed.
@@ -330,13 +346,12 @@ func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (
 	}
 	if f.verified == nil {
 		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
-	} else { // Force accepts its differences, unless they leave a topic or the registry out, or closed
+	} else { // Force accepts its differences, unless they leave a topic closed
 		waivable = append(waivable, f.target.checkUsable(ctx, namesOf(opening), true)...)
-		for _, c := range sortedDifferences(f.verified.checks) {
-			if c.Name == schemasTopic || strings.HasPrefix(c.Name, sourceTopicAccess) {
-				waivable = union(waivable, []Check{c})
-			}
-		}
+	}
+	waivable = union(waivable, f.omitted)
+	if errors.Is(f.cause, errTargetSlow) {
+		checks = append(checks, unknown("topic", "*", f.cause))
 	}
 	waivable = slices.DeleteFunc(waivable, func(c Check) bool { // the mirror recorded it, perhaps before an upgrade
 		return c.Kind == "broker" && strings.HasPrefix(c.Name, "producer-ids/")

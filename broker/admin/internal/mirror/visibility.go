@@ -19,46 +19,25 @@ import (
 // checkVisibility returns a row with a result for each permission whose lack can make a listing incomplete, and the first
 // other error. The target's topics and groups need no row: the mirror names them in its requests, which then fail.
 func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
-	lacks := func(result, side, name, what, consequence string) {
-		checks = append(checks, Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
-			fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)})
-		if c := &checks[len(checks)-1]; side == "source" {
-			c.Source, c.Target = c.Target, c.Source
-		}
-	}
 	failed := func(err error) {
 		if !denied(err) { // a refusal to list the ACLs has one row: below, or checkInstallation's for the target
 			failure = cmp.Or(failure, err)
 		}
 	}
 	if _, err := m.source.describeACLs(ctx, new(probeName)); denied(err) {
-		lacks(result, "source", "cluster", "the cluster", "it cannot tell whether an ACL hides topics, groups or transactional IDs from it")
+		checks = append(checks, lacksDescribe(result, "source", "cluster", "the cluster",
+			"it cannot tell whether an ACL hides topics, groups or transactional IDs from it"))
 	} else if !permanent(err) {
 		failed(err)
 	}
-	topics, err := m.source.hiddenTopics(ctx, m.selection)
-	failed(err)
-	// Copying needs no grant beyond the mirrored topics. But a DENY shows that something is left out.
-	ungranted := func(pattern string) bool {
-		return slices.ContainsFunc(m.selection.prefixes(), func(prefix string) bool { return pattern == prefix+"*" })
-	}
-	hidden := Differs
-	if slices.ContainsFunc(topics, ungranted) {
-		hidden = result
-	}
-	for _, pattern := range topics {
-		lacks(hidden, "source", "topic/"+pattern, "topic "+pattern, "topics that it cannot see are neither mirrored nor compared")
-	}
-	if len(m.selection) == 0 {
-		registry, err := m.checkRegistry(ctx, s, hidden)
-		checks, failure = append(checks, registry...), cmp.Or(failure, err)
-	}
+	omitted, err := m.checkOmissions(ctx, s, result)
+	checks, failure = append(checks, omitted...), cmp.Or(failure, err)
 	transactions := func(side string, c *Cluster) {
 		ids, err := c.hiddenTransactionalIDs(ctx)
 		failed(err)
 		for _, pattern := range ids {
-			lacks(result, side, "transactional-id/"+pattern, "transactional ID "+pattern,
-				"it cannot tell whether a transactional producer has the same producer ID on both clusters")
+			checks = append(checks, lacksDescribe(result, side, "transactional-id/"+pattern, "transactional ID "+pattern,
+				"it cannot tell whether a transactional producer has the same producer ID on both clusters"))
 		}
 	}
 	transactions("source", m.source)
@@ -66,8 +45,41 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 	return checks, failure
 }
 
-// sourceTopicAccess begins the name of a check that the principal may read some topics of the source.
-const sourceTopicAccess = "mirror/source/topic/"
+func lacksDescribe(result, side, name, what, consequence string) Check {
+	c := Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
+		fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)}
+	if side == "source" {
+		c.Source, c.Target = c.Target, c.Source
+	}
+	return c
+}
+
+// checkOmissions returns a row for the registry and each pattern of topics that the mirror leaves out although they are
+// selected. A principal may be granted only the topics that it is to copy, so result applies to the others.
+func (m *mirror) checkOmissions(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
+	patterns, err := m.source.hiddenTopics(ctx, m.selection)
+	if !denied(err) { // checkVisibility has the row
+		failure = err
+	}
+	// Such a principal sees some topics of a hidden pattern. A DENY hides them all.
+	resultOf := func(pattern string) string {
+		prefix, prefixed := strings.CutSuffix(pattern, "*")
+		visible := func(t *topic) bool { return t.source != nil && strings.HasPrefix(t.name, prefix) }
+		if prefixed && slices.Contains(patterns, pattern) && slices.ContainsFunc(s.topics, visible) {
+			return result
+		}
+		return Differs
+	}
+	for _, pattern := range patterns {
+		checks = append(checks, lacksDescribe(resultOf(pattern), "source", "topic/"+pattern, "topic "+pattern,
+			"topics that it cannot see are neither mirrored nor compared; grant it, narrow --topic, or waive this check"))
+	}
+	if len(m.selection) > 0 {
+		return checks, failure
+	}
+	registry, err := m.checkRegistry(ctx, s, resultOf("*"))
+	return append(checks, registry...), cmp.Or(failure, err)
+}
 
 // checkRegistry returns a row if the default selection leaves schemasTopic out, because the target has its own or because
 // the principal may not read it. result applies if the principal cannot tell whether the source has it.
@@ -86,7 +98,7 @@ func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) 
 	if !denied(refusal) {
 		return nil, err
 	}
-	return []Check{{"access", sourceTopicAccess + schemasTopic, "denied", "", result,
+	return []Check{{"access", "mirror/source/topic/" + schemasTopic, "denied", "", result,
 		"a schema registry, if the source has one, is not mirrored: " + refusal.Error()}}, nil
 }
 

@@ -1,0 +1,90 @@
+package mirror
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// These end a forced cutover's attempt to catch up.
+var (
+	errSourceSlow = errors.New("the source has not delivered everything and become idle within --timeout")
+	errTargetSlow = errors.New("the target was too slow to store the source's last records, which `streambus mirror reverse` saves")
+)
+
+// maxExtensions is how many more timeouts a slow target gets.
+const maxExtensions = 2
+
+// waitMeter measures for how long a cluster has had a request outstanding, or has been unreachable.
+type waitMeter struct {
+	mu          sync.Mutex
+	outstanding int
+	failed      bool // the last request got no response
+	changed     time.Time
+	total       time.Duration
+}
+
+// update makes a change, and returns the total.
+func (w *waitMeter) update(change func()) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	if w.outstanding > 0 || w.failed {
+		w.total += now.Sub(w.changed)
+	}
+	w.changed = now
+	change()
+	return w.total
+}
+
+func (w *waitMeter) begin() { w.update(func() { w.outstanding++ }) }
+func (w *waitMeter) end(err error) {
+	w.update(func() { w.outstanding, w.failed = w.outstanding-1, err != nil })
+}
+func (w *waitMeter) read() time.Duration { return w.update(func() {}) }
+
+// deadline limits for how long a forced cutover waits for the source. A timeout that was mostly spent on the target, and
+// has left a backlog, does not count against the source.
+type deadline struct {
+	timeout time.Duration
+	target  *waitMeter
+	rows    func() []Row
+	expire  func(cause error)
+
+	mu         sync.Mutex
+	timer      *time.Timer
+	waited     time.Duration // for the target, when the timer was set
+	extensions int
+}
+
+// restart begins a new timeout.
+func (d *deadline) restart() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.set()
+}
+
+func (d *deadline) set() {
+	if d.waited = d.target.read(); d.timer == nil {
+		d.timer = time.AfterFunc(d.timeout, d.check)
+	} else {
+		d.timer.Reset(d.timeout)
+	}
+}
+
+func (d *deadline) check() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	rows := d.rows()
+	backlog := rows == nil || slices.ContainsFunc(rows, func(r Row) bool { return r.CaughtUp.IsZero() && r.Err == nil })
+	switch {
+	case !backlog || d.target.read()-d.waited < d.timeout/2:
+		d.expire(errSourceSlow)
+	case d.extensions == maxExtensions:
+		d.expire(errTargetSlow)
+	default:
+		d.extensions++
+		d.set()
+	}
+}
