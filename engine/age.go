@@ -16,6 +16,9 @@ import (
 // which must not get a segment deleted at once.
 var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
 
+// maxProducerLead is how far ahead a plausible record timestamp can be. No file time outweighs it.
+const maxProducerLead = 24 * time.Hour
+
 // since returns the age of a wall time, or 0 and false if the time is implausible.
 func since(at, now time.Time) (ago time.Duration, ok bool) {
 	if at.Before(minTimestamp) || at.After(now) {
@@ -30,7 +33,7 @@ func (p *logSegment) initAge() {
 	elapsed, now := p.log.e.vol.Elapsed(), p.log.e.vol.SteadyTime()
 	p.touched, p.first, p.fromFileTime = elapsed, elapsed, true
 	if created, modified, err := p.seg.Times(); err == nil { // otherwise it counts as new and is kept longer
-		idle, _ := since(modified, now)
+		idle, _ := since(p.log.e.vol.RedateFile(modified), now)
 		ago, _ := since(created, now)
 		p.touched -= idle
 		p.first -= max(ago, idle)
@@ -47,6 +50,9 @@ func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
 	}
 	if ago, ok := since(p.log.e.vol.Redate(time.UnixMilli(p.seg.Newest().Time)), now); ok {
 		return max(ago, min(idle, elapsed))
+	}
+	if ahead := time.UnixMilli(p.seg.Newest().Time).Sub(now); ahead > 0 && ahead <= maxProducerLead {
+		return min(idle, elapsed)
 	}
 	return idle
 }

@@ -136,6 +136,50 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 	})
 }
 
+// The kernel dates files by a clock that is behind the majority's. Records that age by those files are kept for their
+// retention time, whether or not that clock is corrected.
+func TestSlowClockDatesFiles(t *testing.T) {
+	const behind = 30 * day
+	for name, x := range map[string]struct {
+		ahead     time.Duration // the record's timestamp
+		corrected time.Duration
+		forget    bool // the earlier run was of a release that kept no lag
+	}{
+		"still behind":        {ahead: 100 * day},
+		"corrected":           {ahead: -40 * 365 * day, corrected: behind},
+		"a producer is ahead": {ahead: 20 * time.Minute, corrected: behind, forget: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o, w := smallOptions(disk.NewMem(), "/d"), newWatcher()
+			o.TidyInterval = time.Minute
+			start := func(compares bool) (*Engine, *Log) {
+				e := mustOpen(t, o)
+				if compares {
+					e.Control().SetMajorityTime(time.Now().Add(behind))
+					e.ConfirmTime(time.Now().Add(behind))
+				}
+				return e, mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 15 * time.Minute})
+			}
+			e, l := start(!x.forget)
+			appendAll(t, l, w, makeBatch("v", 1, time.Now().Add(behind+x.ahead).UnixMilli()))
+			synctest.Wait()
+			if err := e.Close(); err != nil {
+				t.Fatal(err)
+			}
+			o.Now = func() time.Time { return time.Now().Round(0).Add(x.corrected) }
+			e, l = start(true)
+			for _, want := range []batch.Offset{0, 1} {
+				if time.Sleep(10 * time.Minute); l.StartOffset() != want {
+					t.Errorf("%s: the log starts at %d, want %d", name, l.StartOffset(), want)
+				}
+			}
+			if err := e.Close(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
 // An idle producer expires after a day, across restarts. An active producer, or one with an open transaction, does not.
 func TestProducersExpire(t *testing.T) {
 	testenv.SkipSlowRace(t)

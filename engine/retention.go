@@ -32,6 +32,9 @@ func (x *housekeeper) run() {
 			if elapsed := e.vol.Elapsed(); elapsed-x.lastExpiry >= crowdedExpiryInterval {
 				x.expireProducers(elapsed)
 			}
+		case <-e.vol.ClockLags():
+			state, _ := e.vol.Clock()
+			_ = e.clock.write(state) // the volume reports the error
 		case <-tick.C:
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()

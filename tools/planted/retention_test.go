@@ -26,6 +26,8 @@ var retention = slices.Concat(
 	guardsOf("engine/age.go",
 		guard{"records age when a clock that was behind is corrected", "broker/tests/durability.TestClockIsBehindAProducer",
 			replace("«p.log.e.vol.Redate»(", "")},
+		guard{"a slow clock's file times age records", "TestSlowClockDatesFiles", replace("«p.log.e.vol.RedateFile»(", "")},
+		guard{"a file time outweighs a producer that is ahead", "TestSlowClockDatesFiles", never("ahead <= maxProducerLead")},
 		guard{"a record with timestamp 0 expires at once", "TestRetention", never("at.Before(minTimestamp)")},
 		guard{"records expire that were dated by a clock that is set back", "TestClockIsSetBackDuringRetention",
 			never("wall.Before(now)")},

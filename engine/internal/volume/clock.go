@@ -7,6 +7,7 @@ type times struct {
 	now   func() time.Time
 	begun time.Time // monotonic start time
 	clock steadyClock
+	lags  chan struct{}
 
 	// Guarded by clock.mu.
 	started time.Time // LatestTime at the start
@@ -28,6 +29,17 @@ func (t *times) Redate(stamp time.Time) time.Time {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
 	return t.clock.redate(stamp)
+}
+
+// RedateFile returns the latest time at which a file with a modification time can have been written. The wall clock dates
+// files even while Stamp does not follow it.
+func (t *times) RedateFile(modified time.Time) time.Time {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	if lag := t.clock.lag; modified.Sub(lag.At) <= maxJumpWait { // the saved state trails a crash
+		return modified.Add(lag.By)
+	}
+	return modified
 }
 
 // LimitedTime is Stamp, up to the limit of LimitTime.
@@ -61,12 +73,23 @@ func (t *times) read() (wall, jumpless time.Time) {
 
 // estimate returns Stamp, and the time without its jumps. The caller holds clock.mu.
 func (t *times) estimate() (wall, jumpless time.Time) {
-	wall, elapsed := t.now(), t.Elapsed()
-	if agreed := t.agreed.Add(elapsed); !t.agreed.IsZero() && wall.Sub(agreed).Abs() > t.clock.maxJump {
+	own, elapsed := t.now(), t.Elapsed()
+	wall = own
+	if agreed := t.agreed.Add(elapsed); !t.agreed.IsZero() && own.Sub(agreed).Abs() > t.clock.maxJump {
 		wall = agreed
 	}
-	return wall, t.clock.read(wall, elapsed)
+	jumpless = t.clock.read(wall, elapsed)
+	if t.clock.noteLag(own, later(wall, jumpless)) {
+		select {
+		case t.lags <- struct{}{}:
+		default:
+		}
+	}
+	return wall, jumpless
 }
+
+// ClockLags is signaled when the wall clock has fallen behind, so that the caller saves the state at once.
+func (t *times) ClockLags() <-chan struct{} { return t.lags }
 
 func earlier(a, b time.Time) time.Time {
 	if b.Before(a) {

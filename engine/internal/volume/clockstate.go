@@ -10,16 +10,17 @@ import (
 
 // ClockState is what the clock for retention keeps across restarts. Its file is one line of text, replaced atomically:
 //
-//	TIME JUMP WAIT [AT BY]... CRC
+//	TIME JUMP WAIT [AT BY]... [AT -BY] CRC
 //
 // TIME and AT are in Unix milliseconds, the other numbers in milliseconds, and CRC is the CRC-32C of the rest, in
-// hexadecimal. Format 5 has no corrections, and takes a file with one for missing.
+// hexadecimal. The last pair is Lag. Format 5 has no pairs, and takes a file with one for missing.
 type ClockState struct {
 	Time time.Time     // the time without the jumps that are not accepted
 	Jump time.Duration // the oldest of those jumps, or 0
 	Wait time.Duration // the time that is left until it is accepted, less any later jumps
 
 	Corrections []Correction
+	Lag         Correction // the last reading of the wall clock while it was behind, and the most by which it was
 }
 
 // MaxClockStateBytes bounds the file.
@@ -31,13 +32,16 @@ func (s ClockState) Encode() []byte {
 	for _, x := range s.Corrections {
 		b = fmt.Appendf(b, " %d %d", x.At.UnixMilli(), x.By.Milliseconds())
 	}
+	if s.Lag.By >= time.Millisecond {
+		b = fmt.Appendf(b, " %d %d", s.Lag.At.UnixMilli(), -s.Lag.By.Milliseconds())
+	}
 	return fmt.Appendf(b, " %08x\n", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // ParseClockState decodes what Encode wrote, and reports whether b is that.
 func ParseClockState(b []byte) (s ClockState, ok bool) {
 	fields := strings.Fields(string(b))
-	if len(fields) < 4 || len(fields) > 4+2*maxCorrections {
+	if len(fields) < 4 || len(fields) > 6+2*maxCorrections {
 		return s, false
 	}
 	next := func() int64 {
@@ -48,7 +52,11 @@ func ParseClockState(b []byte) (s ClockState, ok bool) {
 	millis := func() time.Duration { return time.Duration(next()) * time.Millisecond }
 	s = ClockState{Time: time.UnixMilli(next()), Jump: millis(), Wait: millis()}
 	for len(fields) > 2 {
-		s.Corrections = append(s.Corrections, Correction{time.UnixMilli(next()), millis()})
+		if x := (Correction{time.UnixMilli(next()), millis()}); x.By < 0 {
+			s.Lag = Correction{x.At, -x.By}
+		} else {
+			s.Corrections = append(s.Corrections, x)
+		}
 	}
 	return s, string(s.Encode()) == string(b)
 }

@@ -16,6 +16,7 @@ func TestClockState(t *testing.T) {
 		t.Fatalf("got %+v, %t from %q", got, ok, want.Encode())
 	}
 	want.Corrections = slices.Repeat([]Correction{{time.UnixMilli(-1800000000123), 200 * year}}, maxCorrections)
+	want.Lag = want.Corrections[0]
 	if got, ok := ParseClockState(want.Encode()); !ok || !reflect.DeepEqual(got, want) || len(want.Encode()) > MaxClockStateBytes {
 		t.Fatalf("got %+v, %t from %q", got, ok, want.Encode())
 	}

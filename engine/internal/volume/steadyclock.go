@@ -35,6 +35,7 @@ type steadyClock struct {
 
 	backdating  bool         // it has dated something during the current jump back
 	corrections []Correction // the newest last
+	lag         Correction   // see ClockState
 }
 
 // Correction is a jump back that was undone. What the clock dated meanwhile, within maxJumpWait of At, is younger than it
@@ -85,6 +86,18 @@ func (c *steadyClock) redate(stamp time.Time) time.Time {
 	return later(stamp, earlier(at, c.wall))
 }
 
+// noteLag compares the wall clock, by which the kernel dates files, with the probable time. It reports whether the saved
+// state would not cover a file that is written now.
+func (c *steadyClock) noteLag(wall, probable time.Time) (grown bool) {
+	by := probable.Sub(wall)
+	if by <= c.maxJump {
+		return false
+	}
+	grown = by-c.lag.By > c.maxJump || wall.Sub(c.lag.At) > maxJumpWait
+	c.lag = Correction{later(c.lag.At, wall), max(c.lag.By, by)}
+	return grown
+}
+
 // confirm takes a time that has certainly been reached, whatever the wall clock says. It accepts a forward jump up to
 // there, and restarts the wait of a jump back that it contradicts. It follows a read.
 func (c *steadyClock) confirm(reached time.Time) {
@@ -95,11 +108,11 @@ func (c *steadyClock) confirm(reached time.Time) {
 }
 
 func (c *steadyClock) state() ClockState {
-	return ClockState{Time: c.wall, Jump: c.oldest, Wait: max(c.due-c.mono, 0), Corrections: c.corrections}
+	return ClockState{Time: c.wall, Jump: c.oldest, Wait: max(c.due-c.mono, 0), Corrections: c.corrections, Lag: c.lag}
 }
 
 // resume continues from the state of an earlier run, as if no time had passed since.
 func (c *steadyClock) resume(s ClockState, mono time.Duration) {
 	c.wall, c.mono, c.oldest, c.due = s.Time, mono, s.Jump, mono+s.Wait
-	c.by, c.backdating, c.corrections = s.Jump, s.Jump < 0, s.Corrections
+	c.by, c.backdating, c.corrections, c.lag = s.Jump, s.Jump < 0, s.Corrections, s.Lag
 }

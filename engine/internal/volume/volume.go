@@ -48,7 +48,8 @@ type Volume struct {
 
 // New returns a healthy Volume.
 func New(o Options) *Volume {
-	v := &Volume{o: o, times: times{now: o.Now, begun: time.Now()}, stop: make(chan struct{}), failed: make(chan struct{})}
+	v := &Volume{o: o, stop: make(chan struct{}), failed: make(chan struct{}),
+		times: times{now: o.Now, begun: time.Now(), lags: make(chan struct{}, 1)}}
 	v.shortages.begun = make(chan struct{}, 1)
 	v.ballast.token = make(chan struct{}, 1)
 	v.claims.changed.L = &v.claims.mu
