@@ -22,6 +22,7 @@ var tables = []struct {
 	{"flushes", flushes},
 	{"gate", gate},
 	{"simulations", simulations},
+	{"unsimulated", unsimulated},
 }
 
 // plan is a test, and the bugs that it must find one at a time.

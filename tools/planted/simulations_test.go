@@ -54,8 +54,6 @@ var plantedGeneral = []bug{
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller accepts ISR changes with a stale partition epoch",
 		[]edit{{"broker/internal/cluster/decisions/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
-	{"a replica that is reassigned away and back keeps its fetch state",
-		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk stays electable",
 		[]edit{{brokers, "lost := old != nil &&", "lost := false &&"}}},
 	{"a broker that replaced its metadata log counts as empty", []edit{{brokers, " && !meta.SameDisk(old.Directory, b.Directory)", ""}}},
@@ -65,8 +63,6 @@ var plantedGeneral = []bug{
 		[]edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
 	{"a follower rewinds its fetch while it has unflushed records",
 		[]edit{{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"}}},
-	{"responses of an older epoch are accepted (KAFKA-13266)",
-		[]edit{{responses, " || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {", " {"}}},
 	{"a follower does not stop fetching when its leader changes",
 		[]edit{{reconcileReplica, "if !r.StopFetching() { // no response", "if false { // no response"}}},
 	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
@@ -81,7 +77,6 @@ var plantedGeneral = []bug{
 	{"two disks share a Raft member ID",
 		[]edit{{"broker/internal/cluster/transport/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
-	{"a replica that is starting over is elected", []edit{{reconcileState, "Short:     short, ", ""}}},
 	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",
 		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
@@ -140,12 +135,9 @@ var plantedLostTails = []bug{
 	{"an election does not compare the logs", []edit{{elections, "leader = e.best(witnesses)", "leader = e.first(e.at.Brokers, witnesses)"},
 		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
-	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
 	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.Protects == nil ||", "if true ||"}}},
 	{"a broker expires data by the latest clock",
 		[]edit{{"broker/internal/cluster/decisions/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
-	{"a leader that lacks committed records is not deposed",
-		[]edit{{"broker/internal/cluster/decisions/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
 }
 
 // plantedReads are bugs in the engine's verification. The simulator has a model of that, which must notice them.
@@ -176,8 +168,6 @@ var plantedAutopilot = []bug{
 
 // plantedAdmin are bugs that admin operations reveal.
 var plantedAdmin = []bug{
-	{"a deletion is acknowledged while an ELR member still has the records",
-		[]edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
 	{"a reset runs a second time when a delay ends", []edit{{fetcherCore, "case r.scheduled:", "case false:"}}},
 	{"a re-created topic keeps the old log (KAFKA-14616)",
 		[]edit{{reconcileImage, "{ return names[topic] }", "{ return false }"}}},
@@ -233,8 +223,6 @@ var plantedDemotion = []bug{
 	}}},
 	{"a demotion leaves one copy", []edit{{demotion, "max(c.role.effectiveMinISR(), minCopies)", "c.role.effectiveMinISR()"}}},
 	{"a demotion leaves one rack", []edit{{demotion, "len(racks) >= minRacks", "len(racks) >= 1"}}},
-	{"a demoted leader transfers without its acknowledged records", []edit{{core, " && c.high >= c.transferEnd", ""}}},
-	{"a demoted follower never rejoins", []edit{{core, "if c.spares(broker, c.role.ISR) {", "if c.demoted(broker) {"}}},
 	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " || c.demotions.Awaited", ""}}},
 }
 
@@ -390,4 +378,36 @@ var simulations = []plan{
 	{simulation("broker/internal/coordination/share/window", "TestOrderAgainstModel"), plantedRebuild},
 	{simulation("broker/internal/tier", "TestTiering"), plantedTier},
 	{simulation("broker/internal/tier/restore", "TestModel"), plantedBackup},
+}
+
+// unsimulated are bugs that broker/sim finds rarely or never, each with the unit test of its condition.
+var unsimulated = []plan{
+	{unit("broker/internal/cluster/decisions", "TestRemovalOfAFollowerBumpsTheEpoch"), []bug{
+		{"a replica that is reassigned away and back keeps its fetch state",
+			[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
+	}},
+	{unit("broker/internal/cluster/decisions", "TestEachStartupIsAwaited"), []bug{
+		{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
+	}},
+	{unit("broker/internal/cluster/decisions", "TestDepose"), []bug{
+		{"a leader that lacks committed records is not deposed",
+			[]edit{{"broker/internal/cluster/decisions/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
+	}},
+	{unit("broker/internal/replicas/partition", "TestLowWatermarkBelowMinISR"), []bug{
+		{"a deletion is acknowledged while an ELR member still has the records",
+			[]edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
+	}},
+	{unit("broker/internal/replicas/partition", "TestDemotedLeaderTransfersItsAcknowledgedRecords"), []bug{
+		{"a demoted leader transfers without its acknowledged records", []edit{{core, " && c.high >= c.transferEnd", ""}}},
+	}},
+	{unit("broker/internal/replicas/partition", "TestDemotedISR"), []bug{
+		{"a demoted follower never rejoins", []edit{{core, "if c.spares(broker, c.role.ISR) {", "if c.demoted(broker) {"}}},
+	}},
+	{unit("broker/internal/replicas/replication", "TestLosses"), []bug{
+		{"responses of an older epoch are accepted (KAFKA-13266)",
+			[]edit{{responses, " || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {", " {"}}},
+	}},
+	{unit("broker/internal/replicas/topics/reconcile", "TestDescribeShortLog"), []bug{
+		{"a replica that is starting over is elected", []edit{{reconcileState, "Short:     short, ", ""}}},
+	}},
 }

@@ -65,6 +65,16 @@ func TestReassignmentWaitsForItsVerification(t *testing.T) {
 	}
 }
 
+// Only a new epoch tells the leader that a replica, which may be added again, has deleted its log.
+func TestRemovalOfAFollowerBumpsTheEpoch(t *testing.T) {
+	c := newCluster(t, 4)
+	before := c.at()
+	c.reassign(1, 2)
+	if at := c.at(); at.Leader != before.Leader || at.Epoch <= before.Epoch {
+		t.Errorf("from %+v to %+v", before, at)
+	}
+}
+
 func TestReassignmentNoticesCorruptionMeanwhile(t *testing.T) {
 	c := newCluster(t, 4)
 	c.reassign(1, 4)

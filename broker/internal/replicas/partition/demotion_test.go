@@ -86,3 +86,16 @@ func TestDemotedFollowerRejoinsUnderLoad(t *testing.T) {
 		t.Errorf("the leader proposes %v and has committed %d, want both brokers and %d", got, c.high, end-15)
 	}
 }
+
+// A demoted leader may have acknowledged records with acks=1 that its followers lack.
+func TestDemotedLeaderTransfersItsAcknowledgedRecords(t *testing.T) {
+	c := demotedLeader(1, []int32{1, 2}, Demotions{Brokers: []int32{1}})
+	c.Step(Flushed{10})
+	c.Step(TransferStarted{1})
+	c.Step(Flushed{20})
+	for _, end := range []batch.Offset{9, 10} {
+		if c.Step(fetched(0, 2, 0, end, eligible, noon)); c.CanAbandonAppends() != (end == 10) {
+			t.Errorf("with the follower at %d of 10, CanAbandonAppends is %t", end, c.CanAbandonAppends())
+		}
+	}
+}
