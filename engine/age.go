@@ -44,14 +44,14 @@ func (p *logSegment) initAge() {
 // but is at least the time since the last write in this run. For an implausible timestamp, such as the year 9999, it
 // uses the file time. The caller holds log.mu.
 func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
-	idle := elapsed - p.touched
+	idle, newest := elapsed-p.touched, time.UnixMilli(p.seg.Newest().Time)
 	if wall := p.log.e.vol.LimitedTime(); wall.Before(now) { // the clock was set back since, and may have dated the newest record
 		now = wall
 	}
-	if ago, ok := since(p.log.e.vol.Redate(time.UnixMilli(p.seg.Newest().Time)), now); ok {
+	if ago, ok := since(p.log.e.vol.Redate(newest), now); ok {
 		return max(ago, min(idle, elapsed))
 	}
-	if ahead := time.UnixMilli(p.seg.Newest().Time).Sub(now); ahead > 0 && ahead <= maxProducerLead {
+	if ahead := newest.Sub(p.log.e.vol.LatestTime()); newest.After(now) && ahead <= maxProducerLead {
 		return min(idle, elapsed)
 	}
 	return idle
