@@ -60,7 +60,21 @@ func (c *Cluster) wrap(err error, what, needs string) error {
 		errors.As(err, &code)
 		return fmt.Errorf("%s: %w", what, brokerError{code, "the principal needs " + needs})
 	}
-	return c.Explain(what, err)
+	return requestError{c.Explain(what, err), c}
+}
+
+// requestError is the failure of a request to a cluster.
+type requestError struct {
+	error
+	cluster *Cluster
+}
+
+func (e requestError) Unwrap() error { return e.error }
+
+// caused reports whether err is a requestError of this cluster.
+func (c *Cluster) caused(err error) bool {
+	e, ok := errors.AsType[requestError](err)
+	return ok && e.cluster == c
 }
 
 // metadata is a cluster's ID and the topics that the principal may describe.

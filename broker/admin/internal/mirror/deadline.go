@@ -44,13 +44,12 @@ func (w *waitMeter) end(err error) {
 }
 func (w *waitMeter) read() time.Duration { return w.update(func() {}) }
 
-// deadline limits for how long a forced cutover waits for the source. A timeout that was mostly spent on the target, and
-// has left a backlog, does not count against the source.
+// deadline limits for how long a forced cutover waits for the source. If the timeout was mostly spent on the target, the
+// target answers for any backlog that the source can deliver.
 type deadline struct {
-	timeout time.Duration
-	target  *waitMeter
-	rows    func() []Row
-	expire  func(cause error)
+	source, target *Cluster
+	rows           func() []Row
+	expire         func(cause error)
 
 	mu         sync.Mutex
 	timer      *time.Timer
@@ -66,10 +65,10 @@ func (d *deadline) restart() {
 }
 
 func (d *deadline) set() {
-	if d.waited = d.target.read(); d.timer == nil {
-		d.timer = time.AfterFunc(d.timeout, d.check)
+	if d.waited = d.target.waits.read(); d.timer == nil {
+		d.timer = time.AfterFunc(d.source.Timeout, d.check)
 	} else {
-		d.timer.Reset(d.timeout)
+		d.timer.Reset(d.source.Timeout)
 	}
 }
 
@@ -77,9 +76,11 @@ func (d *deadline) check() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	rows := d.rows()
-	backlog := rows == nil || slices.ContainsFunc(rows, func(r Row) bool { return r.CaughtUp.IsZero() && r.Err == nil })
+	backlog := rows == nil || slices.ContainsFunc(rows, func(r Row) bool {
+		return r.CaughtUp.IsZero() && !permanent(r.Err) && !d.source.caused(r.Err)
+	})
 	switch {
-	case !backlog || d.target.read()-d.waited < d.timeout/2:
+	case !backlog || d.extensions == 0 && d.target.waits.read()-d.waited < d.source.Timeout/2:
 		d.expire(errSourceSlow)
 	case d.extensions == maxExtensions:
 		d.expire(errTargetSlow)

@@ -11,6 +11,7 @@ import (
 
 func TestDeadline(t *testing.T) {
 	const s = time.Second
+	source := &Cluster{Timeout: 10 * s}
 	for name, c := range map[string]struct {
 		rows    []Row
 		request time.Duration // to the target
@@ -20,18 +21,18 @@ func TestDeadline(t *testing.T) {
 	}{
 		"the source is slow":        {[]Row{{}}, 1 * s, nil, 10 * s, errSourceSlow},
 		"it is busy":                {[]Row{{CaughtUp: time.Now()}}, 60 * s, nil, 10 * s, errSourceSlow},
-		"it is half lost":           {[]Row{{Err: io.EOF}}, 60 * s, nil, 10 * s, errSourceSlow},
-		"the target pauses":         {nil, 11 * s, nil, 20 * s, errSourceSlow},
+		"it is half lost":           {[]Row{{Err: requestError{io.EOF, source}}}, 60 * s, nil, 10 * s, errSourceSlow},
+		"the target pauses":         {[]Row{{Err: requestError{io.EOF, nil}}}, 11 * s, nil, 30 * s, errTargetSlow},
 		"the target stays slow":     {[]Row{{}}, 60 * s, nil, 30 * s, errTargetSlow},
 		"the target is unreachable": {nil, 0, io.EOF, 30 * s, errTargetSlow},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, expire := context.WithCancelCause(t.Context())
-			d := deadline{timeout: 10 * s, target: &waitMeter{}, rows: func() []Row { return c.rows }, expire: expire}
+			d := deadline{source: source, target: &Cluster{}, rows: func() []Row { return c.rows }, expire: expire}
 			began := time.Now()
 			d.restart()
-			d.target.begin()
-			time.AfterFunc(c.request, func() { d.target.end(c.err) })
+			d.target.waits.begin()
+			time.AfterFunc(c.request, func() { d.target.waits.end(c.err) })
 			if <-ctx.Done(); time.Since(began) != c.after || !errors.Is(context.Cause(ctx), c.want) {
 				t.Errorf("%s: after %v: %v", name, time.Since(began), context.Cause(ctx))
 			}

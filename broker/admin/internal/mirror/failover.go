@@ -26,8 +26,7 @@ type failover struct {
 	verified *verification // nil unless every check could be made
 	cause    error         // why there is no verification
 	failed   failedWrites
-	omitted  []Check // the result of checkOmissions
-	checked  bool    // that result is complete
+	omitted  []Check // what checkOmissions has found in any round
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
@@ -94,7 +93,7 @@ func (f *failover) catchUp(ctx context.Context) error {
 	}
 	attempt, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	limit := deadline{timeout: f.source.Timeout, target: &f.target.waits, expire: giveUp,
+	limit := deadline{source: f.source, target: f.target, expire: giveUp,
 		rows: func() []Row { return f.progress.rows(f.streams) }}
 	limit.restart()
 	defer limit.timer.Stop()
@@ -160,9 +159,10 @@ func (f *failover) reconcile(ctx context.Context, final bool) (*snapshot, error)
 	for err != nil && !permanent(err) && sleep.For(ctx, shortInterval) == nil {
 		s, err = f.mirror.reconcile(ctx, final)
 	}
-	if err == nil && !f.checked {
+	if err == nil {
 		omitted, err := f.checkOmissions(ctx, s, Differs)
-		f.omitted, f.checked = union(f.omitted, omitted), err == nil
+		f.omitted = union(f.omitted, omitted)
+		f.report("access", err)
 	}
 	return s, err
 }
