@@ -137,7 +137,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	}
 	fail := b.Errorf
 	if kind == Kafka { // the StreamBus results are still useful, and b.Logf would print only with -v
-		fail = func(format string, args ...any) { fmt.Fprintf(os.Stderr, "warning: "+format+"\n", args...) }
+		fail = func(format string, args ...any) { fmt.Fprintf(os.Stderr, "# warning: "+format+"\n", args...) }
 	}
 	c, err := Start(b.Context(), o)
 	if err != nil {
