@@ -65,7 +65,7 @@ func (m *mirror) checkOmissions(ctx context.Context, s *snapshot, result string)
 	resultOf := func(pattern string) string {
 		prefix, prefixed := strings.CutSuffix(pattern, "*")
 		visible := func(t *topic) bool { return t.source != nil && strings.HasPrefix(t.name, prefix) }
-		if prefixed && slices.Contains(patterns, pattern) && slices.ContainsFunc(s.topics, visible) {
+		if prefixed && slices.ContainsFunc(s.topics, visible) {
 			return result
 		}
 		return Differs
@@ -77,12 +77,12 @@ func (m *mirror) checkOmissions(ctx context.Context, s *snapshot, result string)
 	if len(m.selection) > 0 {
 		return checks, failure
 	}
-	registry, err := m.checkRegistry(ctx, s, resultOf("*"))
+	registry, err := m.checkRegistry(ctx, s, result)
 	return append(checks, registry...), cmp.Or(failure, err)
 }
 
 // checkRegistry returns a row if the default selection leaves schemasTopic out, because the target has its own or because
-// the principal may not read it. result applies if the principal cannot tell whether the source has it.
+// the principal may not read it. result applies to the latter, because clusters often reserve the topic for their registry.
 func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) ([]Check, error) {
 	switch {
 	case m.cutover && !m.Force || len(s.with(actionNone)) == len(s.topics): // the registry moves after a planned cutover
@@ -90,8 +90,6 @@ func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) 
 	case errors.Is(s.noRegistry, errOwnRegistry):
 		return []Check{{"topic", schemasTopic, "present", "present", Differs, "the source's schemas are not mirrored, because " +
 			errOwnRegistry.Error() + "; if it has all that clients need, pass --waive topic:" + schemasTopic}}, nil
-	case s.noRegistry != nil:
-		result = Differs
 	}
 	named, err := m.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
 	refusal := cmp.Or(s.noRegistry, cmp.Or(named.topics[schemasTopic], &side{}).err)
