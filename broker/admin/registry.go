@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/registryclient"
 )
 
 // Registry is a client of a schema registry with Confluent's REST API. The caller must call Close.
 type Registry struct {
-	http     *client.Registry
+	http     *registryclient.Client
 	withheld bool // there are credentials, but the connection is not safe for them
 }
 
@@ -28,15 +29,15 @@ func OpenRegistry(address string, o Options) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Registry{client.NewRegistry(options), withheld}, nil
+	return &Registry{registryclient.New(options), withheld}, nil
 }
 
-func (o Options) registryOptions(address string) (r client.RegistryOptions, withheld bool, err error) {
+func (o Options) registryOptions(address string) (r registryclient.Options, withheld bool, err error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" {
 		return r, false, fmt.Errorf("%w: the address of a schema registry must be a URL such as http://127.0.0.1:%s", ErrOptions, webPort)
 	}
-	r = client.RegistryOptions{URL: u, Timeout: cmp.Or(o.Timeout, 10*time.Second), UserAgent: "streambus-cli"}
+	r = registryclient.Options{URL: u, Timeout: cmp.Or(o.Timeout, 10*time.Second), UserAgent: "streambus-cli"}
 	if r.TLS, err = o.tlsConfig(); err != nil {
 		return r, false, err
 	}
@@ -52,7 +53,7 @@ func (o Options) registryOptions(address string) (r client.RegistryOptions, with
 		r.User = u.User.Username()
 		r.Password, _ = u.User.Password()
 	case o.User == "" && o.PasswordFile == "" && o.TokenFile == "" && token == nil:
-	case u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback():
+	case !registryclient.Confidential(u):
 		withheld = true
 	case o.TokenFile != "" || token != nil:
 		r.TokenFile, r.Token = o.TokenFile, token
@@ -157,8 +158,12 @@ func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
 // call sends in, unless it is nil, and decodes the response into out, unless that is nil.
 func (r *Registry) call(ctx context.Context, method, path string, in, out any) error {
-	err := r.http.Call(ctx, method, path, in, out)
-	switch e, responded := errors.AsType[*client.StatusError](err); {
+	return r.explain(r.http.Call(ctx, method, path, in, out))
+}
+
+// explain converts an error of the HTTP client to this package's errors. It returns nil for nil.
+func (r *Registry) explain(err error) error {
+	switch e, responded := errors.AsType[*registryclient.StatusError](err); {
 	case err == nil:
 		return nil
 	case !responded:

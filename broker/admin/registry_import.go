@@ -8,6 +8,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+
+	"github.com/streambus/streambus/internal/registryclient"
 )
 
 // ImportOptions configure [Registry.Import] and [Client.AdoptSchemasFrom].
@@ -243,7 +245,7 @@ func (m *importer) reserveID(ctx context.Context, context string, id int) error 
 
 // open sets a scope of the target to IMPORT mode, and with it any wider one that would override that.
 func (m *importer) open(ctx context.Context, scope string) error {
-	for _, s := range []string{"", contextOf(scope), scope} {
+	for _, s := range []string{"", registryclient.ContextOf(scope), scope} {
 		if m.opened[s] || s != scope && m.target.scopes[s].mode != overrideMode {
 			continue
 		}
@@ -264,7 +266,7 @@ func (m *importer) copyConfig(ctx context.Context, scope string) error {
 	if sameFields(want, m.target.scopes[scope].config) {
 		return nil
 	}
-	modes := []string{m.target.scopes[scope].mode, m.target.scopes[contextOf(scope)].mode, m.target.scopes[""].mode}
+	modes := []string{m.target.scopes[scope].mode, m.target.scopes[registryclient.ContextOf(scope)].mode, m.target.scopes[""].mode}
 	if cmp.Or(cmp.Or(modes...), writableMode) != writableMode || slices.Contains(modes, overrideMode) {
 		if err := m.open(ctx, scope); err != nil {
 			return err

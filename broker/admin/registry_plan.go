@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 
@@ -73,7 +74,7 @@ func (p *importPlan) planExtras() (refused []string) {
 	for _, v := range slices.Backward(p.target.ordered()) {
 		original, exists := p.source.versions[v.key()]
 		replaced := exists && (original.ID != v.ID || v.Deleted && !original.Deleted)
-		switch context := contextOf(v.Subject); {
+		switch context := registryclient.ContextOf(v.Subject); {
 		case v.Subject == context+placeholder, p.o.Prune && (!exists || replaced):
 			p.prune = append(p.prune, v)
 		case exists:
@@ -104,7 +105,7 @@ func (p *importPlan) planVersions() error {
 		if _, ok := kept[v.key()]; !ok {
 			continue
 		}
-		owners[idKey{contextOf(v.Subject), v.ID}] = owner{v, p.target}
+		owners[idKey{registryclient.ContextOf(v.Subject), v.ID}] = owner{v, p.target}
 		for _, ref := range v.References {
 			to, exists := p.target.versions[versionKey{ref.Qualified(v.Subject), ref.Version}]
 			if _, stays := kept[to.key()]; exists && !stays {
@@ -114,7 +115,7 @@ func (p *importPlan) planVersions() error {
 	}
 	for _, v := range p.source.ordered() {
 		existing, exists := kept[v.key()]
-		id := idKey{contextOf(v.Subject), v.ID}
+		id := idKey{registryclient.ContextOf(v.Subject), v.ID}
 		switch o, taken := owners[id]; {
 		case exists && existing.ID != v.ID:
 			return fmt.Errorf("%s has the ID %d in the source and %d in the target; --prune replaces it", v.name(), v.ID, existing.ID)
@@ -213,17 +214,17 @@ func supportedSetting(scope, field string, value any) bool {
 func (p *importPlan) planSettings() (refused []string) {
 	inSource, inOwn := map[string]bool{"": true}, map[string]bool{}
 	for _, v := range p.source.all {
-		inSource[v.Subject], inSource[contextOf(v.Subject)] = true, true
+		inSource[v.Subject], inSource[registryclient.ContextOf(v.Subject)] = true, true
 	}
 	for _, v := range p.own {
-		inOwn[v.Subject], inOwn[contextOf(v.Subject)] = true, true
+		inOwn[v.Subject], inOwn[registryclient.ContextOf(v.Subject)] = true, true
 	}
 	for _, scope := range slices.Sorted(maps.Keys(p.target.scopes)) {
 		want, have := p.copiedSettings(scope), p.target.scopes[scope]
 		have.config = maps.Clone(have.config)
 		maps.DeleteFunc(have.config, func(field string, value any) bool { return !supportedSetting(scope, field, value) })
 		own := have
-		opened := inSource[scope] || !want.isEmpty() || scope == contextOf(scope)+placeholder
+		opened := inSource[scope] || !want.isEmpty() || scope == registryclient.ContextOf(scope)+placeholder
 		if own.mode == importMode && opened && !isScope(scope) { // left by an import that was killed
 			own.mode = ""
 		}
@@ -298,7 +299,7 @@ func sameFields(a, b map[string]any) bool { return maps.EqualFunc(a, b, reflect.
 func (p *importPlan) planIDs() {
 	covered := p.target.lastID()
 	for _, v := range p.source.all {
-		covered[contextOf(v.Subject)] = max(covered[contextOf(v.Subject)], v.ID)
+		covered[registryclient.ContextOf(v.Subject)] = max(covered[registryclient.ContextOf(v.Subject)], v.ID)
 	}
 	for _, context := range slices.Sorted(maps.Keys(p.source.lastID())) {
 		switch highest, reported := p.source.highest[context]; {

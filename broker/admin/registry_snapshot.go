@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 
@@ -42,7 +43,7 @@ const (
 // absentScope is a context that no registry has.
 const absentScope = ":.streambus-import-probe:"
 
-func isScope(subject string) bool { return subject == contextOf(subject) }
+func isScope(subject string) bool { return subject == registryclient.ContextOf(subject) }
 
 func (v SchemaVersion) key() versionKey { return versionKey{v.Subject, v.Version} }
 
@@ -84,7 +85,7 @@ func (r *Registry) snapshot(ctx context.Context, further []string) (*snapshot, e
 // concurrently calls f for each name, a few at a time.
 func concurrently(ctx context.Context, names []string, f func(ctx context.Context, name string) error) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(registryRequests)
+	g.SetLimit(registryclient.Requests)
 	for _, name := range names {
 		g.Go(func() error { return f(ctx, name) })
 	}
@@ -95,7 +96,7 @@ func concurrently(ctx context.Context, names []string, f func(ctx context.Contex
 func (s *snapshot) readSettings(ctx context.Context, r *Registry, scopes []string) error {
 	missing := map[string]bool{}
 	for _, scope := range scopes {
-		missing[scope], missing[contextOf(scope)] = true, true
+		missing[scope], missing[registryclient.ContextOf(scope)] = true, true
 	}
 	maps.DeleteFunc(missing, func(scope string, _ bool) bool { _, known := s.scopes[scope]; return known })
 	var mu sync.Mutex
@@ -205,7 +206,7 @@ func (r *Registry) listSchemas(ctx context.Context, query string) (all []listedS
 func (s *snapshot) readHighest(ctx context.Context, r *Registry) error {
 	known := map[string]SchemaVersion{"": {ID: 1}} // Karapace serves an ID even after its permanent deletion
 	for _, v := range s.all {
-		known[contextOf(v.Subject)] = v
+		known[registryclient.ContextOf(v.Subject)] = v
 	}
 	for context, v := range known {
 		var out struct{ MaxID int }
@@ -225,7 +226,7 @@ func (s *snapshot) readHighest(ctx context.Context, r *Registry) error {
 func (s *snapshot) lastID() map[string]int {
 	last := maps.Clone(s.highest)
 	for _, v := range s.all {
-		last[contextOf(v.Subject)] = max(last[contextOf(v.Subject)], v.ID)
+		last[registryclient.ContextOf(v.Subject)] = max(last[registryclient.ContextOf(v.Subject)], v.ID)
 	}
 	return last
 }
@@ -252,7 +253,7 @@ func (s *snapshot) ordered() (out []SchemaVersion) {
 
 // parse parses a version with the snapshot's references.
 func (s *snapshot) parse(v SchemaVersion) (*schema.Schema, error) {
-	return parseVersion(v, map[versionKey]*schema.Schema{}, func(k versionKey) (SchemaVersion, error) {
+	return parseVersion(v, func(k versionKey) (SchemaVersion, error) {
 		if inner, ok := s.versions[k]; ok {
 			return inner, nil
 		}

@@ -1,73 +1,28 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// SchemaVersion is a schema under a subject, as in the REST API.
-type SchemaVersion struct {
-	Subject    string            `json:"subject,omitempty"`
-	Version    int               `json:"version,omitempty"`
-	ID         int               `json:"id,omitempty"`
-	GUID       string            `json:"guid,omitempty"`
-	Type       schema.Type       `json:"schemaType,omitempty"`
-	References []SchemaReference `json:"references,omitempty"`
-	Metadata   json.RawMessage   `json:"metadata,omitempty"`
-	RuleSet    json.RawMessage   `json:"ruleSet,omitempty"`
-	Schema     string            `json:"schema"`
-	Deleted    bool              `json:"deleted,omitempty"` // soft-deleted
-}
+// SchemaVersion is a schema under a subject. Its fields are those of the REST API: Subject, Version, ID, GUID, Type,
+// References, Metadata, RuleSet, Schema and Deleted.
+type SchemaVersion registryclient.Version
 
-// SchemaReference names a version that a schema imports.
-type SchemaReference struct {
-	Name    string `json:"name"`
-	Subject string `json:"subject"`
-	Version int    `json:"version"`
-}
+// SchemaReference names a version that a schema imports, by its fields Name, Subject and Version.
+type SchemaReference = registryclient.Reference
 
 // LatestVersion is the number of a subject's newest version.
-const LatestVersion = -1
-
-// registryRequests is the number of concurrent requests of a listing.
-const registryRequests = client.RegistryRequests
-
-func subjectPath(subject string) string { return "/subjects/" + url.PathEscape(subject) }
-
-func versionPath(subject string, version int) string {
-	if version == LatestVersion {
-		return subjectPath(subject) + "/versions/latest"
-	}
-	return subjectPath(subject) + "/versions/" + strconv.Itoa(version)
-}
-
-// contextOf returns the prefix of a subject that names its context, such as ":.staging:", or "".
-func contextOf(subject string) string {
-	if name, _, ok := strings.Cut(strings.TrimPrefix(subject, ":."), ":"); ok && strings.HasPrefix(subject, ":.") {
-		return ":." + name + ":"
-	}
-	return ""
-}
-
-// Qualified returns the subject that a reference of the given subject names.
-func (ref SchemaReference) Qualified(from string) string {
-	if contextOf(ref.Subject) == "" {
-		return contextOf(from) + ref.Subject
-	}
-	return strings.TrimPrefix(ref.Subject, ":.:")
-}
+const LatestVersion = registryclient.Latest
 
 // Subjects returns the subjects of all contexts, sorted.
 func (r *Registry) Subjects(ctx context.Context, deleted bool) (subjects []string, err error) {
@@ -79,7 +34,7 @@ func (r *Registry) Subjects(ctx context.Context, deleted bool) (subjects []strin
 // versionNumbers returns the numbers of a subject's versions in order, and which of them are soft-deleted.
 func (r *Registry) versionNumbers(ctx context.Context, subject string, deleted bool) (all []int, isDeleted func(int) bool, err error) {
 	var live []int
-	path := subjectPath(subject) + "/versions"
+	path := registryclient.SubjectPath(subject) + "/versions"
 	if err = r.call(ctx, http.MethodGet, path, nil, &live); deleted && (err == nil || isNotFound(err)) {
 		err = r.call(ctx, http.MethodGet, path+"?deleted=true", nil, &all)
 	} else {
@@ -94,7 +49,7 @@ func (r *Registry) versionNumbers(ctx context.Context, subject string, deleted b
 func (r *Registry) Versions(ctx context.Context, subjects []string, deleted, latestOnly bool) ([]SchemaVersion, error) {
 	found := make([][]SchemaVersion, len(subjects))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(registryRequests)
+	g.SetLimit(registryclient.Requests)
 	for i, subject := range subjects {
 		g.Go(func() error {
 			numbers, isDeleted, err := r.versionNumbers(ctx, subject, deleted)
@@ -116,61 +71,39 @@ func (r *Registry) Versions(ctx context.Context, subjects []string, deleted, lat
 	return slices.Concat(found...), nil
 }
 
-func (r *Registry) schemaAt(ctx context.Context, path string) (v SchemaVersion, err error) {
-	err = r.call(ctx, http.MethodGet, path, nil, &v)
-	v.Type = cmp.Or(v.Type, schema.Avro)
-	return v, err
+// versionResult converts the result of a request for a version.
+func (r *Registry) versionResult(v registryclient.Version, err error) (SchemaVersion, error) {
+	return SchemaVersion(v), r.explain(err)
 }
 
 // Version returns the latest live version of a subject, or a numbered one even if it is soft-deleted.
 func (r *Registry) Version(ctx context.Context, subject string, version int) (SchemaVersion, error) {
-	return r.schemaAt(ctx, fmt.Sprintf("%s?deleted=%t", versionPath(subject, version), version != LatestVersion))
+	return r.versionResult(r.http.Version(ctx, subject, version))
 }
 
 // SchemaByID returns the schema with an ID or a GUID. subject, which may be empty, selects the context of an ID.
 func (r *Registry) SchemaByID(ctx context.Context, id, subject string) (SchemaVersion, error) {
-	n, err := strconv.Atoi(id)
-	if err != nil {
-		return r.schemaAt(ctx, "/schemas/guids/"+url.PathEscape(id))
-	}
-	path := "/schemas/ids/" + id
-	v, err := r.schemaAt(ctx, path+"?subject="+url.QueryEscape(subject))
-	if subject != "" && isNotFound(err) { // the topic uses another subject name strategy
-		v, err = r.schemaAt(ctx, path)
-	}
-	v.ID, v.Subject = n, cmp.Or(v.Subject, contextOf(subject))
-	return v, err
+	return r.versionResult(r.http.SchemaByID(ctx, id, subject))
 }
 
 // Register registers a schema under v.Subject, unless that has an equal one, and returns the registered version.
 func (r *Registry) Register(ctx context.Context, v SchemaVersion) (SchemaVersion, error) {
-	var out SchemaVersion
-	err := r.call(ctx, http.MethodPost, subjectPath(v.Subject)+"/versions", v.request(), &out)
-	if err == nil && out.Version == 0 && v.Version == 0 { // older registries answer only with the ID
-		err = r.call(ctx, http.MethodPost, subjectPath(v.Subject), v.request(), &out)
-	}
-	out.Subject, out.Type = v.Subject, v.Type
-	return out, err
-}
-
-// request returns v without the fields that some registries refuse in a request.
-func (v SchemaVersion) request() SchemaVersion {
-	v.Subject, v.Deleted = "", false
-	return v
+	return r.versionResult(r.http.Register(ctx, registryclient.Version(v)))
 }
 
 // Check returns why a schema is incompatible with the version v.Version of v.Subject. If that is 0, it checks as a
 // registration would.
 func (r *Registry) Check(ctx context.Context, v SchemaVersion) (reasons []string, err error) {
-	path := subjectPath(v.Subject) + "/versions"
+	path := registryclient.SubjectPath(v.Subject) + "/versions"
 	if v.Version != 0 {
-		path, v.Version = versionPath(v.Subject, v.Version), 0
+		path, v.Version = registryclient.VersionPath(v.Subject, v.Version), 0
 	}
 	var out struct {
 		Compatible bool `json:"is_compatible"`
 		Messages   []string
 	}
-	if err := r.call(ctx, http.MethodPost, "/compatibility"+path+"?verbose=true", v.request(), &out); err != nil || out.Compatible {
+	request := registryclient.Version(v).Request()
+	if err := r.call(ctx, http.MethodPost, "/compatibility"+path+"?verbose=true", request, &out); err != nil || out.Compatible {
 		return nil, err
 	}
 	for _, m := range out.Messages {
@@ -185,14 +118,14 @@ func (r *Registry) Check(ctx context.Context, v SchemaVersion) (reasons []string
 // Delete soft-deletes a version, or all versions if version is 0, and returns their numbers. With permanent, it then
 // deletes them for good.
 func (r *Registry) Delete(ctx context.Context, subject string, version int, permanent bool) (numbers []int, err error) {
-	path, out := subjectPath(subject), any(&numbers)
+	path, out := registryclient.SubjectPath(subject), any(&numbers)
 	if version != 0 {
 		numbers = []int{0}
-		path, out = versionPath(subject, version), &numbers[0]
+		path, out = registryclient.VersionPath(subject, version), &numbers[0]
 	}
 	err = r.call(ctx, http.MethodDelete, path, nil, out)
 	if permanent && version == LatestVersion && err == nil {
-		path = versionPath(subject, numbers[0])
+		path = registryclient.VersionPath(subject, numbers[0])
 	}
 	if permanent && (err == nil || isNotFound(err) && version != LatestVersion) { // it may have been soft-deleted before
 		err = r.call(ctx, http.MethodDelete, path+"?permanent=true", nil, out)
@@ -247,7 +180,7 @@ func (r *Registry) SetSetting(ctx context.Context, s SchemaSetting, subject stri
 
 // Parse fetches the references of a version and parses it.
 func (r *Registry) Parse(ctx context.Context, v SchemaVersion) (*schema.Schema, error) {
-	return parseVersion(v, map[versionKey]*schema.Schema{}, func(k versionKey) (SchemaVersion, error) {
+	return parseVersion(v, func(k versionKey) (SchemaVersion, error) {
 		return r.Version(ctx, k.subject, k.version)
 	})
 }
@@ -257,30 +190,16 @@ type versionKey struct {
 	version int
 }
 
-// parseVersion keeps the references that it has parsed in seen, and nil for those that it is parsing.
-func parseVersion(v SchemaVersion, seen map[versionKey]*schema.Schema,
-	fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
-	var references []schema.Reference
-	for _, ref := range v.References {
-		key := versionKey{ref.Qualified(v.Subject), ref.Version}
-		parsed, visited := seen[key]
-		if parsed == nil && (visited || len(seen) >= schema.MaxReferences) {
-			return nil, fmt.Errorf("the schema's references form a cycle, or there are more than %d", schema.MaxReferences)
-		}
-		if !visited {
-			seen[key] = nil
-			inner, err := fetch(key)
-			if inner.Subject = key.subject; err == nil {
-				parsed, err = parseVersion(inner, seen, fetch)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("reference %.100q: %w", ref.Name, err)
-			}
-			seen[key] = parsed
-		}
-		references = append(references, schema.Reference{Name: ref.Name, Schema: parsed})
+// parseVersion parses v, whose references fetch returns.
+func parseVersion(v SchemaVersion, fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
+	imports, err := registryclient.Imports(registryclient.Version(v), func(subject string, version int) (registryclient.Version, error) {
+		found, err := fetch(versionKey{subject, version})
+		return registryclient.Version(found), err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return schema.ParseStored(v.Type, v.Schema, references...)
+	return registryclient.Parse(registryclient.Version(v), imports)
 }
 
 // Decoder returns a decoder for the keys or values of a topic, whose subject under the default strategy is given.

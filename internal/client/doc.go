@@ -1,10 +1,9 @@
-// Package client holds what the programs need to reach a cluster and its schema registry, so that they all read the same
+// Package client holds what the programs need to reach a cluster, so that they all read the same
 // files in the same way. No error quotes the content of a file.
 //
 //	tls.go              TLS from the files that flags name
 //	common_name.go      certificates that name their host only in the common name
 //	sasl.go             credentials from files, and the options of a Kafka client
-//	registry.go         HTTP requests to a schema registry
 //	properties.go       client.properties, and what became of each property
 //	table.go            the known properties, under Java's and librdkafka's names
 //	properties_tls.go   TLS from properties

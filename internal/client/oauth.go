@@ -39,7 +39,7 @@ func (p *Properties) oauth(l login) (s Security, err error) {
 		if _, err := bearer.Read(path); err != nil {
 			return s, p.refuse(endpointProperty, "%v", err)
 		}
-		s.Token, origin = tokenFile(path), "in "+path
+		s.Token, origin = TokenFromFile(path), "in "+path
 	case err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "":
 		source, err := p.tokenSource(l, u)
 		if err != nil {
@@ -53,7 +53,8 @@ func (p *Properties) oauth(l login) (s Security, err error) {
 	return s, nil
 }
 
-func tokenFile(path string) func(context.Context) (string, error) {
+// TokenFromFile returns a function that reads a bearer token from the file at each call.
+func TokenFromFile(path string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) { return bearer.Read(path) }
 }
 

@@ -176,7 +176,7 @@ func TestTopicIsLoadedFromItsSubjects(t *testing.T) {
 	}
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if responses[r.URL.Path] == "" {
-			w.WriteHeader(http.StatusNotFound)
+			http.Error(w, `{"error_code": 40401}`, http.StatusNotFound)
 		}
 		fmt.Fprint(w, responses[r.URL.Path])
 	}))

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/streambus/streambus/wire/schema/proto"
@@ -71,16 +71,16 @@ func (r *Registry) addHeader(ctx context.Context, subject string, v *plan.Value)
 }
 
 func (r *Registry) protobufHeader(ctx context.Context, subject string, s *plan.Schema) ([]byte, error) {
-	latest, err := r.call(ctx, http.MethodGet, subject, "/versions/latest", nil)
+	latest, err := r.result(r.client.Version(ctx, subject, registryclient.Latest))
 	switch {
-	case hasStatus(err, http.StatusNotFound):
+	case registryclient.IsMissing(err):
 		return nil, fmt.Errorf("%w; register the .proto file first, or name its subject with subject = …", err)
 	case err != nil:
 		return nil, err
-	case latest.Type != "" && latest.Type != "PROTOBUF":
+	case latest.Type != schema.Avro && latest.Type != schema.Protobuf:
 		return nil, fmt.Errorf("the latest version is %.20s, not Protobuf", latest.Type)
 	}
-	header := schema.AppendHeader(nil, *latest.ID)
+	header := schema.AppendHeader(nil, uint32(latest.ID))
 	indexes, isText := proto.IndexesInText(latest.Schema, s.Message)
 	switch {
 	case indexes != nil:
@@ -91,84 +91,61 @@ func (r *Registry) protobufHeader(ctx context.Context, subject string, s *plan.S
 	return append(header, s.Place...), nil
 }
 
-// request is the body of a lookup or registration.
-type request struct {
-	Schema     string      `json:"schema"`
-	Type       string      `json:"schemaType,omitempty"` // empty: Avro
-	References []reference `json:"references,omitempty"`
-}
-
-type reference struct {
-	Name    string `json:"name"`
-	Subject string `json:"subject"`
-	Version int    `json:"version"`
-}
-
 // textHeader returns the header for a schema that the plan has as text.
 func (r *Registry) textHeader(ctx context.Context, subject string, s *plan.Schema) ([]byte, error) {
-	resolved := map[string]reference{}
-	var build func(text string, uses []string) (request, error)
-	build = func(text string, uses []string) (request, error) {
-		req := request{Schema: text}
+	// versions holds the versions of the referenced schemas, by their qualified subject and their name.
+	versions := map[[2]string]int{}
+	var ensure func(subject, text string, uses []string) (registryclient.Version, error)
+	ensure = func(subject, text string, uses []string) (registryclient.Version, error) {
+		v := registryclient.Version{Subject: subject, Schema: text}
 		if s.Kind == "json" {
-			req.Type = string(schema.JSON)
-		}
-		for _, ref := range s.References {
-			if _, done := resolved[ref.Name]; done || !slices.Contains(uses, ref.Name) {
-				continue
-			}
-			inner, err := build(ref.Text, ref.Uses)
-			if err != nil {
-				return req, err
-			}
-			subject := cmp.Or(ref.Subject, ref.Name)
-			version, err := r.version(ctx, subject, inner)
-			if err != nil {
-				return req, fmt.Errorf("referenced subject %s: %w", subject, err)
-			}
-			resolved[ref.Name] = reference{ref.Name, subject, version}
+			v.Type = schema.JSON
 		}
 		for _, name := range uses {
-			req.References = append(req.References, resolved[name])
+			i := slices.IndexFunc(s.References, func(ref plan.Reference) bool { return ref.Name == name })
+			if i < 0 {
+				return v, fmt.Errorf("the reference %s is missing", name)
+			}
+			used := s.References[i]
+			ref := registryclient.Reference{Name: name, Subject: cmp.Or(used.Subject, name)}
+			qualified := ref.Qualified(subject)
+			key := [2]string{qualified, name}
+			if _, done := versions[key]; !done {
+				found, err := ensure(qualified, used.Text, used.Uses)
+				if err != nil {
+					return v, fmt.Errorf("referenced subject %s: %w", qualified, err)
+				}
+				versions[key] = found.Version
+			}
+			ref.Version = versions[key]
+			v.References = append(v.References, ref)
 		}
-		return req, nil
+		return r.ensure(ctx, v)
 	}
-	req, err := build(s.Text, s.Uses)
+	found, err := ensure(subject, s.Text, s.Uses)
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.ensure(ctx, subject, req)
-	if err != nil {
-		return nil, err
-	}
-	return schema.AppendHeader(nil, *found.ID), nil
+	return schema.AppendHeader(nil, uint32(found.ID)), nil
 }
 
 // ensure looks a schema up and registers it if that fails, so an account that can only read works with a registered
 // schema.
-func (r *Registry) ensure(ctx context.Context, subject string, req request) (*response, error) {
-	found, lookupErr := r.call(ctx, http.MethodPost, subject, "", req)
-	if _, refused := errors.AsType[*client.StatusError](lookupErr); !refused {
+func (r *Registry) ensure(ctx context.Context, v registryclient.Version) (registryclient.Version, error) {
+	found, lookupErr := r.result(r.client.Lookup(ctx, v, false))
+	if _, refused := errors.AsType[*registryclient.StatusError](lookupErr); !refused {
 		return found, lookupErr
 	}
-	found, err := r.call(ctx, http.MethodPost, subject, "/versions", req)
-	if err == nil || !hasStatus(lookupErr, http.StatusNotFound) {
+	found, err := r.result(r.client.Register(ctx, v))
+	switch {
+	case found.ID != 0:
+		// An account that can only write gets the ID, although the lookup of the version then fails.
+		return found, nil
+	case err == nil || !registryclient.HasStatus(lookupErr, http.StatusNotFound):
 		return found, err
 	}
-	if found, err := r.call(ctx, http.MethodPost, subject, "?normalize=true", req); err == nil {
+	if found, err := r.result(r.client.Lookup(ctx, v, true)); err == nil {
 		return found, nil // it was registered in normalized form
 	}
-	return nil, fmt.Errorf("the schema is not registered, and registering it failed: %w", err)
-}
-
-// version is like ensure, but returns the schema's version, which the response to a registration can lack.
-func (r *Registry) version(ctx context.Context, subject string, req request) (int, error) {
-	found, err := r.ensure(ctx, subject, req)
-	if err == nil && found.Version == 0 {
-		found, err = r.call(ctx, http.MethodPost, subject, "", req)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return found.Version, nil
+	return found, fmt.Errorf("the schema is not registered, and registering it failed: %w", err)
 }

@@ -2,16 +2,22 @@ package schema
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -20,7 +26,7 @@ type fakeRegistry struct {
 	mu       sync.Mutex
 	readOnly bool
 	bodies   map[string]string // by subject
-	latest   response
+	latest   registryclient.Version
 }
 
 func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +36,7 @@ func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	escaped, suffix, _ := strings.Cut(strings.TrimPrefix(r.URL.EscapedPath(), "/subjects/"), "/")
 	subject, _ := url.PathUnescape(escaped)
 	switch {
-	case suffix == "versions/latest" && f.latest.ID != nil:
+	case suffix == "versions/latest" && f.latest.ID != 0:
 		json.NewEncoder(w).Encode(f.latest)
 	case suffix == "versions" && f.readOnly:
 		http.Error(w, `{"message": "no write permission"}`, http.StatusForbidden)
@@ -40,7 +46,7 @@ func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case suffix == "" && f.bodies[subject] == string(text):
 		fmt.Fprintf(w, `{"id": %d, "version": 3}`, len(subject))
 	default:
-		http.Error(w, `{"message": "not found"}`, http.StatusNotFound)
+		http.Error(w, `{"error_code": 40401, "message": "not found"}`, http.StatusNotFound)
 	}
 }
 
@@ -85,8 +91,8 @@ func TestAvroWithKeyAndReferences(t *testing.T) {
 			t.Errorf("read-only %t: key header %q, value %q", readOnly, key, value)
 		}
 	}
-	const want = `map[a.Line:{"schema":"line","references":[{"name":"a.Id","subject":"ids/v1","version":3}]} ids/v1:{"schema":"id"} t-key:{"schema":"key"} ` +
-		`t-value:{"schema":"cart","references":[{"name":"a.Line","subject":"a.Line","version":3}]}]`
+	const want = `map[a.Line:{"references":[{"name":"a.Id","subject":"ids/v1","version":3}],"schema":"line"} ids/v1:{"schema":"id"} t-key:{"schema":"key"} ` +
+		`t-value:{"references":[{"name":"a.Line","subject":"a.Line","version":3}],"schema":"cart"}]`
 	if got := fmt.Sprint(registry.bodies); got != want {
 		t.Errorf("registered %s\nwant       %s", got, want)
 	}
@@ -96,19 +102,19 @@ func TestJSONSchema(t *testing.T) {
 	registry := &fakeRegistry{bodies: map[string]string{}}
 	flows, err := register(t, registry, Options{}, pooled(plan.Schema{Kind: "json", Text: "{}"}))
 	if value, body := flows[0].Value.Pool[0], registry.bodies["t-value"]; err != nil || string(value) != "\x00\x00\x00\x00\x07body" ||
-		body != `{"schema":"{}","schemaType":"JSON"}` {
+		body != `{"schemaType":"JSON","schema":"{}"}` {
 		t.Errorf("registered %s, sends %q, %v", body, value, err)
 	}
 }
 
 func TestProtobufIndexesFollowTheRegistry(t *testing.T) {
-	id := uint32(258)
-	for want, latest := range map[string]response{
-		"\x00\x00\x00\x01\x02\x02\x04body": {ID: &id, Type: "PROTOBUF", Schema: "package p; message A {} message B {} message M {}"},
-		"\x00\x00\x00\x01\x02\x02\x02body": {ID: &id}, // no text: the local position
-		"does not declare the message p.M": {ID: &id, Type: "PROTOBUF", Schema: "package p; message A {}"},
-		"does not declare":                 {ID: &id, Schema: `"string"`},
-		"is JSON, not Protobuf":            {ID: &id, Type: "JSON"},
+	const id = 258
+	for want, latest := range map[string]registryclient.Version{
+		"\x00\x00\x00\x01\x02\x02\x04body": {ID: id, Type: "PROTOBUF", Schema: "package p; message A {} message B {} message M {}"},
+		"\x00\x00\x00\x01\x02\x02\x02body": {ID: id}, // no text: the local position
+		"does not declare the message p.M": {ID: id, Type: "PROTOBUF", Schema: "package p; message A {}"},
+		"does not declare":                 {ID: id, Schema: `"string"`},
+		"is JSON, not Protobuf":            {ID: id, Type: "JSON"},
 		"register the .proto file first":   {},
 	} {
 		flows, err := register(t, &fakeRegistry{latest: latest}, Options{},
@@ -142,6 +148,37 @@ func TestPasswordsAreSentAndNeverPrinted(t *testing.T) {
 		}), c.Options, pooled(plan.Schema{Kind: "avro"}))
 		if got != c.want || err == nil || strings.Contains(err.Error(), "sec") {
 			t.Errorf("%+v: the registry received %q; the error is %v", c, got, err)
+		}
+	}
+}
+
+func TestReferencesAreRegisteredInTheContextOfTheirSchema(t *testing.T) {
+	registry := &fakeRegistry{bodies: map[string]string{}}
+	_, err := register(t, registry, Options{}, pooled(plan.Schema{Kind: "avro", Subject: ":.staging:cart", Text: "cart",
+		Uses: []string{"Line"}, References: []plan.Reference{{Name: "Line", Text: "line"}}}))
+	if got := slices.Sorted(maps.Keys(registry.bodies)); err != nil || !slices.Equal(got, []string{":.staging:Line", ":.staging:cart"}) {
+		t.Errorf("registered %q, %v", got, err)
+	}
+}
+
+func TestBearerTokens(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("own\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cluster := func(context.Context) (string, error) { return "cluster", nil }
+	for want, o := range map[string]Options{
+		"Bearer own":     {TokenFile: file, ClusterToken: cluster},
+		"Bearer cluster": {ClusterToken: cluster},
+		"Basic dTpw":     {User: "u", Password: "p", ClusterToken: cluster},
+	} {
+		got := ""
+		_, err := register(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			got = r.Header.Get("Authorization")
+			fmt.Fprint(w, `{"id": 1, "version": 1}`)
+		}), o, pooled(plan.Schema{Kind: "avro"}))
+		if got != want || err != nil {
+			t.Errorf("the registry received %q, want %q; %v", got, want, err)
 		}
 	}
 }

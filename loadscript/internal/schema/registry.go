@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/registryclient"
 )
 
 const requestTimeout = 10 * time.Second
@@ -22,13 +22,19 @@ type Options struct {
 	URL            string // can contain user:password@
 	User, Password string // override those in URL
 	TLS            *tls.Config
+
+	// TokenFile holds a bearer token, and is read for each request.
+	TokenFile string
+	// ClusterToken returns the OAuth token of the cluster, and may be nil. A registry gets it if there are no other
+	// credentials, but never in plaintext on another host.
+	ClusterToken func(context.Context) (string, error)
 }
 
-// Registry is a client of Confluent's schema registry API. Its errors never contain the password.
+// Registry resolves the schemas of a plan. Its errors never contain the password.
 type Registry struct {
 	base     *url.URL // without credentials
 	password string
-	client   *client.Registry
+	client   *registryclient.Client
 }
 
 // NewRegistry validates the options. It does not connect.
@@ -48,8 +54,15 @@ func NewRegistry(o Options) (*Registry, error) {
 	if user == "" && o.Password != "" {
 		return nil, errors.New("a password needs a user: set --schema-registry-user")
 	}
-	return &Registry{base, password, client.NewRegistry(client.RegistryOptions{URL: base, User: user, Password: password,
-		TLS: o.TLS, Timeout: requestTimeout, UserAgent: "loadscript", FollowRedirects: true})}, nil
+	options := registryclient.Options{URL: base, User: user, Password: password, TokenFile: o.TokenFile,
+		TLS: o.TLS, Timeout: requestTimeout, UserAgent: "loadscript", FollowRedirects: true}
+	switch {
+	case o.TokenFile != "" && user != "":
+		return nil, errors.New("there is both a user and --schema-registry-token-file: use one")
+	case o.TokenFile == "" && user == "" && password == "" && registryclient.Confidential(base):
+		options.Token = o.ClusterToken
+	}
+	return &Registry{base, password, registryclient.New(options)}, nil
 }
 
 // Secure reports whether the registry is reached over TLS.
@@ -63,40 +76,24 @@ func unescape(s string) string {
 	return s
 }
 
-// response has the fields of all responses that are used. ID is set in a successful one.
-type response struct {
-	ID      *uint32 `json:"id"`
-	Version int     `json:"version"`
-	Type    string  `json:"schemaType"`
-	Schema  string  `json:"schema"`
-
-	References []reference `json:"references"`
-}
-
-func hasStatus(err error, status int) bool {
-	e, ok := errors.AsType[*client.StatusError](err)
-	return ok && e.Status == status
-}
-
-// call sends a request about a subject. suffix is the rest of the path, with an optional query.
-func (r *Registry) call(ctx context.Context, method, subject, suffix string, body any) (*response, error) {
-	var found response
-	err := r.client.Call(ctx, method, "/subjects/"+url.PathEscape(subject)+suffix, body, &found)
-	switch e, responded := errors.AsType[*client.StatusError](err); {
+// result checks the result of a request for a version, and adds advice to its error.
+func (r *Registry) result(v registryclient.Version, err error) (registryclient.Version, error) {
+	switch e, responded := errors.AsType[*registryclient.StatusError](err); {
 	case responded:
 		if r.password != "" {
 			e.Message = strings.ReplaceAll(e.Message, r.password, "***")
 		}
 		if e.Status == http.StatusUnauthorized {
-			err = fmt.Errorf("%w; check --schema-registry-user and --schema-registry-password-file", err)
+			err = fmt.Errorf("%w; check --schema-registry-user and --schema-registry-password-file, or --schema-registry-token-file", err)
+		} else if e.Status == http.StatusNotFound && !registryclient.IsMissing(err) {
+			err = fmt.Errorf("%w; check the path of %s", err, r.client)
 		}
-		return nil, err
-	case errors.Is(err, client.ErrNotRegistry), err == nil && found.ID == nil:
-		return nil, fmt.Errorf("the response of %s has no schema ID: check that it is a schema registry", r.base.Host)
+	case errors.Is(err, registryclient.ErrNotRegistry), err == nil && v.ID == 0 && v.Schema == "":
+		err = fmt.Errorf("the response of %s has no schema ID: check that it is a schema registry", r.base.Host)
 	case err != nil:
-		return nil, r.explain(err)
+		err = r.explain(err)
 	}
-	return &found, nil
+	return v, err
 }
 
 // explain adds advice to a transport error.

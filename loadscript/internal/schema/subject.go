@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
 )
@@ -18,18 +18,14 @@ var ErrNoSubject = errors.New("the registry has no such subject")
 // Latest returns the latest version of a subject, with the schemas that it references.
 func (r *Registry) Latest(ctx context.Context, name string) (plan.Subject, error) {
 	defer r.client.Close()
-	latest, err := r.call(ctx, http.MethodGet, name, "/versions/latest", nil)
-	if hasStatus(err, http.StatusNotFound) {
+	latest, err := r.result(r.client.Version(ctx, name, registryclient.Latest))
+	if registryclient.IsMissing(err) {
 		err = ErrNoSubject
-	}
-	var kind schema.Type
-	if err == nil {
-		kind, err = schema.ParseType(latest.Type)
 	}
 	var s plan.Subject
 	if err == nil {
-		s = plan.Subject{Name: name, ID: *latest.ID, Kind: strings.ToLower(string(kind)), Text: latest.Schema}
-		err = r.addReferences(ctx, &s, latest.References, new([]string))
+		latest.Subject = name
+		s, _, err = r.complete(ctx, name, latest)
 	}
 	if err != nil {
 		return s, fmt.Errorf("subject %s: %w", name, err)
@@ -37,23 +33,20 @@ func (r *Registry) Latest(ctx context.Context, name string) (plan.Subject, error
 	return s, nil
 }
 
-// addReferences adds each reference after its own. seen holds the names that are added or being added.
-func (r *Registry) addReferences(ctx context.Context, s *plan.Subject, references []reference, seen *[]string) error {
-	for _, ref := range references {
-		if slices.Contains(*seen, ref.Name) {
-			continue
-		}
-		if *seen = append(*seen, ref.Name); len(*seen) > schema.MaxReferences {
-			return fmt.Errorf("it references more than %d schemas", schema.MaxReferences)
-		}
-		found, err := r.call(ctx, http.MethodGet, ref.Subject, fmt.Sprintf("/versions/%d", ref.Version), nil)
-		if err != nil {
-			return fmt.Errorf("referenced subject %s: %w", ref.Subject, err)
-		}
-		if err := r.addReferences(ctx, s, found.References, seen); err != nil {
-			return err
-		}
-		s.References = append(s.References, plan.Reference{Name: ref.Name, Subject: ref.Subject, Text: found.Schema})
+// complete fetches the references of v, and returns it as the subject that a script knows by the given name.
+func (r *Registry) complete(ctx context.Context, name string, v registryclient.Version) (plan.Subject, []registryclient.Import, error) {
+	kind, err := schema.ParseType(string(v.Type))
+	if err != nil {
+		return plan.Subject{}, nil, err
 	}
-	return nil
+	imports, err := registryclient.Imports(v, func(subject string, version int) (registryclient.Version, error) {
+		return r.result(r.client.Version(ctx, subject, version))
+	})
+	s := plan.Subject{Name: name, ID: uint32(v.ID), Kind: strings.ToLower(string(kind)), Text: v.Schema}
+	for _, i := range imports {
+		if !slices.ContainsFunc(s.References, func(ref plan.Reference) bool { return ref.Name == i.Name }) {
+			s.References = append(s.References, plan.Reference{Name: i.Name, Subject: i.Version.Subject, Text: i.Version.Schema})
+		}
+	}
+	return s, imports, err
 }
