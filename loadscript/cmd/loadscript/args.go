@@ -155,13 +155,14 @@ type scriptFlags struct {
 	seed    uint64
 	only    string
 
-	maxSteps uint64
-	stdin    []byte        // content of the script "-"
-	omb      string        // an Open Messaging Benchmark workload to use instead of a script
-	driver   string        // its driver file
-	config   string        // --command-config
-	files    clientFiles   // read from config and driver
-	defaults plan.Defaults // that config gave to the script
+	allowRead []string
+	maxSteps  uint64
+	stdin     []byte        // content of the script "-"
+	omb       string        // an Open Messaging Benchmark workload to use instead of a script
+	driver    string        // its driver file
+	config    string        // --command-config
+	files     clientFiles   // read from config and driver
+	defaults  plan.Defaults // that config gave to the script
 
 	registry func() (*schema.Registry, error) // opens the one that the command's flags name; nil: it has no such flags
 }
@@ -186,7 +187,7 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 // options returns the options for evaluating the script.
 func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.Writer) script.Options {
 	o := script.Options{Path: strings.TrimPrefix(path, bundledPrefix), Settings: settings, Print: stderr,
-		MaxSteps: f.maxSteps, Bundled: bundled(path)}
+		MaxSteps: f.maxSteps, Bundled: bundled(path), AllowRead: f.allowRead}
 	if path == stdinPath {
 		o.Path, o.Source = stdinName, f.stdin
 	}
@@ -206,6 +207,11 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.driver, "omb-driver", "", "with --import-omb: the Kafka driver `file`, which configures clients and topics")
 	flags.Uint64Var(&f.maxSteps, "max-steps", 0, "maximum `number` of Starlark steps for evaluating the script (default 10 million)")
 	flags.Uint64Var(&f.seed, "seed", 0, "override every scenario's seed with this `number`")
+	addAllowRead(flags, &f.allowRead)
+}
+
+func addAllowRead(flags *pflag.FlagSet, paths *[]string) {
+	flags.StringArrayVar(paths, "allow-read", nil, "let the script read data files under this `path`, besides its own directory; can be repeated")
 }
 
 // settings returns the script settings from -p and --brokers, followed by those written as --name. It also reads

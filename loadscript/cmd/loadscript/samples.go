@@ -25,13 +25,13 @@ func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
 	for _, s := range p.Scenarios {
 		for n := range s.Produce {
 			flow := &s.Produce[n]
-			if flow.Value.Kind == "bytes" && len(flow.Generators()) == 1 {
+			if flow.Value.Kind == plan.ValueBytes && len(flow.Generators()) == 1 {
 				continue
 			}
 			if flows++; flows > sampleFlows {
 				continue
 			}
-			records, err := gen.NewRecords(flow, s.Seed, n, 0, 1)
+			records, err := gen.NewRecords(flow, s.RecordSeed(), n, 0, 1)
 			if err != nil {
 				return err
 			}
@@ -68,6 +68,8 @@ func displayed(data []byte) string {
 	switch {
 	case data == nil:
 		return "(null)"
+	case len(data) > 0 && len(data) <= 8 && data[0] == 0:
+		return fmt.Sprintf("%x (binary)", data)
 	case !utf8.Valid(data):
 		return fmt.Sprintf("%x… (%s, binary)", data[:min(len(data), 16)], plan.FormatSize(float64(len(data))))
 	}

@@ -31,6 +31,7 @@ The exit code is 0 if all tests pass and 107 otherwise.`
 
 func newTest(stdout, stderr io.Writer) *cobra.Command {
 	var run string
+	var allowRead []string
 	var asJSON, verbose bool
 	cmd := &cobra.Command{
 		Use: "test [FILE | DIR]…", Short: "Run script tests", Long: testLong,
@@ -45,12 +46,13 @@ func newTest(stdout, stderr io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return runTests(cmd.Context(), files, only, asJSON, verbose, stdout, stderr)
+			return runTests(cmd.Context(), files, allowRead, only, asJSON, verbose, stdout, stderr)
 		},
 	}
 	cmd.Flags().StringVar(&run, "run", "", "run only tests whose names match this `pattern`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the results as JSON")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "list every test")
+	addAllowRead(cmd.Flags(), &allowRead)
 	return cmd
 }
 
@@ -94,11 +96,11 @@ type fileTests struct {
 	Errors script.Errors       `json:"errors,omitempty"` // errors in the file itself
 }
 
-func runTests(ctx context.Context, files []string, only *regexp.Regexp, asJSON, verbose bool, stdout, stderr io.Writer) error {
+func runTests(ctx context.Context, files, allowRead []string, only *regexp.Regexp, asJSON, verbose bool, stdout, stderr io.Writer) error {
 	worst := plan.ExitPass
 	all := []fileTests{}
 	for _, file := range files {
-		results, err := sandbox.ReadTests(ctx, script.Options{Path: file, Print: stderr}, only)
+		results, err := sandbox.ReadTests(ctx, script.Options{Path: file, Print: stderr, AllowRead: allowRead}, only)
 		diags, wrong := err.(script.Errors)
 		if err != nil && !wrong {
 			return loadError(ctx, file, err, stderr)

@@ -71,10 +71,10 @@ type assignment struct {
 
 func (f *consumeFlow) name() string { return workload.ConsumerName(f.plan) }
 
-// openConsumers starts the members of all consume flows. They begin to fetch at once.
-func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
+// openConsumers starts the members of all consume flows. They begin to fetch at once. probed holds the topics that
+// get a probe record in every partition.
+func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool) error {
 	s.fixtures.Groups.DescribeAll(ctx, s.plan)
-	probed := s.plan.ProbedTopics()
 	for i := range s.plan.Consume {
 		flow := &s.plan.Consume[i]
 		state := s.topics[flow.Topic.Name]

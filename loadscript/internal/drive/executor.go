@@ -63,13 +63,13 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 // runClosed runs a closed model, starting at begin.
 func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 	e := o.plan.Executor
-	until, records := time.Duration(0), int64(o.opts.Segment.Count(int(e.Records)))
+	until, records := time.Duration(0), divide(int64(o.opts.Segment.Count(int(e.Records))), o.shards)
 	if e.Duration > 0 {
 		until = begin + e.Duration
 	}
 	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
 		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until,
-			Records: workload.Split(records, sh.index, len(o.shards))}
+			Records: records[sh.index], Throttle: e.Throttle / float64(len(o.shards))}
 		if sh.concurrency == 0 || (e.Records > 0 && p.Records == 0) {
 			return pace.Counts{} // there are more shards than clients or records
 		}

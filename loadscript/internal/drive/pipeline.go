@@ -43,7 +43,7 @@ func newPipeline(f *consumeFlow, out *topicState) (_ *pipeline, err error) {
 	p := &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process),
 		open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
 	if v := f.plan.Process.Value; v != nil {
-		p.values, err = gen.NewValues(*v, f.run.plan.Seed^1<<40, 0, 1)
+		p.values, err = gen.NewValues(*v, f.run.plan.RecordSeed()^1<<40, 0, 1)
 	}
 	return p, err
 }

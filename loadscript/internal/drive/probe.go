@@ -3,11 +3,14 @@ package drive
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
@@ -27,7 +30,80 @@ type prober struct {
 	shards    []*shard
 	consumers consumers
 	outcome   *evaluate.Outcome
-	builders  map[int]*probeBuilder // by shard; kept between rounds, so that probes do not repeat each other
+	senders   []*probeSender
+	// covered holds the topics that get a probe in every partition. A probe obeys its key, so a flow with few keys does
+	// not reach them all. The consumers of other topics start at fixed offsets instead.
+	covered map[string]bool
+}
+
+// probeSender is a producer with its probes.
+type probeSender struct {
+	*producer
+	builder *probeBuilder
+	records map[int32]kgo.Record
+	// covers marks the one sender whose probes the consumers of its topic wait for.
+	covers bool
+}
+
+// newProber builds the first probes of every producer: for all partitions within maxWarmProbes, or else for one. The
+// first producer of each flow tries all partitions, until one has covered the topic.
+func newProber(s *scenario) (*prober, error) {
+	p := &prober{plan: s.plan, shards: s.shards, outcome: s.outcome, covered: map[string]bool{}}
+	for i, sh := range s.shards {
+		if !s.plan.SendsProbes(sh.number) {
+			continue
+		}
+		worker, workers := s.opts.Segment.Worker(i, len(s.shards))
+		generators, err := gen.NewRecords(sh.flow, s.plan.RecordSeed(), 0, gen.ProbeWorker(worker), workers)
+		if err != nil {
+			return nil, err
+		}
+		builder, topic, n := &probeBuilder{sh, generators}, sh.topic.plan.Name, int(sh.topic.partitions)
+		few := len(s.plan.Produce)*max(sh.flow.Producers, 1)*n <= maxWarmProbes
+		for j, client := range sh.clients {
+			first, count := j == 0 && (i == 0 || s.shards[i-1].flow != sh.flow), 1
+			if few || (first && !p.covered[topic]) {
+				count = n
+			}
+			sender := &probeSender{producer: client, builder: builder, records: builder.build(count, client.id)}
+			if len(sender.records) == n && !p.covered[topic] {
+				sender.covers, p.covered[topic] = true, true
+			}
+			p.senders = append(p.senders, sender)
+		}
+	}
+	// process(…) forwards each probe to the partition of the same number. Each pass follows one more step of a chain.
+	for range s.plan.Processes() {
+		for _, c := range s.plan.Processes() {
+			from, to := c.Topic.Name, c.Process.To.Name
+			p.covered[to] = p.covered[to] || (p.covered[from] && s.topics[to].partitions <= s.topics[from].partitions)
+		}
+	}
+	return p, nil
+}
+
+// connectTimeout limits the wait for the connections of the producers that send no probes.
+const connectTimeout = 2 * time.Second
+
+// connect opens the connections of the producers that send no probes, so that their first latencies do not include a
+// handshake. It ignores errors, which the load reports if they last.
+func (p *prober) connect(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, sh := range p.shards {
+		if p.plan.SendsProbes(sh.number) {
+			continue
+		}
+		for _, producer := range sh.clients {
+			wg.Go(func() {
+				if _, err := kadm.NewClient(producer.client).BrokerMetadata(ctx); err == nil {
+					_ = producer.client.EnsureProduceConnectionIsOpen(ctx)
+				}
+			})
+		}
+	}
+	wg.Wait()
 }
 
 // run sends probe records until every consumer has received one from each partition. Connections are then open,
@@ -36,6 +112,7 @@ type prober struct {
 // A consumer that is still reading older records gets one round, about a second, or none if the scenario measures a
 // backlog. It only has to be reading, and its backlog shows as lag.
 func (p *prober) run(ctx *setup.IdleContext) error {
+	p.connect(ctx)
 	most := 0
 	for round := 0; ; round++ {
 		if err := p.send(ctx, round > 0); err != nil && (round == 0 || ctx.Err() == nil) {
@@ -89,56 +166,42 @@ func (p *prober) notReady() (late, silent []string) {
 	return late, silent
 }
 
-// send makes every producer send a probe: to all partitions within maxWarmProbes, or else to one. The first producer of
-// a topic always covers all partitions. If again is set, only that producer sends, for consumers that missed the first
+// send sends the probes. If again is set, only the senders that cover a topic do, for consumers that missed the first
 // probes.
 func (p *prober) send(ctx *setup.IdleContext, again bool) error {
-	done := map[*topicState]bool{}
+	if again {
+		p.senders = slices.DeleteFunc(p.senders, func(s *probeSender) bool { return !s.covers })
+	}
 	var wg sync.WaitGroup
 	errs := make(chan failedProbe, 1)
 	var sent, completed, acked atomic.Int64
-	for i, sh := range p.shards {
-		if len(sh.clients) == 0 || p.plan.SendsRowsOnce(sh.number) {
-			continue
+	for _, s := range p.senders {
+		if again {
+			// A partition for which no key turns up this time gets its previous probe.
+			maps.Copy(s.records, s.builder.build(len(s.records), 0))
 		}
-		probes, err := p.builder(i)
-		if err != nil {
-			return err
+		if s.txn != nil {
+			if err := s.client.BeginTransaction(); err != nil {
+				return fmt.Errorf("%w: beginning a transaction: %w", kclient.ErrUnreachable, err)
+			}
 		}
-		pinned := sh.flow.Pinned && len(p.consumers.of(sh.topic)) == 0 // a consumer needs a probe in every partition
-		for _, p := range sh.clients {
-			n := sh.topic.partitions
-			all := !done[sh.topic] || len(sh.run.plan.Produce)*max(sh.flow.Producers, 1)*int(n) <= maxWarmProbes
-			if again && done[sh.topic] {
-				continue
-			}
-			done[sh.topic] = true
-			if p.txn != nil {
-				if err := p.client.BeginTransaction(); err != nil {
-					return fmt.Errorf("%w: beginning a transaction: %w", kclient.ErrUnreachable, err)
+		for _, partition := range slices.Sorted(maps.Keys(s.records)) {
+			wg.Add(1)
+			sent.Add(1)
+			s.client.Produce(ctx, s.builder.shard.replies.probe(new(s.records[partition])), func(r *kgo.Record, err error) {
+				defer wg.Done()
+				if n := completed.Add(1); !again {
+					ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
 				}
-			}
-			for part := range n {
-				if pinned && int(part) != sh.flow.Partition || !pinned && !all && part != int32(p.id)%n {
-					continue
+				if err == nil {
+					acked.Add(1)
+					return
 				}
-				wg.Add(1)
-				sent.Add(1)
-				p.client.Produce(ctx, sh.replies.probe(probes.record(sh, part)), func(r *kgo.Record, err error) {
-					defer wg.Done()
-					if n := completed.Add(1); !again {
-						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
-					}
-					if err == nil {
-						acked.Add(1)
-					} else {
-						select {
-						case errs <- failedProbe{p.client, r, err}:
-						default: // keep the first error
-						}
-					}
-				})
-			}
+				select {
+				case errs <- failedProbe{s.client, r, err}:
+				default: // keep the first error
+				}
+			})
 		}
 	}
 	wg.Wait()
@@ -148,17 +211,12 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 		return failed.explain(ctx)
 	default:
 	}
-	for _, sh := range p.shards {
-		if p.plan.SendsRowsOnce(sh.number) {
+	for _, s := range p.senders {
+		if s.txn == nil {
 			continue
 		}
-		for _, p := range sh.clients {
-			if p.txn == nil {
-				continue
-			}
-			if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-				return fmt.Errorf("%w: cannot commit the transaction of a probe record: %w", kclient.ErrUnreachable, err)
-			}
+		if err := s.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+			return fmt.Errorf("%w: cannot commit the transaction of a probe record: %w", kclient.ErrUnreachable, err)
 		}
 	}
 	return nil
@@ -178,76 +236,80 @@ func (f failedProbe) explain(ctx context.Context) error {
 	return fmt.Errorf("%w: a probe record to %s/%d failed: %w", kind, f.record.Topic, f.record.Partition, err)
 }
 
-// builder returns the probe builder of a shard.
-func (p *prober) builder(shard int) (_ *probeBuilder, err error) {
-	if p.builders == nil {
-		p.builders = map[int]*probeBuilder{}
-	}
-	if sh := p.shards[shard]; p.builders[shard] == nil {
-		worker, workers := sh.run.opts.Segment.Worker(shard, len(p.shards))
-		p.builders[shard], err = newProbeBuilder(sh.run, sh.flow, gen.ProbeWorker(worker), workers)
-	}
-	return p.builders[shard], err
-}
-
 // probeBuilder builds probes that look like a flow's records, so that the broker accepts them and other consumers of
 // the topic can parse them. Only the stamp identifies a probe. Generated IDs differ from the load's, so that an
 // application does not take a record of the load for a duplicate.
 type probeBuilder struct {
-	run *execution
+	shard *shard
 	*gen.Records
-}
-
-func newProbeBuilder(run *execution, flow *plan.Produce, worker, workers int) (*probeBuilder, error) {
-	generators, err := gen.NewRecords(flow, run.plan.Seed, 0, worker, workers)
-	return &probeBuilder{run, generators}, err
 }
 
 // sizeTries is the number of values of varying size from which a probe takes the shortest. A size that the broker
 // rejects should count as an error of the load, and not prevent the run.
 const sizeTries = 16
 
-// keyTries limits the search for a key that maps to a given partition. A small key set may have none.
-const keyTries = 100
+// keyTries is the number of keys that are drawn for each wanted probe. With uniform keys, it misses one partition in
+// 500 million.
+const keyTries = 20
 
-func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
-	now := g.run.clocks.NowNs()
-	r := &kgo.Record{Topic: sh.topic.plan.Name, Partition: partition}
-	value := func() {
-		if r.Value = g.Values.Append([]byte{}, now); g.Values.Null() {
-			r.Value = nil
-		}
-		for i := 1; i < sizeTries && sh.flow.Value.Sizes != nil; i++ {
-			if other := g.Values.Append([]byte{}, now); len(other) < len(r.Value) {
-				r.Value = other
-			}
-		}
+// build returns probes for up to count different partitions. Each is in the partition to which the load would send its
+// key. Probes without a key take the partitions in turn, from next.
+func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
+	sh, probes := g.shard, map[int32]kgo.Record{}
+	now := sh.run.clocks.NowNs()
+	if sh.flow.Pinned {
+		count = 1
 	}
-	for range keyTries {
+	for try := 0; try < keyTries*count && len(probes) < count; try++ {
+		r := kgo.Record{Topic: sh.topic.plan.Name}
 		g.Begin()
 		key, keyed := g.Keys.Append([]byte{}, now)
 		if g.Keys.OfValue() {
-			value()
-			key, keyed = g.Keys.Member(nil, g.Values.Document(r.Value))
+			r.Value = g.value(now)
+			key, keyed = g.Keys.Member([]byte{}, g.Values.Document(r.Value))
 		}
-		if !keyed {
-			break
+		if keyed {
+			r.Key, r.Partition = key, gen.Partition(key, sh.topic.partitions)
+		} else {
+			r.Partition = int32(next % uint32(sh.topic.partitions))
+			next++
 		}
-		if r.Key = key; gen.Partition(key, sh.topic.partitions) == partition {
-			break
+		if sh.flow.Pinned {
+			r.Partition = int32(sh.flow.Partition)
+		}
+		if _, taken := probes[r.Partition]; !taken {
+			g.complete(&r, now)
+			probes[r.Partition] = r
 		}
 	}
+	return probes
+}
+
+func (g *probeBuilder) value(now int64) []byte {
+	value := g.Values.Append([]byte{}, now)
+	if g.Values.Null() {
+		return nil
+	}
+	for i := 1; i < sizeTries && g.shard.flow.Value.Sizes != nil; i++ {
+		if other := g.Values.Append([]byte{}, now); len(other) < len(value) {
+			value = other
+		}
+	}
+	return value
+}
+
+// complete gives a probe that has its key and partition the rest of the current record, and its stamp.
+func (g *probeBuilder) complete(r *kgo.Record, now int64) {
 	if !g.Keys.OfValue() {
-		value() // after the key, with which it may share values
+		r.Value = g.value(now)
 	}
 	for i, v := range g.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: g.shard.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
 	}
 	var stamp []byte
 	if !g.Values.Stamped() || len(r.Value) < gen.StampSize {
 		stamp = make([]byte, gen.StampSize)
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
 	}
-	gen.Encode(gen.Stamp{RunID: g.run.probeID, IntendedNs: now, Partition: partition}, r.Key, r.Value, stamp)
-	return r
+	gen.Encode(gen.Stamp{RunID: g.shard.run.probeID, IntendedNs: now, Partition: r.Partition}, r.Key, r.Value, stamp)
 }

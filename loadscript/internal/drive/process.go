@@ -160,10 +160,7 @@ func (x *processor) process(r *kgo.Record) {
 	stamp := f.deliver(r, m.base, now, m.e2e)
 	out := f.process.out.ledger
 	switch {
-	case stamp.RunID == f.run.probeID: // the output topic may have more partitions, and each needs a probe
-		for p := r.Partition + f.topic.partitions; p < f.process.out.partitions; p += f.topic.partitions {
-			x.write(r, stamp, p)
-		}
+	case stamp.RunID == f.run.probeID:
 	case stamp.RunID == f.run.runID && stamp.Partition == r.Partition && out.Processing(stamp.Producer, stamp.Partition, stamp.Sequence):
 		f.process.read(pendingRecord{offset: r.Offset + m.base, at: now, stamp: stamp})
 	default:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,12 @@ type shard struct {
 	encodes     bool        // flow.Encodes()
 	pool        sync.Pool   // of *record
 	closed      atomic.Bool // errors are final from now on
+
+	// byKey says that a record's key chooses its client. Such a shard is the only one of its flow, so it reads all rows in
+	// their order, and the rows of one key cannot overtake each other.
+	byKey bool
+	// shares is the shard's weight when a closed model divides its clients and records.
+	shares int
 
 	delay, lag       *hist.Recorder // lag excludes delay caused by the in-flight limit
 	latency, service *hist.Recorder // used by the clients' callbacks
@@ -96,7 +103,11 @@ func (s *scenario) openProducers() error {
 				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
-		shards := shardCount(n)
+		shards, shares, byKey := shardCount(n), 1, flow.OrdersRows()
+		if byKey {
+			shards, shares = 1, shards
+			s.noteSegmentedRows(flow)
+		}
 		first, of := 0, 1 // position among the flows that share the schedule
 		if s.plan.Interleaves(f) {
 			first, of = sharing, s.plan.Sharing()
@@ -105,12 +116,13 @@ func (s *scenario) openProducers() error {
 		part := s.metrics.Submetric(flow.Topic.Name, "")
 		for i := range shards {
 			worker, workers := s.opts.Segment.Worker(i, shards)
-			generators, err := gen.NewRecords(flow, s.plan.Seed, f, worker, workers)
+			generators, err := gen.NewRecords(flow, s.plan.RecordSeed(), f, worker, workers)
 			if err != nil {
 				return err
 			}
 			sh := &shard{
 				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes(),
+				byKey: byKey, shares: shares,
 				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
 				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
 				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
@@ -130,10 +142,31 @@ func (s *scenario) openProducers() error {
 			}
 		}
 	}
-	for i, sh := range s.shards {
-		sh.concurrency = int(workload.Split(int64(s.schedule.Concurrency()), i, len(s.shards)))
+	for i, n := range divide(int64(s.schedule.Concurrency()), s.shards) {
+		s.shards[i].concurrency = int(n)
 	}
 	return nil
+}
+
+// divide returns each shard's part of n.
+func divide(n int64, shards []*shard) []int64 {
+	var owners []int
+	for i, sh := range shards {
+		owners = append(owners, slices.Repeat([]int{i}, sh.shares)...)
+	}
+	parts := make([]int64, len(shards))
+	for share, i := range owners {
+		parts[i] += workload.Split(n, share, len(owners))
+	}
+	return parts
+}
+
+// noteSegmentedRows warns that the segments of a distributed run do not order a flow's rows among each other.
+func (s *scenario) noteSegmentedRows(flow *plan.Produce) {
+	if s.opts.Segment.Of > 1 {
+		s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("the segments take the rows for %s in turn, so the rows of one key "+
+			"can arrive out of order: run without --segment to keep their order", flow.Topic.Name))
+	}
 }
 
 // open opens the client of the flow's nth producer.
@@ -141,8 +174,8 @@ func (sh *shard) open(p *producer, n int) (err error) {
 	opts := sh.clientOpts(n)
 	if sh.flow.Transaction != nil {
 		p.txn = newTxnProducer(sh, p)
-		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout),
-			kgo.TransactionalID(fmt.Sprintf("loadscript-%016x-%d", sh.run.runID, p.id)))
+		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout+sh.flow.Transaction.MaxAge),
+			kgo.TransactionalID(cmp.Or(sh.flow.Transaction.ID, fmt.Sprintf("loadscript-%016x-%d", sh.run.runID, p.id))))
 		p.txn.reopen = func() (*kgo.Client, error) { return kgo.NewClient(opts...) }
 	}
 	p.client, err = kgo.NewClient(opts...)
@@ -219,7 +252,11 @@ func (sh *shard) newRecord() *record {
 
 // Acquire implements pace.Sink.
 func (sh *shard) Acquire() bool {
-	if x := sh.clients[sh.turn].txn; x != nil && !x.hasSpace() {
+	candidates := sh.clients[sh.turn : sh.turn+1]
+	if sh.byKey {
+		candidates = sh.clients
+	}
+	if sh.flow.Transaction != nil && slices.ContainsFunc(candidates, func(p *producer) bool { return !p.txn.hasSpace() }) {
 		return false
 	}
 	return sh.run.inFlight.tryAcquire()
@@ -249,10 +286,10 @@ func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(
 
 // Send implements pace.Sink.
 func (sh *shard) Send(h pace.Dispatch) {
-	p := sh.clients[sh.turn]
-	sh.turn = (sh.turn + 1) % len(sh.clients)
 	rec := sh.pool.Get().(*record)
-	sh.fill(rec, p, h)
+	sh.fill(rec, sh.clients[sh.turn], h)
+	sh.turn = (sh.turn + 1) % len(sh.clients)
+	p := rec.from
 	if sh.encodes { // which can take milliseconds: they are the generator's lag, and not the broker's service time
 		h.Now = sh.run.clocks.Load.Now()
 	}
@@ -290,7 +327,8 @@ func (rec *record) markSent(now time.Duration) {
 	}
 }
 
-// fill builds the next record and its stamp. It does not allocate once the record's buffer is large enough.
+// fill builds the next record and its stamp for p, or for the client that the key chooses. It does not allocate
+// once the record's buffer is large enough.
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
@@ -316,6 +354,9 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	partition := p.sticky
 	if keyed {
 		partition = gen.Partition(key, sh.topic.partitions)
+		if sh.byKey {
+			p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
+		}
 	} else {
 		key = nil
 		if p.stickyBytes += len(value); p.stickyBytes >= max(sh.flow.BatchBytes, 16<<10) {

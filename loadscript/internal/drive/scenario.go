@@ -201,7 +201,11 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.openReplies(ctx); err != nil {
 		return err
 	}
-	if err := s.openConsumers(ctx); err != nil {
+	probes, err := newProber(s)
+	if err != nil {
+		return err
+	}
+	if err := s.openConsumers(ctx, probes.covered); err != nil {
 		return err
 	}
 	if err := s.consumers.awaitAssignment(ctx); err != nil {
@@ -210,7 +214,8 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.openWatcher(ctx); err != nil {
 		return err
 	}
-	return (&prober{plan: s.plan, shards: s.shards, consumers: s.consumers, outcome: s.outcome}).run(ctx)
+	probes.consumers = s.consumers
+	return probes.run(ctx)
 }
 
 // openTopics provisions the scenario's topics and opens a ledger for each.

@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,7 +117,7 @@ func (x *txnProducer) run() {
 	for {
 		var late <-chan time.Time
 		if len(x.open) > 0 {
-			timer.Reset(time.Until(x.begun.Add(maxTransactionAge)))
+			timer.Reset(time.Until(x.begun.Add(cmp.Or(x.shard.flow.Transaction.MaxAge, maxTransactionAge))))
 			late = timer.C
 		}
 		select {

@@ -45,11 +45,11 @@ func (c compiler) encoded(v plan.Value) (*encoded, error) {
 		return nil, fmt.Errorf("gen: %s: %w", v.Path, err)
 	}
 	source := v.List[0]
-	if e, ok := encoder.(*avro.Encoder); ok && source.Contains("now") {
+	if e, ok := encoder.(*avro.Encoder); ok && source.Contains(plan.ValueNow) {
 		e.CheckUnits(SampleTime)
 	}
-	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == "field" || source.Kind == "sampled",
-		plainText: isText(source) && source.Kind != "template" && source.Kind != "pool"}
+	p := &encoded{encoder: encoder, header: v.Header, typed: source.Kind == plan.ValueField || source.Kind == plan.ValueSampled,
+		plainText: source.Is(plan.Textual) && !source.Is(plan.Structured)}
 	compile := func(c compiler) error {
 		p.source = c.values()
 		if p.typed {

@@ -13,6 +13,7 @@ import (
 // Keys chooses record keys. It is not safe for concurrent use: one per worker.
 type Keys struct {
 	kind    string
+	format  string
 	n       uint64
 	counter uint64
 	step    uint64
@@ -36,6 +37,7 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys, error) {
 	g := &Keys{
 		kind:    k.Kind,
+		format:  k.Format,
 		n:       uint64(max(k.N, 0)),
 		counter: uint64(worker),
 		step:    uint64(max(workers, 1)),
@@ -78,7 +80,7 @@ func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys
 // MaxKeySize is the length in bytes of the longest numbered key. Other keys can be longer.
 const MaxKeySize = 24
 
-// Append appends the next key to dst ("key-" and a decimal number, a line of the file, or a generated value) and returns
+// Append appends the next key to dst (a number in the plan's format, a line of the file, or a generated value) and returns
 // it; ok is false for records without key. nowNs is the Unix time for gen.now().
 func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 	if g.kind == "" || g.kind == "none" || g.path != nil {
@@ -90,6 +92,14 @@ func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 	}
 	if g.pool != nil {
 		return append(dst, g.pool[g.next()]...), true
+	}
+	switch g.format {
+	case "decimal":
+		return strconv.AppendInt(dst, int64(g.next()), 10), true
+	case "int32":
+		return appendBigEndian(dst, g.next(), 4), true
+	case "int64":
+		return appendBigEndian(dst, g.next(), 8), true
 	}
 	return strconv.AppendUint(append(dst, "key-"...), g.next(), 10), true
 }

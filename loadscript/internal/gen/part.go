@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -58,9 +59,9 @@ func (c compiler) values() *Values {
 }
 
 // isUse reports whether v reads a cell.
-func isUse(v plan.Value) bool { return v.Shared != 0 || v.Kind == "field" }
+func isUse(v plan.Value) bool { return v.Shared != 0 || v.Kind == plan.ValueField }
 
-// noiseBytes is the size of the pool of random bytes or words from which values are sliced. Slices repeat within a
+// noiseBytes is the size of the pool of random bytes from which values are sliced. Slices repeat within a
 // batch, so each value is also XORed with its own random word to keep it incompressible.
 const noiseBytes = 256 << 10
 
@@ -73,48 +74,37 @@ func (c compiler) noise() []byte {
 	return pool
 }
 
-func (c compiler) words() (words []byte) {
-	rng := rand.New(rand.NewPCG(c.seed, 0x2545f4914f6cdd1d))
-	for len(words) < noiseBytes {
-		words = append(append(words, vocabulary[rng.IntN(len(vocabulary))]...), ' ')
-	}
-	return words
-}
-
 // json compiles a value as JSON.
 func (c compiler) json(v plan.Value) (part, error) {
 	if isUse(v) {
 		return c.use(v, asJSON)
 	}
 	switch v.Kind {
-	case "json":
+	case plan.ValueJSON:
 		inner, err := c.container(v)
 		if err != nil {
 			return nil, err
 		}
 		return c.padded(v, inner)
-	case "pick":
+	case plan.ValuePick:
 		return c.pick(v, c.json)
-	case "const":
+	case plan.ValueConst:
 		if !json.Valid([]byte(v.Text)) {
 			return nil, fmt.Errorf("gen: the constant %q is not JSON", v.Text)
 		}
 		return literal(v.Text), nil
-	case "pool":
+	case plan.ValuePool:
 		return c.pool(v, asJSON)
-	case "sampled":
+	case plan.ValueSampled:
 		return c.sampler(v)
-	case "uuid", "text", "bytes", "filler": // their text needs no escape
-		inner, err := c.plain(v)
-		return list{literal(`"`), inner, literal(`"`)}, err
 	}
 	inner, err := c.plain(v)
 	switch {
 	case err != nil:
 		return nil, err
-	case !isText(v) && (v.Schema == nil || v.Schema.Kind == "json"):
+	case !v.Is(plan.Textual) && (v.Schema == nil || v.Schema.Kind == "json"):
 		return inner, nil
-	case needsNoEscape(inner):
+	case v.Is(plan.Unescaped) || needsNoEscape(inner):
 		return list{literal(`"`), inner, literal(`"`)}, nil
 	}
 	return &quoted{inner: inner}, nil
@@ -165,13 +155,15 @@ func (c compiler) topLevel(v plan.Value) (part, error) {
 	switch {
 	case isUse(v):
 		return c.use(v, asTopLevel)
-	case v.Kind == "encoded":
+	case v.Kind == plan.ValueEncoded:
 		return c.fork().encoded(v)
-	case v.Kind == "pool":
+	case v.Kind == plan.ValueBinary:
+		return c.binaryInt(v)
+	case v.Kind == plan.ValuePool:
 		return c.pool(v, asTopLevel)
-	case v.Kind == "pick":
+	case v.Kind == plan.ValuePick:
 		return c.pick(v, c.topLevel)
-	case v.Kind == "const" && v.Text == "null":
+	case v.Kind == plan.ValueConst && v.Text == "null":
 		return null{}, nil
 	}
 	return c.plain(v)
@@ -183,44 +175,55 @@ func (c compiler) plain(v plan.Value) (part, error) {
 		return c.use(v, asText)
 	}
 	switch v.Kind {
-	case "encoded":
+	case plan.ValueEncoded:
 		inner, err := c.fork().encoded(v)
 		return embedded{inner, v.Schema != nil && v.Schema.Kind == "json"}, err
-	case "bytes":
+	case plan.ValueBytes:
 		r, err := c.random(v)
 		return printable{r}, err
-	case "text":
+	case plan.ValueText:
 		s, err := newSizes(v.Size, v.Sizes)
-		return &prose{sizes: s, words: c.words()}, err
-	case "json", "sampled":
+		return &prose{sizes: s, corpus: words()}, err
+	case plan.ValueJSON, plan.ValueSampled:
 		return c.json(v)
-	case "template":
+	case plan.ValueTemplate:
 		inner, err := c.template(v)
 		if err != nil {
 			return nil, err
 		}
 		return c.padded(v, inner)
-	case "pool":
+	case plan.ValuePool:
 		return c.pool(v, asText)
-	case "seq":
+	case plan.ValueSeq:
 		if c.backwards {
-			return &counter{next: math.MaxInt32 - c.worker, step: -c.workers}, nil
+			return &counter{next: lastOfSequence(v.Lo) - c.worker, step: -c.workers}, nil
 		}
-		return &counter{next: c.worker, step: c.workers}, nil
-	case "uuid":
+		return &counter{next: uint64(v.Lo) + c.worker, step: c.workers}, nil
+	case plan.ValueBool:
+		v.List = []plan.Value{{Kind: plan.ValueConst, Text: "true"}, {Kind: plan.ValueConst, Text: "false"}}
+		return c.pick(v, c.plain)
+	case plan.ValueName:
+		return personName(v.Text), nil
+	case plan.ValueEmail:
+		return email(v.Text), nil
+	case plan.ValueList:
+		return c.array(v)
+	case plan.ValueBinary:
+		return nil, errors.New("gen: gen.int32 and gen.int64 must be a whole key, value or header")
+	case plan.ValueUUID:
 		return uuid{}, nil
-	case "now":
+	case plan.ValueNow:
 		return compileTime(v.Text)
-	case "int", "float":
+	case plan.ValueInt, plan.ValueFloat:
 		if v.Lo > v.Hi {
 			return nil, fmt.Errorf("gen: empty int range from %d to %d", v.Lo, v.Hi)
 		}
 		return number{v.Lo, uint64(v.Hi) - uint64(v.Lo), 1, v.Decimals}, nil
-	case "filler":
+	case plan.ValueFiller:
 		return c.padded(v, filler{})
-	case "pick":
+	case plan.ValuePick:
 		return c.pick(v, c.plain)
-	case "const":
+	case plan.ValueConst:
 		var s string
 		if json.Unmarshal([]byte(v.Text), &s) == nil {
 			return literal(s), nil
@@ -384,6 +387,40 @@ func (p *pool) append(g *Values, dst []byte) []byte {
 	return append(dst, line...)
 }
 
+// array is a JSON array of least to least + spread items.
+type array struct {
+	item          part
+	least, spread int
+}
+
+func (c compiler) array(v plan.Value) (part, error) {
+	if len(v.List) != 1 || v.Lo < 0 || v.Lo > v.Hi {
+		return nil, fmt.Errorf("gen: a list cannot have from %d to %d items", v.Lo, v.Hi)
+	}
+	item, err := c.json(v.List[0])
+	return array{item, int(v.Lo), int(v.Hi - v.Lo)}, err
+}
+
+func (p array) append(g *Values, dst []byte) []byte {
+	dst = append(dst, '[')
+	for i := range p.least + g.rng.IntN(p.spread+1) {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = p.item.append(g, dst)
+	}
+	return append(dst, ']')
+}
+
+// lastOfSequence returns the number from which probes count down. It is far from the load's numbers, differs between
+// sequences with different starts, and fits 32 bits if the start leaves room for that.
+func lastOfSequence(start int64) uint64 {
+	if start <= math.MaxInt32/2 {
+		return uint64(math.MaxInt32 - start/2)
+	}
+	return uint64(start) + math.MaxInt32
+}
+
 type counter struct{ next, step uint64 }
 
 func (p *counter) append(_ *Values, dst []byte) []byte {
@@ -447,22 +484,6 @@ type filler struct{}
 func (filler) append(g *Values, dst []byte) []byte {
 	if g.fillAt < 0 {
 		g.fillAt = len(dst)
-	}
-	return dst
-}
-
-// prose is a slice of the word pool.
-type prose struct {
-	sizes *sizes
-	words []byte
-}
-
-func (p *prose) append(g *Values, dst []byte) []byte {
-	n := p.sizes.draw(g.rng)
-	at := int(g.rng.Uint64N(uint64(len(p.words))))
-	for n > 0 {
-		piece := p.words[at:min(at+n, len(p.words))]
-		dst, n, at = append(dst, piece...), n-len(piece), 0
 	}
 	return dst
 }

@@ -104,7 +104,7 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 	}
 	v.Shared = 0
 	c = c.fork()
-	made := &cell{source: c.values(), isJSON: !isText(v)}
+	made := &cell{source: c.values(), isJSON: !v.Is(plan.Textual)}
 	compile := c.plain
 	if made.isJSON {
 		compile = c.json
@@ -115,19 +115,6 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 		c.scope.cells[number] = made
 	}
 	return made, err
-}
-
-// isText reports whether v yields text, which JSON holds as a string, rather than a JSON value of any type.
-func isText(v plan.Value) bool {
-	switch v.Kind {
-	case "bytes", "text", "uuid", "template", "filler":
-		return true
-	case "now":
-		return unixUnits[v.Text] == 0
-	case "pool":
-		return !v.Documents
-	}
-	return false
 }
 
 func (c *cell) get(g *Values) []byte {
@@ -157,7 +144,7 @@ const (
 // use compiles a shared value or a field.
 func (c compiler) use(v plan.Value, as rendering) (part, error) {
 	p := use{as: as}
-	for ; v.Kind == "field" && len(v.List) == 1; v = v.List[0] {
+	for ; v.Kind == plan.ValueField && len(v.List) == 1; v = v.List[0] {
 		p.path = append([]string{v.Text}, p.path...)
 	}
 	var err error

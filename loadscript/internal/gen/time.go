@@ -5,12 +5,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// unixUnits are the formats of gen.now that are numbers.
-var unixUnits = map[string]time.Duration{
-	"unix": time.Second, "unix_ms": time.Millisecond, "unix_us": time.Microsecond, "unix_ns": time.Nanosecond,
-}
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
 
 // directives are those of strftime, as layouts of package time. %f and %L, the fractions of Python and Ruby, have none.
 var directives = map[byte]string{
@@ -20,7 +17,7 @@ var directives = map[byte]string{
 
 // compileTime compiles a format of gen.now. The empty one is RFC 3339 with microseconds, always 27 bytes.
 func compileTime(format string) (part, error) {
-	if unit, ok := unixUnits[format]; ok {
+	if unit, ok := plan.UnixUnits[format]; ok {
 		return unixTime(unit), nil
 	}
 	if format == "" {

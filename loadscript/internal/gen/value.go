@@ -3,6 +3,7 @@ package gen
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -39,13 +40,17 @@ func newValues(v plan.Value, c compiler) (g *Values, err error) {
 	g = c.values()
 	g.alone, g.mean, c.encoders = alone, v.Size, &g.encoders
 	if v.Kind == "" {
-		v.Kind = "bytes"
+		v.Kind = plan.ValueBytes
 	}
-	g.stamped = v.Kind == "bytes" && v.Shared == 0
+	g.stamped = v.Kind == plan.ValueBytes && v.Shared == 0
 	switch {
+	case g.stamped && v.Letters:
+		text := &prose{corpus: letters()}
+		text.sizes, err = newSizes(v.Size, v.Sizes)
+		g.root = text
 	case g.stamped:
 		g.root, err = c.random(v)
-	case v.Kind == "encoded": // the only user of the seed, so it needs no fork
+	case v.Kind == plan.ValueEncoded: // the only user of the seed, so it needs no fork
 		g.root, err = c.encoded(v)
 	default:
 		g.root, err = c.topLevel(v)
@@ -63,7 +68,7 @@ func ProbeWorker(worker int) int { return -1 - worker }
 
 // Mean returns the mean value size in bytes: from the plan if it gives one, otherwise by sampling.
 func Mean(v plan.Value) (float64, error) {
-	if v.Size > 0 || v.Sizes != nil || v.Kind == "const" || v.Kind == "" || v.Kind == "bytes" {
+	if v.Size > 0 || v.Sizes != nil || v.Kind == plan.ValueConst || v.Kind == "" || v.Kind == plan.ValueBytes {
 		return v.MeanSize(), nil
 	}
 	const draws = 1000
@@ -105,6 +110,7 @@ type padded struct {
 	inner  part
 	sizes  *sizes
 	isJSON bool
+	words  corpus
 }
 
 // padded returns inner, padded if v has a size.
@@ -113,7 +119,7 @@ func (c compiler) padded(v plan.Value, inner part) (part, error) {
 		return inner, nil
 	}
 	s, err := newSizes(v.Size, v.Sizes)
-	return &padded{inner, s, v.Kind == "json"}, err
+	return &padded{inner, s, v.Kind == plan.ValueJSON, words()}, err
 }
 
 func (p *padded) append(g *Values, dst []byte) []byte {
@@ -126,13 +132,15 @@ func (p *padded) append(g *Values, dst []byte) []byte {
 	switch {
 	case missing <= 0: // already too long; truncation would break it
 	case g.fillAt >= 0:
-		dst = appendFiller(dst, missing)
-		copy(dst[g.fillAt+missing:], dst[g.fillAt:len(dst)-missing])
-		fill(dst[g.fillAt : g.fillAt+missing])
+		end := len(dst)
+		dst = slices.Grow(dst, missing)[:end+missing]
+		copy(dst[g.fillAt+missing:], dst[g.fillAt:end])
+		// This overwrites the gap in place.
+		p.words.appendSlice(dst[:g.fillAt], g.rng, missing)
 	case p.isJSON:
-		dst = pad(dst, start, missing)
+		dst = p.pad(dst, g.rng, start, missing)
 	default:
-		dst = appendFiller(dst, missing)
+		dst = p.words.appendSlice(dst, g.rng, missing)
 	}
 	if earlier >= 0 {
 		g.fillAt = earlier
@@ -142,7 +150,7 @@ func (p *padded) append(g *Values, dst []byte) []byte {
 
 // pad lengthens a JSON text by missing bytes, with a trailing filler field or element or, if that does not fit, with
 // spaces.
-func pad(dst []byte, start, missing int) []byte {
+func (p *padded) pad(dst []byte, rng *rand.Rand, start, missing int) []byte {
 	last := dst[len(dst)-1]
 	head := ""
 	switch empty := len(dst)-start == 2; {
@@ -162,35 +170,17 @@ func pad(dst []byte, start, missing int) []byte {
 		return dst
 	}
 	dst = append(dst[:len(dst)-1], head...)
-	dst = appendFiller(dst, missing-len(head)-1)
+	dst = p.words.appendSlice(dst, rng, missing-len(head)-1)
 	return append(dst, '"', last)
 }
 
-// fillerText is repeated in padding and in the compressible part of bytes. It needs no escaping in JSON.
+// fillerText is repeated in the compressible part of bytes. It needs no escaping in JSON.
 const fillerText = "the quick brown fox jumps over the lazy dog; "
 
 func fill(dst []byte) {
 	for len(dst) > 0 {
 		dst = dst[copy(dst, fillerText):]
 	}
-}
-
-func appendFiller(dst []byte, n int) []byte {
-	for ; n > len(fillerText); n -= len(fillerText) {
-		dst = append(dst, fillerText...)
-	}
-	return append(dst, fillerText[:n]...)
-}
-
-// vocabulary is the common English words of gen.text.
-var vocabulary = []string{
-	"the", "of", "and", "to", "in", "that", "is", "was", "for", "on", "are", "with", "as", "his", "they", "at", "be", "this",
-	"from", "have", "or", "by", "one", "had", "not", "but", "what", "all", "were", "when", "we", "there", "can", "an", "your",
-	"which", "their", "said", "if", "do", "will", "each", "about", "how", "up", "out", "them", "then", "she", "many", "some",
-	"these", "would", "other", "into", "has", "more", "two", "like", "him", "see", "time", "could", "make", "than", "first",
-	"been", "its", "who", "now", "people", "over", "did", "down", "only", "way", "find", "use", "may", "water", "long",
-	"little", "very", "after", "words", "called", "just", "where", "most", "know", "order", "payment", "customer", "account",
-	"delivery", "street", "number", "country", "message", "system", "morning", "evening", "between", "thousand", "question",
 }
 
 // errKind returns the error for an unknown value kind.

@@ -34,6 +34,18 @@ var leaves = []plan.Value{
 	{Kind: "pool", Pool: [][]byte{[]byte("plain"), []byte(`with "quotes"` + "\n\t\x01"), {0xff, 'x'}}},
 	{Kind: "template", Text: "<{{0}}\n{{1}}>", List: []plan.Value{{Kind: "int", Lo: 1, Hi: 9}, {Kind: "const", Text: `"\"q\""`}}},
 	{Kind: "json", List: []plan.Value{{Kind: "int", Hi: 9}, {Kind: "json"}}},
+	{Kind: "bool"}, {Kind: "name"}, {Kind: "email"}, {Kind: "list", Hi: 3, List: []plan.Value{{Kind: "name", Text: "first"}}},
+}
+
+// A kind that has a row in the plan's table, but no case in the compiler, would pass `check` and fail the run.
+func TestEveryKindCompiles(t *testing.T) {
+	for _, kind := range plan.ValueKinds(0) {
+		v := plan.Value{Kind: kind, Size: 8, List: []plan.Value{{Kind: "seq"}}, Pool: [][]byte{{'1'}},
+			Schema: &plan.Schema{Kind: "avro", Text: `"long"`}}
+		if _, err := NewValues(v, 1, 0, 1); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
 }
 
 func document(size int, fillerAt int) plan.Value {
@@ -214,7 +226,8 @@ func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range append(leaves, document(2000, 3), plan.Value{Kind: "bytes", Sizes: &plan.Sizes{Kind: "uniform", A: 0, B: 4000}},
+	for _, v := range append(leaves, plan.Value{Kind: "binary", Size: 8, List: leaves[:1]},
+		document(2000, 3), plan.Value{Kind: "bytes", Sizes: &plan.Sizes{Kind: "uniform", A: 0, B: 4000}},
 		plan.Value{Kind: "json", Fields: []plan.Field{{Name: "s", Value: document(0, -1)}},
 			Sizes: &plan.Sizes{Kind: "lognormal", A: 700, B: 3000, Max: 4000}}) {
 		g := values(t, v, 1)
@@ -331,5 +344,22 @@ func TestMeanMatchesGeneratedValues(t *testing.T) {
 		if got := float64(sum) / draws; math.Abs(got-want) > 0.05*want {
 			t.Errorf("%s: a mean of %.0f bytes, want %.0f", name, got, want)
 		}
+	}
+}
+
+func BenchmarkValues(b *testing.B) {
+	fields := []plan.Field{{Name: "id", Value: plan.Value{Kind: "uuid"}}, {Name: "n", Value: plan.Value{Kind: "seq"}}}
+	for name, v := range map[string]plan.Value{
+		"text":   {Kind: "text", Size: 1024},
+		"json":   {Kind: "json", Fields: fields},
+		"padded": {Kind: "json", Size: 1024, Fields: append(fields, plan.Field{Name: "rest", Value: plan.Value{Kind: "filler"}})},
+	} {
+		b.Run(name, func(b *testing.B) {
+			g := values(b, v, 1)
+			buf := g.Append(nil, at)
+			for b.Loop() {
+				buf = g.Append(buf[:0], at)
+			}
+		})
 	}
 }

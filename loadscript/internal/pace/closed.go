@@ -19,6 +19,9 @@ type Closed struct {
 	Think   time.Duration // delay between a response and the next record
 	Until   time.Duration // end time; 0 for none
 	Records int64         // total to send; 0 for no limit
+
+	// Throttle limits the mean rate since the start, in records per second, unless it is 0.
+	Throttle float64
 }
 
 // Sender sends the records of a Closed. All calls come from the goroutine that calls Run.
@@ -77,7 +80,7 @@ const forever = time.Hour
 // Run sends records until it reaches Until or Records, or ctx ends.
 func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Counts {
 	var counts Counts
-	free := c.Clients
+	free, begin := c.Clients, c.Clock.Now()
 	var thinking []ready // in time order, because the think time is constant
 	for ctx.Err() == nil {
 		now := c.Clock.Now()
@@ -113,11 +116,24 @@ func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Cou
 			if c.Until > 0 && now >= c.Until {
 				return counts
 			}
+			if early := begin + c.earliest(counts.Sent) - now; early > 0 {
+				sink.Idle()
+				_ = c.Clock.Sleep(ctx, max(early, DefaultSlice)) // the outer loop notices cancellation
+				break
+			}
 			sink.Send(Dispatch{Index: counts.Sent, Intended: now, Now: now})
 			counts.Offered, counts.Sent, free = counts.Offered+1, counts.Sent+1, free-1
 		}
 	}
 	return counts
+}
+
+// earliest returns how long after the start the throttle allows record n.
+func (c *Closed) earliest(n int64) time.Duration {
+	if c.Throttle == 0 {
+		return 0
+	}
+	return time.Duration(float64(n) / c.Throttle * float64(time.Second))
 }
 
 // maxBurst is how many records Run sends before it checks for responses again.

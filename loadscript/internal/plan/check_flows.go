@@ -134,13 +134,13 @@ func (c *flowChecker) key(p *Produce) {
 		if k.Path == "" {
 			c.add(p.Pos, "key", "keys.field needs the name of the field that holds the key", `keys.field("customer")`)
 		}
-		if !slices.Contains([]string{"json", "template", "pool", "pick", "const", "encoded"}, p.Value.Kind) {
+		if !p.Value.Is(Structured) {
 			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs JSON values, got %s", k.Path, p.Value.describe()),
 				`value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 		}
 		return
 	case "generated":
-		if k.Value == nil || k.Value.Kind == "filler" {
+		if k.Value == nil || k.Value.Kind == ValueFiller {
 			c.add(p.Pos, "key", "needs a generator that yields a value of its own", "key = gen.uuid()")
 		}
 		return

@@ -2,13 +2,8 @@ package plan
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
-
-// ValueKinds lists the valid values of Value.Kind.
-var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "float",
-	"filler", "const", "encoded", "field", "sampled"}
 
 // maxDepth limits the nesting of a value.
 const maxDepth = 32
@@ -17,7 +12,7 @@ const maxDepth = 32
 func (c *flowChecker) value(p *Produce) {
 	v := p.Value
 	before := len(*c.problems)
-	if v.Kind == "filler" {
+	if v.Kind == ValueFiller {
 		c.add(p.Pos, "value", "a filler is valid only inside gen.json or gen.template", `value = gen.bytes("1KiB")`)
 	}
 	c.valueTree(v, p.Pos, "value", 0)
@@ -44,28 +39,22 @@ func (c *flowChecker) value(p *Produce) {
 }
 
 func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
+	kind, known := valueKinds[v.Kind]
 	switch {
 	case depth > maxDepth:
 		c.add(pos, arg, "is nested too deeply", "")
 		return
-	case !slices.Contains(ValueKinds, v.Kind):
+	case !known:
 		c.add(pos, arg, fmt.Sprintf("unknown value generator %q", v.Kind), `gen.bytes("1KiB")`)
-	case v.Compressible < 0 || v.Compressible > 1 || math.IsNaN(v.Compressible):
-		c.add(pos, arg, fmt.Sprintf("compressible = %v: must be between 0 and 1", v.Compressible),
-			`value = gen.bytes("1KiB", compressible = 0.5)`)
-	case v.Kind == "pool" && len(v.Pool) == 0:
-		c.add(pos, arg, fmt.Sprintf("there are no values in %s", v.Path), "")
-	case v.Kind == "encoded":
-		if v.Schema == nil || len(v.List) != 1 {
-			c.add(pos, arg, "an encoded value needs a schema and one generator", "")
-		}
+	case kind.check != nil && kind.check(v) != "":
+		c.add(pos, arg, kind.check(v), kind.example)
+	case v.Contains(ValueBinary) && !v.keepsBinary():
+		c.add(pos, arg, "gen.int32 and gen.int64 must be a whole key, value or header: share or nest the generator inside them instead",
+			`id = gen.shared(gen.seq()), and then key = gen.int64(id), value = {"id": id}`)
+		return
+	}
+	if v.Kind == ValueEncoded {
 		return // its generator has produced the samples
-	case v.Kind == "pick" && len(v.List) == 0:
-		c.add(pos, arg, "there is nothing to pick", `gen.pick(["de", "fr"])`)
-	case (v.Kind == "int" || v.Kind == "float") && v.Lo > v.Hi:
-		c.add(pos, arg, fmt.Sprintf("the range from %d to %d is empty", v.Lo, v.Hi), "gen.int(1, 100)")
-	case v.Kind == "text" && v.Size < 1 && depth > 0:
-		c.add(pos, arg, "text size must be at least 1B", `gen.text("300B")`)
 	}
 	if v.Sizes != nil {
 		c.sizes(*v.Sizes, pos, arg)
@@ -76,6 +65,11 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 	for _, e := range v.List {
 		c.valueTree(e, pos, arg, depth+1)
 	}
+}
+
+// keepsBinary reports whether v yields the binary integers within it unchanged, rather than as part of a text.
+func (v Value) keepsBinary() bool {
+	return v.Shared == 0 && (v.Kind == ValuePick || (v.Kind == ValueBinary && !v.List[0].Contains(ValueBinary)))
 }
 
 func (c *flowChecker) sizes(s Sizes, pos Pos, arg string) {

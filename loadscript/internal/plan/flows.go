@@ -2,6 +2,8 @@ package plan
 
 import (
 	"math"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -135,17 +137,34 @@ func (v *Value) rows() int {
 	return n
 }
 
-// ProbedTopics returns the topics that probe records reach before the load, from a producer or through process(…). A probe
-// looks like the flow's records, so it would repeat a row that the flow sends only once.
-func (s *Scenario) ProbedTopics() map[string]bool {
-	reached := map[string]bool{}
-	for i, p := range s.Produce {
-		reached[p.Topic.Name] = reached[p.Topic.Name] || !s.SendsRowsOnce(i)
+// SendsProbes reports whether produce flow i sends probe records before the load. A probe looks like the flow's
+// records, so it would repeat a row that the flow sends only once, or precede the earlier rows of its key.
+func (s *Scenario) SendsProbes(i int) bool {
+	return !s.Produce[i].NoProbes && !s.SendsRowsOnce(i) && !s.Produce[i].OrdersRows()
+}
+
+// OrdersRows reports whether the flow sends the rows of a file or of gen.custom under keys that belong to those rows.
+// The rows of one key must then arrive in their order.
+func (p *Produce) OrdersRows() bool {
+	if !p.Value.hasRows() && !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Value.hasRows() }) {
+		return false
 	}
-	for range s.Processes() { // each pass follows at least one more step of a chain
-		for _, c := range s.Processes() {
-			reached[c.Process.To.Name] = reached[c.Process.To.Name] || reached[c.Topic.Name]
+	key := p.Key.Value
+	if p.Key.Kind == "field" {
+		key = &p.Value
+		name, _, _ := strings.Cut(p.Key.Path, ".")
+		if i := slices.IndexFunc(key.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
+			key = &key.Fields[i].Value
 		}
 	}
-	return reached
+	if key == nil {
+		return p.Key.Kind == "file"
+	}
+	return key.hasRows() || !key.Contains(append(ValueKinds(Random), ValueSeq, ValueSampled)...)
+}
+
+// hasRows reports whether the tree has a list of values whose order the user chose.
+func (v *Value) hasRows() (found bool) {
+	v.Walk(func(v *Value) { found = found || (len(v.Pool) > 1 && !v.Samples) })
+	return found
 }

@@ -65,7 +65,13 @@ type Scenario struct {
 	Verify      []Invariant `json:"verify"`        // "auto" is already resolved
 	Thresholds  []Threshold `json:"thresholds,omitempty"`
 	Seed        uint64      `json:"seed"`
+	// Stream tells the records of a script's scenarios apart: see RecordSeed.
+	Stream int `json:"stream,omitempty"`
 }
+
+// RecordSeed returns the seed of the scenario's keys, values and headers. Scenarios with one Seed get different random
+// IDs, unless they also have one Stream.
+func (s *Scenario) RecordSeed() uint64 { return s.Seed + uint64(s.Stream)*0xd1342543de82ef95 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.
 type Topic struct {
@@ -107,6 +113,9 @@ type Produce struct {
 
 	InFlight        int           `json:"in_flight,omitempty"`           // requests per broker without idempotence; 0: five
 	DeliveryTimeout time.Duration `json:"delivery_timeout_ns,omitempty"` // 0: 30 s after Linger, or 2 min in a drill
+
+	// NoProbes keeps the flow from sending probe records, so that the topic gets exactly the load.
+	NoProbes bool `json:"no_probes,omitempty"`
 }
 
 // Header is one record header.
@@ -120,6 +129,11 @@ type Txn struct {
 	Pos     Pos     `json:"pos"`
 	Records int     `json:"records"`         // per transaction, > 0
 	Abort   float64 `json:"abort,omitempty"` // fraction of the transactions that are aborted on purpose, [0, 1]
+
+	// ID is the transactional.id of a flow with one producer. If it is empty, the run chooses one.
+	ID string `json:"id,omitempty"`
+	// MaxAge ends a producer's transaction that has fewer than Records. If it is 0, the run chooses it.
+	MaxAge time.Duration `json:"max_age_ns,omitempty"`
 }
 
 // Consume is a flow of records out of a topic, read by a group or, if Group is empty, by one consumer of all
@@ -159,9 +173,7 @@ type Commit struct {
 
 // Value is a tree of generators for a record value. Its leaves draw from the flow's seeded random source.
 type Value struct {
-	// "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int",
-	// "float", "filler", "const", "encoded", "field" (the member Text of List[0]), "sampled" (random documents of the
-	// enclosing encoded value's schema, in which Fields replace the members at their paths)
+	// one of the kinds in value_kinds.go
 	Kind string `json:"kind"`
 	// total bytes; the mean for Sizes and pool; json, template: 0 = natural length, otherwise a "filler" pads to it
 	Size         int     `json:"size"`
@@ -186,6 +198,11 @@ type Value struct {
 	Documents bool      `json:"documents,omitempty"` // pool: the values are JSON; outside JSON, strings lose their quotes
 	Shared    int       `json:"shared,omitempty"`    // values with the same positive number are drawn once per record
 	Origin    int       `json:"-"`                   // only while a script runs: identifies the call that made the value
+
+	// Samples marks a pool of random values, whose order means nothing.
+	Samples bool `json:"samples,omitempty"`
+	// Letters restricts bytes to the letters A to Z.
+	Letters bool `json:"letters,omitempty"`
 }
 
 // Schema is the schema of a key or value.
@@ -199,9 +216,12 @@ type Schema struct {
 	Message     string      `json:"message,omitempty"`    // protobuf: full name
 	Place       []byte      `json:"place,omitempty"`      // protobuf: the message indexes within its file
 	Descriptors [][]byte    `json:"-"`                    // protobuf: one descriptor set
+
+	// Candidates lists the messages of a Protobuf schema that has several, if Message is the first only by default.
+	Candidates []string `json:"candidates,omitempty"`
 }
 
-// Subject is the latest version of a subject in a schema registry.
+// Subject is a version of a subject in a schema registry.
 type Subject struct {
 	Name       string
 	ID         uint32
@@ -244,7 +264,13 @@ type Key struct {
 	Path  string   `json:"path,omitempty"`  // file: source file; field: path within the value, "customer.id"
 	Pool  [][]byte `json:"-"`               // file: the keys, used round-robin
 	Value *Value   `json:"value,omitempty"` // generated: the generator
+
+	// Format says how a numbered key is written. It is one of KeyFormats, or empty for the first.
+	Format string `json:"format,omitempty"`
 }
+
+// KeyFormats are the ways to write key number 7: "key-7", "7", or 4 or 8 big-endian bytes.
+var KeyFormats = []string{"text", "decimal", "int32", "int64"}
 
 // Stage is an interval of the schedule. The rate changes linearly from From to To (hold: From == To), or oscillates
 // around From (wave: To is the final rate). offered.go computes rates, record counts and due times.
@@ -350,6 +376,9 @@ type Executor struct {
 	StartRate float64       `json:"start_rate,omitempty"`    // find_max_rate
 	Hold      time.Duration `json:"hold_ns,omitempty"`       // find_max_rate: duration of each probe
 	Tolerance float64       `json:"tolerance,omitempty"`     // find_max_rate: stop when the bounds are within this fraction
+
+	// Throttle limits a closed model to this many records per second, unless it is 0.
+	Throttle float64 `json:"throttle,omitempty"`
 }
 
 // Local is a cluster that the run starts on this machine.

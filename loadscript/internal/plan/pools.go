@@ -5,7 +5,7 @@ package plan
 func (p *Plan) Pools() []*[][]byte {
 	var found []*[][]byte
 	visit := func(v *Value) {
-		if v.Kind == "pool" {
+		if v.Kind == ValuePool {
 			found = append(found, &v.Pool)
 		}
 		if v.Schema != nil && v.Schema.Kind == "protobuf" {

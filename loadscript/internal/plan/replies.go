@@ -99,7 +99,7 @@ func (c *flowChecker) requestID(r *Replies, p *Produce) {
 				fmt.Sprintf("produce(%q, headers = {%q: gen.uuid()})", r.To, r.Request.Name))
 		}
 	case "field":
-		if p.Value.Kind == "bytes" || p.Value.Schema != nil {
+		if p.Value.Kind == ValueBytes || p.Value.Schema != nil {
 			c.add(r.Pos, "match", fmt.Sprintf("matching by field needs JSON values in %q; for other formats, match by key or header", r.To),
 				fmt.Sprintf(`produce(%q, value = gen.json({"id": gen.uuid()}))`, r.To))
 		}

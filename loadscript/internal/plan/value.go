@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -48,74 +47,19 @@ func (s Sizes) Mean() float64 {
 	return min(mean, limit)
 }
 
-// Approximate JSON sizes of leaves in bytes, used only for totals and byte rates.
-const (
-	approxSeq  = 8
-	approxUUID = 38
-	approxNow  = 19
-)
-
 // MeanSize returns the mean size in bytes: exact if the plan gives a size, otherwise an estimate.
 func (v Value) MeanSize() float64 {
 	switch {
 	case v.Sizes != nil:
 		return v.Sizes.Mean()
-	case v.Size > 0 || v.Kind == "bytes":
+	case v.Size > 0 || valueKinds[v.Kind].size == nil:
 		return float64(v.Size)
 	}
-	switch v.Kind {
-	case "json":
-		sum := 2.0
-		for i, f := range v.Fields {
-			sum += float64(len(strconv.Quote(f.Name))) + 1 + f.Value.MeanSize() + commaBefore(i)
-		}
-		for i, e := range v.List {
-			sum += e.MeanSize() + commaBefore(i)
-		}
-		return sum
-	case "template":
-		sum := float64(len(v.Text))
-		for i, e := range v.List {
-			sum += float64(strings.Count(v.Text, Placeholder(i))) * (e.MeanSize() - float64(len(Placeholder(i))))
-		}
-		return sum
-	case "pick":
-		sum, weights := 0.0, 0.0
-		for i, e := range v.List {
-			weight := 1.0
-			if v.Weights != nil {
-				weight = v.Weights[i]
-			}
-			sum, weights = sum+weight*e.MeanSize(), weights+weight
-		}
-		return sum / max(weights, math.SmallestNonzeroFloat64)
-	case "int":
-		return float64(len(strconv.FormatInt(v.Hi, 10)))
-	case "float":
-		return float64(max(len(strconv.FormatInt(v.Hi, 10)), v.Decimals+1) + 1)
-	case "const":
-		return float64(len(v.Text))
-	case "seq":
-		return approxSeq
-	case "uuid":
-		return approxUUID
-	case "now":
-		return approxNow
-	case "filler":
-		return 2
-	}
-	return 0
+	return valueKinds[v.Kind].size(v)
 }
 
 // Placeholder returns the template marker for List[i].
 func Placeholder(i int) string { return fmt.Sprintf("{{%d}}", i) }
-
-func commaBefore(i int) float64 {
-	if i > 0 {
-		return 1
-	}
-	return 0
-}
 
 // LargestSize is the largest size in bytes that the value can have, as far as it is bounded by the plan.
 func (v Value) LargestSize() int {
@@ -134,19 +78,34 @@ func (v Value) LargestSize() int {
 		}
 		return v.Sizes.Max
 	}
-	if v.Kind == "pool" {
+	if v.Kind == ValuePool {
 		largest := v.Size
 		for _, p := range v.Pool {
 			largest = max(largest, len(p))
 		}
 		return largest
 	}
+	if v.Kind != ValueEncoded && v.Contains(ValueList) {
+		return max(v.Size, int(min(math.Ceil(v.withLongestLists().MeanSize()), math.MaxInt32)))
+	}
 	return max(v.Size, v.Largest, int(math.Ceil(v.MeanSize())))
+}
+
+// withLongestLists returns a copy without padding, in which each list always has its greatest length.
+func (v Value) withLongestLists() Value {
+	v.Size = 0
+	v.Walk(func(v *Value) {
+		v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List)
+		if v.Kind == ValueList {
+			v.Lo = v.Hi
+		}
+	})
+	return v
 }
 
 // HasFiller reports whether the value contains a filler that pads it to its size.
 func (v Value) HasFiller() bool {
-	if v.Kind == "filler" {
+	if v.Kind == ValueFiller {
 		return true
 	}
 	for _, f := range v.Fields {
@@ -155,7 +114,7 @@ func (v Value) HasFiller() bool {
 		}
 	}
 	for _, e := range v.List {
-		if v.Kind != "pick" && e.HasFiller() {
+		if !v.Is(Selective) && e.HasFiller() {
 			return true
 		}
 	}
@@ -185,9 +144,22 @@ func (p *Produce) Generators() []*Value {
 	return list
 }
 
+// Clone returns a copy of the flow with generators of its own, which can get the schema IDs of another topic.
+func (p *Produce) Clone() Produce {
+	clone := *p
+	clone.Headers = slices.Clone(p.Headers)
+	if p.Key.Value != nil {
+		clone.Key.Value = new(*p.Key.Value)
+	}
+	for _, v := range clone.Generators() {
+		v.Walk(func(v *Value) { v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List) })
+	}
+	return clone
+}
+
 // Encodes reports whether the flow encodes or validates each record with a schema under load.
 func (p *Produce) Encodes() bool {
-	return slices.ContainsFunc(p.Generators(), func(v *Value) bool { return v.Contains("encoded") })
+	return slices.ContainsFunc(p.Generators(), func(v *Value) bool { return v.Contains(ValueEncoded) })
 }
 
 // Generators returns the generators of all the scenario's flows.
@@ -218,15 +190,15 @@ func (v Value) describe() string {
 		size = v.Sizes.describe()
 	case v.Size == 0:
 		size = "about " + size
-	case v.Kind == "pool":
+	case v.Kind == ValuePool:
 		size = size + " on average"
 	}
 	switch v.Kind {
-	case "bytes":
+	case ValueBytes:
 		return size
-	case "pool":
+	case ValuePool:
 		return fmt.Sprintf("%s (%s)", v.Path, size)
-	case "encoded":
+	case ValueEncoded:
 		return fmt.Sprintf("%s (about %s, encoded per record)", v.Path, size)
 	}
 	return v.Kind + " of " + size

@@ -26,7 +26,7 @@ func (r *Registry) Register(ctx context.Context, p *plan.Plan) error {
 	add = func(subject string, v *plan.Value) {
 		switch {
 		case err != nil || v == nil:
-		case v.Kind == "pick": // several types of event, or tombstones among them
+		case v.Kind == plan.ValuePick: // several types of event, or tombstones among them
 			for i := range v.List {
 				add(subject, &v.List[i])
 			}
@@ -58,7 +58,7 @@ func (r *Registry) addHeader(ctx context.Context, subject string, v *plan.Value)
 		return fmt.Errorf("subject %s: %w", subject, err)
 	}
 	v.Header, v.Size = h, v.Size+len(h)
-	if v.Kind != "pool" {
+	if v.Kind != plan.ValuePool {
 		v.Largest += len(h)
 		return nil
 	}

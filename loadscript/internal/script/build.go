@@ -57,6 +57,30 @@ type flow struct {
 	watch   *plan.Watch
 	replies *plan.Replies
 	topic   topicUse
+	// others holds the rest of a list of topics. The scenario gets a copy of the flow for each.
+	others []topicUse
+}
+
+// onTopics completes a flow with the call's topic, or list of topics. The topics divide the flow's rate and weight.
+func (c *call) onTopics(f flow) flow {
+	list := arg[[]topicUse](c, "topic")
+	if list == nil {
+		f.topic = c.topic()
+		return f
+	}
+	for i := range list {
+		if !list[i].described {
+			list[i].Pos = c.argPos("topic", i)
+		}
+	}
+	f.topic, f.others = list[0], list[1:]
+	n := float64(len(list))
+	if f.produce != nil {
+		f.produce.Rate, f.produce.Weight = f.produce.Rate/n, f.produce.Weight/n
+	} else {
+		f.consume.Rate /= n
+	}
+	return f
 }
 
 func buildProduce(c *call) (any, error) {
@@ -64,7 +88,7 @@ func buildProduce(c *call) (any, error) {
 		Pos:         c.pos,
 		Producers:   arg[int](c, "producers"),
 		Weight:      arg[float64](c, "weight"),
-		Value:       plan.Value{Kind: "bytes", Size: 1024},
+		Value:       plan.Value{Kind: plan.ValueBytes, Size: 1024},
 		Key:         arg[plan.Key](c, "key"),
 		Acks:        arg[string](c, "acks"),
 		Compression: arg[string](c, "compression"),
@@ -90,7 +114,7 @@ func buildProduce(c *call) (any, error) {
 	if c.has("rate") {
 		setRate(c, p, arg[units.Rate](c, "rate"))
 	}
-	return flow{produce: p, topic: c.topic()}, nil
+	return c.onTopics(flow{produce: p}), nil
 }
 
 // clamped gives an unbounded size distribution a maximum.
@@ -164,7 +188,7 @@ func buildConsume(c *call) (any, error) {
 		}
 		f.Commit, f.Protocol = plan.Commit{}, ""
 	}
-	return flow{consume: f, topic: c.topic()}, nil
+	return c.onTopics(flow{consume: f}), nil
 }
 
 // fetchSize returns an optional size argument, or 0 if it is absent. It rejects an explicit zero.

@@ -51,6 +51,9 @@ func unpackFlowName(c *conv, v starlark.Value) any {
 		return string(s)
 	}
 	if b := result(c, v, wantFlowName, "produce", "consume", "process"); b != nil {
+		if len(b.value.(flow).others) > 0 {
+			c.reject(problem{off: -1, msg: "has several topics: name the flow of one", suggest: strconv.Quote(flowName(b.value.(flow)))})
+		}
 		return flowName(b.value.(flow))
 	}
 	return ""

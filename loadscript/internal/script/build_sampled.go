@@ -21,7 +21,7 @@ const maxOmissionNotes = 3
 
 // buildSampled implements gen.schema.
 func buildSampled(c *call) (any, error) {
-	v := plan.Value{Kind: "encoded", Path: arg[string](c, "file")}
+	v := plan.Value{Kind: plan.ValueEncoded, Path: arg[string](c, "file")}
 	param := "file"
 	switch {
 	case c.has("file"):
@@ -46,7 +46,10 @@ func buildSampled(c *call) (any, error) {
 		c.s.note(c.pos, `the schema's "arg.properties", which are for kafka-connect-datagen, have no effect: `+
 			`set such fields with gen.schema(…, fields = {"NAME": gen.pick(…)})`)
 	}
-	source := plan.Value{Kind: "sampled", Schema: v.Schema, Fields: overrides("", arg[[]plan.Field](c, "fields"))}
+	if n := len(v.Schema.Candidates); n > 0 {
+		c.s.note(c.pos, fmt.Sprintf("the schema declares %d messages, and the first, %s, is sent: set message to choose one", n, v.Schema.Message))
+	}
+	source := plan.Value{Kind: plan.ValueSampled, Schema: v.Schema, Fields: overrides("", arg[[]plan.Field](c, "fields"))}
 	if !checkSampled(c, param, source) {
 		return nil, nil
 	}
@@ -147,5 +150,5 @@ func protobufSubject(subject plan.Subject, message string) (*plan.Schema, error)
 		return nil, err
 	}
 	return &plan.Schema{Kind: "protobuf", Message: m.Name(), Place: schema.AppendIndexes(nil, indexes),
-		Descriptors: [][]byte{f.DescriptorSet(subject.Name)}}, nil
+		Descriptors: [][]byte{f.DescriptorSet(subject.Name)}, Candidates: messageCandidates(f, message)}, nil
 }

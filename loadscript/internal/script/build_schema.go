@@ -214,7 +214,7 @@ func buildProtobuf(c *call) (any, error) {
 }
 
 func protobufFile(c *call, param, path string) *plan.Schema {
-	set, name, err := descriptorSet(c, path, arg[string](c, "message"))
+	set, name, candidates, err := descriptorSet(c, path, arg[string](c, "message"))
 	var message *proto.Message
 	if err == nil {
 		message, err = proto.Parse(set, name)
@@ -223,34 +223,51 @@ func protobufFile(c *call, param, path string) *plan.Schema {
 		rejectFile(c, param, path, err)
 		return nil
 	}
-	return &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()), Descriptors: [][]byte{set}}
+	return &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()),
+		Descriptors: [][]byte{set}, Candidates: candidates}
 }
 
 // descriptorSet reads a descriptor set, or compiles one from a .proto file. It also returns the full name of the
-// message, which in a .proto file may lack its package, or be empty for the first one.
-func descriptorSet(c *call, name, message string) (set []byte, fullName string, err error) {
+// message, which in a .proto file may lack its package, or be empty for the first of the candidates.
+func descriptorSet(c *call, name, message string) (set []byte, fullName string, candidates []string, err error) {
 	if !strings.HasSuffix(name, ".proto") {
 		if message == "" {
-			return nil, "", errors.New("is a descriptor set, so message must name one of its messages")
+			return nil, "", nil, errors.New("is a descriptor set, so message must name one of its messages")
 		}
 		set, err = c.s.dir.content(name)
-		return set, message, err
+		return set, message, nil, err
 	}
 	name = path.Clean(strings.TrimPrefix(name, "//"))
 	text, err := schemaText(c, name)
 	if err != nil {
-		return nil, "", err
+		return nil, "", nil, err
 	}
 	f, err := (&protoFiles{c, path.Dir(name), map[string]*proto.File{}}).compile(text)
 	if err != nil {
-		return nil, "", fmt.Errorf("does not compile: %w", err)
+		return nil, "", nil, fmt.Errorf("does not compile: %w", err)
 	}
+	candidates = messageCandidates(f, message)
 	if m, _, err := f.Message(message); err == nil {
 		message = m.Name()
 	} else if message == "" {
-		return nil, "", errors.New("declares no message")
+		return nil, "", nil, errors.New("declares no message")
 	}
-	return f.DescriptorSet(name), message, nil
+	return f.DescriptorSet(name), message, candidates, nil
+}
+
+// messageCandidates returns the top-level messages of a file if there are several and none is chosen.
+func messageCandidates(f *proto.File, chosen string) (names []string) {
+	for chosen == "" {
+		m, err := f.MessageAt([]int{len(names)})
+		if err != nil {
+			break
+		}
+		names = append(names, m.Name())
+	}
+	if len(names) < 2 {
+		return nil
+	}
+	return names
 }
 
 // protoFiles compiles a .proto file with its imports.
@@ -306,7 +323,12 @@ func encoded(c *call, s *plan.Schema, path string) *encoding {
 		return nil
 	}
 	s.Subject = arg[string](c, "subject")
-	return sampleEncoding(c, "value", plan.Value{Kind: "encoded", Path: path, Schema: s, List: []plan.Value{arg[plan.Value](c, "value")}})
+	source := arg[plan.Value](c, "value")
+	if source.Origin == 0 {
+		// A plain dict needs an origin, so that a key can share its fields.
+		source = c.s.newGenerator(&built{table: c.table, pos: c.pos, value: source}).plan()
+	}
+	return sampleEncoding(c, "value", plan.Value{Kind: plan.ValueEncoded, Path: path, Schema: s, List: []plan.Value{source}})
 }
 
 // encoding is the result of a built-in that encodes values.
@@ -325,24 +347,24 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 		return nil
 	}
 	rows := min(longestPool(source), maxSamples)
-	n, pooled := limit, !source.Contains("now")
+	n, pooled := limit, !source.Contains(plan.ValueNow)
 	if limit == 0 {
 		n = defaultSamples
-		if rows > n || source.Kind == "pool" {
+		if rows > n || source.Kind == plan.ValuePool {
 			n = rows
 		}
-		isFile := source.Kind == "pool" && n == len(source.Pool)
-		pooled = isFile || !source.Contains("now", "seq", "uuid", "pool", "sampled")
+		isFile := source.Kind == plan.ValuePool && n == len(source.Pool)
+		pooled = isFile || !source.Contains(plan.ValueKinds(plan.Fresh)...)
 	}
 	var pool [][]byte
 	var body []byte
 	sum, documentBytes := 0, 0
 	for i := range n {
-		if limit == 0 && source.Kind == "sampled" && i >= rows && documentBytes > sampledBytes {
+		if limit == 0 && source.Kind == plan.ValueSampled && i >= rows && documentBytes > sampledBytes {
 			n = i
 			break
 		}
-		if limit > 0 && i > 0 && source.Kind == "sampled" && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
+		if limit > 0 && i > 0 && source.Kind == plan.ValueSampled && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
 			c.reject("pool", fmt.Sprintf("is too large for this schema: after %d values, the script was near its time limit", i), "", "")
 			return nil
 		}
@@ -365,7 +387,8 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 	v.Size = max((sum+n/2)/n, 1)
 	e := &encoding{Value: v, limit: limit}
 	if pooled {
-		e.pool = &plan.Value{Kind: "pool", Path: v.Path, Schema: v.Schema, Header: v.Header, Pool: pool, Size: meanLength(pool)}
+		e.pool = &plan.Value{Kind: plan.ValuePool, Path: v.Path, Schema: v.Schema, Header: v.Header, Pool: pool, Size: meanLength(pool),
+			Samples: rows == 0}
 	}
 	return e
 }
@@ -376,14 +399,14 @@ func (e *encoding) cheapest(v plan.Value, needsJSON bool) plan.Value {
 	if e.pool != nil && !needsJSON {
 		return *e.pool
 	}
-	if e.limit == 0 || v.Contains("now") {
+	if e.limit == 0 || v.Contains(plan.ValueNow) {
 		return v
 	}
 	values, err := gen.NewValues(v, gen.SampleSeed, 0, 1)
 	if err != nil {
 		return v // reported by sampleEncoding
 	}
-	documents := plan.Value{Kind: "pool", Path: v.List[0].Path}
+	documents := plan.Value{Kind: plan.ValuePool, Path: v.List[0].Path, Samples: longestPool(v) == 0}
 	for range e.limit {
 		documents.Pool = append(documents.Pool, slices.Clone(values.Document(values.Append(nil, gen.SampleTime))))
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -34,13 +35,13 @@ func setSize(c *call, v *plan.Value, param string) {
 }
 
 func buildBytes(c *call) (any, error) {
-	v := plan.Value{Kind: "bytes", Compressible: float64(arg[units.Percent](c, "compressible"))}
+	v := plan.Value{Kind: plan.ValueBytes, Compressible: float64(arg[units.Percent](c, "compressible"))}
 	setSize(c, &v, "size")
 	return v, nil
 }
 
 func buildText(c *call) (any, error) {
-	v := plan.Value{Kind: "text"}
+	v := plan.Value{Kind: plan.ValueText}
 	setSize(c, &v, "size")
 	return v, nil
 }
@@ -60,7 +61,7 @@ func buildJSON(c *call) (any, error) {
 				`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
 			return v, nil
 		}
-		v.Fields = append(v.Fields, plan.Field{Name: "filler", Value: plan.Value{Kind: "filler"}})
+		v.Fields = append(v.Fields, plan.Field{Name: "filler", Value: plan.Value{Kind: plan.ValueFiller}})
 	}
 	least := v.MeanSize()
 	setSize(c, &v, "size")
@@ -72,14 +73,14 @@ func buildJSON(c *call) (any, error) {
 }
 
 // builtinPlaceholders are the template names that need no value.
-var builtinPlaceholders = []string{"seq", "uuid", "now", "filler"}
+var builtinPlaceholders = plan.ValueKinds(plan.Predefined)
 
 // maxPlaceholders limits the distinct {{…}} names in a template.
 const maxPlaceholders = 1000
 
 func buildTemplate(c *call) (any, error) {
 	text, values := arg[string](c, "text"), arg[[]plan.Field](c, "values")
-	v := plan.Value{Kind: "template"}
+	v := plan.Value{Kind: plan.ValueTemplate}
 	var out strings.Builder
 	used := map[string]int{}
 	for rest := text; ; {
@@ -170,7 +171,7 @@ func buildFile(c *call) (any, error) {
 		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
 	}
 	pool := samplesOf(c, how)
-	return plan.Value{Kind: "pool", Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool),
+	return plan.Value{Kind: plan.ValuePool, Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool),
 		Documents: !slices.ContainsFunc(pool, func(record []byte) bool { return !gen.IsDocument(record) })}, nil
 }
 
@@ -181,7 +182,7 @@ func buildCustom(c *call) (any, error) {
 	if f, ok := fn.(*starlark.Function); ok {
 		takes = f.NumParams() > 0
 	}
-	v := plan.Value{Kind: "pool", Path: "custom " + fn.Name()}
+	v := plan.Value{Kind: plan.ValuePool, Path: "custom " + fn.Name()}
 	sum := 0
 	var texts []int // the entries that are strings or bytes
 	for i := range n {
@@ -274,7 +275,7 @@ func buildFloat(c *call) (any, error) {
 		c.reject("decimals", "the numbers would have more than 15 digits: use fewer decimals or a smaller range", "", c.table.Example)
 		return nil, nil
 	}
-	v := plan.Value{Kind: "float", Decimals: decimals, Lo: int64(math.Round(lo * scale)), Hi: int64(math.Round(hi * scale))}
+	v := plan.Value{Kind: plan.ValueFloat, Decimals: decimals, Lo: int64(math.Round(lo * scale)), Hi: int64(math.Round(hi * scale))}
 	if float64(v.Lo)/scale < lo {
 		v.Lo++
 	}
@@ -292,7 +293,7 @@ func buildFloat(c *call) (any, error) {
 }
 
 func buildNow(c *call) (any, error) {
-	v := plan.Value{Kind: "now", Text: arg[string](c, "format")}
+	v := plan.Value{Kind: plan.ValueNow, Text: arg[string](c, "format")}
 	if err := gen.CheckTimeFormat(v.Text); err != nil {
 		c.reject("format", err.Error(), "", c.table.Example)
 	}
@@ -300,11 +301,61 @@ func buildNow(c *call) (any, error) {
 }
 
 func buildInt(c *call) (any, error) {
-	v := plan.Value{Kind: "int", Lo: arg[int64](c, "lo"), Hi: arg[int64](c, "hi")}
+	v := plan.Value{Kind: plan.ValueInt, Lo: arg[int64](c, "lo"), Hi: arg[int64](c, "hi")}
 	if v.Lo > v.Hi {
 		c.reject("hi", fmt.Sprintf("%d is less than %d", v.Hi, v.Lo), "", c.table.Example)
 	}
 	return v, nil
+}
+
+func buildSeq(c *call) (any, error) {
+	return plan.Value{Kind: plan.ValueSeq, Lo: int64(arg[units.Count](c, "start"))}, nil
+}
+
+func buildBool(c *call) (any, error) {
+	p := float64(arg[units.Percent](c, "probability"))
+	return plan.Value{Kind: plan.ValueBool, Weights: []float64{p, 1 - p}}, nil
+}
+
+func buildName(c *call) (any, error) {
+	return plan.Value{Kind: plan.ValueName, Text: arg[string](c, "part")}, nil
+}
+
+func buildEmail(c *call) (any, error) {
+	return plan.Value{Kind: plan.ValueEmail, Text: arg[string](c, "domain")}, nil
+}
+
+func buildList(c *call) (any, error) {
+	v := plan.Value{Kind: plan.ValueList, List: []plan.Value{arg[plan.Value](c, "item")}, Lo: int64(arg[int](c, "min"))}
+	v.Hi = v.Lo
+	if c.has("max") {
+		v.Hi = int64(arg[int](c, "max"))
+	}
+	if v.Hi < v.Lo {
+		c.reject("max", fmt.Sprintf("%d is less than %d", v.Hi, v.Lo), "", c.table.Example)
+	} else if v.LargestSize() > plan.MaxValueBytes {
+		c.reject("item", fmt.Sprintf("%d of them exceed %s", v.Hi, plan.FormatSize(plan.MaxValueBytes)), "", c.table.Example)
+	}
+	return v, nil
+}
+
+// buildBinary checks that the samples of a generator, and all the rows of a file, are integers of the given bits.
+func buildBinary(c *call, bits int) (any, error) {
+	source := arg[plan.Value](c, "value")
+	values, err := gen.NewValues(c.s.withSharing(source), gen.SampleSeed, 0, 1)
+	if err != nil {
+		c.reject("value", strings.TrimPrefix(err.Error(), "gen: "), "", c.table.Example)
+		return nil, nil
+	}
+	var text []byte
+	for range max(defaultSamples, longestPool(source)) {
+		text = values.Append(text[:0], gen.SampleTime)
+		if _, err := strconv.ParseInt(string(text), 10, bits); err != nil && !values.Null() {
+			c.reject("value", fmt.Sprintf("yields %.40q, which is not a %d-bit integer", text, bits), "", c.table.Example)
+			break
+		}
+	}
+	return plan.Value{Kind: plan.ValueBinary, Size: bits / 8, List: []plan.Value{source}}, nil
 }
 
 func buildSizes(c *call) (any, error) {
@@ -347,6 +398,9 @@ func buildSizes(c *call) (any, error) {
 func buildKeys(c *call) (any, error) {
 	_, kind, _ := cutMember(c.table.Name)
 	k := plan.Key{Kind: kind}
+	if c.table.index("format") >= 0 && c.has("format") {
+		k.Format = arg[string](c, "format")
+	}
 	switch kind {
 	case "none":
 	case "field":

@@ -118,11 +118,11 @@ func (g *generator) Get(key starlark.Value) (starlark.Value, bool, error) {
 
 func (g *generator) field(name string) *generator {
 	of := g.plan()
-	if of.Kind == "encoded" {
+	if of.Kind == plan.ValueEncoded {
 		of = of.List[0]
 	}
 	b := *g.built
-	b.value = plan.Value{Kind: "field", Text: name, Size: g.lengths[name], List: []plan.Value{of}}
+	b.value = plan.Value{Kind: plan.ValueField, Text: name, Size: g.lengths[name], List: []plan.Value{of}}
 	return g.s.newGenerator(&b)
 }
 
@@ -179,7 +179,7 @@ type conversion struct {
 // reportConversions.
 func (g *generator) String() string {
 	text := g.built.String()
-	if v := g.plan(); v.Kind == "field" {
+	if v := g.plan(); v.Kind == plan.ValueField {
 		text += "[" + strconv.Quote(v.Text) + "]"
 	}
 	if s := g.s; s.running != nil && len(s.formatted) < maxConversions {

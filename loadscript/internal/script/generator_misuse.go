@@ -11,7 +11,7 @@ import (
 )
 
 // scalarGenerators are the members of gen whose values a script may mistake for a condition.
-var scalarGenerators = []string{"pick", "int", "float", "seq", "shared"}
+var scalarGenerators = append(plan.ValueKinds(plan.Scalar), "shared")
 
 // generatorVariables holds, for the binding of each variable that only ever holds a generator, the member of gen that
 // made it.

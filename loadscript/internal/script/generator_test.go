@@ -78,7 +78,7 @@ func TestGeneratorsCompose(t *testing.T) {
 			`-|[1800000000,1800000000012,"2027-01-15\"08.012|012345%"]`},
 		{"", `value = gen.json([gen.float(-0.05, -0.05), gen.float(1.1, 1.1, decimals = 3), gen.float(7, 7, decimals = 0)])`,
 			`-|[-0.05,1.100,7]`},
-		{"", `value = gen.pick([gen.json({"a": gen.filler()}, size = "12B")])`, `-|{"a":"the_"}`},
+		{"", `value = gen.pick([gen.json({"a": gen.filler()}, size = "12B")])`, `-|{"a":"_wat"}`},
 		{rows, `key = row["city"], value = gen.json({"n": gen.seq(), "who": row["name"], "age": row["age"]}), headers = {"h": row["age"]}`,
 			`Köln|{"n":0,"who":"Ann_\"A\"","age":31}|31 007|{"n":1,"who":"Bo","age":null}|-`},
 		{rows, `value = gen.json(dict(row, age = gen.seq()))`,
@@ -105,6 +105,7 @@ func TestSharedValuesAgree(t *testing.T) {
 		{`o = gen.json({"c": {"id": gen.int(1, 1 << 40)}})`, `key = o["c"]["id"], value = o`, `^(\d+)\|{"c":{"id":(\d+)}}$`},
 		{`b = gen.shared(gen.bytes("60B"))`, `value = b, headers = {"b": b}`, `^-\|(.{60})\|(.{60})$`},
 		// Without sharing, these values would come from a pool.
+		{`o = gen.avro("id.avsc", {"id": gen.int(1, 1 << 40)})`, `key = o["id"], value = o`, `^(\d+)\|{"id":(\d+)}$`},
 		{`o = gen.json({"id": gen.int(1, 1 << 40)})`, `key = o["id"], value = gen.avro("id.avsc", o)`, `^(\d+)\|{"id":(\d+)}$`},
 		{`o = gen.avro("id.avsc", gen.json({"id": gen.int(1, 1 << 40)}))`, `key = gen.avro("id.avsc", gen.json({"id": o["id"]})), value = o`,
 			`^{"id":(\d+)}\|{"id":(\d+)}$`},

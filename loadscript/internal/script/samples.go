@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -42,22 +39,21 @@ func (l *layout) usesCells() bool { return l.json || l.column != "" }
 // errNotTable rejects arguments that would have no effect.
 var errNotTable = errors.New("json, column and skip apply only to the rows of a table, such as a .csv or .tsv file")
 
-// samples reads records from a file or directory under the script's directory. notes are its guesses about a
-// table.
+// samples reads records from a file or directory. notes are its guesses about a table.
 func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []string, err error) {
-	rel, f, err := h.openSamples(name)
+	f, err := h.openData(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
 	isDir := err == nil && st.IsDir() && how.allowDir
-	isTable := !isDir && how.records == "lines" && (saved.IsTable(rel) || how.usesCells())
+	isTable := !isDir && how.records == "lines" && (saved.IsTable(name) || how.usesCells())
 	switch {
 	case !isTable && (how.usesCells() || how.skip != nil):
 		return nil, nil, errNotTable
 	case isDir:
-		pool, err = h.readDir(rel)
+		pool, err = h.readDir(name)
 		return pool, nil, err
 	case err == nil && !st.Mode().IsRegular():
 		return nil, nil, errors.New("is not a file")
@@ -66,7 +62,7 @@ func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []stri
 	if err == nil && isTable {
 		pool, notes, err = how.splitTable(text)
 	} else if err == nil {
-		pool, err = how.split(rel, text)
+		pool, err = how.split(name, text)
 	}
 	switch {
 	case err != nil:
@@ -77,29 +73,6 @@ func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []stri
 		return nil, nil, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
 	}
 	return pool, notes, nil
-}
-
-// openSamples opens a file or directory under the script's directory, and returns its clean name.
-func (h scriptDir) openSamples(name string) (string, fs.File, error) {
-	rel := path.Clean(strings.TrimPrefix(name, "//"))
-	switch {
-	case h.root == nil:
-		return "", nil, errors.New("a script without a directory cannot read files")
-	case strings.Contains(name, "://"):
-		return "", nil, errors.New("must be a local file under the script's directory, not a URL")
-	case strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "//") || slices.Contains(strings.Split(name, "/"), ".."):
-		return "", nil, errors.New("must be under the script's directory")
-	case name == "" || strings.ContainsAny(name, "\x00\\"):
-		return "", nil, errors.New("invalid file name")
-	}
-	f, err := h.root.Open(filepath.FromSlash(rel))
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return "", nil, errors.New("file not found: " + h.display(rel))
-		}
-		return "", nil, errors.New("cannot read it: " + reason(err))
-	}
-	return rel, f, nil
 }
 
 // split divides the content of a file that is not a table into records.
@@ -154,8 +127,7 @@ func (l *layout) splitTable(raw []byte) (pool [][]byte, notes []string, err erro
 
 // readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.
 func (h scriptDir) readDir(name string) (pool [][]byte, err error) {
-	files := h.root.FS()
-	entries, err := fs.ReadDir(files, name)
+	entries, err := fs.ReadDir(dataFS(h), name)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read it: %s", reason(err))
 	}
@@ -167,7 +139,7 @@ func (h scriptDir) readDir(name string) (pool [][]byte, err error) {
 		if st, err := e.Info(); err == nil && st.Size() > int64(maxPoolBytes-sum) || len(pool) == maxPool {
 			return nil, fmt.Errorf("the directory exceeds 64MiB or %s files", plan.FormatCount(maxPool))
 		}
-		text, err := fs.ReadFile(files, path.Join(name, e.Name()))
+		text, err := fs.ReadFile(dataFS(h), name+"/"+e.Name())
 		if err != nil {
 			return nil, fmt.Errorf("cannot read %s: %s", e.Name(), reason(err))
 		}
@@ -180,14 +152,11 @@ func (h scriptDir) readDir(name string) (pool [][]byte, err error) {
 	return pool, nil
 }
 
-// content returns the raw content of a file under the script's directory.
+// content returns the raw content of a data file.
 func (h scriptDir) content(name string) ([]byte, error) {
-	if h.root == nil {
-		return nil, errors.New("a script without a directory cannot read files")
-	}
-	f, err := h.root.Open(filepath.FromSlash(path.Clean(strings.TrimPrefix(name, "//"))))
+	f, err := h.openData(name)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read it: %s", reason(err))
+		return nil, err
 	}
 	defer f.Close() // read-only
 	return readBounded(f)

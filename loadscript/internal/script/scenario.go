@@ -35,8 +35,14 @@ func buildScenario(c *call) (any, error) {
 		Verify:      []plan.Invariant{},
 	}
 	for _, r := range c.rest {
-		addFlow(&s, r.(*built).value.(flow))
+		f := r.(*built).value.(flow)
+		addFlow(&s, f)
+		for _, t := range f.others {
+			f.topic = t
+			addFlow(&s, f)
+		}
 	}
+	s.Stream = c.stream(s.Seed)
 	c.s.excuseConversions(s.Name)
 	addReplies(c, &s)
 	addSchedule(c, &s)
@@ -49,6 +55,19 @@ func buildScenario(c *call) (any, error) {
 	return nil, nil
 }
 
+// stream returns the plan.Scenario.Stream of the scenario being declared. Each has its own, except that scenarios which
+// name the same seed ask for the same records.
+func (c *call) stream(seed uint64) int {
+	own := len(c.s.scenarios)
+	if !c.has("seed") {
+		return own
+	}
+	if _, named := c.s.streams[seed]; !named {
+		c.s.streams[seed] = own
+	}
+	return c.s.streams[seed]
+}
+
 func addFlow(s *plan.Scenario, f flow) {
 	if f.replies != nil {
 		return // see addReplies
@@ -58,7 +77,7 @@ func addFlow(s *plan.Scenario, f flow) {
 		return
 	}
 	if f.produce != nil {
-		p := *f.produce
+		p := f.produce.Clone()
 		p.Topic = f.topic.Topic
 		s.Produce = append(s.Produce, p)
 		return

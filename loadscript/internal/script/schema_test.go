@@ -150,7 +150,7 @@ func TestSchemaErrors(t *testing.T) {
 	for args, want := range map[string]string{
 		`value = gen.avro("cart.avsc", gen.json([]))`:                                               `references = ["lib/item.avsc"]`,
 		`value = gen.avro("cart.avsc", gen.json([]), references = ["line.avsc"])`:                   `"line.avsc" is not a valid Avro schema: field of: unknown type "Id"`,
-		`value = gen.avro("cart.avsc", gen.json([]), references = ["no.avsc"])`:                     `"no.avsc" cannot read it`,
+		`value = gen.avro("cart.avsc", gen.json([]), references = ["no.avsc"])`:                     `"no.avsc" file not found`,
 		`value = gen.avro("cart.avsc", gen.json([]), references = ["string.avsc"])`:                 "defines no record",
 		`value = gen.avro("cart.avsc", gen.json([]), references = ["id.avsc", "id.avsc"])`:          "as does another reference",
 		`value = gen.avro("cart.avsc", gen.json([]), references = {"id.avsc": 1})`:                  "a file name or subject",
@@ -190,7 +190,7 @@ func TestProtoFiles(t *testing.T) {
 		t.Errorf("value %q, indexes %q", values[0], f.Value.Schema.Place)
 	}
 	for file, want := range map[string]string{
-		"cycle.proto": "imports itself", "outside.proto": `import "../outside.proto": cannot read it`, "wrong.proto": "line 2",
+		"cycle.proto": "imports itself", "outside.proto": `import "../outside.proto": must be under`, "wrong.proto": "line 2",
 	} {
 		if _, diags := loadProduce(t, value(file), files); !strings.Contains(diags, want) {
 			t.Errorf("%s: got %s, want %s", file, diags, want)

@@ -36,6 +36,9 @@ type Options struct {
 	Subjects []plan.Subject // those that an earlier evaluation has missed; a script cannot use the network
 	DataDir  string         // the directory of a bundled script's files
 
+	// AllowRead lists the files and directories outside the script's own from which it may read data.
+	AllowRead []string
+
 	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
 
 	// OnStep, if set, is called with the current position before each interpreter step.

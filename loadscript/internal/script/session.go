@@ -21,6 +21,7 @@ type session struct {
 	params          params
 	topics          []plan.Topic // defined by topic(…), in order
 	scenarios       []plan.Scenario
+	streams         map[uint64]int // by the seeds that scenarios have named
 	notes           []plan.Problem
 	missingSubjects []string
 	printed         int
@@ -33,8 +34,9 @@ type session struct {
 
 func newSession(opts Options, tables []*Builtin) *session {
 	s := &session{opts: opts, started: time.Now(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
-		modules: map[string]*module{}, tables: tables,
+		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{},
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
+	s.dir.allowed = opts.AllowRead
 	s.diags.sources = &s.sources
 	return s
 }

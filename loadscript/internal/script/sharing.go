@@ -13,7 +13,7 @@ import (
 
 func buildShared(c *call) (any, error) {
 	v := arg[plan.Value](c, "value")
-	if v.Kind == "encoded" {
+	if v.Kind == plan.ValueEncoded {
 		c.reject("value", "share the generator that the schema encodes instead", "", `gen.avro("order.avsc", gen.shared(order))`)
 	}
 	b := &built{table: c.table, pos: c.pos, args: c.given, value: v}
@@ -33,7 +33,7 @@ func (c *call) link(p *plan.Produce) {
 	for _, root := range record {
 		root.Walk(func(v *plan.Value) {
 			switch {
-			case v.Kind == "encoded":
+			case v.Kind == plan.ValueEncoded:
 				c.chooseEncoding(v, all, v != root || (v == &p.Value && p.Key.Kind == "field"))
 			case v.Shared != 0 && picksEncoded(*v):
 				c.reject("value", "a gen.pick of encoded values cannot be shared: share the fields that they have in common", "",
@@ -54,13 +54,13 @@ func (c *call) chooseEncoding(v *plan.Value, recordUses map[int]int, needsJSON b
 	}
 	if alone {
 		*v = e.cheapest(*v, needsJSON)
-	} else if e.limit > 0 && !v.Contains("now") {
+	} else if e.limit > 0 && !v.Contains(plan.ValueNow) {
 		c.reject("value", "values from a pool cannot be shared with the rest of the record: remove pool", "", "")
 	}
 }
 
 func picksEncoded(v plan.Value) bool {
-	return v.Kind == "pick" && slices.ContainsFunc(v.List, func(e plan.Value) bool { return e.Kind == "encoded" || picksEncoded(e) })
+	return v.Kind == plan.ValuePick && slices.ContainsFunc(v.List, func(e plan.Value) bool { return e.Kind == plan.ValueEncoded || picksEncoded(e) })
 }
 
 // share replaces the generators of a record by copies in which the shared values are numbered.
@@ -74,7 +74,7 @@ func (s *session) share(record []*plan.Value) {
 	for _, v := range record {
 		v.Walk(func(v *plan.Value) {
 			v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List)
-			if v.Kind == "field" {
+			if v.Kind == plan.ValueField {
 				add(v.List[0].Origin)
 			} else if v.Origin != 0 && s.generators[v.Origin-1].shared {
 				add(v.Origin)
@@ -125,7 +125,7 @@ func draws(v plan.Value) map[int]int {
 	if v.Shared != 0 {
 		return uses
 	}
-	if v.Origin != 0 && slices.Contains([]string{"uuid", "int", "float", "pick", "text", "bytes"}, v.Kind) {
+	if v.Origin != 0 && v.Is(plan.Random) {
 		uses[v.Origin] = 1
 		return uses
 	}
@@ -133,7 +133,7 @@ func draws(v plan.Value) map[int]int {
 		addUses(uses, draws(f.Value), 1)
 	}
 	for i, e := range v.List {
-		if v.Kind == "template" {
+		if v.Kind == plan.ValueTemplate {
 			addUses(uses, draws(e), strings.Count(v.Text, plan.Placeholder(i)))
 			continue
 		}

@@ -86,7 +86,7 @@ var stageTables = []*Builtin{
 		Name: "shape.curve", Since: since, Max: 1, Returns: "a list of ramp(…) stages named curve-1, curve-2, …", build: buildCurve,
 		Doc: "Replays a recorded rate curve. The CSV file has a time and a rate per row, and the rate is interpolated linearly. Times are " +
 			"clock times, dates, Unix times (seconds to nanoseconds), durations or seconds. Exports of Grafana, pandas and spreadsheets work: " +
-			"any common delimiter, title rows, an index column, decimal commas and gaps. An ambiguous file is an error. The file must be under the script's directory.",
+			"any common delimiter, title rows, an index column, decimal commas and gaps. An ambiguous file is an error. The file must be under the script's directory or a path of --allow-read.",
 		Example: `shape.curve("lib/monday.csv", duration = "10m", peak = "5k/s")`,
 		Params: []Param{
 			{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/monday.csv"`},

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -53,7 +54,7 @@ var valueTables = []*Builtin{
 		Name: "gen.file", Since: since, Max: 1, Returns: forValue, build: buildFile,
 		Doc: `Cycles through the records of a file. Inside JSON, they are strings unless all are JSON objects or arrays; rows["name"] is a field of the current one. ` +
 			"Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
-			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory and at most 64MiB.",
+			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read, and at most 64MiB.",
 		Example: `gen.file("lib/orders.ndjson")`,
 		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
 			Example: `"lib/orders.ndjson"`}, fileHeader,
@@ -85,7 +86,7 @@ var valueTables = []*Builtin{
 		Example: `gen.schema("lib/order.avsc", fields = {"id": gen.seq()})`,
 		Params: []Param{
 			{Name: "file", Type: optional(typeString), Default: starlark.None, Example: `"lib/order.avsc"`,
-				Doc: "an .avsc or .proto file, a descriptor set or a JSON Schema, under the script's directory; None: read the subject"},
+				Doc: "an .avsc or .proto file, a descriptor set or a JSON Schema, relative to the script's directory; None: read the subject"},
 			{Name: "fields", Type: typeNamedValues, Default: starlark.NewDict(0), Example: `{"id": gen.seq()}`,
 				Doc: `constants or generators for some fields, written as for gen.avro and gen.protobuf; "customer.id", or a nested dict, names a field ` +
 					"inside another, or inside each item of an array"},
@@ -101,13 +102,13 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.avro", Since: since, Max: 2, Returns: forValue, build: buildAvro,
 		Doc: "Avro-encoded values. They are converted from a JSON generator (gen.json, gen.file or gen.custom), and can also be keys. " +
-			"A value that contains gen.seq(), gen.uuid() or gen.now() is encoded for each record; others are encoded before the run, which cycles through them. " +
+			"A value that contains gen.seq(), gen.uuid(), gen.email() or gen.now() is encoded for each record; others are encoded before the run, which cycles through them. " +
 			`A decimal is 12.34 or "12.34". Dates, times and timestamps are numbers, ISO 8601 text or gen.now(). A duration is {"months": 1, "days": 2, "milliseconds": 3}. ` +
 			`A union takes the first branch that fits, or the one named as in {"string": "x"}. In bytes and fixed, each character up to U+00FF is one byte. ` +
 			"With `run --schema-registry URL`, the schema is looked up, registered if it is missing, and each value is prefixed with its ID.",
 		Example: `gen.avro("lib/payment.avsc", gen.json({"id": gen.uuid(), "at": gen.now(), "amount": "12.34", "item": {"name": "lamp"}}), references = ["lib/item.avsc"])`,
 		Params: slices.Concat([]Param{
-			{Name: "schema", Type: typeString, Doc: "schema file, under the script's directory", Example: `"lib/order.avsc"`},
+			{Name: "schema", Type: typeString, Doc: "schema file, relative to the script's directory", Example: `"lib/order.avsc"`},
 			{Name: "value", Type: typeValue,
 				Doc:     "generator of the values, as JSON; other text, such as gen.uuid(), is a string",
 				Example: `gen.json({"id": gen.seq()})`},
@@ -126,7 +127,7 @@ var valueTables = []*Builtin{
 			"The JSON follows Protobuf's JSON mapping: bytes are base64, and gen.now() fills a google.protobuf.Timestamp.",
 		Example: `gen.protobuf("lib/shop.desc", gen.json({"id": gen.int(1, 1000)}), message = "shop.Order")`,
 		Params: append([]Param{
-			{Name: "descriptors", Type: typeString, Doc: ".proto file or descriptor set, under the script's directory", Example: `"lib/shop.desc"`},
+			{Name: "descriptors", Type: typeString, Doc: ".proto file or descriptor set, relative to the script's directory", Example: `"lib/shop.desc"`},
 			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON", Example: `gen.json({"id": gen.seq()})`},
 			{Name: "message", Type: typeName, Doc: "message type", Example: `"shop.Order"`},
 		}, encodedParams...),
@@ -137,12 +138,16 @@ var valueTables = []*Builtin{
 			"With `run --schema-registry URL`, it is looked up, registered if it is missing, and each value is prefixed with its ID.",
 		Example: `gen.json_schema("lib/order.schema.json", gen.json({"id": gen.seq()}))`,
 		Params: append([]Param{
-			{Name: "schema", Type: typeString, Doc: "schema file, under the script's directory", Example: `"lib/order.schema.json"`},
+			{Name: "schema", Type: typeString, Doc: "schema file, relative to the script's directory", Example: `"lib/order.schema.json"`},
 			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON", Example: `gen.json({"id": gen.seq()})`},
 		}, encodedParams...),
 	},
-	leafTable("gen.seq", "0, 1, 2, … over all producers of the flow.", "gen.seq()"),
-	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed.", "gen.uuid()"),
+	{
+		Name: "gen.seq", Since: since, Max: 1, Returns: forValue, build: buildSeq,
+		Doc: "0, 1, 2, … over all producers of the flow. Each flow and each scenario counts on its own.", Example: "gen.seq()",
+		Params: []Param{{Name: "start", Type: typeCount, Default: starlark.MakeInt(0), Doc: "the first number", Example: "1000000"}},
+	},
+	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed. Each scenario gets other ones.", "gen.uuid()"),
 	{
 		Name: "gen.now", Since: since, Max: 1, Returns: forValue, build: buildNow,
 		Doc: "The time at which the record is sent, in UTC.", Example: `gen.now("unix_ms")`,
@@ -150,7 +155,7 @@ var valueTables = []*Builtin{
 			Doc: `"unix", "unix_ms", "unix_us" or "unix_ns" for a number, or strftime directives as in "%Y-%m-%d %H:%M:%S.%f", ` +
 				"where %f is microseconds and %L milliseconds; None: RFC 3339 with microseconds"}},
 	},
-	leafTable("gen.filler", "Padding that brings the enclosing gen.json or gen.template to its size.",
+	leafTable("gen.filler", "Text like that of gen.text, which brings the enclosing gen.json or gen.template to its size.",
 		`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`),
 	{
 		Name: "gen.pick", Since: since, Max: 1, Returns: forValue, build: buildPick,
@@ -186,6 +191,33 @@ var valueTables = []*Builtin{
 			{Name: "hi", Type: typeInt64, Doc: "maximum, inclusive", Example: "100"},
 		},
 	},
+	{
+		Name: "gen.bool", Since: since, Max: 1, Returns: forValue, build: buildBool,
+		Doc: "A random boolean.", Example: `gen.bool("10%")`,
+		Params: []Param{{Name: "probability", Type: typePercent, Default: starlark.Float(0.5), Doc: "fraction of the values that are true"}},
+	},
+	{
+		Name: "gen.name", Since: since, Max: 1, Returns: forValue, build: buildName,
+		Doc: "A random name of a person, such as Ada Novak.", Example: "gen.name()",
+		Params: []Param{{Name: "part", Type: choice("part", plan.NameParts), Default: starlark.String("full"), Doc: "which part of the name"}},
+	},
+	{
+		Name: "gen.email", Since: since, Max: 1, Returns: forValue, build: buildEmail,
+		Doc: "A random e-mail address, such as ada.novak417@example.org. Addresses can repeat.", Example: "gen.email()",
+		Params: []Param{{Name: "domain", Type: optional(typeName), Default: starlark.None, Example: `"shop.example"`,
+			Doc: "the part after the @; None: example.com, example.net or example.org, which receive no mail"}},
+	},
+	{
+		Name: "gen.list", Since: since, Max: 2, Returns: forValue, build: buildList,
+		Doc: "A JSON array of a uniformly random length.", Example: `gen.list({"sku": gen.int(1, 999)}, min = 1, max = 5)`,
+		Params: []Param{
+			{Name: "item", Type: typeItem, Doc: "a generator, dict or constant, which is drawn for each item"},
+			{Name: "min", Type: intRange(0, plan.MaxListItems), Doc: "fewest items", Example: "1"},
+			{Name: "max", Type: optional(intRange(0, plan.MaxListItems)), Default: starlark.None, Doc: "most items; None: min", Example: "5"},
+		},
+	},
+	binaryTable(32, "IntegerSerializer"),
+	binaryTable(64, "LongSerializer"),
 
 	sizesTable("sizes.fixed", "A fixed size.", `sizes.fixed("1KiB")`, 1, Param{Name: "size", Type: typeSize, Doc: "the size"}),
 	sizesTable("sizes.uniform", "Uniformly distributed sizes.", `sizes.uniform("100B", "2KiB")`, 2,
@@ -205,20 +237,21 @@ var valueTables = []*Builtin{
 	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
 		"keys.sequential()", 1,
 		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
-			Doc: "wrap around after this many keys; None: never", Example: "1000000"}),
+			Doc: "wrap around after this many keys; None: never", Example: "1000000"}, keyFormat),
 	keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.",
-		"keys.round_robin(100000)", 1, keyCount),
-	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount),
+		"keys.round_robin(100000)", 1, keyCount, keyFormat),
+	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount, keyFormat),
 	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.",
 		"keys.zipf(100000, s = 0.99)", 1, keyCount,
-		Param{Name: "s", Type: floatRange(0, 10), Default: starlark.Float(0.99), Doc: "skew: 0.5 is mild, 0.99 matches YCSB, 2 is extreme"}),
+		Param{Name: "s", Type: floatRange(0, 10), Default: starlark.Float(0.99), Doc: "skew: 0.5 is mild, 0.99 matches YCSB, 2 is extreme"},
+		keyFormat),
 	keysTable("keys.hot", "Hot keys: a small fraction of the keys receives a large fraction of the records.",
 		"keys.hot(keys = 1000000, hot = 0.01, share = 0.8)", 1,
 		Param{Name: "keys", Type: typeKeyCount, Doc: "number of keys", Example: "1000000"},
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
-			Doc: "fraction of the records that use hot keys", Example: "0.8"}),
-	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory and at most 64MiB.",
+			Doc: "fraction of the records that use hot keys", Example: "0.8"}, keyFormat),
+	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read, and at most 64MiB.",
 		`keys.file("lib/customers.txt")`, 1,
 		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader, fileSkip,
 		Param{Name: "column", Type: optional(typeString), Default: starlark.None,
@@ -232,7 +265,7 @@ var valueTables = []*Builtin{
 // encodedParams are shared by the schema-encoded generators.
 var encodedParams = []Param{
 	{Name: "pool", Type: optional(intRange(1, maxPool)), Default: starlark.None, Example: "1000",
-		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.now() or keys.field, otherwise 1,000"},
+		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.email(), gen.now() or keys.field, otherwise 1,000"},
 	{Name: "subject", Type: optional(typeName), Default: starlark.None,
 		Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
 }
@@ -247,7 +280,9 @@ var fileSkip = Param{Name: "skip", Type: optional(intRange(0, maxPool)), Default
 var (
 	typeKeyCount = intRange(1, math.MaxInt32)
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
-	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None,
+	keyFormat    = Param{Name: "format", Type: choice("format", plan.KeyFormats), Default: starlark.String("text"), Example: `"int64"`,
+		Doc: "how key 7 is written: as key-7, as 7, or in binary as by Kafka's IntegerSerializer or LongSerializer"}
+	sizesMax = Param{Name: "max", Type: optional(typeSize), Default: starlark.None,
 		Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
 )
 
@@ -255,6 +290,15 @@ func leafTable(name, doc, example string) *Builtin {
 	_, kind, _ := cutMember(name)
 	return &Builtin{Name: name, Doc: doc, Example: example, Since: since, Returns: forValue,
 		build: func(*call) (any, error) { return plan.Value{Kind: kind}, nil }}
+}
+
+func binaryTable(bits int, serializer string) *Builtin {
+	name := fmt.Sprint("gen.int", bits)
+	return &Builtin{Name: name, Since: since, Max: 1, Returns: "a generator, for a whole key, value or header",
+		Doc:     fmt.Sprintf("An integer in %d big-endian bytes, as Kafka's %s writes it.", bits/8, serializer),
+		Example: name + "(gen.int(1, 1000))",
+		Params:  []Param{{Name: "value", Type: typeItem, Doc: "a generator of integers, such as gen.seq() or a column of a file"}},
+		build:   func(c *call) (any, error) { return buildBinary(c, bits) }}
 }
 
 func sizesTable(name, doc, example string, positional int, params ...Param) *Builtin {

@@ -19,7 +19,7 @@ import (
 // Descriptions of expected values, for error messages.
 const (
 	wantTopic    = `a topic("…") or its name`
-	wantValue    = `a generator such as gen.bytes("1KiB")`
+	wantValue    = `a generator such as gen.bytes("1KiB"), a dict, a list or a string`
 	wantKey      = `a key distribution such as keys.zipf(100000), or a generator such as gen.template("order-{{seq}}")`
 	wantFlow     = "a flow: produce(…), consume(…), share_consume(…), process(…), watch(…) or replies(…)"
 	wantStages   = "a list of stages: hold(…), ramp(…), wave(…), steps(…)"
@@ -58,6 +58,7 @@ var (
 	typeCount    = unitType[units.Count]("count", units.WantCount, "1000")
 	typeName     = &argType{name: "name", want: "a name", example: `"peak"`, unpack: unpackName}
 	typeTopic    = &argType{name: "topic", want: wantTopic, example: `"orders"`, unpack: unpackTopic}
+	typeTopics   = &argType{name: "topics", want: wantTopic + ", or a list of them", example: `"orders"`, unpack: unpackTopics}
 	typeValue    = &argType{name: "values", want: wantValue, example: `gen.bytes("1KiB")`, unpack: unpackValue}
 	typeKey      = &argType{name: "keys", want: wantKey, example: "keys.zipf(100000)", unpack: unpackKey}
 	typeFlow     = &argType{name: "flow", want: wantFlow, example: `produce("orders")`, unpack: unpackFlow}
@@ -255,6 +256,28 @@ func unpackTopic(c *conv, v starlark.Value) any {
 	return nil
 }
 
+// unpackTopics returns a topicUse for one topic, and a slice of them for a list.
+func unpackTopics(c *conv, v starlark.Value) any {
+	switch v.(type) {
+	case *starlark.List, starlark.Tuple:
+	default:
+		return unpackTopic(c, v)
+	}
+	var list []topicUse
+	listed := map[string]bool{}
+	items(c, v, wantTopic, func(v starlark.Value) {
+		t, ok := unpackTopic(c, v).(topicUse)
+		if ok && listed[t.Name] {
+			c.reject(problem{off: -1, msg: fmt.Sprintf("%q is listed twice", t.Name)})
+		}
+		list, listed[t.Name] = append(list, t), true
+	})
+	if len(list) == 0 && !c.broken {
+		c.reject(problem{off: -1, msg: "the list is empty: name at least one topic"})
+	}
+	return list
+}
+
 func unpackTopicName(c *conv, v starlark.Value) any {
 	s, ok := starlark.AsString(v)
 	if !ok {
@@ -276,39 +299,6 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 			msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", diag.Clip(s, 40), r)})
 	}
 	return s
-}
-
-func unpackValue(c *conv, v starlark.Value) any {
-	if s, ok := v.(starlark.String); ok {
-		p := problem{text: string(s), width: len(s),
-			msg: "must be " + wantValue + ", not the string " + diag.Clip(strconv.Quote(string(s)), 40)}
-		if _, err := units.ParseSize(string(s)); err == nil {
-			p.suggest = fmt.Sprintf("gen.bytes(%q)", string(s))
-		}
-		c.reject(p)
-		return nil
-	}
-	if b := result(c, v, wantValue, "gen"); b != nil {
-		return b.value
-	}
-	return nil
-}
-
-// maxRandomKey is the default maximum, in bytes, of a key whose size distribution has none.
-const maxRandomKey = 1024
-
-func unpackKey(c *conv, v starlark.Value) any {
-	if v == starlark.None {
-		return plan.Key{Kind: "none"}
-	}
-	if b := result(c, v, wantKey, "keys", "gen"); b != nil {
-		if generator, ok := b.value.(plan.Value); ok {
-			generator = clamped(generator, maxRandomKey)
-			return plan.Key{Kind: "generated", Value: &generator}
-		}
-		return b.value
-	}
-	return nil
 }
 
 func unpackFlow(c *conv, v starlark.Value) any {

@@ -110,7 +110,7 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 	case *generator:
 		return v.plan()
 	case *starlark.Dict:
-		out := plan.Value{Kind: "json", Fields: []plan.Field{}}
+		out := plan.Value{Kind: plan.ValueJSON, Fields: []plan.Field{}}
 		for _, kv := range v.Items() { // insertion order
 			name, ok := starlark.AsString(kv[0])
 			if !ok {
@@ -121,9 +121,9 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		}
 		return out
 	case *starlark.List:
-		out := plan.Value{Kind: "json", List: []plan.Value{}}
+		out := plan.Value{Kind: plan.ValueJSON, List: []plan.Value{}}
 		if v.Len() == 0 { // a json value without fields or elements is an object
-			out.Kind, out.Text = "const", "[]"
+			out.Kind, out.Text = plan.ValueConst, "[]"
 		}
 		for i := range v.Len() {
 			out.List = append(out.List, t.value(v.Index(i), depth+1))
@@ -132,13 +132,13 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 	case starlark.Tuple:
 		return t.value(starlark.NewList(v), depth)
 	case units.Dur:
-		return plan.Value{Kind: "const", Text: strconv.Quote(v.String())}
+		return plan.Value{Kind: plan.ValueConst, Text: strconv.Quote(v.String())}
 	case starlark.NoneType, starlark.Bool, starlark.Int, starlark.Float, starlark.String:
 		text, err := starlark.Call(&starlark.Thread{}, json.Module.Members["encode"], starlark.Tuple{v}, nil)
 		if err != nil {
 			return t.reject(fmt.Sprintf("%s cannot be written as JSON", units.Describe(v)))
 		}
-		return plan.Value{Kind: "const", Text: string(text.(starlark.String))}
+		return plan.Value{Kind: plan.ValueConst, Text: string(text.(starlark.String))}
 	}
 	return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(v)))
 }
@@ -167,7 +167,7 @@ func unpackNamedValues(c *conv, v starlark.Value) any {
 
 // unpackPickList returns a pick of a list's items, or of a dict's keys with its values as their weights.
 func unpackPickList(c *conv, v starlark.Value) any {
-	pick := plan.Value{Kind: "pick"}
+	pick := plan.Value{Kind: plan.ValuePick}
 	if d, ok := v.(*starlark.Dict); ok {
 		var weights starlark.Tuple
 		for _, kv := range d.Items() {
