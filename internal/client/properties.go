@@ -54,8 +54,9 @@ type line struct {
 	without string // the part of an applied property that has no effect
 }
 
-// ReadProperties reads a file. The error lists the properties that the table refuses.
-func ReadProperties(path string) (*Properties, error) {
+// ReadProperties reads a file, and then the overrides of a command line, which have no Line. The error lists the
+// properties that the table refuses.
+func ReadProperties(path string, overrides ...properties.Entry) (*Properties, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -71,7 +72,7 @@ func ReadProperties(path string) (*Properties, error) {
 	if b, err = textfile.Decode(b); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	p := NewProperties(path, properties.Parse(b))
+	p := NewProperties(path, append(properties.Parse(b), overrides...))
 	p.tolerateStrayLines()
 	return p, p.Err()
 }
@@ -109,6 +110,8 @@ func NewProperties(path string, entries []properties.Entry) *Properties {
 		l.classify(d)
 		if earlier := p.byName[d.names[0]]; earlier != nil && earlier.value == l.value {
 			earlier.Status = "" // a repetition is not worth a report
+		} else if earlier != nil && l.Line == 0 {
+			earlier.Status, earlier.Reason = NoEffect, "the command line overrides it"
 		} else if earlier != nil {
 			earlier.Status, earlier.Reason = NoEffect, fmt.Sprintf("line %d overrides it", l.Line)
 		}
@@ -165,6 +168,28 @@ func (p *Properties) Take(name string) string {
 	}
 	p.set(name, Applied, "")
 	return p.byName[name].value
+}
+
+// TakeUnlisted is Take for a property that the table lacks, because only one command uses it.
+func (p *Properties) TakeUnlisted(name string) string {
+	for _, l := range slices.Backward(p.lines) {
+		if l.Name == name {
+			l.Status, l.Reason, l.Unknown = Applied, "", false
+			return l.value
+		}
+	}
+	return ""
+}
+
+// CommandLine is the place of the properties that come from no file.
+const CommandLine = "command line"
+
+// Place returns "path:line" for a line of the file, and CommandLine for line 0.
+func (p *Properties) Place(line int) string {
+	if line == 0 {
+		return CommandLine
+	}
+	return fmt.Sprintf("%s:%d", p.Path, line)
 }
 
 // TakeInt is Take for a property that the table checks to be a number. It rounds a fraction up, and returns 0 if the file
@@ -236,7 +261,7 @@ func (p *Properties) Err() error {
 	var list []string
 	for _, l := range p.lines {
 		if l.Status == Refused && len(list) < maxListed {
-			list = append(list, fmt.Sprintf("%s:%d: %s: %s", p.Path, l.Line, cmp.Or(l.Name, "this line"), l.Reason))
+			list = append(list, fmt.Sprintf("%s: %s: %s", p.Place(l.Line), cmp.Or(l.Name, "this line"), l.Reason))
 		}
 	}
 	if list == nil {

@@ -12,14 +12,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/omb"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
@@ -164,7 +165,28 @@ type scriptFlags struct {
 	files     clientFiles   // read from config and driver
 	defaults  plan.Defaults // that config gave to the script
 
-	registry func() (*schema.Registry, error) // opens the one that the command's flags name; nil: it has no such flags
+	// registryFlags and secure are nil if the command has no such flags.
+	registryFlags *registryFlags
+	secure        *securityFlags
+	secured       *client.Security
+	// use and clusterLimit say whether read may contact the cluster, and how long it waits for it.
+	use          clusterUse
+	clusterLimit time.Duration
+}
+
+// namedBrokers returns the brokers of the flags and files. A script can name others.
+func (f *scriptFlags) namedBrokers() []string { return f.files.brokers(script.SplitBrokers(f.brokers)) }
+
+// security returns the TLS and SASL settings for the brokers. It reads their files once, because they may be pipes.
+func (f *scriptFlags) security(brokers []string) (client.Security, error) {
+	if f.secured == nil {
+		s, err := f.secure.security(brokers, f.files.connection())
+		if err != nil {
+			return s, err
+		}
+		f.secured = &s
+	}
+	return *f.secured, nil
 }
 
 // read evaluates the script or imports the workload.
@@ -172,11 +194,15 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 	if f.omb == "" {
 		o := f.options(path, settings, stderr)
 		o.Defaults = tuning.Defaults(f.files.config, plan.Defaults{})
-		if path == plainScript {
-			o.Settings = append(plainSettings(o.Defaults), settings...)
-		}
 		f.defaults = o.Defaults
-		return f.readWithSchemas(ctx, o, path == plainScript)
+		registry, err := f.registry(f.namedBrokers())
+		switch {
+		case err != nil:
+			return &script.Script{}, err
+		case path == plainScript:
+			return f.readPlain(ctx, o, registry)
+		}
+		return readWithSubjects(ctx, o, registry)
 	}
 	s, driver, err := omb.Load(path, f.driver, f.files.config)
 	f.files.driver = driver
@@ -278,10 +304,8 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		out.brokers = script.SplitBrokers(f.brokers)
 	}
 	out.brokers = f.files.brokers(out.brokers)
-	for _, b := range out.brokers {
-		if _, port, err := net.SplitHostPort(b); err != nil || port == "" {
-			return nil, usagef("--brokers %s: %q is not host:port; for example --brokers localhost:9092", strings.Join(out.brokers, ","), b)
-		}
+	if err := checkBrokers(out.brokers); err != nil {
+		return nil, err
 	}
 	if err := f.applyTo(cmd.Flags(), out.plan); err != nil {
 		return nil, err
@@ -298,6 +322,15 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		report.Printf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)
 	}
 	return out, nil
+}
+
+func checkBrokers(brokers []string) error {
+	for _, b := range brokers {
+		if _, port, err := net.SplitHostPort(b); err != nil || port == "" {
+			return usagef("--brokers %s: %q is not host:port; for example --brokers localhost:9092", strings.Join(brokers, ","), b)
+		}
+	}
+	return nil
 }
 
 // applyTo applies --only and --seed.
@@ -398,7 +431,7 @@ func unknownSettings(cmd *cobra.Command, path string, s *script.Script) error {
 		if set.Name == "brokers" || slices.Contains(commonSettings, set.Name) {
 			continue
 		}
-		candidates := append(flagNames(cmd.Flags()), commonSettings...)
+		candidates := slices.Concat(flagNames(cmd.Flags()), commonSettings, []string{"scenario"})
 		for _, p := range s.Params {
 			candidates = append(candidates, script.Dashed(p.Name))
 		}
@@ -406,7 +439,9 @@ func unknownSettings(cmd *cobra.Command, path string, s *script.Script) error {
 		if strings.HasPrefix(set.Flag, "-p ") {
 			msg = fmt.Sprintf("%s: unknown parameter", set.Flag)
 		}
-		if n := diag.Nearest(set.Name, candidates); n != "" {
+		if set.Name == "scenario" {
+			msg += ": it takes the place of a script; --only NAME selects a scenario of a script"
+		} else if n := diag.Nearest(set.Name, candidates); n != "" {
 			msg += fmt.Sprintf(": did you mean --%s?", n)
 		} else {
 			msg += fmt.Sprintf(": %s declares %s", path, declaredNames(s.Params))

@@ -55,11 +55,13 @@ func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f
 				return err
 			}
 		}
+		if len(cl.scripts) == 0 && len(cl.settings)+len(f.params) > 0 {
+			if err := cl.chooseScript(); err != nil {
+				return err
+			}
+		}
 		if cl.help {
 			return scriptHelp(cmd, cl, f, stdout, stderr)
-		}
-		if len(cl.scripts) == 0 && len(cl.settings)+len(f.params) > 0 {
-			cl.scripts = []string{plainScript}
 		}
 		if len(cl.scripts) == 0 {
 			return usagef("%s needs a script, or a load: %s @std/smoke.star, %[1]s --topic orders --rate 2k/s",
@@ -129,6 +131,8 @@ is a script error (107), reported before anything starts.
 Parameters that the script declares with param() become flags; ` + "`loadscript run SCRIPT --help`" + ` lists them. --rate,
 --duration and --nodes work with every script: if it does not declare them, all rates and times scale proportionally.
 Without a script, --topic, --rate, --duration and --size define a constant load (` + "`loadscript run @std/load.star --help`" + `).
+An existing topic then gets records with the schema of its newest one; if that is unclear, nothing is sent.
+--scenario throughput|stress|soak|spike runs the bundled script of that name, and --help after it lists its flags.
 
 Every run reports the incidents that it observes: brokers that go down, shrinking ISRs and leader changes. To cause them
 on your own cluster, give --hook or --while. Hooks apply the script's kill and restart faults; if it has no faults, they
@@ -159,6 +163,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB
   loadscript run --topic orders --brokers host1:9092 \
       --schema-registry http://host1:8081
+  loadscript run --scenario spike --duration 5m --rate 1000 --spike-rate 10000
   loadscript run - < my.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			return run(cmd, cl, f, secure, repeats, part, opts)
 		})
@@ -196,17 +201,18 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 			return usagef("results directory %s: %s", opts.Out, describeFileError(err))
 		}
 	}
+	f.use, f.clusterLimit = loading, opts.Prepare
 	l, err := load(cmd.Context(), cmd, path, f, settings, opts.Stderr)
 	if err != nil {
 		return err
 	}
 	opts.Brokers, opts.Only = l.brokers, f.only
-	if opts.Security, err = secure.security(l.brokers, f.files.connection()); err != nil {
+	if opts.Security, err = f.security(l.brokers); err != nil {
 		return err
 	}
 	opts.Properties = f.files.outcomes(opts.Stderr)
 	client.WarnUnused(opts.Stderr, secure.mechanism, secure.tokenFile)
-	if opts.Registry, err = opts.RegistryFlags.registry(secure.ca); err != nil {
+	if opts.Registry, err = f.registry(l.brokers); err != nil {
 		return err
 	}
 	if opts.Segment, opts.RunID, err = part.read(cmd.Flags(), l.plan, l.brokers, repeats); err != nil {
@@ -377,6 +383,9 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 			if err != nil {
 				return err
 			}
+			if !asJSON {
+				f.use, f.clusterLimit = previewing, surveyTimeout
+			}
 			l, err := load(cmd.Context(), cmd, path, f, settings, stderr)
 			if err != nil {
 				return err
@@ -387,7 +396,7 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 			if asJSON {
 				return writeJSON(stdout, l.plan)
 			}
-			security, err := secure.security(l.brokers, f.files.connection())
+			security, err := f.security(l.brokers)
 			if err != nil {
 				return err
 			}

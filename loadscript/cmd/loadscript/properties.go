@@ -42,7 +42,7 @@ func plainSettings(d plan.Defaults) (list []script.Setting) {
 	add(d.Acks != "", "acks", d.Acks)
 	add(d.Compression != "", "compression", d.Compression)
 	add(d.Linger > 0, "linger", fmt.Sprintf("%dms", d.Linger.Milliseconds()))
-	add(d.BatchBytes > 0, "batch", fmt.Sprintf("%dB", d.BatchBytes))
+	add(d.BatchBytes > 0, "batch", "auto")
 	return list
 }
 
@@ -69,9 +69,9 @@ func (c clientFiles) outcomes(notes io.Writer) (list []report.ClientProperty) {
 			list = append(list, report.ClientProperty{File: p.Path, Line: o.Line, Name: o.Name, Value: o.Value,
 				Status: string(o.Status), Reason: o.Reason})
 			if o.Status != client.Applied {
-				report.Printf(notes, "%s:%d: note: %s is not applied: %s\n", p.Path, o.Line, cmp.Or(o.Name, "this line"), o.Reason)
+				report.Printf(notes, "%s: note: %s is not applied: %s\n", p.Place(o.Line), cmp.Or(o.Name, "this line"), o.Reason)
 			} else if o.Reason != "" {
-				report.Printf(notes, "%s:%d: note: %s is applied %s\n", p.Path, o.Line, o.Name, o.Reason)
+				report.Printf(notes, "%s: note: %s is applied %s\n", p.Place(o.Line), o.Name, o.Reason)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 type registryFlags struct {
 	url, user, passwordFile string
 	ca, cert, key           string
+	tokenFile               string
 }
 
 func (f *registryFlags) add(flags *pflag.FlagSet) {
@@ -22,6 +23,8 @@ func (f *registryFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.user, "schema-registry-user", "", "user `name` or API key for the schema registry")
 	flags.StringVar(&f.passwordFile, "schema-registry-password-file", "",
 		"`file` whose first line is the schema registry's password or API secret")
+	flags.StringVar(&f.tokenFile, "schema-registry-token-file", "",
+		"`file` with a bearer token for the schema registry (default: the cluster's OAuth token, if it has one)")
 	flags.StringVar(&f.ca, "schema-registry-ca", "",
 		"PEM `file` of CA certificates to trust for the schema registry (default: the system's and --tls-ca)")
 	flags.StringVar(&f.cert, "schema-registry-cert", "", "PEM `file` with the client certificate for the schema registry")
@@ -29,14 +32,17 @@ func (f *registryFlags) add(flags *pflag.FlagSet) {
 }
 
 // registry loads the files that the flags name, and returns nil without --schema-registry. brokerCA is --tls-ca.
-func (f *registryFlags) registry(brokerCA string) (r *schema.Registry, err error) {
+func (f *registryFlags) registry(brokerCA string, cluster client.Security) (r *schema.Registry, err error) {
 	if f.url == "" {
 		if *f != (registryFlags{}) {
 			return nil, usagef("the --schema-registry-… flags require --schema-registry URL")
 		}
 		return nil, nil
 	}
-	opts := schema.Options{URL: f.url, User: f.user}
+	opts := schema.Options{URL: f.url, User: f.user, TokenFile: f.tokenFile, ClusterToken: cluster.Token}
+	if cluster.Token == nil && cluster.TokenFile != "" {
+		opts.ClusterToken = client.TokenFromFile(cluster.TokenFile)
+	}
 	if f.passwordFile != "" {
 		if opts.Password, err = client.ReadPassword(registryFlag, f.passwordFile); err != nil {
 			return nil, usagef("%v", err)

@@ -80,18 +80,18 @@ func TestRegistryFlags(t *testing.T) {
 		flags          registryFlags
 		brokerCA, want string
 	}{
-		{registryFlags{s.URL, "key", password, cert, cert, key}, "", "<nil>"},
-		{registryFlags{s.URL, "key", password, "", cert, key}, cert, "<nil>"},
-		{registryFlags{s.URL, "key", password, "", cert, key}, "", "name its CA with --schema-registry-ca"},
-		{registryFlags{s.URL, "key", password, cert, "", ""}, "", "subject t-value: 127.0.0.1"}, // an alert or a reset
-		{registryFlags{s.URL, "other", password, cert, cert, key}, "", "401 Unauthorized; check --schema-registry-user"},
-		{registryFlags{s.URL, "key", filepath.Join(dir, "empty"), "", "", ""}, "", "the first line is empty"},
+		{registryFlags{s.URL, "key", password, cert, cert, key, ""}, "", "<nil>"},
+		{registryFlags{s.URL, "key", password, "", cert, key, ""}, cert, "<nil>"},
+		{registryFlags{s.URL, "key", password, "", cert, key, ""}, "", "name its CA with --schema-registry-ca"},
+		{registryFlags{s.URL, "key", password, cert, "", "", ""}, "", "subject t-value: 127.0.0.1"}, // an alert or a reset
+		{registryFlags{s.URL, "other", password, cert, cert, key, ""}, "", "401 Unauthorized; check --schema-registry-user"},
+		{registryFlags{s.URL, "key", filepath.Join(dir, "empty"), "", "", "", ""}, "", "the first line is empty"},
 		{registryFlags{url: s.URL, cert: cert}, "", "must be used together"},
 		{registryFlags{url: s.URL, ca: password}, "", "no PEM certificate"},
 		{registryFlags{url: strings.Replace(s.URL, "https", "http", 1), ca: cert}, "", "require an https:// URL"},
 		{registryFlags{user: "key"}, "", "require --schema-registry URL"},
 	} {
-		r, err := c.flags.registry(c.brokerCA)
+		r, err := c.flags.registry(c.brokerCA, client.Security{})
 		if err == nil {
 			err = r.Register(t.Context(), &plan.Plan{Scenarios: []plan.Scenario{{Produce: []plan.Produce{{
 				Topic: plan.Topic{Name: "t"}, Value: plan.Value{Kind: "pool", Schema: &plan.Schema{Kind: "avro"}},
@@ -197,7 +197,7 @@ func TestTopicIsLoadedFromItsSubjects(t *testing.T) {
 		want string
 	}{
 		{[]string{"plan", "--topic", "orders"}, plan.ExitPass, `value   "PAID"`},
-		{[]string{"plan", "--topic", "other"}, plan.ExitPass, "so the values are random bytes"},
+		{[]string{"plan", "--topic", "other"}, plan.ExitPass, "so a new topic other gets random bytes"},
 		{[]string{"plan", "--schema", file}, plan.ExitPass, `value   "from a file"`},
 		{[]string{"check", "--subject", "none"}, plan.ExitConfig, "subject none: the registry has no such subject"},
 		{[]string{"check", "--schema", file, "--size", "1KiB"}, plan.ExitConfig, "--size does not apply"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,6 +36,10 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 		report.Printf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
 			strings.Join(args, " "))
 		return plan.ExitConfig
+	}
+	namesScenario := func(arg string) bool { return arg == "--scenario" || strings.HasPrefix(arg, "--scenario=") }
+	if slices.ContainsFunc(args, namesScenario) && strings.HasPrefix(args[0], "-") {
+		args = append([]string{"run"}, args...)
 	}
 	root := newRoot(stdout, stderr)
 	root.SetArgs(args)
@@ -121,7 +126,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, err) })
 	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout),
 		newSweep(stdout, stderr), newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
-		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout), which)
+		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout),
+		newProducerPerf(stdout, stderr), newConsumerPerf(stdout, stderr), which)
 	root.InitDefaultCompletionCmd("completion") // the argument is irrelevant: the subcommands already exist
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {

@@ -9,9 +9,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
-// plainScript runs if the command line names no script; the flags are then its parameters.
-const plainScript = bundledPrefix + "load.star"
-
 // commonSettings work with every script, even if it does not declare them.
 var commonSettings = []string{"rate", "duration", "nodes"}
 

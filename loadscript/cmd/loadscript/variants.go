@@ -186,18 +186,19 @@ func (f *sweepFlags) loadVariant(sweepCmd *cobra.Command, cl commandLine, common
 	if f.rates != "auto" && slices.ContainsFunc(settings, func(s script.Setting) bool { return s.Name == "rate" }) {
 		return nil, v.opts, usagef("--rate is the start of a search, so it cannot be combined with a list of --rates")
 	}
+	v.script.use, v.script.clusterLimit = loading, v.opts.Prepare
 	l, err := load(sweepCmd.Context(), cmd, path, &v.script, settings, stderr)
 	if err != nil {
 		return nil, v.opts, err
 	}
 	opts := v.opts
 	opts.Brokers, opts.Sources, opts.Quiet, opts.Stderr = l.brokers, sources(path), f.quiet, stderr
-	if opts.Security, err = v.secure.security(l.brokers, v.script.files.connection()); err != nil {
+	if opts.Security, err = v.script.security(l.brokers); err != nil {
 		return nil, opts, err
 	}
 	opts.Properties = v.script.files.outcomes(stderr)
 	client.WarnUnused(stderr, v.secure.mechanism, v.secure.tokenFile)
-	opts.Registry, err = opts.RegistryFlags.registry(v.secure.ca)
+	opts.Registry, err = v.script.registry(l.brokers)
 	return l.plan, opts, err
 }
 

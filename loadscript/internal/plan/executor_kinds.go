@@ -94,7 +94,12 @@ func (c *loadChecker) timed(e *Executor) {
 	}
 }
 
-func describeRecords(e *Executor) string { return FormatCount(e.Records) + " records at full speed" }
+func describeRecords(e *Executor) string {
+	if e.Throttle > 0 {
+		return fmt.Sprintf("%s records at up to %s", FormatCount(e.Records), FormatRate(e.Throttle))
+	}
+	return FormatCount(e.Records) + " records at full speed"
+}
 
 func (c *loadChecker) records(e *Executor) {
 	if e.Records < 1 {

@@ -168,3 +168,32 @@ func (v *Value) hasRows() (found bool) {
 	v.Walk(func(v *Value) { found = found || (len(v.Pool) > 1 && !v.Samples) })
 	return found
 }
+
+// GuaranteedInvariants returns the invariants that the settings of every produce flow guarantee.
+func (s *Scenario) GuaranteedInvariants() (list []Invariant) {
+	if len(s.Produce) == 0 { // records from other producers cannot be verified
+		return nil
+	}
+	every := func(ok func(p Produce) bool) bool {
+		return !slices.ContainsFunc(s.Produce, func(p Produce) bool { return !ok(p) })
+	}
+	if every(func(p Produce) bool { return p.Acks == "all" }) {
+		list = append(list, NoLoss)
+	}
+	if every(func(p Produce) bool { return p.Idempotent }) {
+		list = append(list, NoDuplicates, InOrder)
+	}
+	if len(s.Processes()) > 0 {
+		list = append(list, ExactlyOnce)
+	}
+	if len(s.ShareConsumers()) > 0 {
+		list = append(list, AllFinished, NoRedeliveryAfterAck)
+	}
+	if s.OrdersByKey() {
+		list = append(list, InKeyOrder)
+	}
+	if s.ReadsTransactions() {
+		list = append(list, ReadCommitted)
+	}
+	return append(list, NoCorruption)
+}

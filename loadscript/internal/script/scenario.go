@@ -236,31 +236,7 @@ func addInvariants(c *call, s *plan.Scenario) {
 		s.Verify = append(s.Verify, v.list...)
 		return
 	}
-	if len(s.Produce) == 0 { // records from other producers cannot be verified
-		return
-	}
-	every := func(ok func(p plan.Produce) bool) bool {
-		return len(s.Produce) > 0 && !slices.ContainsFunc(s.Produce, func(p plan.Produce) bool { return !ok(p) })
-	}
-	if every(func(p plan.Produce) bool { return p.Acks == "all" }) {
-		s.Verify = append(s.Verify, plan.NoLoss)
-	}
-	if every(func(p plan.Produce) bool { return p.Idempotent }) {
-		s.Verify = append(s.Verify, plan.NoDuplicates, plan.InOrder)
-	}
-	if len(s.Processes()) > 0 {
-		s.Verify = append(s.Verify, plan.ExactlyOnce)
-	}
-	if len(s.ShareConsumers()) > 0 {
-		s.Verify = append(s.Verify, plan.AllFinished, plan.NoRedeliveryAfterAck)
-	}
-	if s.OrdersByKey() {
-		s.Verify = append(s.Verify, plan.InKeyOrder)
-	}
-	if s.ReadsTransactions() {
-		s.Verify = append(s.Verify, plan.ReadCommitted)
-	}
-	s.Verify = append(s.Verify, plan.NoCorruption)
+	s.Verify = append(s.Verify, s.GuaranteedInvariants()...)
 }
 
 func addThresholds(c *call, s *plan.Scenario) {

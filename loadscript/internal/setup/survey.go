@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,47 +191,65 @@ func sampleOffsets(starts, ends kadm.ListedOffsets) (heads, tails map[string]map
 // writtenByRuns reports for each topic whether runs wrote the records at the given offsets. A topic that returns no
 // records counts as foreign.
 func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset) map[string]bool {
-	own := map[string]bool{}
-	left := 0
-	for topic, partitions := range from {
-		own[topic] = false
-		left += len(partitions)
+	own, foreign := map[string]bool{}, map[string]bool{}
+	responded, _ := readSamples(ctx, config, from, sampleTimeout, func(r *kgo.Record) {
+		foreign[r.Topic] = foreign[r.Topic] || isForeign(r)
+	})
+	for topic := range from {
+		own[topic] = responded[topic] && !foreign[topic]
 	}
-	if left == 0 {
-		return own
+	return own
+}
+
+// isForeign reports whether no run wrote the record.
+func isForeign(r *kgo.Record) bool {
+	_, condition := gen.Decode(r.Key, r.Value, kclient.StampHeader(r))
+	return condition == gen.Unknown
+}
+
+// readSamples visits the records of one fetch from each of the offsets. It returns the topics that returned anything,
+// and the first error.
+func readSamples(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset, limit time.Duration,
+	visit func(*kgo.Record)) (responded map[string]bool, err error) {
+	type partition struct {
+		topic  string
+		number int32
+	}
+	pending := map[partition]bool{}
+	for topic, partitions := range from {
+		for number := range partitions {
+			pending[partition{topic, number}] = true
+		}
+	}
+	if len(pending) == 0 {
+		return nil, nil
 	}
 	client, err := kgo.NewClient(append(config.Opts("look"), kgo.ConsumePartitions(from), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxBytes(4<<20), kgo.KeepControlRecords())...)
 	if err != nil {
-		return own
+		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	seen, foreign := map[string]map[int32]bool{}, map[string]bool{}
-	for left > 0 && ctx.Err() == nil {
+	responded = map[string]bool{}
+	for len(pending) > 0 && ctx.Err() == nil {
 		fetches := client.PollFetches(ctx)
+		err = cmp.Or(err, fetches.Err())
 		kclient.BackOff(client, fetches) // another run may have deleted the topic
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if len(p.Records) == 0 || seen[p.Topic][p.Partition] {
+			at := partition{p.Topic, p.Partition}
+			if !pending[at] || (len(p.Records) == 0 && !kclient.IsDenied(p.Err)) {
 				return
 			}
-			if seen[p.Topic] == nil {
-				seen[p.Topic] = map[int32]bool{}
-			}
-			seen[p.Topic][p.Partition] = true
-			left--
+			delete(pending, at)
 			for _, r := range p.Records {
-				if r.Attrs.IsControl() {
-					continue
+				responded[p.Topic] = true
+				if !r.Attrs.IsControl() {
+					visit(r)
 				}
-				_, condition := gen.Decode(r.Key, r.Value, kclient.StampHeader(r))
-				foreign[p.Topic] = foreign[p.Topic] || condition == gen.Unknown
 			}
 		})
 	}
-	for topic := range own {
-		own[topic] = len(seen[topic]) > 0 && !foreign[topic]
-	}
-	return own
+	return responded, cmp.Or(err, ctx.Err())
 }
