@@ -460,7 +460,7 @@ lint-workflows: ## check .github/workflows with actionlint
 
 # apidiff exits 0 whatever it finds. It skips internal packages.
 .PHONY: lint-api
-lint-api: RELEASE ?= 6892f369
+lint-api: RELEASE ?= e08eeefc
 lint-api: ## check that the Go API is compatible with that of the last release, and list what it adds; RELEASE=commit
 	rm -rf bin/api && mkdir -p bin/api/release && git archive $(RELEASE) | tar -x -C bin/api/release
 	$(GO) build -modfile=tools/dev/go.mod -o bin/api/ golang.org/x/exp/cmd/apidiff
