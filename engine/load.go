@@ -35,7 +35,7 @@ func (x *loader) loadNew() error {
 	seg, err := x.l.dir.Open(0, x.l.opts().IndexIntervalBytes)
 	if err == nil {
 		x.l.segments.list = []*logSegment{newLogSegment(x.l, seg)}
-		x.l.segments.list[0].linked = true // logdir.Make has synced the directory
+		x.l.segments.list[0].linked.Store(true) // logdir.Make has synced the directory
 	}
 	return err
 }

@@ -167,6 +167,10 @@ type LogOptions struct {
 	// the log is a replica: Replica.SetHighWatermark and Replica.SetLeader bound irreversible work
 	Replicated bool
 	Observer   Observer // may be nil
+
+	// FlushRecords makes an Interval or PageCache log sync before it reports the batch that brings its unsynced records to this
+	// number. A power cut therefore loses fewer reported records than that. 0 means no limit.
+	FlushRecords int64
 }
 
 func (o *LogOptions) defaults(commitFileBytes int64) {

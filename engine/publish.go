@@ -39,7 +39,9 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 // writeUnlogged does one write for each run of adjacent batches.
 func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	for i := range t.portions {
-		t.enlist(&t.portions[i], group, 0)
+		s := &t.portions[i]
+		s.log.unsynced += s.records(group)
+		t.enlist(s, group, 0)
 	}
 	t.e.writeBehind.add(t.portions)
 	for i := range t.portions {
@@ -47,7 +49,7 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 			return err
 		}
 	}
-	return nil
+	return t.syncByCount()
 }
 
 // Flushed makes a group readable and notifies the observers (E1). Batches in the frame enter the write-behind queue;

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/lock"
-	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // task is a set of background tasks for a log. A task is requested under the log's lock, is never lost, and runs once
@@ -162,41 +161,6 @@ func (a *workQueue) drain() {
 		case l != nil:
 			l.tasks.run()
 		default:
-			return
-		}
-	}
-}
-
-// flushLater schedules the sync of an Interval log. The caller holds mu.
-func (x *pendingTasks) flushLater() {
-	l := x.l
-	if l.opts().Durability != Interval || x.timer != nil || l.core.Closed() {
-		return
-	}
-	x.timer = time.AfterFunc(l.opts().FlushInterval, func() {
-		l.mu.Lock()
-		x.timer = nil
-		x.requestLocked(taskSync)
-		l.mu.Unlock()
-	})
-}
-
-// sync syncs what was written since the last checkpoint.
-func (x *pendingTasks) sync() {
-	l := x.l
-	l.mu.Lock()
-	var segs []*segment.Segment
-	for _, p := range l.segments.list {
-		if p.dirty && !l.core.Closed() {
-			p.seg.Acquire()
-			segs = append(segs, p.seg)
-		}
-	}
-	l.mu.Unlock()
-	defer segment.ReleaseAll(segs) // the syncs report any write error
-	for _, seg := range segs {
-		if err := seg.Sync(); err != nil {
-			_ = l.e.vol.Fail(err)
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -46,6 +47,9 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		o.MaxBatchBytes += DeadLetterHeadroom
 	}
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
+	if n := num("flush.messages"); o.Durability != engine.Fsync && n < math.MaxInt64 {
+		o.FlushRecords = n
+	}
 	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
 	// delete records that the source still serves.
 	if slices.Contains(policy, "delete") && !v.Topic(set, mirrorKey).On {
@@ -119,7 +123,7 @@ var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gz
 	"lz4": batch.LZ4, "zstd": batch.Zstd}
 
 // durability maps flush.messages and flush.ms. A flush for every record happens before the acknowledgement. Otherwise
-// flush.ms sets the interval, and without one the kernel decides.
+// flush.ms sets the interval, if there is one.
 func durability(messages, ms int64) (engine.Durability, time.Duration) {
 	switch {
 	case messages <= 1 || ms == 0:

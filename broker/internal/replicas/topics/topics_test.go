@@ -314,7 +314,9 @@ func TestSettingsReachTheEngine(t *testing.T) {
 	}{
 		"nothing set": {nil, false, engine.LogOptions{RetentionTime: week}},
 		"flush interval": {map[string]string{"flush.messages": "1000", "flush.ms": "50"}, false,
-			engine.LogOptions{Durability: engine.Interval, FlushInterval: 50 * time.Millisecond, RetentionTime: week}},
+			engine.LogOptions{Durability: engine.Interval, FlushInterval: 50 * time.Millisecond, FlushRecords: 1000, RetentionTime: week}},
+		"flush by count": {map[string]string{"flush.messages": "10"}, false,
+			engine.LogOptions{Durability: engine.PageCache, FlushRecords: 10, RetentionTime: week}},
 		"never flushed": {map[string]string{"flush.messages": "9223372036854775807"}, false,
 			engine.LogOptions{Durability: engine.PageCache, RetentionTime: week}},
 		"flush every record":  {map[string]string{"flush.messages": "1", "flush.ms": "50"}, false, engine.LogOptions{RetentionTime: week}},
