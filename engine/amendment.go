@@ -55,7 +55,12 @@ func (c *checkpoints) amend(l *Log) (done bool, err error) {
 	err = c.persist([]checkpointWork{work}, func() error {
 		others := slices.DeleteFunc(a.amendment.Logs, func(old commit.LogState) bool { return old.ID == s.ID })
 		a.amendment.Logs, a.absent = append(others, s), false
-		return commit.WriteAmendment(e.o.FS, c.file(), a.size, &a.amendment)
+		for _, name := range commit.WithCopy(c.file()) {
+			if err := commit.WriteAmendment(e.o.FS, name, a.size, &a.amendment); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		a.logs = nil // the mark may not be durable
@@ -68,12 +73,14 @@ func (c *checkpoints) amend(l *Log) (done bool, err error) {
 func (c *checkpoints) replaceFile(p *commit.Checkpoint) error {
 	a, content := &c.onDisk, p.Append(nil)
 	a.logs = a.logs[:0]
-	if err := commit.ReplaceFile(c.e.o.FS, c.file(), content); err != nil {
+	if err := commit.ReplaceWithCopy(c.e.o.FS, c.file(), content); err != nil {
 		return err
 	}
 	if !a.absent {
-		if err := c.e.o.FS.Remove(c.file() + commit.AmendmentSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+		for _, name := range commit.WithCopy(c.file()) {
+			if err := c.e.o.FS.Remove(name + commit.AmendmentSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
 	}
 	a.size, a.absent, a.amendment = int64(len(content)), true, commit.Checkpoint{LSN: p.LSN, NextLog: p.NextLog, File: p.File}

@@ -86,5 +86,4 @@ func (x *pendingTasks) clean(c *compaction) {
 	now := maintenanceLock{x.l}
 	defer now.unlock()
 	now.reportCompaction(now.compact(c))
-	now.seal() // the segments that compaction wrote
 }

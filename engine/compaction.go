@@ -109,6 +109,8 @@ func (x maintenanceLock) compact(c *compaction) error {
 		if err := x.cleanGroup(c, list[i:i+len(g)]); err != nil {
 			return err
 		}
+		// Until the new segment has a seal, recovery cannot tell the gap at its end from lost records.
+		x.seal()
 	}
 	l.mu.Lock()
 	l.ckpt.cleaned = c.cleaner.Mapped()

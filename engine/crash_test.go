@@ -241,6 +241,12 @@ func crashOnce(rng *rand.Rand) error {
 				return err
 			}
 		}
+		if len(logs) > 0 && rng.IntN(3) == 0 {
+			// The repair of a lost checkpoint must keep every guarantee.
+			if err := errors.Join(after.Remove("/d/checkpoint"), RebuildCheckpoint(after, "/d")); err != nil {
+				return fmt.Errorf("round %d: repair: %w", round, err)
+			}
+		}
 		var found findings // `streambus log verify` must accept every state that recovery accepts
 		if err := inspect.Path(after, "/d", inspect.Options{Verify: true}, &found); len(found) > 0 || err != nil && len(logs) > 0 {
 			return fmt.Errorf("round %d: offline verification: %+v, %v", round, found, err)

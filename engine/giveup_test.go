@@ -29,7 +29,7 @@ func TestDamageBelowARebuiltCheckpoint(t *testing.T) {
 			for _, f := range files {
 				must(t, mem.Remove("/d/commit/"+f.Name))
 			}
-			must(t, errors.Join(mem.Remove("/d/commit"), mem.Remove("/d/checkpoint")))
+			must(t, errors.Join(mem.Remove("/d/commit"), mem.Remove("/d/checkpoint"), mem.Remove("/d/checkpoint.copy")))
 			batches[c.batch][c.at] ^= 8
 			overwrite(t, mem, l.dir.File(0), slices.Concat(batches...), 0)
 			must(t, RebuildCheckpoint(mem, "/d"))

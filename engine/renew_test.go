@@ -18,7 +18,7 @@ import (
 func TestCheckpointIsRebuilt(t *testing.T) {
 	testenv.SkipSlowRace(t)
 	for _, how := range []string{"closed", "crashed", "crashed, known"} {
-		for _, harm := range []string{"gone", "damaged"} {
+		for _, harm := range []string{"gone", "gone with its copy", "damaged"} {
 			t.Run(how+", "+harm, func(t *testing.T) {
 				mem := disk.NewMem()
 				e := mustOpen(t, smallOptions(mem, "/d"))
@@ -45,7 +45,10 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 				if err := RebuildCheckpoint(after, "/d"); err == nil {
 					t.Fatal("an intact checkpoint was rebuilt")
 				}
-				if harm == "gone" {
+				if harm == "gone with its copy" {
+					must(t, after.Remove("/d/checkpoint.copy"))
+				}
+				if harm != "damaged" {
 					must(t, after.Remove("/d/checkpoint"))
 				} else {
 					f, err := after.Open("/d/checkpoint")
@@ -81,6 +84,11 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 
 // The power is cut at each operation of rebuilding a checkpoint. The rebuild can be repeated, and loses nothing.
 func TestRebuildCheckpointCutAnywhere(t *testing.T) {
+	rebuildCutAnywhere(t, "/d/checkpoint")
+	rebuildCutAnywhere(t, "/d/checkpoint", "/d/checkpoint.copy")
+}
+
+func rebuildCutAnywhere(t *testing.T, lost ...string) {
 	for n := int64(0); ; n++ {
 		mem := disk.NewMem()
 		e := mustOpen(t, crashOptions(mem))
@@ -94,7 +102,9 @@ func TestRebuildCheckpointCutAnywhere(t *testing.T) {
 			want = values(t, l, 0, 1000)
 		}
 		mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 1)
-		must(t, mem.Remove("/d/checkpoint"))
+		for _, name := range lost {
+			must(t, mem.Remove(name))
+		}
 		must(t, mem.SyncDir("/d"))
 		cut := &cutter{}
 		cut.left.Store(n)
@@ -118,6 +128,77 @@ func TestRebuildCheckpointCutAnywhere(t *testing.T) {
 		if !cut.off.Load() {
 			t.Logf("%d operations", n)
 			return
+		}
+	}
+}
+
+// A repair keeps deleted records deleted. If it has no current copy of the checkpoint, it names the log instead.
+func TestRepairRevivesNoDeletedRecord(t *testing.T) {
+	const copyFile = "/d/checkpoint.copy"
+	for _, state := range []string{"current", "corrupt", "from an earlier start", "from an earlier shutdown"} {
+		t.Run(state, func(t *testing.T) {
+			mem, copies := disk.NewMem(), map[string][]byte{"corrupt": []byte("nonsense")}
+			save := func(as string) {
+				content, err := disk.ReadFile(mem, copyFile, 1<<20)
+				must(t, err)
+				copies[as] = content
+			}
+			e := mustOpen(t, smallOptions(mem, "/d"))
+			save("from an earlier start")
+			numbered(t, e, "t-0", 500, LogOptions{})
+			must(t, e.Close())
+			save("from an earlier shutdown")
+			e = mustOpen(t, smallOptions(mem, "/d"))
+			l := mustLog(t, e, "t-0", LogOptions{})
+			must(t, errors.Join(l.Trim(5), e.Close(), mustOpen(t, smallOptions(mem, "/d")).Close()))
+			save("current")
+
+			must(t, errors.Join(disk.ReplaceFile(mem, copyFile, copies[state]), mem.Remove("/d/checkpoint")))
+			steps, err := RepairCheckpoint(mem, "/d")
+			must(t, err)
+			named := slices.ContainsFunc(steps, func(s RepairStep) bool { return s.Path == "/d/t-0" })
+			after := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})
+			if named == (state == "current") || (!named && after.StartOffset() != 5) || after.EndOffset() != l.EndOffset() {
+				t.Errorf("the log has offsets [%d, %d) after %+v", after.StartOffset(), after.EndOffset(), steps)
+			}
+		})
+	}
+}
+
+// The power is cut throughout a compaction, and the checkpoint is lost, with or without its copy.
+func TestRepairAfterAnInterruptedCompaction(t *testing.T) {
+	testenv.SkipSlowRace(t)
+	for n, finished := int64(0), false; !finished; n++ {
+		mem, cut, w, m := disk.NewMem(), &cutter{}, newWatcher(), &model{}
+		cut.left.Store(1 << 40)
+		e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
+		o := LogOptions{Observer: w, SegmentBytes: 1200, MinDirtyRatio: 0.01}
+		l := mustLog(t, e, compacted, o)
+		for i := range 10 {
+			// Only the first record of each segment has a key of its own, so compaction leaves a gap after it.
+			key := []string{fmt.Sprint(i), "hot", "hot"}[i%3]
+			m.values = append(m.values, key+"-"+strings.Repeat("x", 300))
+			appendAll(t, l, w, keyed(key, m.values[i], 1))
+		}
+		m.acked, o.Compact = len(m.values), true
+		maintenance, _ := l.locks.lockMaintenance()
+		must(t, errors.Join(e.checkpoints.await(), l.SetOptions(o)))
+		maintenance.seal()
+		cut.left.Store(n / 2)
+		err := maintenance.compact(&compaction{mapBytes: 16 << 10})
+		finished = !cut.off.Load()
+		if finished && (err != nil || e.count.recordsCleaned.Load() == 0) {
+			t.Fatalf("nothing was compacted: %v", err)
+		}
+		after := mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)
+		maintenance.unlock()
+		_ = e.Close()
+		if n%2 == 1 {
+			must(t, after.Remove("/d/checkpoint.copy"))
+		}
+		must(t, after.Remove("/d/checkpoint"))
+		if err := errors.Join(RebuildCheckpoint(after, "/d"), verify(after, map[string]*model{compacted: m})); err != nil {
+			t.Fatalf("case %d: %v", n, err)
 		}
 	}
 }

@@ -22,11 +22,19 @@ func RepairLogDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err 
 	return recovery.RepairDirs(fsys, dir, dry)
 }
 
-// RebuildCheckpoint rebuilds a missing or corrupt checkpoint from the logs and the commit log, and keeps the old file.
-// The data directory must be unused. Facts that only the checkpoint held are lost: a log whose start was inside a
-// segment starts at that segment again, and a log whose directory is also missing is no longer reported. It fails if
-// the checkpoint is intact, and on log and I/O errors.
-func RebuildCheckpoint(fsys disk.FS, dir string) error { return recovery.RebuildCheckpoint(fsys, dir) }
+// RepairCheckpoint replaces a missing or corrupt checkpoint with its copy, and keeps the old file. The data directory must be
+// unused. If the copy is unusable too, it rebuilds the checkpoint from the logs and the commit log. A log whose start was inside a
+// segment may then start at that segment again, which the steps say, and a log whose directory is also missing is no longer
+// reported. It fails if the checkpoint is intact, and on log and I/O errors.
+func RepairCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
+	return recovery.RebuildCheckpoint(fsys, dir)
+}
+
+// RebuildCheckpoint is RepairCheckpoint without the steps.
+func RebuildCheckpoint(fsys disk.FS, dir string) error {
+	_, err := RepairCheckpoint(fsys, dir)
+	return err
+}
 
 // CheckpointIntact reports whether a data directory's checkpoint is intact and, if not, why. A checkpoint that is
 // unreadable for other reasons counts as intact.

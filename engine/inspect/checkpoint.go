@@ -70,7 +70,7 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err
 			return nil, err
 		}
 		if bad != "" {
-			return nil, r.corrupt(at(name, pos, w.size), "log %d of %d: %s; restore the file from a backup", i, n, bad)
+			return nil, r.corrupt(at(name, pos, w.size), "log %d of %d: %s; `streambus log repair` rebuilds it", i, n, bad)
 		}
 		if keep && len(k.logs) >= MaxLogs {
 			return nil, fmt.Errorf("%s lists more than %d logs, too many to verify together; verify their directories one by one", name, MaxLogs)
@@ -106,11 +106,11 @@ func (r checkpoints) amend(name string, k *checkpointState, keep bool) (*checkpo
 	newer, err := r.checkpoint(name, keep)
 	switch {
 	case isMissing(err):
-		return nil, r.corrupt(at(name, 0, 0), "missing, but the checkpoint needs it; restore the data directory from a backup")
+		return nil, r.corrupt(at(name, 0, 0), "missing, but the checkpoint needs it; `streambus log repair` rebuilds it")
 	case newer == nil:
 		return nil, err
 	case newer.lsn != k.lsn || newer.next != k.next || newer.file != k.file:
-		return nil, r.corrupt(at(name, 0, 0), "it amends another checkpoint; restore the data directory from a backup")
+		return nil, r.corrupt(at(name, 0, 0), "it amends another checkpoint; `streambus log repair` rebuilds it")
 	}
 	maps.Copy(k.logs, newer.logs)
 	return k, err
@@ -124,7 +124,7 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 	}
 	if len(h) < checkpointHeader || string(h[:8]) != checkpointMagic {
 		return false, -1, r.corrupt(at(w.name, 0, w.size),
-			"not a checkpoint: it does not begin with %q; restore the file or the data directory from a backup", checkpointMagic)
+			"not a checkpoint: it does not begin with %q; `streambus log repair` rebuilds it", checkpointMagic)
 	}
 	crc := le.Uint32(h[8:])
 	n = int64(le.Uint32(h[12:]))
@@ -143,7 +143,7 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 	good = got == crc || k.marked
 	if !good {
 		if err := r.corrupt(at(w.name, 0, w.size),
-			"checksum is %s, but the header says %s; restore the file or the data directory from a backup", hex32(got),
+			"checksum is %s, but the header says %s; `streambus log repair` rebuilds it", hex32(got),
 			hex32(crc)); err != nil {
 			return false, -1, err
 		}
@@ -218,12 +218,12 @@ func (r checkpoints) meta(name string) (id uint64, ok bool, err error) {
 	}
 	if w.size != metaSize || string(b[:8]) != metaMagic {
 		return 0, false, r.corrupt(at(name, 0, w.size),
-			"not a log.meta: want %d bytes that begin with %q; restore it from a backup", metaSize, metaMagic)
+			"not a log.meta: want %d bytes that begin with %q; `streambus log repair` rebuilds it", metaSize, metaMagic)
 	}
 	got, want := crcOf(b[12:]), le.Uint32(b[8:])
 	id = le.Uint64(b[16:])
 	if got != want {
-		if err := r.corrupt(at(name, 0, w.size), "checksum is %s, but the file says %s; restore it from a backup",
+		if err := r.corrupt(at(name, 0, w.size), "checksum is %s, but the file says %s; `streambus log repair` rebuilds it",
 			hex32(got), hex32(want)); err != nil {
 			return 0, false, err
 		}

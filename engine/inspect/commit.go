@@ -140,7 +140,7 @@ func (c *commitFile) header() (ok bool, err error) {
 			return false, c.blank()
 		}
 		return false, c.corrupt(at(c.name, 0, commitHeader),
-			"no header of a commit log file: it does not begin with %q; restore the file or the data directory from a backup", commitMagic)
+			"no header of a commit log file: it does not begin with %q; `streambus log repair` keeps every intact record", commitMagic)
 	}
 	version, crc, got := le.Uint32(b[8:]), le.Uint32(b[12:]), crc32.Update(crcOf(b[16:commitHeader]), castagnoli, b[:12])
 	c.seq, c.generation, c.start, c.bytes = le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:]), int64(le.Uint64(b[40:]))
@@ -149,7 +149,7 @@ func (c *commitFile) header() (ok bool, err error) {
 	seq, serr := strconv.ParseUint(digits, 10, 64)
 	switch here := at(c.name, 0, commitHeader); {
 	case got != crc:
-		ok, err = false, c.corrupt(here, "header checksum is %s, want %s; restore the file from a backup", hex32(got), hex32(crc))
+		ok, err = false, c.corrupt(here, "header checksum is %s, want %s; `streambus log repair` keeps every intact record", hex32(got), hex32(crc))
 	case version != commitVer && version != placingVer:
 		ok, err = false, c.corrupt(here, "unsupported version %d; this release reads %d and %d", version, commitVer, placingVer)
 	case c.bytes < minCommit || c.bytes%disk.PageSize != 0 || c.start%disk.PageSize != 0 || c.start > 1<<62 || c.bytes > 1<<62:
@@ -436,7 +436,7 @@ func (c *commitFile) invalidFrame(lsn uint64, bad string, p *replay) (next uint6
 				break // stale
 			}
 			return here, c.corrupt(at(c.name, c.position(lsn), pos),
-				"the frame at LSN %d is corrupt (%s), but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup", lsn, bad, here)
+				"the frame at LSN %d is corrupt (%s), but the frame at LSN %d says that it was flushed; `streambus log repair` keeps every intact record", lsn, bad, here)
 		}
 	}
 	if lsn < p.from && p.from > c.end() && begun {

@@ -26,6 +26,7 @@ const (
 	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
 	amendmentName  = checkpointName + commit.AmendmentSuffix
+	copyName       = checkpointName + commit.CopySuffix
 	watermarkName  = "checkpoint.hwm"
 	remoteName     = "checkpoint.remote"    // what the broker knows about tiered records
 	keyringName    = "inter-broker.keyring" // the broker's key from a replaced CA
@@ -144,6 +145,12 @@ func (r *run) fileOf(name, base string) error {
 		return checkpoints{r}.line(name, "clock", "state")
 	case base == checkpointName, base == amendmentName:
 		_, err := checkpoints{r}.checkpoint(name, false)
+		return err
+	case base == copyName, base == copyName+commit.AmendmentSuffix:
+		// The next start replaces a corrupt copy, so that is only a note.
+		lenient := *r
+		lenient.quiet = true
+		_, err := checkpoints{&lenient}.checkpoint(name, false)
 		return err
 	case base == watermarkName:
 		return r.watermarks(name)

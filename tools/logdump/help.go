@@ -8,6 +8,7 @@ Usage:
 PATH is a data directory, a log directory or a single file. The file type is detected by name, or else by content:
   checkpoint                 the offset up to which each log is durable without the commit log
   checkpoint.amendment       the same for the logs that were compacted since
+  checkpoint.copy*           copies of those two, for repairs
   checkpoint.hwm             the high watermark of each replicated log
   checkpoint.clock           the time by which the last run expired data
   commit/*.commit, *.spare   the commit log (write-ahead log): frames and their entries

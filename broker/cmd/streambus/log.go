@@ -98,7 +98,8 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 			defer unlock()
 			corrupt, err := inspectPaths(c, args, o, f, show.NewProgress(c.ErrOrStderr()))
 			return failOnCorruption(corrupt, err,
-				"restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes, and salvages a corrupt commit log")
+				"`streambus log repair` rebuilds checkpoints and indexes, and salvages a corrupt commit log; a running broker repairs "+
+					"records from another replica or the bucket; only without either, restore the files from a backup")
 		},
 	}
 	c.Flags().BoolVar(&o.Compacted, "compacted", false, "treat the logs as compacted, so that offset gaps are not corruption")
@@ -117,13 +118,15 @@ func logRepair() *cobra.Command {
 
   - Corrupt derived files (indexes, seals, recap snapshots) are renamed to NAME.damaged. The next startup rebuilds them.
   - A partition directory that was renamed, or whose log.meta is missing or corrupt, gets its identity from the checkpoint.
-  - A missing or corrupt checkpoint is rebuilt from the logs.
+  - A missing or corrupt checkpoint is restored from its copy. Without one it is rebuilt from the logs, and the command
+    names each partition that may serve deleted records again.
   - A commit log with corrupt or lost frames is salvaged: every intact record in it and in the segments is kept, and the
-    corrupt bytes are copied to set-aside/. Records that existed only in those bytes are lost, so restore a backup instead
-    if you have one. A cluster member fetches them from the other replicas.
+    corrupt bytes are copied to set-aside/. Records that existed only in those bytes are lost, unless a backup has
+    them. A cluster member fetches them from the other replicas.
 
-Records are never modified. A corrupt .log file is listed on stderr and must be restored from a backup. --dry-run also prints
-what the next start would do without the repair, as log verify does.
+Records are never modified. A corrupt .log file is listed on stderr. A running broker repairs it from another replica or the
+bucket; without either, restore that file from a backup. --dry-run also prints what the next start would do without the repair,
+as log verify does.
 
 A partition whose directory is missing stays offline until the directory is restored. Without a backup, --give-up recreates
 it empty, at its old end offset. If a partition is offline because its newest records are damaged or missing, --give-up ends it
@@ -418,9 +421,7 @@ func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps 
 		return nil, err
 	}
 	repaired, err := engine.RepairLogDirs(disk.OS{}, dir, dry)
-	for _, m := range repaired {
-		steps = append(steps, repair.Step{File: m.Path, To: m.To, Why: m.Why})
-	}
+	steps = repairSteps(repaired)
 	var s *salvage
 	if err == nil {
 		s, err = planSalvage(c.Context(), dir, giveUp)
@@ -446,17 +447,25 @@ func rebuildCheckpoint(c *cobra.Command, dir string, dry bool) ([]repair.Step, e
 		return nil, nil
 	}
 	if dry {
-		return nil, fmt.Errorf("%s would be rebuilt from the logs (%w); the remaining steps depend on the result", name, why)
+		return nil, fmt.Errorf("%s would be rebuilt from its copy or the logs (%w); the remaining steps depend on the result", name, why)
 	}
 	lock, err := lockForRepair(c, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	if err := engine.RebuildCheckpoint(disk.OS{}, dir); err != nil {
+	steps, err := engine.RepairCheckpoint(disk.OS{}, dir)
+	if err != nil {
 		return nil, fmt.Errorf("rebuild %s: %w", name, err)
 	}
-	return []repair.Step{{File: name, To: "checkpoint", Why: "rebuilt from the logs: " + why.Error()}}, nil
+	return repairSteps(steps), nil
+}
+
+func repairSteps(taken []engine.RepairStep) (steps []repair.Step) {
+	for _, s := range taken {
+		steps = append(steps, repair.Step{File: s.Path, To: s.To, Why: s.Why})
+	}
+	return steps
 }
 
 // runRecovery implements log repair --new-metadata and --new-quorum.
@@ -483,7 +492,7 @@ func unrepairedError(left []inspect.Finding, more bool) error {
 		return nil
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "corrupt ranges that must be restored from a backup (%d):", len(left))
+	fmt.Fprintf(&b, "corrupt ranges that must be restored from a backup, unless the broker can repair them from another replica or the bucket (%d):", len(left))
 	for i, x := range left {
 		if i == 20 {
 			fmt.Fprintf(&b, "\n  and %d more", len(left)-i)

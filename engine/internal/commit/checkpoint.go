@@ -235,9 +235,6 @@ func ReadCheckpoint(d disk.FS, name string) (*Checkpoint, error) {
 		err = c.readAmendment(d, name+AmendmentSuffix)
 	}
 	if err != nil {
-		if errors.Is(err, ErrCorrupt) {
-			err = fmt.Errorf("%w; restore the file or the data directory from a backup", err)
-		}
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return c, nil

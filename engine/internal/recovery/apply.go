@@ -69,11 +69,23 @@ func (a *applier) prepare() error {
 		if err := commit.WriteCheckpoint(a.o.FS, a.o.file(logdir.CheckpointFile), &commit.Checkpoint{Clean: true}); err != nil {
 			return err
 		}
+	} else if err := a.alignCopy(); err != nil {
+		return err
 	}
 	if err := a.o.FS.MkdirAll(a.o.file(logdir.CommitDir)); err != nil {
 		return err
 	}
 	return a.o.FS.SyncDir(a.o.Dir)
+}
+
+// alignCopy makes the checkpoint's copy equal to the checkpoint, because another version may not fit the files once recovery has
+// changed them.
+func (a *applier) alignCopy() error {
+	name, want := a.o.file(logdir.CheckpointFile+commit.CopySuffix), a.checkpoint.Append(nil)
+	if c, err := commit.ReadCheckpoint(a.o.FS, name); err == nil && slices.Equal(c.Append(nil), want) {
+		return nil
+	}
+	return commit.ReplaceFile(a.o.FS, name, want)
 }
 
 // replayedEvery is the number of frames between calls to Options.Replayed.
@@ -377,5 +389,5 @@ func (a *applier) writeCheckpoint() error {
 			return err
 		}
 	}
-	return commit.WriteCheckpoint(a.o.FS, a.o.file(logdir.CheckpointFile), &c)
+	return commit.ReplaceWithCopy(a.o.FS, a.o.file(logdir.CheckpointFile), c.Append(nil))
 }

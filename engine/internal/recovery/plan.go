@@ -228,7 +228,7 @@ func (l *LogPlan) finding() error {
 func (s *survey) explain(r *Rule, finding error, log string) error {
 	switch r.remedy {
 	case salvageCommitLog:
-		finding = fmt.Errorf("%w; restore the data directory from a backup, or continue with the intact records: `streambus log repair %s`", finding, s.o.Dir)
+		finding = fmt.Errorf("%w; continue with the intact records, and on a cluster member fetch the others again: `streambus log repair %s`", finding, s.o.Dir)
 	case giveUp:
 		finding = fmt.Errorf("%w; restore the file from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", finding, log, s.o.Dir)
 	}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,29 +10,73 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// RebuildCheckpoint replaces a missing or corrupt checkpoint with one built from the segments and the commit log.
-func RebuildCheckpoint(fsys disk.FS, dir string) error {
+// RebuildCheckpoint replaces a missing or corrupt checkpoint with its copy, which loses nothing. Without a usable copy it derives
+// one from the segments and the commit log, and the steps name each log that may have regained deleted records.
+func RebuildCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
 	name := path.Join(dir, logdir.CheckpointFile)
-	if intact, _ := CheckpointIntact(fsys, dir); intact {
-		return fmt.Errorf("%s is intact; refusing to rebuild it", name)
+	intact, why := CheckpointIntact(fsys, dir)
+	if intact {
+		return nil, fmt.Errorf("%s is intact; refusing to rebuild it", name)
 	}
+	c, err := usableCopy(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	steps := []RepairStep{{Path: name, To: logdir.CheckpointFile, Why: "rebuilt from its copy: " + why.Error()}}
+	if c == nil {
+		if c, err = scanCheckpoint(fsys, dir); err != nil {
+			return nil, err
+		}
+		steps[0].Why = "rebuilt from the logs: " + why.Error()
+		steps = append(steps, unknownStarts(dir, c)...)
+	}
+	if err := fsys.Rename(name, name+logdir.DamagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return steps, commit.WriteCheckpoint(fsys, name, c)
+}
+
+// usableCopy returns the checkpoint's copy, or nil if that is missing, corrupt or outdated. It is outdated if a release that keeps
+// no copy has run since. That release has then recycled the commit log's file at which the copy begins its replay.
+func usableCopy(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
+	plan, err := Survey(context.Background(), Options{FS: fsys, Dir: dir, suffix: commit.CopySuffix})
+	if err != nil || plan.Refusal != nil {
+		return nil, err
+	}
+	return plan.checkpoint, nil
+}
+
+// unknownStarts returns a step for each log with records in a result of scanCheckpoint.
+func unknownStarts(dir string, c *commit.Checkpoint) (steps []RepairStep) {
+	for _, s := range c.Logs {
+		if s.End > s.Start {
+			steps = append(steps, RepairStep{Path: path.Join(dir, s.Name), To: s.Name, Why: fmt.Sprintf(
+				"its start offset may have moved back to %d; if you had deleted later records, repeat that with `streambus topic trim`", s.Start)})
+		}
+	}
+	return steps
+}
+
+// scanCheckpoint derives a checkpoint from the segments and the commit log.
+func scanCheckpoint(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
 	if err := (evicter{fsys, dir}).commitLog(); err != nil {
-		return err
+		return nil, err
 	}
 	c, err := commit.RebuildCheckpoint(fsys, path.Join(dir, logdir.CommitDir))
 	if errors.Is(err, fs.ErrNotExist) { // the commit log is lost too
 		c, err = &commit.Checkpoint{}, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	names := map[uint64]string{}
 	for _, x := range entries {
@@ -42,23 +87,20 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 		if errors.Is(err, fault.ErrCorrupt) {
 			continue // not identifiable as a log
 		} else if err != nil {
-			return err
+			return nil, err
 		}
 		if other, taken := names[id]; taken {
-			return fmt.Errorf("%w: directories %s and %s claim the same log ID; move the copy out of %s", fault.ErrCorrupt, other, x.Name, dir)
+			return nil, fmt.Errorf("%w: directories %s and %s claim the same log ID; move the copy out of %s", fault.ErrCorrupt, other, x.Name, dir)
 		}
 		names[id] = x.Name
 		s, err := scanLogState(fsys, dir, x.Name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		s.ID = id
 		c.Logs, c.NextLog = append(c.Logs, s), max(c.NextLog, id+1)
 	}
-	if err := fsys.Rename(name, name+logdir.DamagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return commit.WriteCheckpoint(fsys, name, c)
+	return c, nil
 }
 
 // scanLogState derives a log's state from its segments. The log ends at the last contiguous intact batch, and replay
@@ -68,41 +110,44 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 	if err := f.FinishSwaps(); err != nil {
 		return s, err
 	}
-	bases, err := f.Segments()
+	files, err := f.List()
+	bases := files.Segments
 	if err != nil || len(bases) == 0 {
 		return commit.LogState{Name: name}, err
 	}
-	first := 0
-	for ; first < len(bases)-1; first++ { // sealed segments are complete and synced
-		if sealed, err := f.HasSeal(bases[first]); err != nil {
-			return s, err
-		} else if !sealed {
-			break
-		}
+	// The engine seals segments in order, so all up to the last sealed one are complete and synced.
+	first := len(bases) - 1
+	for first > 0 && !files.HasSeal(bases[first-1]) {
+		first--
+	}
+	record, err := f.ReadErased()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, erased.ErrCorrupt) {
+		return s, err
 	}
 	s = commit.LogState{Name: name, Compacted: true, Start: bases[0], End: bases[first], Segment: bases[first]}
 	if err := (evicter{fsys, dir}).log(name, s); err != nil {
 		return s, err
 	}
+	whole := true
 	for _, base := range bases[first:] {
-		file := f.File(base)
 		size, err := f.Size(base)
-		switch {
-		case err != nil:
+		if err != nil {
 			return s, err
-		case base != s.End && size > 0: // the gap is from a power cut or from compaction, so truncating is not safe
-			return s, fmt.Errorf("%w: %s does not follow the previous segment, which ends at offset %d; restore the checkpoint from a backup",
-				fault.ErrCorrupt, file, s.End)
-		// created ahead of use; the next start truncates the previous segment
-		case base != s.End, base > s.Segment && size == 0:
+		}
+		// A segment is empty if it was created ahead of use, or compaction has removed all its records.
+		if size == 0 {
 			continue
+		}
+		// Compaction records its range before it leaves a gap there. Any other gap is from a power cut, and replay fills it.
+		if compacted := whole && s.End < base && base <= record.Compacted; base != s.End && !compacted {
+			break
 		}
 		intact, t := Range{Segment: base}, tail{state: s}
 		err = withFile(f, base, func(file disk.File) (err error) {
 			intact.Hi, err = t.scan(file, Range{Segment: base, Hi: size}, math.MaxInt64)
 			return err
 		})
-		s = t.state
+		s, whole = t.state, intact.Hi == size
 		if err == nil {
 			err = rewrite(f, []Range{intact})
 		}

@@ -36,6 +36,9 @@ type Options struct {
 	Live     bool             // an engine is running, so Survey does not look beyond the ends that the commit log records
 	Replayed func(frames int) // called periodically by Apply with the number of frames replayed; may be nil
 	Logger   *slog.Logger     // for Apply
+
+	// suffix selects another file than the checkpoint itself, for a survey that tests the copy.
+	suffix string
 }
 
 // Salvage is the loss that an operator accepts in order to use a damaged directory again. Recovery then keeps the intact

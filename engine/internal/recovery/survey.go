@@ -115,20 +115,20 @@ func (s *survey) findDirs() (*claims, error) {
 
 // readCheckpoint loads the checkpoint. Only an unused directory has none.
 func (s *survey) readCheckpoint(logs int) error {
-	name := s.o.file(logdir.CheckpointFile)
+	name := s.o.file(logdir.CheckpointFile + s.o.suffix)
 	c, err := commit.ReadCheckpoint(s.o.FS, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		files, err := s.o.FS.ReadDir(s.o.file(logdir.CommitDir))
 		if logs > 0 || len(files) > 0 {
-			s.defect, s.why = BadCheckpoint, fmt.Errorf("%s is missing, but the directory holds %d logs and %d commit log files; restore the file from a backup, or rebuild it: `streambus log repair %s`",
+			s.defect, s.why = BadCheckpoint, fmt.Errorf("%s is missing, but the directory holds %d logs and %d commit log files; rebuild it: `streambus log repair %s`",
 				name, logs, len(files), s.o.Dir)
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		s.Clean = true
 	case errors.Is(err, commit.ErrCorrupt):
-		s.defect, s.why = BadCheckpoint, fmt.Errorf("%w, or rebuild it: `streambus log repair %s`", err, s.o.Dir)
+		s.defect, s.why = BadCheckpoint, fmt.Errorf("%w; rebuild it: `streambus log repair %s`", err, s.o.Dir)
 	case err != nil:
 		return err
 	default:
