@@ -27,7 +27,7 @@ func (e engineControl) Copies() (all []enginectl.Copy) {
 
 // SettleCopy implements enginectl.Engine.
 func (e engineControl) SettleCopy(dir string, to enginectl.CopyState) {
-	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State == enginectl.PendingCopy }, func(c *oldCopy) { c.State = to })
+	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State.Unsettled() }, func(c *oldCopy) { c.State = to })
 }
 
 // copies tracks set-aside/. Each directory's logdir.KeepFile is all that stores its state. NoCopy marks one that is being
@@ -120,7 +120,7 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 	if !ok && err == nil {
 		k, ok, err = readStaleCopy(dir)
 	}
-	if ok && enginectl.CopyState(k.State) <= enginectl.LastCopy {
+	if ok && enginectl.CopyState(k.State) <= enginectl.TieredCopy {
 		c.Log, c.State, c.Replaced = k.Log, enginectl.CopyState(k.State), k.Replaced
 		c.Committed = enginectl.Prefix{End: k.Committed, Epoch: k.Epoch, Unconfirmed: k.Unconfirmed, LastEpoch: k.LastEpoch}
 		c.required = k.Required

@@ -33,10 +33,10 @@ type drop struct {
 	segments []*segment.Segment // that the log had, if it was open; released
 }
 
-// Drop durably deletes a log and its data, and each PendingCopy of it. Existing Spans stay readable until released, and queued
+// Drop durably deletes a log and its data, and its unsettled copies. Existing Spans stay readable until released, and queued
 // batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
-	for _, c := range e.copies.pending(name) {
+	for _, c := range e.copies.find(func(c *oldCopy) bool { return c.Log == name }) {
 		e.Control().SettleCopy(c.Dir, enginectl.NoCopy)
 	}
 	e.room.release(name)

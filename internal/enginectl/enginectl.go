@@ -30,12 +30,18 @@ type Engine interface {
 	// ErrNoRoomForCopy.
 	RemoveLog(name string, how Removal) (dir string, err error)
 
+	// CopyLog durably copies the segments of an open log to set-aside/, for a caller that is going to empty the log and cannot close
+	// it. A crash leaves the whole copy or none. Errors: ErrNoLog, ErrNoRoomForCopy, those of Log.Truncate.
+	CopyLog(name string, state CopyState) (dir string, err error)
+
+	CopyReader
+
 	// Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
 	// Options.WatermarkInterval that an operator has deleted one.
 	Copies() (all []Copy)
 
-	// SettleCopy changes the state of a PendingCopy, and does nothing to any other. NoCopy deletes it, in the background and under
-	// the pacer. If the change cannot be stored, the copy is pending again after a restart.
+	// SettleCopy changes the state of an Unsettled copy, and does nothing to any other. NoCopy deletes it, in the background and
+	// under the pacer. If the change cannot be stored, the copy is pending again after a restart.
 	SettleCopy(dir string, to CopyState)
 
 	// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
@@ -56,6 +62,17 @@ type Engine interface {
 	SteadyTime() time.Time
 	LimitTime(limit time.Time)
 	ConfirmTime(reached time.Time)
+}
+
+// CopyReader reads the records in set-aside/.
+type CopyReader interface {
+	// CopyExtent returns the first offset in the segments of a Copy, and identifies all its records, committed or not. Errors:
+	// ErrCorrupt, I/O errors.
+	CopyExtent(dir string) (start batch.Offset, all Prefix, err error)
+
+	// ScanCopy calls f with each batch of a Copy that has offsets in [from, end), after it has checked the CRC. Errors: those of f,
+	// ErrCorrupt, I/O errors.
+	ScanCopy(dir string, from, end batch.Offset, f func(batch.Batch) error) error
 }
 
 // Log is the result of engine.Log.Control.
@@ -98,7 +115,13 @@ const (
 	PendingCopy                  // they are set aside until their records are known to exist elsewhere, or the log is dropped
 	KeptCopy                     // they are set aside until an operator deletes them
 	LastCopy                     // likewise, and they have committed records that the other replicas lack
+	// TieredCopy is like PendingCopy, but only the bucket can show that the records exist elsewhere. A release that does not know
+	// this state takes it for KeptCopy.
+	TieredCopy
 )
+
+// Unsettled reports whether a copy waits for the evidence with which the broker deletes it.
+func (s CopyState) Unsettled() bool { return s == PendingCopy || s == TieredCopy }
 
 // Copy is a directory in set-aside/.
 type Copy struct {

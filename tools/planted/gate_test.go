@@ -61,7 +61,7 @@ var gate = []plan{
 		{"replacements do not count each other", []edit{{"engine/room.go", "size+outstanding <= free", "size <= free"}}},
 	}},
 	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
-		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State == enginectl.PendingCopy", "c.Dir == dir"}}},
+		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
 	}},
 	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
 		{"a restarted replica truncates without a copy", []edit{{"engine/unconfirmed.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},

@@ -12,6 +12,7 @@
 //	round.go      one round: retention, uploads, a new manifest, its commit
 //	repair.go     checking objects, and uploading the local records of missing or corrupt ones again
 //	refill.go     downloading the compacted log of a new leader that is behind the bucket
+//	copies.go     confirming the old log of such a leader in the bucket, and restoring missing objects from it
 //	txns.go       transactions whose markers lie beyond the upload; pure
 //	schemas.go    uploading _schemas before the records that need it
 //	object.go     cutting the log into objects, and uploading one

@@ -101,6 +101,7 @@ func Open(o Options) *Manager {
 	m.running.Go(func() { m.commits.run(ctx) })
 	m.running.Go(func() { m.enable(ctx) })
 	m.running.Go(func() { m.awaitOwnership(ctx) })
+	m.running.Go(func() { m.settleCopies(ctx) })
 	m.running.Go(func() { m.run(ctx) })
 	return m
 }

@@ -65,6 +65,7 @@ func (m *Manager) downloadLog(ctx context.Context, key meta.TierKey, r *partitio
 		err = m.confirmDefect(ctx, err)
 		if _, ok := errors.AsType[*backup.Defect](err); ok && settle {
 			defect = err
+			m.keepCopies(key)
 			return nil
 		}
 		return err

@@ -130,7 +130,7 @@ func (r *round) checkObjects(ctx context.Context, d *damage) error {
 		if o.End <= d.from || o.Base >= d.to && !suspect || d.bad[o.Base] {
 			continue
 		}
-		if err := note(o, r.retry(ctx, func() error { return r.confirmObject(ctx, o, suspect) })); err != nil {
+		if err := note(o, r.retry(ctx, func() error { return r.confirmObject(ctx, r.name, o, suspect) })); err != nil {
 			return err
 		}
 	}
@@ -138,15 +138,15 @@ func (r *round) checkObjects(ctx context.Context, d *damage) error {
 }
 
 // confirmObject checks an object's table and its size or, if deep is set, every byte.
-func (r *round) confirmObject(ctx context.Context, o format.Object, deep bool) error {
-	t, err := tableOf(o, func() (*format.Table, error) { return fetch[*format.Table](ctx, r.Reader, r.tableSource(r.name, o)) })
+func (r *Reader) confirmObject(ctx context.Context, p format.Partition, o format.Object, deep bool) error {
+	t, err := tableOf(o, func() (*format.Table, error) { return fetch[*format.Table](ctx, r, r.tableSource(p, o)) })
 	switch {
 	case err != nil:
 		return err
 	case deep:
-		return r.chunkSource(r.name, o, t, 0, len(t.Chunks)).load(ctx, 0, func(any, int64) {})
+		return r.chunkSource(p, o, t, 0, len(t.Chunks)).load(ctx, 0, func(any, int64) {})
 	}
-	return r.request(ctx, r.name, 1, func(ctx context.Context) error { return bucket.Confirm(ctx, r.store, r.name.Log(o), o.Size) })
+	return r.request(ctx, p, 1, func(ctx context.Context) error { return bucket.Confirm(ctx, r.store, p.Log(o), o.Size) })
 }
 
 // standIn returns a page with one entry that sums up an unreadable one.

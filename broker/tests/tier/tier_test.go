@@ -443,22 +443,14 @@ func TestTieredMarkerPrecedesTheNextTransaction(t *testing.T) {
 	c.StartAll()
 	ctx, cl := harness.Context(t), c.Client()
 	adm := kadm.NewClient(cl)
-	_, err := adm.CreateTopic(ctx, 1, 2, map[string]*string{"unclean.leader.election.enable": new("true")}, "t")
-	harness.Must(t, err)
-	var at kadm.PartitionDetail
-	testenv.Eventually(t, "both replicas are in sync", func() bool {
-		m, _ := adm.Metadata(ctx, "t")
-		at = m.Topics["t"].Partitions[0]
-		return len(at.ISR) == 2
-	})
-	first, second := int(at.Leader-1), int(at.Replicas[0]+at.Replicas[1]-at.Leader-1)
+	first, second := createUnclean(t, adm)
 	var responses produceResponses
 	quick := kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })
 	producer, other := c.Client(kgo.TransactionalID("p"), kgo.WithHooks(&responses), quick), c.Client(kgo.TransactionalID("q"), quick)
 	begin := func(cl *kgo.Client, value string) error {
 		return errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
 	}
-	_, _, err = producer.ProducerID(ctx) // creates the coordinator's topic while all brokers are up
+	_, _, err := producer.ProducerID(ctx) // creates the coordinator's topic while all brokers are up
 	harness.Must(t, err)
 	harness.AwaitController(t, cl)
 	c.Brokers[second].Stop()

@@ -18,15 +18,18 @@ type Refill struct {
 	Epoch batch.Epoch  // the leader epoch that waits for it
 	end   batch.Offset // of the log before, which the new one reaches too
 
+	// setAside is nil once it has succeeded. Only Replace uses it.
+	setAside func() error
+
 	mu              sync.Mutex // held for each change of the log
 	done, cancelled bool
 }
 
 var errRefillCancelled = errors.New("the download is no longer needed")
 
-// NewRefill returns the Refill of a partition that neither fetches nor serves.
-func NewRefill(p *Partition, epoch batch.Epoch) *Refill {
-	r := &Refill{p: p, Epoch: epoch}
+// NewRefill returns the Refill of a partition that neither fetches nor serves. setAside must save the log's records.
+func NewRefill(p *Partition, epoch batch.Epoch, setAside func() error) *Refill {
+	r := &Refill{p: p, Epoch: epoch, setAside: setAside}
 	if r.Empty() {
 		r.end = p.log.EndOffset()
 	}
@@ -72,10 +75,17 @@ type RemoteLog struct {
 }
 
 // Replace writes the copy in place of the log. The log reaches the copy's end last, so after a crash it is behind again.
-// Errors: Scan's, the engine's, the context's.
+// Calls must not overlap. Errors: Scan's, the engine's, the context's.
 func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 	p, log := r.p, replicalog.Of(r.p.log)
-	if err := r.change(func() error { return p.RestartAt(from.Start) }); err != nil {
+	// This takes long, so it must not hold mu. After a failed attempt, the log has only what that has downloaded.
+	if r.setAside != nil && !r.Cancelled() {
+		if err := r.setAside(); err != nil {
+			return err
+		}
+		r.setAside = nil
+	}
+	if err := r.change(func() error { return p.emptyAt(from.Start) }); err != nil {
 		return err
 	}
 	// The bucket does not record what compaction had removed before the upload.

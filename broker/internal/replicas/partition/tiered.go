@@ -46,8 +46,17 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 	return b.BaseOffset() >= end || b.LeaderEpoch() == last, nil
 }
 
-// RestartAt empties the log and starts it at an offset. It must not be fetching or serving. Errors: the engine's.
+// RestartAt starts an empty log at an offset. It must not be fetching or serving. It refuses a log with records, which only the
+// gate of package reconcile may give up. Errors: the engine's.
 func (p *Partition) RestartAt(at batch.Offset) error {
+	if start, end := p.Start(), p.log.EndOffset(); start < end {
+		return fmt.Errorf("restart the log at offset %d: it has offsets [%d, %d)", at, start, end)
+	}
+	return p.emptyAt(at)
+}
+
+// emptyAt is RestartAt for a log whose records are set aside.
+func (p *Partition) emptyAt(at batch.Offset) error {
 	if err := replicalog.Of(p.log).Restart(at); err != nil {
 		return fmt.Errorf("restart the log at offset %d: %w", at, err)
 	}

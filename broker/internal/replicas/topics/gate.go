@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/internal/enginectl"
@@ -40,6 +41,34 @@ func (r *localReplica) Remove(removal reconcile.Removal) error {
 	return nil
 }
 
+// removeBehindBucket closes a standalone broker's partition, and removes its log, after reconcile.ErrBehindBucket.
+func (b *standaloneBackend) removeBehindBucket(p *partition.Partition) error {
+	defer p.Close()
+	removal := reconcile.ForBucket(logState(p))
+	dir, err := b.engine.Control().RemoveLog(p.Log().Name(), removal.Removal)
+	if err == nil {
+		event, reason := describeRemoval(removal)
+		b.log.Warn(event, "partition", p.Log().Name(), "reason", reason, "dir", dir)
+	}
+	return err
+}
+
+// copyBeforeDownload sets the records of a compacted log aside, before a partition.Refill empties it.
+func copyBeforeDownload(e *engine.Engine, p *partition.Partition, log *slog.Logger) error {
+	state := logState(p)
+	state.Compact = true
+	removal := reconcile.ForBucket(state)
+	if removal.Copy == enginectl.NoCopy {
+		return nil
+	}
+	dir, err := e.Control().CopyLog(p.Log().Name(), removal.Copy)
+	if err == nil {
+		event, reason := describeRemoval(removal)
+		log.Warn(event, "partition", p.Log().Name(), "reason", reason, "dir", dir)
+	}
+	return err
+}
+
 // describeRemoval returns the event and the reason of a log line.
 func describeRemoval(r reconcile.Removal) (event, reason string) {
 	reason = r.Cause.Reason()
@@ -51,6 +80,8 @@ func describeRemoval(r reconcile.Removal) (event, reason string) {
 		return "deleting replica", reason
 	case enginectl.PendingCopy:
 		return "set replica aside", reason + "; the old copy is kept until the leader confirms its records"
+	case enginectl.TieredCopy:
+		return "set replica aside", reason + "; the old copy is kept until its records are confirmed in the bucket"
 	}
 	return "set replica aside", reason + "; delete the old copy when you no longer need it"
 }
@@ -92,10 +123,17 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 }
 
 // PendingCopies returns those of a cluster member, with the copies of a partition from the oldest to the newest.
-func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
-	for _, c := range m.reconciler.engine.Control().Copies() {
+func (m *Manager) PendingCopies() []reconcile.PendingCopy { return m.copies(enginectl.PendingCopy) }
+
+// TieredCopies returns the copies that wait for the bucket's evidence, and the means to read them.
+func (m *Manager) TieredCopies() ([]reconcile.PendingCopy, enginectl.CopyReader) {
+	return m.copies(enginectl.TieredCopy), m.engine.Control()
+}
+
+func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy) {
+	for _, c := range m.engine.Control().Copies() {
 		topic, n, ok := parseLogName(c.Log)
-		if t := m.Topic(topic); ok && t != nil && c.State == enginectl.PendingCopy {
+		if t := m.Topic(topic); ok && t != nil && c.State == state {
 			all = append(all, reconcile.PendingCopy{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Copy: c})
 		}
 	}
@@ -104,17 +142,23 @@ func (m *Manager) PendingCopies() (all []reconcile.PendingCopy) {
 
 // SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
 func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
-	r := m.reconciler
-	switch evidence {
-	case reconcile.InDoubt:
-		r.log.Warn("keeping an old copy, because the other replicas lack its last records, which may have been acknowledged; "+
+	log, tiered := m.notices.log, c.State == enginectl.TieredCopy
+	switch {
+	case evidence == reconcile.InDoubt && tiered:
+		log.Warn("keeping an old copy, because the bucket's history lacks its last records; delete it when you no longer need it",
+			"partition", c.Log, "dir", c.Dir)
+	case evidence == reconcile.Missing && tiered:
+		log.Error("the bucket has lost records that an old copy on this broker has, so it is kept; "+
+			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir)
+	case evidence == reconcile.InDoubt:
+		log.Warn("keeping an old copy, because the other replicas lack its last records, which may have been acknowledged; "+
 			"delete it when you no longer need it", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
-	case reconcile.Missing:
-		r.log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
+	case evidence == reconcile.Missing:
+		log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
-		r.engine.Control().SettleCopy(c.Dir, evidence.Settles())
+		m.engine.Control().SettleCopy(c.Dir, evidence.Settles())
 	}
 }
 

@@ -17,7 +17,8 @@ import (
 // destructive are the methods that delete, empty or truncate a log or an old copy, with the numbers of arguments that tell them
 // from other methods of the same name.
 var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
-	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2}}
+	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2},
+	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}}
 
 // outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
 var outsideTheGate = map[string]string{
@@ -36,9 +37,16 @@ var outsideTheGate = map[string]string{
 	"internal/tier/restore/offsets.go lowerShare Truncate":                 "it is a share partition's window, not a log",
 	"internal/coordination/share/persist.go open Truncate":                 "likewise",
 
-	"internal/replicas/topics/tier.go alignWithTier RestartAt": "the metadata says that the bucket has a longer log",
-	"internal/replicas/partition/refill.go Replace RestartAt":  "likewise, for a compacted log",
-	"internal/replicas/partition/tiered.go RestartAt Restart":  "it implements those two",
+	"internal/replicas/topics/tier.go alignWithTier RestartAt": "the log is empty, which RestartAt checks",
+	"internal/replicas/topics/tier.go alignWithTier NewRefill": "it gives the Refill the gate's copyBeforeDownload",
+	"internal/replicas/partition/refill.go Replace emptyAt":    "the gate has set the records aside",
+	"internal/replicas/partition/refill.go Replace RestartAt":  "the log is empty",
+	"internal/replicas/partition/tiered.go RestartAt emptyAt":  "likewise",
+	"internal/replicas/partition/tiered.go emptyAt Restart":    "it implements those",
+	"internal/tier/copies.go settleCopies SettleCopy":          "it passes the bucket's evidence to the gate",
+	"internal/tier/copies.go keepCopies SettleCopy":            "likewise",
+
+	"cmd/streambus/log_salvage.go run ResetLostLog": "the log's directory is missing, which the engine checks",
 }
 
 // TestOnlyTheGateRemovesLogs fails for a new way to destroy a replica's records. Give its cause a rule in package reconcile.
@@ -59,6 +67,9 @@ func TestOnlyTheGateRemovesLogs(t *testing.T) {
 			return err
 		}
 		for _, call := range destructiveCalls(file) {
+			if found[name+" "+call] {
+				t.Errorf("%s %s: an exception covers only one call", name, call)
+			}
 			found[name+" "+call] = true
 		}
 		return nil
@@ -75,6 +86,20 @@ func TestOnlyTheGateRemovesLogs(t *testing.T) {
 		if !found[call] {
 			t.Errorf("%s: the exception is no longer needed", call)
 		}
+	}
+}
+
+func TestBypassesAreFound(t *testing.T) {
+	const source = `package p
+		func direct() { replicalog.Of(log).Restart(0) }
+		func nested() { go func() { e.Control().RemoveLog(name, how) }() }
+		func innocent() { now.Truncate(time.Second); broker.Restart() }`
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := destructiveCalls(file); !slices.Equal(got, []string{"direct Restart", "nested RemoveLog"}) {
+		t.Errorf("found %q", got)
 	}
 }
 

@@ -44,7 +44,7 @@ func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now sl
 		r.logOffline(local.name(), len(t.Replicas.At(n).Brokers) > 1, was.err, result.Offline)
 	}
 	local.err = result.Offline
-	return local.slot, result.Changed, err
+	return local.slot, result.Changed || local.p != was.p, err
 }
 
 // logOffline logs why a replica is offline. A shortage is retried every second, and logged once.
@@ -125,7 +125,7 @@ func logState(p *partition.Partition) reconcile.LogState {
 }
 
 func (r *localReplica) PrepareToLead() error {
-	err := alignWithTier(r.p, r.image, r.topic, r.index, r.err, r.m.log)
+	err := alignWithTier(r.m.engine, r.p, r.image, r.topic, r.index, r.err, r.m.log)
 	if r.failed = err != nil; !r.failed {
 		holdTxns(r.p, r.image, r.topic, r.index, r.m.log)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -77,10 +78,13 @@ func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 	name := logName(t.Name, i)
 	o := t.options
 	o.Earlier = b.catalog.view.Load() == nil // during startup
-	p, err := partition.Open(b.engine, name, b.store.Image().Epoch(t.Topic), o)
-	if err == nil {
-		attachTier(p, b.store, t, i)
-		err = alignWithTier(p, b.store.Image(), t, i, nil, b.log)
+	p, err := b.openAligned(t, i, o)
+	if errors.Is(err, reconcile.ErrBehindBucket) {
+		if err := b.removeBehindBucket(p); err != nil {
+			b.log.Error("partition is offline, because it lacks uploaded records and cannot be set aside", "partition", name, "err", err)
+			return slot{err: err}, b.engine.Err()
+		}
+		p, err = b.openAligned(t, i, t.options)
 	}
 	if refill, ok := err.(*partition.Refill); ok {
 		return slot{p: p, err: refill}, nil
@@ -93,6 +97,16 @@ func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 		return slot{err: err}, nil
 	}
 	return slot{p: p}, err
+}
+
+// openAligned opens a partition, and aligns it with tiered storage. The partition stays open after an error of alignWithTier.
+func (b *standaloneBackend) openAligned(t *Topic, i int, o engine.LogOptions) (*partition.Partition, error) {
+	p, err := partition.Open(b.engine, logName(t.Name, i), b.store.Image().Epoch(t.Topic), o)
+	if err != nil {
+		return nil, err
+	}
+	attachTier(p, b.store, t, i)
+	return p, alignWithTier(b.engine, p, b.store.Image(), t, i, nil, b.log)
 }
 
 func (b *standaloneBackend) create(ctx context.Context, s Spec) (*Topic, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -148,8 +149,8 @@ func attachTier(p *partition.Partition, s *meta.Store, t *Topic, n int) {
 // alignWithTier restarts a new leader's log at the end of the bucket's history unless it continues that history, as
 // after an unclean election or the loss of unflushed records. So an offset never has two batches. A compacted log is
 // downloaded instead. i is the image that made this broker the leader, and was the result of the last call. Errors: a
-// *partition.Refill, the engine's.
-func alignWithTier(p *partition.Partition, i *meta.Image, t *Topic, n int, was error, log *slog.Logger) error {
+// *partition.Refill, reconcile.ErrBehindBucket, the engine's.
+func alignWithTier(e *engine.Engine, p *partition.Partition, i *meta.Image, t *Topic, n int, was error, log *slog.Logger) error {
 	at, ok := i.Tiers.Pointer(t.ID, int32(n))
 	if !ok || !t.Tier.Enabled {
 		return nil
@@ -165,13 +166,16 @@ func alignWithTier(p *partition.Partition, i *meta.Image, t *Topic, n int, was e
 		} else if behind && !ok {
 			log.Warn("the new leader's compacted log lacks uploaded records; the partition is offline until they are downloaded",
 				"partition", p.Log().Name(), "end_offset", p.Log().EndOffset(), "remote_end_offset", at.End)
-			return partition.NewRefill(p, epoch)
+			return partition.NewRefill(p, epoch, func() error { return copyBeforeDownload(e, p, log) })
 		}
 		// It wins, and must only reach the log start offset.
 		at.End, at.LastEpoch = at.Start, batch.NoEpoch
 	}
 	if extends, err := p.Extends(at.End, at.LastEpoch); extends || err != nil {
 		return err
+	}
+	if p.Start() < p.Log().EndOffset() {
+		return reconcile.ErrBehindBucket
 	}
 	log.Warn("the new leader lacks uploaded records; restarting its log at the end of the remote log", "partition", p.Log().Name(),
 		"start_offset", p.Start(), "end_offset", p.Log().EndOffset(), "remote_end_offset", at.End)

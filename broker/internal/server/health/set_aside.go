@@ -19,7 +19,7 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 	names, bytes := map[enginectl.CopyState][]string{}, int64(0)
 	for _, c := range copies {
 		bytes += c.Bytes
-		if c.State != enginectl.PendingCopy || now.Sub(c.Since) >= pendingGrace {
+		if !c.State.Unsettled() || now.Sub(c.Since) >= pendingGrace {
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
@@ -27,12 +27,15 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 		all = append(all, problem.Problem{Code: problem.RecordsSetAside, Message: "set-aside/ has the last copy of committed records " +
 			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
-	if len(names[enginectl.PendingCopy])+len(names[enginectl.KeptCopy]) == 0 {
+	if len(names[enginectl.PendingCopy])+len(names[enginectl.TieredCopy])+len(names[enginectl.KeptCopy]) == 0 {
 		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
 	if pending := names[enginectl.PendingCopy]; len(pending) > 0 {
 		parts = append(parts, "the broker deletes "+text.Abridge(pending, 5, ", ")+" once the other replicas are in sync and verified")
+	}
+	if tiered := names[enginectl.TieredCopy]; len(tiered) > 0 {
+		parts = append(parts, "the broker deletes "+text.Abridge(tiered, 5, ", ")+" once it has confirmed the records in the bucket")
 	}
 	if kept := names[enginectl.KeptCopy]; len(kept) > 0 {
 		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")

@@ -111,7 +111,8 @@ func read[T any](ctx context.Context, s bucket.Store, name string, limit int64, 
 // Contents is what a partition's pointer references.
 type Contents struct {
 	Partition format.Partition
-	Objects   []format.Object  // in offset order
+	Objects   []format.Object // in offset order
+	Epochs    []format.EpochStart
 	Open      []format.OpenTxn // at the end of the objects
 	Defects   []*Defect        // pages that are unreadable; Objects lacks their entries
 	sizes     map[string]int64 // of all objects, by name; anySize for those that were read
@@ -132,7 +133,7 @@ func ReadContents(ctx context.Context, s bucket.Store, i *meta.Image, at meta.Ti
 	if err != nil {
 		return nil, err
 	}
-	c := &Contents{Partition: p, Open: m.Open, sizes: map[string]int64{p.Manifest(stamp): anySize}}
+	c := &Contents{Partition: p, Epochs: m.Epochs, Open: m.Open, sizes: map[string]int64{p.Manifest(stamp): anySize}}
 	for _, ref := range m.Pages {
 		var name string
 		page, err := format.ReadPage(p, ref, func(next string) ([]byte, error) {

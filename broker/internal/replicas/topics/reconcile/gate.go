@@ -22,12 +22,15 @@ import (
 //	G1  A log with records is first set aside. It is deleted only with the Evidence that those which it knows to be committed
 //	    exist elsewhere.
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
-//	    its replacement is Replacing until it has caught up.
+//	    its replacement is Replacing until it has caught up. Only a new leader that is behind the bucket gives way to that.
 //	G3  A log is replaced only if the disk has room for it and for its old copy (enginectl.Engine.ReserveCopy).
 //	G4  A log that may have caught up is replaced only before it fetches in a leader epoch. Otherwise the leader could add the
 //	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
+//	G5  The copy of a log that gave way to the bucket is deleted only on the bucket's evidence. The pointer in the metadata does not
+//	    prove that the objects still exist.
 
-// Evidence is what another broker has shown about the records that a log knows to be committed.
+// Evidence is what another broker has shown about the records that a log knows to be committed. For an enginectl.TieredCopy,
+// the bucket takes the place of the leader and the replicas.
 type Evidence uint8
 
 // The kinds of Evidence.
@@ -71,6 +74,8 @@ const (
 	Voided
 	Unsynced
 	Corrupt
+	BehindBucket
+	Redownloaded
 )
 
 // standing is how much a partition relies on a broker's log.
@@ -103,6 +108,7 @@ type facts struct {
 	node      int32
 	verdict   Verdict // the one in force, or zero
 	newLeader bool    // it has yet to fetch in this leader epoch
+	behind    bool    // it is about to lead, and does not continue the history in the bucket
 }
 
 type rule struct {
@@ -141,6 +147,10 @@ var rules = [...]rule{
 		}},
 	Corrupt: {"it is corrupt", outOfSync, false,
 		func(f facts) bool { return f.newLeader && f.verdict.Cause == Corrupt && f.Corrupt }},
+	BehindBucket: {"the new leader lacks uploaded records, and continues after them", needed, false,
+		func(f facts) bool { return f.behind && !f.Compact }},
+	Redownloaded: {"the new leader lacks uploaded records of a compacted log, and downloads it", needed, false,
+		func(f facts) bool { return f.behind && f.Compact }},
 }
 
 // Reason completes a log line about the removal.
@@ -148,6 +158,9 @@ func (c Cause) Reason() string { return rules[c].reason }
 
 // Removal returns how a log is removed for a cause, unless it is empty.
 func (c Cause) Removal() enginectl.Removal {
+	if rules[c].upTo == needed {
+		return enginectl.Removal{Copy: enginectl.TieredCopy}
+	}
 	how := enginectl.Removal{Copy: enginectl.PendingCopy, Replaced: rules[c].upTo != unassigned}
 	if rules[c].kept {
 		how.Copy = enginectl.KeptCopy
@@ -174,4 +187,10 @@ func gate(f facts) (r Removal, ok bool) {
 		return r, true
 	}
 	return r, false
+}
+
+// ForBucket returns how a new leader's log gives way to the history in the bucket, which it does not continue (G5).
+func ForBucket(log LogState) Removal {
+	r, _ := gate(facts{LogState: log, standing: needed, behind: true})
+	return r
 }

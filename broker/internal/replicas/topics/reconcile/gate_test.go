@@ -178,3 +178,19 @@ func TestVerdicts(t *testing.T) {
 		t.Error("a verdict about the old log applies to its replacement")
 	}
 }
+
+// G5
+func TestLogGivesWayToTheBucket(t *testing.T) {
+	for _, x := range []struct {
+		log  LogState
+		want Removal
+	}{
+		{LogState{Open: true, End: 50}, Removal{enginectl.Removal{Copy: enginectl.TieredCopy}, BehindBucket}},
+		{LogState{Open: true, End: 50, Compact: true}, Removal{enginectl.Removal{Copy: enginectl.TieredCopy}, Redownloaded}},
+		{LogState{Open: true, Start: 50, End: 50, Compact: true}, Removal{Cause: Redownloaded}},
+	} {
+		if got := ForBucket(x.log); got != x.want {
+			t.Errorf("%+v: %+v, want %+v", x.log, got, x.want)
+		}
+	}
+}

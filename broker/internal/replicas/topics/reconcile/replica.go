@@ -23,7 +23,7 @@ type Replica interface {
 	// The other methods need an open replica.
 
 	Log() LogState
-	// PrepareToLead aligns the log with tiered storage.
+	// PrepareToLead aligns the log with tiered storage. It returns ErrBehindBucket if the log must be removed first.
 	PrepareToLead() error
 	SetRole(role partition.Role)
 	StartFetching(leader int32)
@@ -40,6 +40,9 @@ type Result struct {
 
 // ErrTruncating marks a replica that keeps its old role until its truncation is done.
 var ErrTruncating = errors.New("the log is still being truncated, which may be waiting for disk space")
+
+// ErrBehindBucket means that a new leader's log has records, but does not continue the history in the bucket.
+var ErrBehindBucket = errors.New("the log lacks uploaded records")
 
 // Partition opens, updates or removes a broker's replica to match its assignment. minISR is at least
 // decisions.EffectiveMinISR, and offline is from the previous Result. An error concerns the whole broker.
@@ -131,6 +134,15 @@ func startOver(r Replica, role partition.Role, removal Removal) Result {
 func prepareToLead(r Replica, role partition.Role) error {
 	if !role.Leads() {
 		return nil
+	}
+	if err := r.PrepareToLead(); !errors.Is(err, ErrBehindBucket) {
+		return err
+	}
+	if err := r.Remove(ForBucket(r.Log())); err != nil {
+		return err
+	}
+	if err := r.Open(role); err != nil {
+		return err
 	}
 	return r.PrepareToLead()
 }
