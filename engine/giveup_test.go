@@ -105,6 +105,7 @@ func TestRebuildRefusesToChooseBetweenCopies(t *testing.T) {
 	must(t, e.Close())
 	must(t, os.CopyFS(filepath.Join(dir, "t-0.bak"), os.DirFS(filepath.Join(dir, "t-0"))))
 	must(t, os.Remove(filepath.Join(dir, "checkpoint")))
+	must(t, os.Remove(filepath.Join(dir, "checkpoint.copy")))
 	if err := RebuildCheckpoint(disk.OS{}, dir); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "t-0 and t-0.bak") {
 		t.Error(err)
 	}

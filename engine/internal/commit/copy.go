@@ -1,7 +1,10 @@
 package commit
 
 import (
+	"errors"
+	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -24,4 +27,19 @@ func ReplaceWithCopy(d disk.FS, checkpoint string, content []byte) error {
 		}
 	}
 	return d.SyncDir(path.Dir(checkpoint))
+}
+
+// Outdated reports whether the commit log in a directory has recycled the file that the checkpoint names. Every start does that,
+// so it reveals a copy that a release without copies has left unchanged.
+func (c *Checkpoint) Outdated(d disk.FS, dir string) (bool, error) {
+	l, err := list(d, dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	return c.lacksFile(l.files), nil
+}
+
+// lacksFile reports whether the checkpoint names a file of the commit log that is not among some.
+func (c *Checkpoint) lacksFile(sequences []uint64) bool {
+	return c.File != 0 && !slices.ContainsFunc(sequences, func(seq uint64) bool { return uint32(seq+1) == c.File })
 }

@@ -91,9 +91,8 @@ func (r *replayer) run() error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	named := r.from.File
-	if !r.from.Clean && named != 0 && !slices.ContainsFunc(l.files, func(seq uint64) bool { return uint32(seq+1) == named }) {
-		if err := r.corrupt(fileName(r.dir, uint64(named-1)), 0, 0, "the newest file, which the checkpoint names, is missing"); err != nil {
+	if !r.from.Clean && r.from.lacksFile(l.files) {
+		if err := r.corrupt(fileName(r.dir, uint64(r.from.File-1)), 0, 0, "the newest file, which the checkpoint names, is missing"); err != nil {
 			return err
 		}
 	}

@@ -41,11 +41,13 @@ func RebuildCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
 	return steps, commit.WriteCheckpoint(fsys, name, c)
 }
 
-// usableCopy returns the checkpoint's copy, or nil if that is missing, corrupt or outdated. It is outdated if a release that keeps
-// no copy has run since. That release has then recycled the commit log's file at which the copy begins its replay.
+// usableCopy returns the checkpoint's copy, or nil if that is missing, corrupt or outdated.
 func usableCopy(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
 	plan, err := Survey(context.Background(), Options{FS: fsys, Dir: dir, suffix: commit.CopySuffix})
-	if err != nil || plan.Refusal != nil {
+	if err != nil || plan.Refusal != nil || plan.checkpoint == nil {
+		return nil, err
+	}
+	if outdated, err := plan.checkpoint.Outdated(fsys, path.Join(dir, logdir.CommitDir)); outdated || err != nil {
 		return nil, err
 	}
 	return plan.checkpoint, nil
