@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/descriptors"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // serveClients sets up authentication and the request handlers, accepts connections, and starts the periodic tasks.
@@ -91,7 +91,7 @@ func (b *Broker) confirmTime(ms int64) {
 		return
 	}
 	at, now := time.UnixMilli(ms), b.engine.Clock().Stamp()
-	if at.Sub(now) > decisions.MaxClockSkew {
+	if at.Sub(now) > steady.MaxSkew {
 		b.o.Logger.Warn("ignoring "+topics.ConfirmedTimeKey+", which is ahead of this broker's clock; correct one of them", "confirmed", at, "now", now)
 		return
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -26,6 +25,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // start runs the steps of a start in order. Close undoes those that have run.
@@ -111,7 +111,7 @@ func (b *Broker) openEngine(ctx context.Context) (err error) {
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), ColdReadBytes: b.memory.ColdReads,
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
-		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: decisions.MaxClockSkew,
+		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: steady.MaxSkew,
 		MaxProducers: int(min(b.capacity.MemoryBytes/bytesPerProducer, math.MaxInt32)),
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/steady"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -155,8 +156,9 @@ func TestSlowClockDatesFiles(t *testing.T) {
 			start := func(compares bool) (*Engine, *Log) {
 				e := mustOpen(t, o)
 				if compares {
-					e.Control().SetMajorityTime(time.Now().Add(behind))
-					e.ConfirmTime(time.Now().Add(behind))
+					now := time.Now().Round(0).Add(behind)
+					peer := steady.Peer{Now: now, Skew: now.Sub(e.Clock().Wall()), Steady: now}
+					e.Control().ObserveClocks([]steady.Peer{peer, peer}, 3)
 				}
 				return e, mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 15 * time.Minute})
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
-	"github.com/streambus/streambus/engine/internal/volume"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // Clock dates what the engine's user writes, and tells its age.
@@ -22,7 +22,7 @@ func (e *Engine) Clock() Clock { return Clock{e} }
 // Wall returns Options.Now.
 func (c Clock) Wall() time.Time { return c.e.o.Now() }
 
-// Stamp returns the wall clock, or the time of SetMajorityTime if that differs by more than Options.MaxClockJump.
+// Stamp returns the wall clock, or the time of the cluster's majority if that differs by more than Options.MaxClockJump.
 func (c Clock) Stamp() time.Time { return c.e.vol.Stamp() }
 
 // Age returns the age of a timestamp by SteadyTime. What was stamped while the clock was behind does not age when that is
@@ -42,8 +42,10 @@ func (c Clock) Jump() time.Duration {
 // so data that is recent by either is kept. A jump is accepted a minute later for each of its seconds, or after a day.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
-// SetMajorityTime implements enginectl.Engine.
-func (e engineControl) SetMajorityTime(now time.Time) { e.vol.SetMajorityTime(now) }
+// ObserveClocks implements enginectl.Engine.
+func (e engineControl) ObserveClocks(others []steady.Peer, brokers int) steady.Observation {
+	return e.vol.ObserveClocks(others, brokers)
+}
 
 // MajorityTime implements enginectl.Engine.
 func (e engineControl) MajorityTime() time.Time { return e.vol.MajorityTime() }
@@ -71,13 +73,13 @@ func (k *clockKeeper) file() string { return path.Join(k.e.o.Dir, logdir.ClockFi
 // stands in for a missing file.
 func (k *clockKeeper) load() error {
 	e := k.e
-	b, err := disk.ReadFile(e.o.FS, k.file(), volume.MaxClockStateBytes)
-	last, found := volume.ParseClockState(b)
+	b, err := disk.ReadFile(e.o.FS, k.file(), steady.MaxStateBytes)
+	last, found := steady.ParseState(b)
 	if !found {
 		if !errors.Is(err, fs.ErrNotExist) {
 			e.o.Logger.Warn("cannot read the time of the last run; using the time of the last checkpoint", "file", k.file(), "err", err)
 		}
-		last = volume.ClockState{Time: k.lastCheckpoint()}
+		last = steady.State{Time: k.lastCheckpoint()}
 	}
 	e.vol.ResumeClock(last)
 	state, jump := e.vol.Clock()
@@ -120,7 +122,7 @@ func (k *clockKeeper) save() error {
 }
 
 // write ignores a shortage: an older state only delays retention. Error: ErrFailed.
-func (k *clockKeeper) write(state volume.ClockState) error {
+func (k *clockKeeper) write(state steady.State) error {
 	e := k.e
 	err := e.Err()
 	if err == nil {
@@ -149,6 +151,6 @@ func (k *clockKeeper) watch() {
 	k.jump, k.wait = jump, state.Wait
 }
 
-func jumpAttrs(jump time.Duration, s volume.ClockState) []any {
+func jumpAttrs(jump time.Duration, s steady.State) []any {
 	return []any{"by", jump.Round(time.Second), "wait", s.Wait.Round(time.Second), "then_accepts", s.Jump.Round(time.Second)}
 }

@@ -14,7 +14,7 @@
 //	repair_test.go           the repair of damaged replicas, around repair.Core
 //	verifier_test.go         comparing replicas, around verify.Core
 //	copies_test.go           the logs that the gate of package reconcile has set aside, and the evidence that settles them
-//	clocks_test.go           wrong clocks, and the time of expiry, around decisions.Clock
+//	clocks_test.go           wrong clocks, and the time of expiry, around steady.Clock
 //	compaction_test.go       the cleaner and the producer state of a compacted topic, around package memlog
 //	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
 //	offsets_test.go          the group coordinator, around group.Offsets, and consumers that commit offsets
@@ -95,7 +95,8 @@
 //	V42  A flapping broker stays fenced for a while.
 //	V43  No broker deletes a log, or an old copy of one, that has the last intact copy of a committed record. Beyond the
 //	     limit of V40 that holds for the records that the log knows to be committed.
-//	V44  A leader that has met a peer expires nothing by a clock that is ahead of the majority's.
+//	V44  A leader that has met a peer expires nothing by a clock that is ahead of the majority's. One that has met a
+//	     majority of right clocks dates records and files by theirs.
 //	V45  No plan or reassignment lowers the replication factor, and only a drain may use fewer racks.
 //	V46  A cordoned broker gets no new replica.
 //	V48  Every copy of a compacted log says the same: its values and open transactions are those of the uncompacted log.

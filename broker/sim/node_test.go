@@ -28,6 +28,7 @@ type node struct {
 	id         int32
 	rack       string
 	skew       time.Duration // by how much its wall clock is ahead
+	clockFile  []byte
 	journal    *journal
 	logs       map[string]*log
 	disk       meta.UUID     // the data directory's ID; zero if the disk is empty
@@ -107,10 +108,7 @@ type process struct {
 	shuttingDown bool
 	stalled      bool // its disk is stalled
 
-	clock          decisions.Clock
-	comparedClocks bool          // with at least one peer
-	expirySkew     time.Duration // by how much the time of expiry is ahead
-
+	clockShell
 	controllerShell
 	reconciler
 	healthShell
@@ -144,7 +142,8 @@ func (n *node) start() {
 		controllerShell: newControllerShell(w, n.id),
 	}
 	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[decisions.Partition]error{}, p.fetchSettings()
-	p.verdicts, p.repair, p.expirySkew = reconcile.Verdicts{}, repair.NewCore(n.id, false), n.skew
+	p.verdicts, p.repair = reconcile.Verdicts{}, repair.NewCore(n.id, false)
+	p.startClock()
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })

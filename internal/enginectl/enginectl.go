@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // Engine is the result of engine.Engine.Control.
@@ -51,17 +52,14 @@ type Engine interface {
 	// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
 	ProducerPool() ProducerPool
 
-	// MajorityTime returns the time of SetMajorityTime, or zero.
+	// ObserveClocks calls steady.Clock.Observe on the engine's clock.
+	ObserveClocks(others []steady.Peer, brokers int) steady.Observation
+
+	// MajorityTime returns steady.Clock.Agreed.
 	MajorityTime() time.Time
 
-	// SetMajorityTime says which time the clocks of a majority show now. It advances with the monotonic clock. The zero time
-	// unsets it.
-	SetMajorityTime(now time.Time)
-
-	// These are the engine's own methods. With them, an Engine is a member's lifecycle.ExpiryClock.
+	// SteadyTime is the engine's own method. With it, an Engine is a member's lifecycle.ExpiryClock.
 	SteadyTime() time.Time
-	LimitTime(limit time.Time)
-	ConfirmTime(reached time.Time)
 }
 
 // CopyReader reads the records in set-aside/.

@@ -137,7 +137,7 @@ var plantedLostTails = []bug{
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
 	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.Protects == nil ||", "if true ||"}}},
 	{"a broker expires data by the latest clock",
-		[]edit{{"broker/internal/cluster/decisions/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
+		[]edit{{"internal/steady/majority.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
 }
 
 // plantedReads are bugs in the engine's verification. The simulator has a model of that, which must notice them.

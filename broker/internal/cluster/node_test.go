@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/steady"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"go.uber.org/goleak"
@@ -133,11 +134,13 @@ func (n *node) begin() {
 // expiresNothing is a lifecycle.ExpiryClock.
 type expiresNothing struct{}
 
-func (expiresNothing) SteadyTime() time.Time     { return time.Time{} }
-func (expiresNothing) MajorityTime() time.Time   { return time.Time{} }
-func (expiresNothing) SetMajorityTime(time.Time) {}
-func (expiresNothing) LimitTime(time.Time)       {}
-func (expiresNothing) ConfirmTime(time.Time)     {}
+func (expiresNothing) SteadyTime() time.Time   { return time.Time{} }
+func (expiresNothing) MajorityTime() time.Time { return time.Time{} }
+
+func (expiresNothing) ObserveClocks(others []steady.Peer, brokers int) steady.Observation {
+	r := steady.Reading{Wall: time.Now()}
+	return steady.New(r, steady.MaxSkew).Observe(r, others, brokers)
+}
 
 // write is called before each disk operation.
 func (n *node) write(op disk.Op, _ string) error {

@@ -300,6 +300,12 @@ func TestNewBrokerWithTheClockBehind(t *testing.T) {
 			harness.Reassign(t, c.Brokers[slow].Admin(), "t", int32(slow+1))
 			wantTrueTime(0)
 
+			// It also validates a producer's timestamp by the others' time.
+			_, err := c.Brokers[slow].Admin().CreateTopic(harness.Context(t), 1, 1, map[string]*string{"message.timestamp.type": new("CreateTime")}, "sent")
+			harness.Must(t, err)
+			harness.Reassign(t, c.Brokers[slow].Admin(), "sent", int32(slow+1))
+			harness.Must(t, c.Brokers[slow].Client().ProduceSync(harness.Context(t), &kgo.Record{Topic: "sent"}).FirstErr())
+
 			harness.AwaitController(t, c.Client())
 			for _, b := range c.Brokers {
 				b.Stop()

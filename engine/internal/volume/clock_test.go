@@ -4,7 +4,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/internal/steady"
 )
+
+const day, year = 24 * time.Hour, 365 * 24 * time.Hour
 
 // Whichever clock is wrong, SteadyTime is not ahead, and the times that date something are not behind.
 func TestTimes(t *testing.T) {
@@ -23,7 +27,7 @@ func TestTimes(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			v := New(Options{MaxJump: time.Hour, Now: func() time.Time { return time.Now().Round(0).Add(x.wall) }})
-			v.ResumeClock(ClockState{Time: time.Now().Round(0).Add(x.last)})
+			v.ResumeClock(steady.State{Time: time.Now().Round(0).Add(x.last)})
 			v.LimitTime(time.Now().Add(x.limit))
 			if x.limit == none {
 				v.LimitTime(time.Time{})
@@ -53,15 +57,16 @@ func TestStamp(t *testing.T) {
 		for _, restart := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				skew := x.wall
-				start := func(last ClockState) *Volume {
+				start := func(last steady.State) *Volume {
 					v := New(Options{MaxJump: time.Second, Now: func() time.Time { return time.Now().Round(0).Add(skew) }})
-					saved, _ := ParseClockState(last.Encode())
+					saved, _ := steady.ParseState(last.Encode())
 					v.ResumeClock(saved)
 					return v
 				}
-				v := start(ClockState{Time: time.Now()})
+				v := start(steady.State{Time: time.Now()})
 				if x.majority {
-					v.SetMajorityTime(time.Now())
+					peer := steady.Peer{Now: time.Now().Round(0), Skew: -skew}
+					v.ObserveClocks([]steady.Peer{peer, peer}, 3)
 				}
 				stamp := v.Stamp()
 				if off := time.Until(stamp).Round(time.Hour); off != x.want {
@@ -91,7 +96,7 @@ func TestCorrectedClockRedatesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxJump: time.Second, Now: func() time.Time { return time.Now().Round(0) }}
 		v := New(o)
-		v.ResumeClock(ClockState{Time: time.Now().Round(0).Add(year)})
+		v.ResumeClock(steady.State{Time: time.Now().Round(0).Add(year)})
 		stamp := v.Stamp()
 		state, _ := v.Clock()
 		time.Sleep(time.Minute)

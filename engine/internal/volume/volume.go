@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // Options configures a Volume. All fields except Filled are required.
@@ -53,8 +54,7 @@ func New(o Options) *Volume {
 	v.shortages.begun = make(chan struct{}, 1)
 	v.ballast.token = make(chan struct{}, 1)
 	v.claims.changed.L = &v.claims.mu
-	v.clock.maxJump = o.MaxJump
-	v.started = v.SteadyTime() // the first reading, so that a jump right after startup is detected
+	v.clock = steady.New(v.reading(), o.MaxJump)
 	return v
 }
 

@@ -5,9 +5,9 @@ import "time"
 
 // Clock is implemented by engine.Clock, which documents the rules.
 type Clock interface {
-	// Wall is this machine's time, against which credentials and clients' timestamps are validated.
+	// Wall is this machine's time, against which credentials are validated.
 	Wall() time.Time
-	// Stamp dates whatever the broker writes.
+	// Stamp dates whatever the broker writes. Clients' timestamps are validated against it.
 	Stamp() time.Time
 	// Age is the time that has certainly passed since a Stamp or a client's timestamp. It is only for deletion.
 	Age(stamp time.Time) time.Duration

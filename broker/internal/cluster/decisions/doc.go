@@ -29,7 +29,6 @@
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
 //	leader_damper.go  LeaderDamper: a broker that keeps losing its leadership does not get it back
-//	clock.go       Clock: the time by which a broker expires data; each broker decides this for itself
 //	voters.go      VoterSet: the quorum's voters
 //
 // # Invariants
@@ -73,11 +72,4 @@
 //
 // A demotion keeps two racks in the ISR, not every rack. Two survive the loss of either. Keeping the third would
 // disable demotion wherever each replica has its own rack.
-//
-// # Clocks
-//
-// The brokers' probes compare their clocks, the first time before a broker opens its partitions. If the clocks differ,
-// a broker expires data by the latest time that a majority has reached, because suspending expiry would fill its disk.
-// For the same reason, a returning broker counts its downtime at once, as far as both the majority and a peer's
-// SteadyTime have advanced. The peers' wall clocks alone would not do, because they often share one wrong source.
 package decisions

@@ -6,22 +6,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 const auditInterval = 30 * time.Second
 
-// ExpiryClock is the clock by which this broker dates and expires data. engine.Engine implements it.
+// ExpiryClock is the clock by which this broker dates and expires data. enginectl.Engine implements it.
 type ExpiryClock interface {
 	SteadyTime() time.Time
 	MajorityTime() time.Time
-	SetMajorityTime(time.Time)
-	LimitTime(time.Time)
-	ConfirmTime(time.Time)
+	ObserveClocks(others []steady.Peer, brokers int) steady.Observation
 }
 
 // auditPeers compares the controller's clock and history with those of the other brokers.
@@ -51,7 +49,7 @@ type skewedClocks map[int32]bool
 // update returns the greetings of the brokers that have newly entered the set.
 func (s skewedClocks) update(greetings []rpc.Greeting) (added []rpc.Greeting) {
 	for _, g := range greetings {
-		skewed := g.ClockSkew.Abs() > decisions.MaxClockSkew
+		skewed := g.ClockSkew.Abs() > steady.MaxSkew
 		if skewed && !s[g.Node] {
 			added = append(added, g)
 		}
@@ -97,34 +95,27 @@ func (l *Lifecycle) greetJoining(ctx context.Context) (links []link) {
 // that. Below that limit, a time that another broker has accepted needs no wait, so a broker's downtime does not delay
 // retention. It reports whether a majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
-	own := l.peers.Greeting().Now
 	l.clockMu.Lock()
 	defer l.clockMu.Unlock()
-	clocks := map[int32]decisions.PeerClock{} // a broker may have several addresses
+	clocks := map[int32]steady.Peer{} // a broker may have several addresses
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			clocks[k.broker] = decisions.PeerClock{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady, Agreed: g.Agreed}
+			clocks[k.broker] = steady.Peer{Now: g.Now, Skew: g.ClockSkew, Steady: g.Steady, Agreed: g.Agreed}
 			l.skews[k.broker] = g.ClockSkew
 		}
 	}
 	registered := l.o.Store.Image().Registered
 	maps.DeleteFunc(l.joining, func(id int32, _ bool) bool { return registered[id] != nil })
-	others, wasAhead, brokers := slices.Collect(maps.Values(clocks)), l.clock.Ahead, len(registered)+len(l.joining)
-	l.o.Expiry.SetMajorityTime(decisions.Agreed(own, l.o.Expiry.MajorityTime(), others, brokers))
-	limit, set, conclusive := l.clock.Compare(own, others, brokers)
-	if !set {
-		return conclusive
-	}
+	seen := l.o.Expiry.ObserveClocks(slices.Collect(maps.Values(clocks)), len(registered)+len(l.joining))
 	switch {
-	case wasAhead && !l.clock.Ahead:
+	case l.clockAhead && seen.Ahead == 0:
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
-	case !wasAhead && l.clock.Ahead:
+	case !l.clockAhead && seen.Ahead > 0:
 		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it dates and expires data by theirs; synchronize them with NTP",
-			"ahead", own.Sub(limit).Round(time.Second))
+			"ahead", seen.Ahead.Round(time.Second))
 	}
-	l.o.Expiry.LimitTime(limit)
-	l.o.Expiry.ConfirmTime(l.clock.Confirmed(others))
-	return conclusive
+	l.clockAhead = seen.Ahead > 0
+	return seen.Conclusive
 }
 
 // clockSkews holds by how much each broker's clock was ahead of this one's when it last responded.

@@ -82,10 +82,10 @@ type Lifecycle struct {
 
 	objections chan decisions.Objection
 
-	clockMu sync.Mutex // guards clock, skews and joining, and orders the calls of Options.Expiry
-	clock   decisions.Clock
-	skews   clockSkews
-	joining map[int32]bool // brokers that CheckClock has met, until they register
+	clockMu    sync.Mutex // guards clockAhead, skews and joining, and orders the calls of Options.Expiry
+	clockAhead bool
+	skews      clockSkews
+	joining    map[int32]bool // brokers that CheckClock has met, until they register
 
 	started time.Time // since when it has been taking calls
 	callers callers

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // ConfirmedTimeKey is the broker setting by which an operator confirms that a time has been reached.
@@ -17,7 +17,7 @@ func checkConfirmedTime(now time.Time, before, after map[string]string) (fault s
 	if err != nil || after[ConfirmedTimeKey] == before[ConfirmedTimeKey] {
 		return ""
 	}
-	if ahead := time.UnixMilli(ms).Sub(now); ahead > decisions.MaxClockSkew {
+	if ahead := time.UnixMilli(ms).Sub(now); ahead > steady.MaxSkew {
 		return fmt.Sprintf("%s is %v ahead of the broker's time, %s; correct the clock that is wrong, and confirm the time again",
 			ConfirmedTimeKey, ahead.Round(time.Second), now.UTC().Format(time.RFC3339))
 	}

@@ -457,7 +457,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)
 	} else {
-		b, err = topic.Rules.Admit(b, r.s.admitTime(topic))
+		b, err = topic.Rules.Admit(b, r.s.admitTime())
 	}
 	if err != nil {
 		return err
@@ -555,10 +555,8 @@ func validateBatch(records []byte, version int16) (batch.Batch, error) {
 	return b, nil
 }
 
-// admitTime returns the time in ms with which a topic's records are stamped, or against which they are validated.
-func (s *Server) admitTime(t *topics.Topic) int64 {
-	if t.Rules.AppendTime {
-		return s.Clock.Stamp().UnixMilli()
-	}
-	return s.Clock.Wall().UnixMilli()
+// admitTime returns the time in ms with which records are stamped, or against which they are validated. In a cluster that is the
+// majority's, so one slow clock rejects no records.
+func (s *Server) admitTime() int64 {
+	return s.Clock.Stamp().UnixMilli()
 }

@@ -22,7 +22,7 @@ var errNoRegistry = errors.New("cannot validate the schema ID because the schema
 // admitWithSchemas is Admit for a topic with schema validation.
 func admitWithSchemas(r *request, t *topics.Topic, b batch.Batch) (out batch.Batch, err error) {
 	attempt := func(check admit.Check) error {
-		out, err = t.Rules.AdmitChecked(b, r.s.admitTime(t), check)
+		out, err = t.Rules.AdmitChecked(b, r.s.admitTime(), check)
 		return err
 	}
 	if unavailable := r.s.Schemas.Validate(t, attempt, r.wait); unavailable != nil {

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/steady"
 )
 
 // skewProblems names a clock that differs from the majority's, which is zero if unknown.
 func skewProblems(wall, majority time.Time) []problem.Problem {
 	ahead, way := wall.Sub(majority), "ahead of"
-	if majority.IsZero() || ahead.Abs() <= decisions.MaxClockSkew {
+	if majority.IsZero() || ahead.Abs() <= steady.MaxSkew {
 		return nil
 	}
 	if ahead < 0 {

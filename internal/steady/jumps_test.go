@@ -1,4 +1,4 @@
-package volume
+package steady
 
 import (
 	"testing"
@@ -9,31 +9,35 @@ import (
 
 const day, year = 24 * time.Hour, 365 * 24 * time.Hour
 
-// machine has a wall clock and a steadyClock.
+// machine has a wall clock and a Clock.
 type machine struct {
-	steadyClock
+	*Clock
 	now    time.Time
 	uptime time.Duration
 }
 
 func newMachine(maxJump time.Duration) *machine {
-	m := &machine{steadyClock: steadyClock{maxJump: maxJump}, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
-	m.advance(0, 0)
+	m := &machine{now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
+	m.Clock = New(m.reading(), maxJump)
 	return m
 }
 
-// advance lets time pass, then moves the wall clock. It returns SteadyTime's offset from the wall clock.
+func (m *machine) reading() Reading { return Reading{m.now, m.uptime} }
+
+// advance lets time pass, then moves the wall clock. It returns the steady time's offset from the wall clock.
 func (m *machine) advance(passes, jump time.Duration) (off time.Duration) {
 	m.now, m.uptime = m.now.Add(passes+jump), m.uptime+passes
-	return min(m.read(m.now, m.uptime).Sub(m.now), 0)
+	return m.Read(m.reading()).Steady.Sub(m.now)
 }
 
 // restart is advance for a new process, which knows only the saved state.
 func (m *machine) restart(gap time.Duration) (off time.Duration) {
-	saved, _ := ParseClockState(m.state().Encode())
-	m.steadyClock, m.uptime = steadyClock{maxJump: m.maxJump}, 0
-	m.resume(saved, 0)
-	return m.advance(0, gap)
+	state, _ := m.State(m.reading())
+	saved, _ := ParseState(state.Encode())
+	m.now, m.uptime = m.now.Add(gap), 0
+	m.Clock = New(m.reading(), m.jumps.maxJump)
+	m.Resume(m.reading(), saved)
+	return m.advance(0, 0)
 }
 
 func TestSteadyClock(t *testing.T) {
@@ -86,16 +90,16 @@ func TestSteadyClockIsConfirmed(t *testing.T) {
 	m := newMachine(5 * time.Second)
 	m.restart(3 * day)
 	for _, x := range []struct{ other, want time.Duration }{{-year, -3 * day}, {-day, -day}, {0, 0}} {
-		m.confirm(m.now.Add(x.other))
+		m.Confirm(m.reading(), m.now.Add(x.other))
 		if got := m.advance(time.Second, 0); got != x.want {
 			t.Errorf("with another clock at %v: offset %v, want %v", x.other, got, x.want)
 		}
 	}
 	for hour := range 50 { // this clock is behind, and is not accepted while the others contradict it
-		m.confirm(m.now.Add(year))
+		m.Confirm(m.reading(), m.now.Add(year))
 		m.advance(0, 0)
-		if m.advance(time.Hour, 0); m.wall.Sub(m.now) != year {
-			t.Fatalf("after %d hours, the time is %v ahead of a clock that is a year behind", hour, m.wall.Sub(m.now))
+		if m.advance(time.Hour, 0); m.jumps.wall.Sub(m.now) != year {
+			t.Fatalf("after %d hours, the time is %v ahead of a clock that is a year behind", hour, m.jumps.wall.Sub(m.now))
 		}
 	}
 	if got := m.advance(time.Second, year); got != 0 {
@@ -134,7 +138,7 @@ func TestSteadyClockKeepsTheTrueTime(t *testing.T) {
 				set(wrong)
 				m.advance(time.Hour, 0)
 				truth = truth.Add(time.Hour)
-				if got := m.read(m.now, m.uptime); !got.Equal(truth) {
+				if got := m.jumps.wall; !got.Equal(truth) {
 					t.Fatalf("the time is %v, want %v", got, truth)
 				}
 			}

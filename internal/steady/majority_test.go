@@ -1,4 +1,4 @@
-package decisions
+package steady
 
 import (
 	"testing"
@@ -19,45 +19,52 @@ func TestMajorityTime(t *testing.T) {
 		{[]int64{900, 10}, 5, 10},            // too few respond
 		{[]int64{900, 901, 902, 10}, 5, 900}, // the majority decides
 	} {
-		var clocks []time.Time
+		var clocks []Peer
 		for _, s := range x.clocks {
-			clocks = append(clocks, time.Unix(s, 0))
+			clocks = append(clocks, Peer{Now: time.Unix(s, 0)})
 		}
-		if got := majorityTime(clocks, x.brokers).Unix(); got != x.want {
+		if got := majorityClock(clocks, x.brokers).Now.Unix(); got != x.want {
 			t.Errorf("%v of %d brokers: %d, want %d", x.clocks, x.brokers, got, x.want)
 		}
 	}
 }
 
+// limitAfter returns the limit that an observation sets, if it sets one.
+func limitAfter(c *Clock, own time.Time, others []Peer, brokers int) (limit time.Time, set bool) {
+	c.Limit(Reading{}, time.Time{})
+	c.Observe(Reading{Wall: own}, others, brokers)
+	return c.majority.limit, !c.majority.limit.IsZero()
+}
+
 // The limit that a comparison leaves holds back a jump that comes before the next one.
 func TestClockIsAlwaysLimited(t *testing.T) {
-	var c Clock
 	now := time.Unix(1e9, 0)
+	c := New(Reading{Wall: now}, MaxSkew)
 	for _, x := range []struct {
 		name        string
 		own, others time.Duration // ahead of now
 		limit       time.Duration
 		ahead       bool
 	}{
-		{"all agree", 0, 0, MaxClockSkew, false},
-		{"a tolerated skew", time.Second, 0, time.Second + MaxClockSkew, false},
+		{"all agree", 0, 0, MaxSkew, false},
+		{"a tolerated skew", time.Second, 0, time.Second + MaxSkew, false},
 		{"a small jump", 50 * time.Minute, 0, 0, true},
-		{"the clock returns", 0, 0, MaxClockSkew, false},
-		{"a jump back does not lower the limit", -time.Hour, 0, MaxClockSkew, false},
-		{"all clocks are corrected", time.Hour, time.Hour, time.Hour + MaxClockSkew, false},
+		{"the clock returns", 0, 0, MaxSkew, false},
+		{"a jump back does not lower the limit", -time.Hour, 0, MaxSkew, false},
+		{"all clocks are corrected", time.Hour, time.Hour, time.Hour + MaxSkew, false},
 	} {
-		other := PeerClock{Now: now.Add(x.others), Skew: x.others - x.own}
-		limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other, other}, 3)
-		if !set || limit.Sub(now) != x.limit || c.Ahead != x.ahead {
-			t.Errorf("%s: limit %v, set %t, ahead %t", x.name, limit.Sub(now), set, c.Ahead)
+		other := Peer{Now: now.Add(x.others), Skew: x.others - x.own}
+		limit, set := limitAfter(c, now.Add(x.own), []Peer{other, other}, 3)
+		if !set || limit.Sub(now) != x.limit || (c.majority.ahead > 0) != x.ahead {
+			t.Errorf("%s: limit %v, set %t, ahead %t", x.name, limit.Sub(now), set, c.majority.ahead > 0)
 		}
 	}
 }
 
 // The first broker of a cluster has a limit before it meets the others.
 func TestClockWithoutPeers(t *testing.T) {
-	var c Clock
 	now := time.Unix(1e9, 0)
+	c := New(Reading{Wall: now}, MaxSkew)
 	for _, x := range []struct {
 		name    string
 		own     time.Duration
@@ -69,7 +76,7 @@ func TestClockWithoutPeers(t *testing.T) {
 		{"the only broker's clock jumps ahead", time.Hour, 1, true},
 		{"and back", 0, 1, false},
 	} {
-		if limit, set, _ := c.Compare(now.Add(x.own), nil, x.brokers); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+		if limit, set := limitAfter(c, now.Add(x.own), nil, x.brokers); set != x.set || set && limit.Sub(now) != x.own+MaxSkew {
 			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
 		}
 	}
@@ -77,8 +84,8 @@ func TestClockWithoutPeers(t *testing.T) {
 
 // With one peer the earlier clock is the majority's, but a broker's own jump back must not lower its limit.
 func TestClockJumpsBackBesideOnePeer(t *testing.T) {
-	var c Clock
 	now := time.Unix(1e9, 0)
+	c := New(Reading{Wall: now}, MaxSkew)
 	for _, x := range []struct {
 		name       string
 		own, other time.Duration // ahead of now
@@ -89,8 +96,8 @@ func TestClockJumpsBackBesideOnePeer(t *testing.T) {
 		{"and returns", 0, 0, true},
 		{"both are corrected", -time.Hour, -time.Hour, true},
 	} {
-		other := PeerClock{Now: now.Add(x.other), Skew: x.other - x.own}
-		if limit, set, _ := c.Compare(now.Add(x.own), []PeerClock{other}, 2); set != x.set || set && limit.Sub(now) != x.own+MaxClockSkew {
+		other := Peer{Now: now.Add(x.other), Skew: x.other - x.own}
+		if limit, set := limitAfter(c, now.Add(x.own), []Peer{other}, 2); set != x.set || set && limit.Sub(now) != x.own+MaxSkew {
 			t.Errorf("%s: limit %v, set %t", x.name, limit.Sub(now), set)
 		}
 	}
@@ -99,19 +106,20 @@ func TestClockJumpsBackBesideOnePeer(t *testing.T) {
 // A time is confirmed only if the majority has reached it, and a peer trusts it.
 func TestClockConfirmed(t *testing.T) {
 	now := time.Unix(1e9, 0)
+	stopped := now.Add(-2 * time.Hour)
 	hourAgo, inAnHour := now.Add(-time.Hour), now.Add(time.Hour)
 	for name, x := range map[string]struct{ own, other, steady, want time.Time }{
 		"the peers have kept running": {now, now, now, now},
 		"all have been down":          {now, now, hourAgo, hourAgo},
-		"older peers":                 {now, now, time.Time{}, time.Time{}},
+		"older peers":                 {now, now, time.Time{}, stopped},
 		"its own clock is behind":     {hourAgo, now, now, now},
-		"its own clock is ahead":      {inAnHour, now, now, time.Time{}},
+		"its own clock is ahead":      {inAnHour, now, now, stopped},
 		"one peer is ahead":           {now, inAnHour, inAnHour, now},
 	} {
-		var c Clock
-		others := []PeerClock{{Now: x.other, Skew: x.other.Sub(x.own), Steady: x.steady}, {Now: now, Skew: now.Sub(x.own)}}
-		c.Compare(x.own, others, 3)
-		if got := c.Confirmed(others); !got.Equal(x.want) {
+		c := New(Reading{Wall: stopped}, MaxSkew)
+		others := []Peer{{Now: x.other, Skew: x.other.Sub(x.own), Steady: x.steady}, {Now: now, Skew: now.Sub(x.own)}}
+		c.Observe(Reading{Wall: x.own}, others, 3)
+		if got := c.jumps.wall; !got.Equal(x.want) {
 			t.Errorf("%s: %v, want %v", name, got, x.want)
 		}
 	}
@@ -146,11 +154,15 @@ func TestAgreed(t *testing.T) {
 		"two of five":                    {0, none, []peer{{0, none}}, 5, none},
 		"the only broker":                {wrong, 0, nil, 1, none},
 	} {
-		var others []PeerClock
+		var others []Peer
 		for _, p := range x.others {
-			others = append(others, PeerClock{Now: at(p.clock), Skew: p.clock - x.own, Agreed: at(p.agreed)})
+			others = append(others, Peer{Now: at(p.clock), Skew: p.clock - x.own, Agreed: at(p.agreed)})
 		}
-		if got := Agreed(at(x.own), at(x.last), others, x.brokers); !got.Equal(at(x.want)) {
+		r := Reading{Wall: at(x.own)}
+		c := New(r, MaxSkew)
+		c.majority.agreed = at(x.last)
+		c.Observe(r, others, x.brokers)
+		if got := c.Agreed(r); !got.Equal(at(x.want)) {
 			t.Errorf("%s: %v, want %v", name, got, at(x.want))
 		}
 	}
