@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/enginectl"
@@ -95,12 +95,11 @@ func (p *process) confirm(request rpc.Replacement) any {
 	if p.verifier == nil {
 		return errNotController
 	}
-	var log partition.History
-	r := p.replicas[decisions.Partition{Topic: request.Topic, Index: request.Index}]
-	if r != nil && r.role.Leads() && r.role.Epoch == request.Epoch && !r.log.corrupt() {
-		log = r.log
+	var local verify.Witness
+	if r := p.replicas[decisions.Partition{Topic: request.Topic, Index: request.Index}]; r != nil {
+		local = verify.Witness{Role: r.Role(), Log: r.log, Corrupt: r.log.corrupt()}
 	}
-	return p.verifier.Confirm(p.monotonic(), request, log)
+	return p.verifier.Confirm(p.monotonic(), request, local)
 }
 
 // settleCopy models enginectl.Engine.SettleCopy, and checks V43 and V62.

@@ -17,6 +17,7 @@ var tables = []struct {
 	name  string
 	plans []plan
 }{
+	{"safeguards", safeguards},
 	{"deletions", slices.Concat(retention, compaction, recovery, tiers, topics, coordinators)},
 	{"drills", drills},
 	{"flushes", flushes},

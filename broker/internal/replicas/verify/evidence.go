@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/enginectl"
 )
 
@@ -84,14 +85,25 @@ func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e rec
 	return reconcile.NoEvidence, a.Refusal, x.backoff
 }
 
-// Confirm answers an Inquiry about a partition that this broker leads. It starts a comparison, and does not wait. log is that of
-// the local replica if it leads in the request's epoch and has no known corruption, and otherwise nil.
-func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) (a rpc.Confirmation) {
+// Witness is the local replica that answers an Inquiry. It is zero if there is none.
+type Witness struct {
+	Role    *partition.Role
+	Log     partition.History
+	Corrupt bool // it has known corruption, which may be newer than the last comparison
+}
+
+// vouches reports whether the replica may confirm anything in a leader epoch.
+func (w Witness) vouches(epoch batch.Epoch) bool {
+	return w.Role != nil && w.Role.Leads() && w.Role.Epoch == epoch && !w.Corrupt
+}
+
+// Confirm answers an Inquiry about a partition that this broker leads. It starts a comparison, and does not wait.
+func (c *Core) Confirm(now time.Time, r rpc.Replacement, local Witness) (a rpc.Confirmation) {
 	var since time.Time
 	a.Ticket, since = c.redeem(r.Ticket, now)
 	p := decisions.Partition{Topic: r.Topic, Index: r.Index}
 	at, _ := c.replicas(p)
-	if log == nil || at.Leader != c.node || at.Epoch != r.Epoch {
+	if !local.vouches(r.Epoch) || at.Leader != c.node || at.Epoch != r.Epoch {
 		return a
 	}
 	t := c.tasks.get(p)
@@ -112,9 +124,9 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, log partition.History) 
 	}
 	a.Confirmed = true
 	switch committed := enginectl.Prefix(r.Committed); {
-	case partition.HoldsAll(log, committed):
+	case partition.HoldsAll(local.Log, committed):
 		a.Holds = true
-	case partition.Holds(log, committed):
+	case partition.Holds(local.Log, committed):
 		a.LacksUnconfirmed = true
 	default:
 		a.Lacks = true

@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/enginectl"
@@ -33,6 +34,7 @@ type pair struct {
 	image         *meta.Image
 	leader, asker *Core
 	log           leaderLog
+	harm          func(*Witness)
 	reassigned    bool // the copies are those of a reassignment
 }
 
@@ -75,7 +77,11 @@ func (p *pair) ask(copies ...enginectl.Prefix) reconcile.Evidence {
 	}
 	for _, x := range p.asker.Inquiries(p.now, pending) {
 		if x.Dir == pending[len(pending)-1].Dir {
-			evidence, _, _ := p.asker.Answered(p.now, x, p.leader.Confirm(p.now, x.Request, p.log))
+			local := Witness{Role: &partition.Role{Self: 1, Leader: 1, Epoch: x.Request.Epoch}, Log: p.log}
+			if p.harm != nil {
+				p.harm(&local)
+			}
+			evidence, _, _ := p.asker.Answered(p.now, x, p.leader.Confirm(p.now, x.Request, local))
 			return evidence
 		}
 	}
@@ -197,5 +203,27 @@ func TestReassignedCopyDoesNotWaitForAReplicaThatReturns(t *testing.T) {
 	}
 	if only := (Result{Groups: [][]int32{{4}}}); !only.Confirms(inSync(4), 4, true) || only.Confirms(inSync(4), 4, false) {
 		t.Error("the only replica must confirm a reassigned copy, and not one that it replaces")
+	}
+}
+
+// The leader's replica changes after a comparison that would confirm the copy.
+func TestOnlyAnIntactLeaderConfirms(t *testing.T) {
+	for name, harm := range map[string]func(*Witness){
+		"is corrupt":        func(w *Witness) { w.Corrupt = true },
+		"follows":           func(w *Witness) { w.Role.Leader = 2 },
+		"has another epoch": func(w *Witness) { w.Role.Epoch++ },
+		"is offline":        func(w *Witness) { *w = Witness{} },
+	} {
+		p, held := newPair(t, inSync(1, 2, 3)), enginectl.Prefix{End: 100, Epoch: 3}
+		p.ask(held)
+		p.compare(agreed)
+		p.harm = harm
+		if got := p.ask(held); got != reconcile.NoEvidence {
+			t.Errorf("a replica that %s gives evidence %d", name, got)
+		}
+		p.harm = nil
+		if got := p.ask(held); got != reconcile.Elsewhere {
+			t.Errorf("once it no longer %s, it gives evidence %d", name, got)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 )
 
@@ -48,12 +47,11 @@ func (v *Verifier) inquire(ctx context.Context, x Inquiry) error {
 
 // confirm is the shell around Core.Confirm.
 func (v *Verifier) confirm(r rpc.Replacement) (answer rpc.Confirmation) {
-	var log partition.History
-	_, p := v.local(decisions.Partition{Topic: r.Topic, Index: r.Index})
-	if p != nil && p.Role().Leads() && p.Epoch() == r.Epoch && len(p.Log().Corruptions()) == 0 {
-		log = p.History()
+	var local Witness
+	if _, p := v.local(decisions.Partition{Topic: r.Topic, Index: r.Index}); p != nil {
+		local = Witness{p.Role(), p.History(), len(p.Log().Corruptions()) > 0}
 	}
-	v.with(func(c *Core, now time.Time) { answer = c.Confirm(now, r, log) })
+	v.with(func(c *Core, now time.Time) { answer = c.Confirm(now, r, local) })
 	if !answer.Confirmed {
 		v.awaited.wake.send()
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
@@ -52,17 +53,10 @@ func largestOf(l *fair.Ledger) string {
 // displaceFor closes the longest idle connection of the address that must give way to c, if there is one. Callers hold
 // mu.
 func (s *Server) displaceFor(c *conn) bool {
-	ip, ok := s.perIP.Displaces(c.ip, 1)
-	if !ok || ip == "" {
-		return false
-	}
-	var idlest *conn
-	for other := range s.conns {
-		if other.ip == ip && other.listener.Reserve == 0 && (idlest == nil || other.active.Load() < idlest.active.Load()) {
-			idlest = other
-		}
-	}
-	if idlest == nil {
+	idlest, found := fair.Victim(&s.perIP, c.ip, maps.Keys(s.conns), func(o *conn) fair.Use {
+		return fair.Use{Holder: o.ip, Active: o.active.Load(), Exempt: o.ip == "" || o.listener.Reserve != 0}
+	})
+	if !found {
 		return false
 	}
 	why := fmt.Sprintf("max.connections reached: %d connections are open, %s, which gives way", len(s.conns), largestOf(&s.perIP))
