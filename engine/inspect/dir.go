@@ -145,7 +145,8 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if slices.Contains([]string{socketName, memberName, identityName, remoteName, logdir.RunningFile, logdir.BallastFile}, e.Name) {
+		if slices.Contains([]string{socketName, memberName, identityName, remoteName, logdir.RunningFile, logdir.BallastFile,
+			copyName, copyAmendmentName}, e.Name) {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {

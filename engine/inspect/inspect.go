@@ -17,26 +17,27 @@ import (
 )
 
 const (
-	lockName       = ".lock"
-	scrubName      = ".scrub"
-	socketName     = "broker.sock" // created by a running broker
-	memberName     = "member"      // a cluster member's identity
-	identityName   = "identity"    // tells a standalone broker's directory from a copy
-	setAsideName   = "set-aside"   // logs that the broker has replaced
-	bucketName     = "remote"      // tiered storage without a URL
-	checkpointName = "checkpoint"
-	amendmentName  = checkpointName + commit.AmendmentSuffix
-	copyName       = checkpointName + commit.CopySuffix
-	watermarkName  = "checkpoint.hwm"
-	remoteName     = "checkpoint.remote"    // what the broker knows about tiered records
-	keyringName    = "inter-broker.keyring" // the broker's key from a replaced CA
-	commitName     = "commit"
-	metaName       = "log.meta"
-	deletedSuffix  = ".deleted"
-	tmpSuffix      = ".tmp"
-	cleanedSuffix  = ".cleaned"
-	swapSuffix     = ".swap"
-	asideSuffix    = ".damaged" // or .damaged2, .damaged3, …: engine/repair renames to it
+	lockName          = ".lock"
+	scrubName         = ".scrub"
+	socketName        = "broker.sock" // created by a running broker
+	memberName        = "member"      // a cluster member's identity
+	identityName      = "identity"    // tells a standalone broker's directory from a copy
+	setAsideName      = "set-aside"   // logs that the broker has replaced
+	bucketName        = "remote"      // tiered storage without a URL
+	checkpointName    = "checkpoint"
+	amendmentName     = checkpointName + commit.AmendmentSuffix
+	copyName          = checkpointName + commit.CopySuffix
+	copyAmendmentName = copyName + commit.AmendmentSuffix
+	watermarkName     = "checkpoint.hwm"
+	remoteName        = "checkpoint.remote"    // what the broker knows about tiered records
+	keyringName       = "inter-broker.keyring" // the broker's key from a replaced CA
+	commitName        = "commit"
+	metaName          = "log.meta"
+	deletedSuffix     = ".deleted"
+	tmpSuffix         = ".tmp"
+	cleanedSuffix     = ".cleaned"
+	swapSuffix        = ".swap"
+	asideSuffix       = ".damaged" // or .damaged2, .damaged3, …: engine/repair renames to it
 )
 
 // ErrUnknown means that neither the name nor the first bytes identify an engine file.
@@ -143,14 +144,8 @@ func (r *run) fileOf(name, base string) error {
 		return checkpoints{r}.line(name, "scrub", "rounds")
 	case base == logdir.ClockFile:
 		return checkpoints{r}.line(name, "clock", "state")
-	case base == checkpointName, base == amendmentName:
+	case base == checkpointName, base == amendmentName, base == copyName, base == copyAmendmentName:
 		_, err := checkpoints{r}.checkpoint(name, false)
-		return err
-	case base == copyName, base == copyName+commit.AmendmentSuffix:
-		// The next start replaces a corrupt copy, so that is only a note.
-		lenient := *r
-		lenient.quiet = true
-		_, err := checkpoints{&lenient}.checkpoint(name, false)
 		return err
 	case base == watermarkName:
 		return r.watermarks(name)

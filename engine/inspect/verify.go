@@ -111,7 +111,7 @@ func (v *verifier) entries() error {
 		switch {
 		case err != nil:
 		case slices.Contains([]string{lockName, socketName, memberName, identityName, remoteName, checkpointName, logdir.RunningFile,
-			logdir.BallastFile, amendmentName}, e.Name):
+			logdir.BallastFile, amendmentName, copyAmendmentName}, e.Name):
 		case e.Name == keyringName, e.Name == keyringName+tmpSuffix:
 			err = v.note(at(name, 0, 0), "holds the broker's private key from a replaced CA; delete it from a copy")
 		case !e.Dir && isLookalike(e.Name):

@@ -12,6 +12,7 @@
 //	recap                     always: this state snapshot only speeds up the start
 //	recap.first               always: it matters only to producers that retry records that are already deleted
 //	erased                    always: without it the engine assumes that every committed tombstone may be gone
+//	checkpoint.copy           always: every start writes it again
 //
 // # Invariants
 //
@@ -31,6 +32,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
 )
@@ -96,6 +98,8 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 		switch {
 		case path.Base(f.File) == logstate.SnapshotFile, path.Base(f.File) == logstate.StartSnapshotFile, path.Base(f.File) == logdir.ErasedFile:
 			add(f.File, f.What)
+		case strings.TrimSuffix(path.Base(f.File), commit.AmendmentSuffix) == logdir.CheckpointFile+commit.CopySuffix:
+			add(strings.TrimSuffix(f.File, commit.AmendmentSuffix), f.What)
 		case side && !corrupt[seg] && f.First == batch.NoOffset:
 			for _, suffix := range sideSuffixes {
 				why := "belongs to the same segment as " + path.Base(f.File)

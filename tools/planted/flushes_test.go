@@ -36,5 +36,5 @@ var flushes = []plan{
 	removedFlush("checkpoint-relaxed", "fallback-relaxed", "checkpoint.go", "disk.SyncAll(c.e.o.FS, files)", "error(nil)"),
 	removedFlush("checkpoint-name", "fallback", "internal/commit/checkpoint.go", "return d.SyncDir(path.Dir(name))", "_ = path.Dir\n\treturn nil"),
 	removedFlush("replaced-file", "fallback", "disk/replace.go", "err = f.Sync()", "err = nil"),
-	removedFlush("interval", "uring-relaxed", "tasks.go", "if p.dirty && !l.core.Closed() {", "if false && p.dirty {"),
+	removedFlush("interval", "uring-relaxed", "relaxed.go", "if p.seg.Size() > 0 && !p.seg.Sealed() {", "if false {"),
 }

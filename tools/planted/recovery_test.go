@@ -86,6 +86,6 @@ var recovery = slices.Concat(
 	),
 	guardsOf("engine/internal/recovery/rebuild.go",
 		guard{"repair replaces an intact checkpoint", "engine.TestCheckpointIsRebuilt",
-			never("CheckpointIntact(fsys, dir); «intact»")},
+			never("if «intact» {")},
 	),
 )
