@@ -36,6 +36,7 @@ func (c *thresholdChecker) sampled(pos Pos, metric, stat string) {
 		c.needsProcess(pos, "metric", m)
 	default:
 		c.replyMetric(pos, m, true)
+		c.measurable(&Threshold{Pos: pos}, m)
 	}
 }
 
@@ -76,6 +77,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	}
 	c.replyMetric(t.Pos, m, t.Window > 0 || t.OutsideFaults || t.Abort)
 	c.shareMetric(t, m)
+	c.measurable(t, m)
 	c.windows(t)
 	peak := c.s.PeakRate()
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {
@@ -148,12 +150,16 @@ func (c *thresholdChecker) windows(t *Threshold) {
 		return
 	}
 	length, known := c.s.Length()
+	var end time.Duration
 	for _, st := range c.s.Stages {
+		end += st.Duration
+		length = end - c.s.Warmup
 		if st.Name == t.During {
-			length = st.Duration
+			length = min(length, st.Duration)
+			break
 		}
 	}
-	if known && t.Window > length {
+	if known && length > 0 && t.Window > length {
 		c.add(t.Pos, "window", fmt.Sprintf("a window of %s is longer than the evaluated period of %s",
 			FormatDuration(t.Window), FormatDuration(length)), fmt.Sprintf("window = %q", FormatDuration(max(length/20, time.Second))))
 	}

@@ -1,0 +1,46 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+)
+
+// measurable reports a threshold for which the scenario can never have a sample, so that it could only fail.
+func (c *thresholdChecker) measurable(t *Threshold, m Metric) {
+	if why, example := c.s.unmeasurable(t, m); why != "" {
+		c.add(t.Pos, "", fmt.Sprintf("%s can never be measured: %s", m.Name, why), example)
+	}
+}
+
+// unmeasurable returns why a threshold can have no sample, and an example of what works. why is empty if it can have
+// one, or if another check reports the problem.
+func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
+	latency := slices.Equal(m.Stats, latencyStats)
+	throughput := slices.Equal(m.Stats, rateStats)
+	readers := slices.DeleteFunc(slices.Clone(s.Consume), func(f Consume) bool {
+		return (t.Group != "" && f.Group != t.Group) || (t.Topic != "" && f.Topic.Name != t.Topic)
+	})
+	noReader := func(is func(Consume) bool) bool { return len(readers) > 0 && !slices.ContainsFunc(readers, is) }
+	idle := func(st Stage) bool { return st.Name == t.During && st.From == 0 && st.To == 0 }
+	switch {
+	case len(s.Produce) == 0 && s.PeakRate() == 0 && (latency || (throughput && !m.Reads)):
+		return fmt.Sprintf("it covers only the scenario's own records, and %q has no producer", s.Name),
+			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`
+	case m.Groups && m.Name != "consume.lag" && s.Watches(t.Group) && len(readers) == 0:
+		return fmt.Sprintf("watch(%q) measures only the group's lag", t.Group), fmt.Sprintf(`"consume.lag.max{group=%s} < 50k"`, t.Group)
+	case m.Writes && len(s.Processes()) > 0 && noReader(func(f Consume) bool { return f.Process != nil }):
+		return fmt.Sprintf("group %q has no process(…)", t.Group), `"e2e.latency.p99 < 1s"`
+	case m.Name == "e2e.latency" && noReader(s.measuresEndToEnd):
+		return "it needs a consumer without a rate, on a topic that the scenario writes", `"consume.lag.max < 50k"`
+	case latency && t.During != "" && s.OwnRate() == 0 && slices.ContainsFunc(s.Stages, idle):
+		return fmt.Sprintf("a record counts in the stage in which it was due, and stage %q sends none", t.During), ""
+	case t.Window > 0 && slices.Equal(m.Stats, longestStats):
+		return "it has no value per second, which window needs", fmt.Sprintf("%q", t.Expr)
+	}
+	return "", ""
+}
+
+// measuresEndToEnd reports whether a consume flow can count in e2e.latency.
+func (s *Scenario) measuresEndToEnd(f Consume) bool {
+	return f.Rate == 0 && (slices.Contains(s.WrittenTopics(), f.Topic.Name) || s.IsDeadLetterTopic(f.Topic.Name))
+}
