@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -44,8 +45,31 @@ func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
 	if flows > sampleFlows {
 		fmt.Fprintf(&out, "\n%d more flows are not sampled\n", flows-sampleFlows)
 	}
-	_, err := io.WriteString(w, out.String())
+	_, err := io.WriteString(w, foldSamples(out.String(), columns.Of(w)))
 	return err
+}
+
+// foldSamples continues each line that is wider than the terminal in the column of the values. It breaks at any
+// character, because a record need not contain spaces. A width of 0 means no limit.
+func foldSamples(samples string, width int) string {
+	const indent = len("  1 header  ")
+	if width <= 2*indent {
+		return samples
+	}
+	var out strings.Builder
+	used := 0
+	for _, r := range samples {
+		size := columns.Width(string(r))
+		used += size
+		if r == '\n' {
+			used = 0
+		} else if used > width {
+			out.WriteString("\n" + strings.Repeat(" ", indent))
+			used = indent + size
+		}
+		out.WriteRune(r)
+	}
+	return out.String()
 }
 
 func printSample(out *strings.Builder, n int, flow *plan.Produce, s gen.Sample) {

@@ -158,7 +158,8 @@ func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 // Help texts, lists and the reference fit the terminal.
 func TestTextsFitATerminal(t *testing.T) {
 	for _, args := range [][]string{{"run", "--help"}, {"run", "@std/spike.star", "--help"}, {"list"}, {"doc"}, {"--help"},
-		{"sweep", "--help"}, {"doc", "produce"}, {"doc", "thresholds"}, {"doc", "std"}, {"plan", "@std/cross_region.star"}} {
+		{"sweep", "--help"}, {"doc", "produce"}, {"doc", "thresholds"}, {"doc", "std"}, {"plan", "@std/cross_region.star"},
+		{"plan", "@std/failover.star"}} {
 		lines := onTerminal(t, func(tty *os.File) {
 			if code := execute(t.Context(), args, tty, io.Discard); code != plan.ExitPass {
 				t.Errorf("%q: exit code %d", args, code)

@@ -67,17 +67,11 @@ func (e Errors) Print(w io.Writer) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		io.WriteString(w, wrapMessage(d.String(), columns.Of(w)))
+		io.WriteString(w, d.format(columns.Of(w)))
 	}
 	if len(e) > 1 {
 		fmt.Fprintf(w, "\n%d errors\n", len(e))
 	}
-}
-
-// wrapMessage wraps the first line of a diagnostic. The rest is mostly code, which must stay aligned with the caret.
-func wrapMessage(diagnostic string, width int) string {
-	message, rest, _ := strings.Cut(diagnostic, "\n")
-	return columns.Hang(message, 2, width) + "\n" + rest
 }
 
 func posText(p plan.Pos) string {
@@ -91,33 +85,53 @@ func posText(p plan.Pos) string {
 }
 
 // String formats the diagnostic, with a trailing newline.
-func (d Diagnostic) String() string {
+func (d Diagnostic) String() string { return d.format(0) }
+
+// format fits the diagnostic to a terminal of the given width; 0 means no limit. It wraps the text, but trims the source
+// line, which must stay aligned with the caret.
+func (d Diagnostic) format(terminal int) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n", posText(d.Pos), indentRest(d.Message, "  "))
-	if line, pad, width := d.window(); line != "" {
-		fmt.Fprintf(&b, "%5d | %s\n", d.Pos.Line, line)
-		fmt.Fprintf(&b, "      | %s%s\n", pad, strings.Repeat("^", width))
+	wrap := func(text string, indent int) {
+		for line := range strings.SplitSeq(indentRest(text, strings.Repeat(" ", indent)), "\n") {
+			b.WriteString(columns.Hang(line, indent, terminal) + "\n")
+		}
+	}
+	wrap(posText(d.Pos)+": "+d.Message, 2)
+	gutter, size := fmt.Sprintf("%5d | ", d.Pos.Line), windowWidth
+	if terminal > 0 {
+		d.Source = strings.ReplaceAll(d.Source, "\t", " ")
+	}
+	line, pad, width := d.window(size)
+	for terminal > 0 && len(gutter)+columns.Width(line) >= terminal && size > minWindowWidth {
+		size--
+		line, pad, width = d.window(size)
+	}
+	if line != "" {
+		fmt.Fprintf(&b, "%s%s\n      | %s%s\n", gutter, line, pad, strings.Repeat("^", width))
 	}
 	if d.Suggest != "" {
-		fmt.Fprintf(&b, "  did you mean %s?\n", d.Suggest)
+		wrap("  did you mean "+d.Suggest+"?", 4)
 	}
 	if d.Example != "" {
-		fmt.Fprintf(&b, "  example: %s\n", indentRest(d.Example, "           "))
+		wrap("  example: "+d.Example, len("  example: "))
 	}
 	for _, n := range d.Notes {
-		fmt.Fprintf(&b, "  %s\n", n)
+		b.WriteString(columns.Lines("  "+n, terminal) + "\n")
 	}
 	return b.String()
 }
 
 func indentRest(s, indent string) string { return strings.ReplaceAll(s, "\n", "\n"+indent) }
 
-// windowWidth is how much of a long source line is shown around the caret.
-const windowWidth = 120
+// A diagnostic shows between minWindowWidth and windowWidth characters of a long source line.
+const (
+	minWindowWidth = 12
+	windowWidth    = 120
+)
 
 // window trims a long line around the caret and returns it with the caret's padding. Tabs are kept in both, so the
 // caret aligns at any tab width; other control characters become '?'.
-func (d Diagnostic) window() (line, pad string, width int) {
+func (d Diagnostic) window(size int) (line, pad string, width int) {
 	runes := []rune(clean(strings.TrimRight(d.Source, " \t\r")))
 	col := d.Pos.Column - 1
 	if len(runes) == 0 || col < 0 {
@@ -126,9 +140,9 @@ func (d Diagnostic) window() (line, pad string, width int) {
 	col = min(col, len(runes))
 	width = max(min(d.Width, len(runes)-col), 1)
 	from, to := 0, len(runes)
-	if len(runes) > windowWidth {
-		from = max(0, min(col-windowWidth/3, len(runes)-windowWidth))
-		to = from + windowWidth
+	if len(runes) > size {
+		from = max(0, min(col-size/3, len(runes)-size))
+		to = from + size
 	}
 	shownRunes := slices.Clone(runes[from:to])
 	if from > 0 {
