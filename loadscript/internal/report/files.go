@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 )
 
 // File names in the results directory.
@@ -186,7 +187,7 @@ func csvRow(scenario, stage string, row Second) []string {
 	all := sumBrokers(row.Brokers)
 	p, e := row.Produce, row.E2E
 	return []string{
-		scenario, strconv.FormatFloat(float64(row.TNs)/1e9, 'f', 3, 64), stage, rate(row.Offered),
+		TextCell(scenario), strconv.FormatFloat(float64(row.TNs)/1e9, 'f', 3, 64), TextCell(stage), rate(row.Offered),
 		rate(float64(row.Handed)), rate(float64(row.Acked)), rate(float64(row.Delivered)), count(row.Errors), count(row.Dropped),
 		count(row.InFlight), count(row.Lag),
 		ms(p, p.P50Ns), ms(p, p.P90Ns), ms(p, p.P99Ns), ms(p, p.P999Ns), ms(p, p.MaxNs), ms(row.Service, row.Service.P99Ns),
@@ -197,6 +198,14 @@ func csvRow(scenario, stage string, row Second) []string {
 		ms(row.Reply, row.Reply.P50Ns), ms(row.Reply, row.Reply.P99Ns), ms(row.Reply, row.Reply.MaxNs),
 		count(row.Replies.Missing), count(row.Replies.Repeated),
 	}
+}
+
+// TextCell keeps a spreadsheet from evaluating a CSV cell as a formula.
+func TextCell(s string) string {
+	if strings.IndexAny(strings.TrimSpace(s), "=+-@") == 0 {
+		return "'" + s
+	}
+	return s
 }
 
 // sumBrokers sums the brokers' samples. A field that is unknown for all of them stays -1.

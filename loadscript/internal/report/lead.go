@@ -67,8 +67,8 @@ func stageLatencyCards(s *Scenario) (list []card) {
 	}
 	for i, st := range s.Stages {
 		q := cells(m.stage(i))
-		list = append(list, card{"Produce p50, " + st.Name, q[0].Text,
-			"p99 " + q[2].Text + " at " + s.stageRate(&st, st.AckedRate), weakClass(q[0].Weak)})
+		list = append(list, card{"Produce p50, " + st.Name, q[columnP50].Text,
+			"p99 " + q[columnP99].Text + " at " + s.stageRate(&st, st.AckedRate), weakClass(q[columnP50].Weak)})
 	}
 	return list
 }
@@ -94,7 +94,8 @@ func latencyCard(s *Scenario, metric, name string) (c card, ok bool) {
 		return card{}, false
 	}
 	q := cells(&m.Whole)
-	return card{name + " p99", q[2].Text, "p50 " + q[0].Text + ", max " + q[4].Text, s.classOf(metric, weakClass(q[2].Weak))}, true
+	return card{name + " p99", q[columnP99].Text, "p50 " + q[columnP50].Text + ", max " + q[columnMax].Text,
+		s.classOf(metric, weakClass(q[columnP99].Weak))}, true
 }
 
 func replyCards(s *Scenario) (list []card) {

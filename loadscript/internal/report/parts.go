@@ -62,7 +62,7 @@ func groupTable(s *Scenario) partTable {
 // keyPercentiles returns p50, p99 and max.
 func keyPercentiles(l *Latency) []cell {
 	c := cells(l)
-	return []cell{c[0], c[2], c[4]}
+	return []cell{c[columnP50], c[columnP99], c[columnMax]}
 }
 
 // parts prints both tables in a terminal.

@@ -235,7 +235,7 @@ func TestThresholdNamesIncludeScope(t *testing.T) {
 	}
 	var got []string
 	for i := range s.Thresholds {
-		got = append(got, s.thresholdName(i))
+		got = append(got, s.ThresholdName(i))
 	}
 	want := []string{"a < 1 during peak, outside faults", "b < 1 in 99.9% of the 1m windows", "c < 1 in every 10s window", "late < 1%"}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -262,11 +262,11 @@ func TestTextWithColorSaysTheSame(t *testing.T) {
 
 func TestFewSamplesAreNotShown(t *testing.T) { // R3
 	few := Latency{Count: 50, P50Ns: 1e6, P99Ns: 2e6, P999Ns: 3e6, MaxNs: 4e6}
-	if row := strings.Join(quantileRow("x", &few), " "); row != "x 1.00 ms - - - 4.00 ms" {
+	if row := strings.Join(quantileRow("x", &few), " "); row != "x 1.00 ms - - - - 4.00 ms" {
 		t.Errorf("row %q", row)
 	}
 	for i, c := range cells(&few) {
-		if weak := i == 1 || i == 2 || i == 3; c.Weak != weak {
+		if weak := i != columnP50 && i != columnMax; c.Weak != weak {
 			t.Errorf("column %d: weak %t, want %t", i, c.Weak, weak)
 		}
 	}

@@ -137,7 +137,7 @@ func newSection(i int, s *Scenario, n int) section {
 			row.Cells = cells(&Latency{})
 		}
 		if far != nil {
-			row.Cells = append(row.Cells, cells(far.stage(j))[2])
+			row.Cells = append(row.Cells, cells(far.stage(j))[columnP99])
 		}
 		sec.Rows = append(sec.Rows, row)
 	}

@@ -199,10 +199,18 @@ var quantileColumns = []struct {
 }{
 	{"p50", .5, func(l *Latency) int64 { return l.P50Ns }},
 	{"p90", .9, func(l *Latency) int64 { return l.P90Ns }},
+	{"p95", .95, func(l *Latency) int64 { return l.P95Ns }},
 	{"p99", .99, func(l *Latency) int64 { return l.P99Ns }},
 	{"p99.9", .999, func(l *Latency) int64 { return l.P999Ns }},
 	{"max", 1, func(l *Latency) int64 { return l.MaxNs }},
 }
+
+// The indexes in quantileColumns of the percentiles that cards and short tables show.
+const (
+	columnP50 = 0
+	columnP99 = 3
+	columnMax = 5
+)
 
 // cell is a latency, or a dash where there are too few samples for that quantile (R3).
 func (l *Latency) cell(i int) string {
@@ -238,7 +246,7 @@ func (t *textWriter) latencies(s *Scenario) {
 	for i := range s.Metrics {
 		rows = append(rows, quantileRow(s.Metrics[i].Name, &s.Metrics[i].Whole))
 	}
-	t.table(rows)
+	t.table(rows, "p90")
 }
 
 // stages prints the stage table. A single stage would only repeat the totals.
@@ -260,7 +268,7 @@ func (t *textWriter) stages(s *Scenario) {
 		if far != nil {
 			e = far.stage(i)
 		}
-		rows = append(rows, append(row, p.cell(0), p.cell(2), p.cell(4), e.cell(2), formatCount(st.Errors)))
+		rows = append(rows, append(row, p.cell(columnP50), p.cell(columnP99), p.cell(columnMax), e.cell(columnP99), formatCount(st.Errors)))
 	}
 	if !slices.ContainsFunc(s.Stages, func(st Stage) bool { return st.Errors > 0 }) {
 		rows = withoutColumn(rows, "errors")
@@ -390,7 +398,7 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 		}
 		fmt.Fprintf(&b, "%s of %s", FormatRate(s.Totals.AckedRate), FormatRate(s.Totals.OfferedRate))
 		if m := s.metric("produce.latency"); m != nil {
-			fmt.Fprintf(&b, ", p50 %s, p99 %s", m.Whole.cell(0), m.Whole.cell(2))
+			fmt.Fprintf(&b, ", p50 %s, p99 %s", m.Whole.cell(columnP50), m.Whole.cell(columnP99))
 		}
 	}
 	for _, reason := range r.Verdict.Reasons {

@@ -14,7 +14,8 @@ func (t *textWriter) overview(r *Results) {
 		s := &r.Scenarios[i]
 		figures := []string{"-", "-", "-", "-"}
 		if m := s.metric("produce.latency"); m != nil && !s.consumerOnly() {
-			figures = []string{FormatRate(s.Totals.OfferedRate), FormatRate(s.Totals.AckedRate), m.Whole.cell(0), m.Whole.cell(2)}
+			figures = []string{FormatRate(s.Totals.OfferedRate), FormatRate(s.Totals.AckedRate),
+				m.Whole.cell(columnP50), m.Whole.cell(columnP99)}
 		}
 		verdict := "FAIL"
 		switch {

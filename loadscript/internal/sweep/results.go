@@ -160,17 +160,9 @@ func (s *Sweep) writeCSV(w io.Writer) error {
 					highest = "at least"
 				}
 			}
-			rows = append(rows, slices.Concat([]string{textCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
-				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, textCell(p.worst().detail), l.dir + "/" + rate}))
+			rows = append(rows, slices.Concat([]string{report.TextCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
+				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, report.TextCell(p.worst().detail), l.dir + "/" + rate}))
 		}
 	}
 	return csv.NewWriter(w).WriteAll(rows)
-}
-
-// textCell keeps a spreadsheet from evaluating text as a formula.
-func textCell(s string) string {
-	if strings.IndexAny(strings.TrimSpace(s), "=+-@") == 0 {
-		return "'" + s
-	}
-	return s
 }
