@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -32,11 +33,12 @@ type headLine struct {
 }
 
 type secondLine struct {
-	Scenario  int                         `json:"scenario"`
-	Row       report.Second               `json:"row"`
-	Late      int64                       `json:"late,omitempty"`
-	Latencies map[string]hist.SecondState `json:"latencies"`
-	Parts     [][7]int64                  `json:"parts,omitempty"` // measure.Traffic of each submetric
+	Scenario   int                         `json:"scenario"`
+	Row        report.Second               `json:"row"`
+	Late       int64                       `json:"late,omitempty"`
+	Latencies  map[string]hist.SecondState `json:"latencies"`
+	Parts      [][7]int64                  `json:"parts,omitempty"` // measure.Traffic of each submetric
+	Boundaries []measure.Boundary          `json:"boundaries,omitempty"`
 
 	segment int
 }

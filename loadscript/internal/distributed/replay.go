@@ -95,6 +95,7 @@ func (g *merger) replay(seconds []secondLine) error {
 	g.beginOnce()
 	m, late := g.metrics, int64(0)
 	row, traffic := &report.Second{BrokerCPU: -1, GenCPU: -1}, make([]measure.Traffic, len(m.Submetrics))
+	var samples []measure.Sample
 	for i, from := range seconds {
 		a := from.Row
 		for _, old := range slices.Backward(seconds[:i]) {
@@ -125,13 +126,13 @@ func (g *merger) replay(seconds []secondLine) error {
 			}
 		}
 		late += from.Late
-		if len(from.Parts) != len(traffic) {
-			return ErrInvalid
+		sample, err := from.counts(m)
+		if err != nil {
+			return err
 		}
-		for i, v := range from.Parts {
-			t := &traffic[i]
-			t.Sent, t.Acked, t.Errors, t.Dropped = t.Sent+v[0], t.Acked+v[1], t.Errors+v[2], t.Dropped+v[3]
-			t.Delivered, t.Bytes, t.ReadBytes = t.Delivered+v[4], t.Bytes+v[5], t.ReadBytes+v[6]
+		samples = append(samples, sample)
+		for i, p := range sample.Submetrics {
+			traffic[i] = traffic[i].Plus(p.Traffic)
 		}
 	}
 	for _, n := range row.Lags {
@@ -168,8 +169,24 @@ func (g *merger) replay(seconds []secondLine) error {
 			row.E2E = quantiles
 		}
 	}
-	g.monitor.Observe(m.NewSample(*row, late, traffic), "running")
+	sum := m.NewSample(*row, late, traffic)
+	sum.Boundaries = measure.JoinBoundaries(samples)
+	g.monitor.Observe(sum, "running")
 	return nil
+}
+
+// counts returns the line as a sample without latencies.
+func (l *secondLine) counts(m *measure.Metrics) (measure.Sample, error) {
+	sample := measure.Sample{Second: l.Row, Boundaries: l.Boundaries}
+	malformed := func(b measure.Boundary) bool { return len(b.Traffic) != 1+len(m.Submetrics) }
+	if len(l.Parts) != len(m.Submetrics) || slices.ContainsFunc(l.Boundaries, malformed) {
+		return sample, ErrInvalid
+	}
+	for i, v := range l.Parts {
+		t := measure.Traffic{Sent: v[0], Acked: v[1], Errors: v[2], Dropped: v[3], Delivered: v[4], Bytes: v[5], ReadBytes: v[6]}
+		sample.Submetrics = append(sample.Submetrics, measure.SubmetricSample{Submetric: m.Submetrics[i], Traffic: t})
+	}
+	return sample, nil
 }
 
 // beginOnce announces the scenario to the sink before its first sample or event.

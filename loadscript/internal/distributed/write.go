@@ -53,7 +53,8 @@ func (w *Writer) Sample(scenario int, s measure.Sample, m *measure.Metrics) {
 	if w.enc == nil {
 		return
 	}
-	out := secondLine{Scenario: scenario, Row: s.Second, Late: s.Late, Latencies: map[string]hist.SecondState{}}
+	out := secondLine{Scenario: scenario, Row: s.Second, Late: s.Late, Boundaries: s.Boundaries,
+		Latencies: map[string]hist.SecondState{}}
 	for name, series := range m.Latencies() {
 		if state := series.SecondState(); state.All.Count() > 0 {
 			out.Latencies[name] = state

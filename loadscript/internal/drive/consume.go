@@ -255,6 +255,9 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 		f.assignment.mu.Unlock()
 		return stamp
 	}
+	if zero := f.run.clocks.ZeroNs.Load(); zero != 0 {
+		f.run.sampler.Advance(time.Duration(nowNs - zero))
+	}
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
 	if first && f.limiter == nil && !f.catchingUp() { // otherwise the latency says nothing about the cluster

@@ -317,6 +317,7 @@ func (sh *shard) Send(h pace.Dispatch) {
 // markSent records that the record is passed to the client now.
 func (rec *record) markSent(now time.Duration) {
 	sh := rec.shard
+	sh.run.sampler.Advance(now)
 	rec.sent = now
 	late := now - rec.intended
 	sh.delay.Record(rec.slot, late)
@@ -427,6 +428,7 @@ func (rec *record) noteResponse(partition int32, now time.Duration) {
 // acked, failed, unknown and aborted are the outcomes. Each record gets exactly one (D2).
 func (rec *record) acked(offset int64, now time.Duration) {
 	sh := rec.shard
+	sh.run.sampler.Advance(now)
 	sh.latency.Record(rec.slot, now-rec.intended)
 	sh.service.Record(rec.slot, now-rec.sent)
 	slot := sh.slot(rec.slot)

@@ -58,6 +58,7 @@ type execution struct {
 	links    *links
 	inFlight *inFlight
 	metrics  *measure.Metrics
+	sampler  *measure.Sampler
 	timeline *measure.Timeline
 }
 
@@ -99,6 +100,7 @@ func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures
 		partial:    partial, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
 	}
 	s.meter = newMeter(s)
+	s.sampler = s.meter.sampler
 	return s
 }
 

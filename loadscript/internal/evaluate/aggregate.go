@@ -3,6 +3,7 @@ package evaluate
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,7 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 		return
 	}
 	part := float64(inside) / float64(t.WidthNs)
+	within := func(count func(measure.Traffic) int64) float64 { return t.Within(w, g.topic, g.group, count) }
 	switch {
 	case isLatency(g.metric):
 		// a histogram goes to the window that covers most of it
@@ -59,17 +61,25 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 			g.latencies.Merge(h)
 		}
 	case g.metric == "errors.rate":
-		of := t.Traffic(g.topic, g.group)
-		g.sum, g.sent = g.sum+float64(of.Errors)*part, g.sent+float64(of.Sent)*part
+		g.sum += within(func(c measure.Traffic) int64 { return c.Errors })
+		g.sent += within(sent)
 		g.n++
 	case g.metric == "dropped":
-		g.sum += float64(t.Traffic(g.topic, g.group).Dropped) * part
+		g.sum += within(func(c measure.Traffic) int64 { return c.Dropped })
 		g.n++
 	case g.metric == "late":
 		g.sum += float64(t.Late) * part
 		g.n++
+	case g.metric == "consume.lag" && g.n > 0 && mostlyNextStage(&t, w):
+		// The sampler reads the lag at the end of the second, when it is mostly that of the next stage's records.
 	default:
 		v, ok := t.Gauge(g.metric, g.topic, g.group)
+		if isThroughput(g.metric) {
+			v = within(func(c measure.Traffic) int64 {
+				n, _ := c.Count(g.metric)
+				return n
+			}) / inside.Seconds()
+		}
 		if !ok {
 			if !t.Disturbed {
 				g.missing += inside.Seconds()
@@ -84,6 +94,11 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 			g.min = min(g.min, v)
 		}
 	}
+}
+
+// mostlyNextStage reports whether a stage ends with the window, and most of the sample's records were sent after that.
+func mostlyNextStage(t *measure.Sample, w workload.Window) bool {
+	return slices.ContainsFunc(t.Boundaries, func(b measure.Boundary) bool { return b.At == w.To && 2*b.Traffic[0].Sent < t.Handed })
 }
 
 // addOverdue accumulates the latencies in a sample that follows a period, of the records that were due before the

@@ -41,6 +41,7 @@ type Observations struct {
 	trends   []*trend
 	heat     measure.Heatmap
 	rows     measure.TimeSeries
+	totals   measure.BoundaryTotals
 }
 
 // CPULoad counts the seconds with a known generator CPU time, and those among them in which the generator was overloaded.
@@ -132,6 +133,7 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 			}
 		}
 	}
+	m.totals.Add(&t)
 	m.heat.Add(t.Latencies["produce.latency"])
 	for _, tr := range m.trends {
 		tr.observe(t, m.schedule.Measured())

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -13,7 +14,7 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 	w := ev.schedule.Clip(ev.schedule.Measured())
 	length := (w.To - w.From).Seconds()
 	m := ev.metrics
-	for _, p := range m.Submetrics {
+	for i, p := range m.Submetrics {
 		out := report.Part{Topic: p.Topic, Group: p.Group}
 		if p.Produced() {
 			all, measured := m.Sum(0, m.SlotCount(), p.Topic), m.Sum(1, m.SlotCount(), p.Topic)
@@ -21,7 +22,9 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 			if all.Sent > 0 {
 				out.ErrorsRate = float64(all.Failed+all.Unknown) / float64(all.Sent)
 			}
-			if acked, bytes, known := topicRates(r.Series, w, p.Topic); known {
+			if exact, ok := ev.monitor.totals.Between(w, i+1); ok {
+				out.AckedRate, out.BytesRate = float64(exact.Acked)/length, float64(exact.Bytes)/length
+			} else if acked, bytes, known := topicRates(r.Series, w, p.Topic); known {
 				out.AckedRate, out.BytesRate = acked, bytes
 			} else if length > 0 {
 				out.AckedRate, out.BytesRate = float64(measured.Acked)/length, float64(measured.Bytes)/length
@@ -93,11 +96,20 @@ func meanRate(rows []report.Second, w workload.Window, count func(report.Second)
 	return sum / width
 }
 
-func acked(r report.Second) float64 { return float64(r.Acked) }
+// rate returns the mean of count per second over a window. It is exact between two boundaries. If the load stopped
+// within the window, it comes from the rows.
+func (ev *Evaluator) rate(r *report.Scenario, w workload.Window, count func(measure.Traffic) int64) float64 {
+	if exact, ok := ev.monitor.totals.Between(w, 0); ok {
+		return float64(count(exact)) / (w.To - w.From).Seconds()
+	}
+	return meanRate(r.Series, w, func(row report.Second) float64 { return float64(count(measure.TrafficOf(row))) })
+}
 
-func sent(r report.Second) float64 { return float64(r.Handed) }
+func acked(t measure.Traffic) int64 { return t.Acked }
 
-func delivered(r report.Second) float64 { return float64(r.Delivered) }
+func sent(t measure.Traffic) int64 { return t.Sent }
+
+func delivered(t measure.Traffic) int64 { return t.Delivered }
 
 // Totals fills in the counts and rates. r.Series must be set.
 func (ev *Evaluator) Totals(r *report.Scenario) {
@@ -123,17 +135,17 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(t.Handed)
 	}
 	w := ev.schedule.Clip(ev.schedule.Measured())
-	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), meanRate(r.Series, w, sent)
-	t.AckedRate, t.ConsumeRate = meanRate(r.Series, w, acked), meanRate(r.Series, w, delivered)
+	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, w, sent)
+	t.AckedRate, t.ConsumeRate = ev.rate(r, w, acked), ev.rate(r, w, delivered)
 	if ev.metrics.Process != nil {
-		t.ProcessRate = meanRate(r.Series, w, func(row report.Second) float64 { return float64(row.Processed) })
+		t.ProcessRate = ev.rate(r, w, func(t measure.Traffic) int64 { return t.Processed })
 	}
 	for i := range r.Stages {
 		w, st := ev.schedule.Clip(ev.schedule.Stage(i)), &r.Stages[i]
 		whole := ev.schedule.Clip(workload.Window{From: time.Duration(st.StartNs), To: time.Duration(st.EndNs)})
 		st.StartNs, st.EndNs = int64(whole.From), int64(whole.To)
-		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), meanRate(r.Series, w, acked)
-		st.ConsumeRate = meanRate(r.Series, w, delivered)
+		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, w, acked)
+		st.ConsumeRate = ev.rate(r, w, delivered)
 	}
 	r.Peaks = map[string]float64{}
 	for _, row := range r.Series {

@@ -1,6 +1,9 @@
 package measure
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // Counters counts the records of one slot. A record's slot follows from its intended time: 0 is the warm-up, i+1 is
 // stage i.
@@ -79,10 +82,34 @@ func (c *Counters) fields() [9]*atomic.Int64 {
 }
 
 // Traffic counts records and bytes over an interval.
-type Traffic struct{ Sent, Acked, Errors, Dropped, Delivered, Bytes, ReadBytes int64 }
+type Traffic struct{ Sent, Acked, Errors, Dropped, Delivered, Bytes, ReadBytes, Processed int64 }
 
-func (t Traffic) since(b Traffic) Traffic {
-	return Traffic{t.Sent - b.Sent, t.Acked - b.Acked, t.Errors - b.Errors, t.Dropped - b.Dropped,
-		t.Delivered - b.Delivered, t.Bytes - b.Bytes,
-		t.ReadBytes - b.ReadBytes}
+// Since returns the difference between two running totals.
+func (t Traffic) Since(b Traffic) Traffic { return t.plus(b, -1) }
+
+// Plus returns the sum of two intervals' counts.
+func (t Traffic) Plus(b Traffic) Traffic { return t.plus(b, 1) }
+
+// plus returns t + factor × b, rounded.
+func (t Traffic) plus(b Traffic, factor float64) Traffic {
+	add := func(x, y int64) int64 { return x + int64(math.Round(factor*float64(y))) }
+	return Traffic{add(t.Sent, b.Sent), add(t.Acked, b.Acked), add(t.Errors, b.Errors), add(t.Dropped, b.Dropped),
+		add(t.Delivered, b.Delivered), add(t.Bytes, b.Bytes), add(t.ReadBytes, b.ReadBytes), add(t.Processed, b.Processed)}
+}
+
+// Count returns the counter behind a metric. ok is false if the metric has none.
+func (t Traffic) Count(metric string) (n int64, ok bool) {
+	switch metric {
+	case "produce.rate":
+		return t.Acked, true
+	case "consume.rate":
+		return t.Delivered, true
+	case "process.rate":
+		return t.Processed, true
+	case "produce.bytes":
+		return t.Bytes, true
+	case "consume.bytes":
+		return t.ReadBytes, true
+	}
+	return 0, false
 }

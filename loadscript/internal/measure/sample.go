@@ -13,6 +13,7 @@ type Sample struct {
 	Late       int64                      // records sent more than LateTolerance late
 	Latencies  map[string]*hist.Histogram // by metric name
 	Submetrics []SubmetricSample          // in the order of Metrics.Submetrics
+	Boundaries []Boundary                 // those of the stages and the warm-up that lie in this second, in time order
 	Disturbed  bool                       // a fault, or the recovery from one, overlaps this second; set by the evaluation
 }
 
@@ -61,17 +62,34 @@ func addSubmetricLines(row *report.Second, parts []SubmetricSample) {
 }
 
 // Traffic returns the sample's counts for a topic or group, or the totals if both are empty.
-func (t *Sample) Traffic(topic, group string) Traffic {
+func (t *Sample) Traffic(topic, group string) Traffic { return t.traffic(t.index(topic, group)) }
+
+// index returns the position of a topic or group in Boundary.Traffic, or -1 if it has no submetric.
+func (t *Sample) index(topic, group string) int {
 	if topic == "" && group == "" {
-		s := &t.Second
-		return Traffic{s.Handed, s.Acked, s.Errors, s.Dropped, s.Delivered, s.Bytes, s.ReadBytes}
+		return 0
 	}
-	for _, p := range t.Submetrics {
+	for i, p := range t.Submetrics {
 		if p.Topic == topic && p.Group == group {
-			return p.Traffic
+			return i + 1
 		}
 	}
-	return Traffic{}
+	return -1
+}
+
+func (t *Sample) traffic(index int) Traffic {
+	switch {
+	case index < 0:
+		return Traffic{}
+	case index > 0:
+		return t.Submetrics[index-1].Traffic
+	}
+	return TrafficOf(t.Second)
+}
+
+// TrafficOf returns the counts of a row.
+func TrafficOf(s report.Second) Traffic {
+	return Traffic{s.Handed, s.Acked, s.Errors, s.Dropped, s.Delivered, s.Bytes, s.ReadBytes, s.Processed}
 }
 
 // Latency returns the sample's histogram for a topic or group, or the total if both are empty. It may be nil.
@@ -91,18 +109,10 @@ func (t *Sample) Latency(metric, topic, group string) *hist.Histogram {
 // maximum over all brokers.
 func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 	row := &t.Second
-	width := time.Duration(row.WidthNs).Seconds()
+	if n, ok := t.Traffic(topic, group).Count(metric); ok {
+		return float64(n) / time.Duration(row.WidthNs).Seconds(), true
+	}
 	switch metric {
-	case "produce.rate":
-		return float64(t.Traffic(topic, group).Acked) / width, true
-	case "consume.rate":
-		return float64(t.Traffic(topic, group).Delivered) / width, true
-	case "process.rate":
-		return float64(row.Processed) / width, true
-	case "produce.bytes":
-		return float64(t.Traffic(topic, group).Bytes) / width, true
-	case "consume.bytes":
-		return float64(t.Traffic(topic, group).ReadBytes) / width, true
 	case "consume.lag":
 		if group == "" {
 			return float64(row.Lag), row.Lag > 0 || len(row.Lags) > 0

@@ -4,15 +4,17 @@ import (
 	"context"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// Clients is the state of a scenario's Kafka clients that Metrics does not hold. The sampler calls it from one
-// goroutine at a time.
+// Clients is the state of a scenario's Kafka clients that Metrics does not hold. The sampler calls Consumed from
+// any goroutine, and the other methods from one at a time.
 type Clients interface {
 	// Consumed sums the records and value bytes delivered to the flows that include selects, and the records that they
 	// processed.
@@ -31,24 +33,41 @@ type Sampler struct {
 	brokers  *brokerSampler
 	self     process
 	gcPauses time.Duration // total at the last sample
-	last     totals
+
+	// nextBoundary is the time of the next Boundary, or workload.Never while the sampler is stopped.
+	nextBoundary atomic.Int64
+
+	mu         sync.Mutex // Guards the fields below while the sampler runs.
+	last       totals
+	boundaries []Boundary
 }
 
 // totals holds the running totals at the end of a second.
 type totals struct {
 	Traffic
-	at              time.Duration
-	late, processed int64
-	submetrics      []Traffic
+	at         time.Duration
+	late       int64
+	submetrics []Traffic
+}
+
+// since returns the counts since earlier totals, in the order of Boundary.Traffic.
+func (t totals) since(before totals) []Traffic {
+	list := []Traffic{t.Since(before.Traffic)}
+	for i, now := range t.submetrics {
+		list = append(list, now.Since(before.submetrics[i]))
+	}
+	return list
 }
 
 // NewSampler returns a sampler. pids lists the local broker processes and may be nil; addrs holds the host:port of each
 // broker's /metrics.
 func NewSampler(m *Metrics, clocks *Clocks, clients Clients, pids func() map[int32]int, addrs map[int32]string) *Sampler {
-	return &Sampler{
+	s := &Sampler{
 		metrics: m, clocks: clocks, clients: clients, brokers: newBrokerSampler(pids, addrs),
 		last: totals{submetrics: make([]Traffic, len(m.Submetrics))},
 	}
+	s.nextBoundary.Store(int64(workload.Never))
+	return s
 }
 
 // Rebase makes the next sample start at time zero, excluding what consumers have read so far and throttles that have
@@ -62,7 +81,7 @@ func (s *Sampler) Rebase() {
 // consumed returns the totals with only the consumers' side filled in.
 func (s *Sampler) consumed() totals {
 	t := totals{submetrics: make([]Traffic, len(s.metrics.Submetrics))}
-	t.Delivered, t.ReadBytes, t.processed = s.clients.Consumed(func(*plan.Consume) bool { return true })
+	t.Delivered, t.ReadBytes, t.Processed = s.clients.Consumed(func(*plan.Consume) bool { return true })
 	for i, p := range s.metrics.Submetrics {
 		t.submetrics[i].Delivered, t.submetrics[i].ReadBytes, _ = s.clients.Consumed(p.Includes)
 	}
@@ -71,10 +90,10 @@ func (s *Sampler) consumed() totals {
 
 // totals reads all running totals.
 func (s *Sampler) totals() totals {
-	m, at := s.metrics, s.clocks.Load.Now()
+	m := s.metrics
 	counts := m.Sum(0, m.SlotCount(), "")
 	t := s.consumed()
-	t.at, t.late, t.Traffic = at, counts.Late, t.withProduced(counts)
+	t.late, t.Traffic = counts.Late, t.withProduced(counts)
 	for i, p := range m.Submetrics {
 		if p.Produced() {
 			t.submetrics[i] = t.submetrics[i].withProduced(m.counters[p.counterSet].sum(0, m.SlotCount()))
@@ -90,6 +109,7 @@ func (s *Sampler) Start(ctx context.Context, emit func(sample Sample, final bool
 	s.self.sample(os.Getpid())
 	s.brokers.sample()
 	s.gcPauses = gcPauses()
+	s.nextBoundary.Store(int64(s.metrics.schedule.NextBoundary(s.last.at)))
 	var wg sync.WaitGroup
 	if len(s.brokers.addrs) > 0 {
 		wg.Go(func() {
@@ -105,7 +125,7 @@ func (s *Sampler) Start(ctx context.Context, emit func(sample Sample, final bool
 			clock := s.clocks.Load
 			next := (clock.Now()/time.Second + 1) * time.Second
 			final = clock.Sleep(ctx, next-clock.Now()) != nil
-			emit(s.take(), final)
+			emit(s.take(final), final)
 		}
 	})
 	return func() {
@@ -115,10 +135,19 @@ func (s *Sampler) Start(ctx context.Context, emit func(sample Sample, final bool
 }
 
 // take ends the current second.
-func (s *Sampler) take() Sample {
-	m, before, now := s.metrics, s.last, s.totals()
-	s.last = now
-	delta, stages := now.since(before.Traffic), m.schedule.Plan.Stages
+func (s *Sampler) take(final bool) Sample {
+	s.mu.Lock()
+	at := s.clocks.Load.Now()
+	s.recordBoundaries(at)
+	m, before, now, boundaries := s.metrics, s.last, s.totals(), s.boundaries
+	now.at = at
+	s.last, s.boundaries = now, nil
+	if final {
+		s.nextBoundary.Store(int64(workload.Never))
+	}
+	s.mu.Unlock()
+	traffic := now.since(before)
+	delta, stages := traffic[0], m.schedule.Plan.Stages
 	scheduled := plan.CumulativeRecords(stages, now.at) - plan.CumulativeRecords(stages, before.at)
 	self, brokers := s.self.sample(os.Getpid()), s.brokers.sample()
 	row := report.Second{
@@ -133,7 +162,7 @@ func (s *Sampler) take() Sample {
 		row.Offered = float64(delta.Sent)
 	}
 	if m.Process != nil {
-		row.Processed, row.Process = now.processed-before.processed, report.NewQuantiles(m.Process.Fold())
+		row.Processed, row.Process = delta.Processed, report.NewQuantiles(m.Process.Fold())
 	}
 	if m.Reply != nil {
 		row.Reply = report.NewQuantiles(m.Reply.Fold())
@@ -143,9 +172,7 @@ func (s *Sampler) take() Sample {
 	row.Lags, row.Lag = s.clients.Lags()
 	pauses := gcPauses()
 	row.GCPauseNs, s.gcPauses = int64(pauses-s.gcPauses), pauses
-	traffic := make([]Traffic, len(now.submetrics))
-	for i := range traffic {
-		traffic[i] = now.submetrics[i].since(before.submetrics[i])
-	}
-	return m.NewSample(row, now.late-before.late, traffic)
+	sample := m.NewSample(row, now.late-before.late, traffic[1:])
+	sample.Boundaries = boundaries
+	return sample
 }

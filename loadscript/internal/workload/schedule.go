@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -154,6 +155,24 @@ func (c *Schedule) Slot(t time.Duration) int {
 		return 0
 	}
 	return plan.StageAt(current.stages, t) + 1
+}
+
+// Never is a time that the load clock does not reach.
+const Never = time.Duration(math.MaxInt64)
+
+// NextBoundary returns the first end of a stage or of the warm-up after t, or Never. It is safe for concurrent use.
+func (c *Schedule) NextBoundary(t time.Duration) time.Duration {
+	current, next := c.layout.Load(), Never
+	if current.warmup > t {
+		next = current.warmup
+	}
+	var end time.Duration
+	for _, st := range current.stages {
+		if end += st.Duration; end > t {
+			return min(next, end)
+		}
+	}
+	return next
 }
 
 // defaultConcurrency is the number of records in flight at full speed if the script sets none. It fills the batches of
