@@ -23,8 +23,8 @@ const selftestLong = `Tests loadscript against an in-process broker with injecte
 reorders records, corrupts a byte, rejects or ignores requests, and so on. Each invariant must fire on its own fault and
 on no other. The broker then delays responses by a known distribution, and the measured percentiles must be within 1 %
 of it. A 2 s stall must show in the percentiles. Runs that measured nothing must not pass, and the summary,
-results.json and junit.xml must agree with the exit code. Takes about 20 seconds; the exit code is 0 if all checks pass
-and 1 otherwise.`
+results.json and junit.xml must agree with the exit code. The headline must state an allowed loss, an overload and a
+check that did not run. Takes about 20 seconds; the exit code is 0 if all checks pass and 1 otherwise.`
 
 func newSelftest(stdout io.Writer) *cobra.Command {
 	var asJSON bool

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"encoding/xml"
@@ -20,7 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// verdictCase is a run against a correct broker in which a wrong verdict is easy to give.
+// verdictCase is a run in which a wrong verdict is easy to give.
 type verdictCase struct {
 	name     string
 	segments int // 0: one generator
@@ -29,6 +30,7 @@ type verdictCase struct {
 	change   func(*plan.Scenario)
 	want     plan.ExitCode
 	reason   string // part of a failure reason
+	warning  string // part of a warning that the headline must state
 }
 
 // selftestLead leaves segments time to learn the start on a busy machine.
@@ -52,9 +54,15 @@ var verdictCases = []verdictCase{
 		},
 		change: func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} },
 	},
-	{name: "a run is too short for its trend", want: plan.ExitPass, change: func(sc *plan.Scenario) {
+	{name: "a run is too short for its trend", warning: "produce.rate grows was not checked", change: func(sc *plan.Scenario) {
 		sc.Trends = []plan.Trend{{Expr: "produce.rate grows", Metric: "produce.rate", Op: ">", Value: 1e12, Per: time.Hour}}
 	}},
+	{
+		name: "acks=1 loses a record", broker: mock.Options{Bug: mock.Lose, At: 15}, warning: "records, which acks=1 allows",
+		change: func(sc *plan.Scenario) { sc.Produce[0].Acks, sc.Verify = "1", []plan.Invariant{plan.NoCorruption} },
+	},
+	{name: "the broker takes a third of the load", broker: mock.Options{Capacity: 33}, warning: "the load was not sustained: achieved"},
+	{name: "nothing is verified", warning: "were not checked", change: func(sc *plan.Scenario) { sc.Verify = nil }},
 }
 
 // withIdleReader adds a group that is so slow that it reads only the first probe record.
@@ -76,7 +84,7 @@ func (c verdictCase) run(ctx context.Context, network *mock.Network) verdictResu
 	res, err := c.results(ctx, network)
 	if err == nil {
 		r.ExitCode = res.Verdict.ExitCode
-		err = errors.Join(c.check(res), checkOutputsAgree(res))
+		err = errors.Join(c.check(res), checkOutputsAgree(res), c.checkHeadline(res))
 	}
 	if err != nil {
 		r.Failure = err.Error()
@@ -129,6 +137,31 @@ func (c verdictCase) check(res *report.Results) error {
 	}
 	if sc := res.Scenarios[0]; v.Pass && len(sc.Config.Consume) > 0 && sc.Totals.Delivered != sc.Totals.Acked {
 		return fmt.Errorf("passed with %d of %d records delivered", sc.Totals.Delivered, sc.Totals.Acked)
+	}
+	return nil
+}
+
+// checkHeadline checks that the summary and the report state the case's finding before any figure, and that
+// results.json and junit.xml state it too.
+func (c verdictCase) checkHeadline(res *report.Results) error {
+	var summary, page, junit strings.Builder
+	verdict, err := json.Marshal(res.Verdict)
+	err = errors.Join(err, report.WriteVerdict(&summary, res, nil, false), report.WritePage(&page, res), report.WriteJUnit(&junit, res))
+	if err != nil {
+		return err
+	}
+	headline, _, _ := strings.Cut(summary.String(), "\n\n")
+	header, _, _ := strings.Cut(page.String(), "</header>")
+	finding := cmp.Or(c.warning, c.reason)
+	if finding != "" && strings.Contains(headline, "every invariant held") {
+		return fmt.Errorf("the headline is a plain pass, although it should state %q", finding)
+	}
+	for _, output := range [][2]string{
+		{"the summary", headline}, {"report.html", header}, {"results.json", string(verdict)}, {"junit.xml", junit.String()},
+	} {
+		if !strings.Contains(output[1], finding) {
+			return fmt.Errorf("the verdict in %s does not state %q", output[0], finding)
+		}
 	}
 	return nil
 }

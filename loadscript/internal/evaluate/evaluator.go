@@ -50,6 +50,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	} else {
 		ev.invariants(r, ev.outcome.VerifyErr)
 		ev.shareInvariants(r)
+		for i := range r.Invariants {
+			r.Invariants[i].Unchecked = r.Unchecked(&r.Invariants[i])
+		}
 		for _, t := range ev.monitor.trends {
 			out := t.result()
 			out.Weak = out.Weak || ev.outcome.Interrupted && out.Shown == notMeasured
@@ -94,6 +97,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 				fmt.Sprintf("%s reads at most %s: the run does not wait for it to catch up, and it does not count in e2e.latency",
 					workload.ConsumerName(f.Plan), plan.FormatRate(f.Plan.Rate)))
 		}
+	}
+	if !ev.schedule.Segment.Distributed() {
+		r.Warnings = ev.warnings(r)
 	}
 	setExitCode(r, failures(r, ev.outcome.Interrupted))
 }
@@ -194,11 +200,15 @@ func label(t report.Threshold) string {
 func Finish(res *report.Results, code plan.ExitCode) {
 	for _, s := range res.Scenarios {
 		code = plan.Worse(code, plan.ExitCode(s.ExitCode))
+		prefix := ""
+		if len(res.Scenarios) > 1 {
+			prefix = s.Name + ": "
+		}
 		for _, reason := range s.Reasons {
-			if len(res.Scenarios) > 1 {
-				reason = s.Name + ": " + reason
-			}
-			res.Verdict.Reasons = append(res.Verdict.Reasons, reason)
+			res.Verdict.Reasons = append(res.Verdict.Reasons, prefix+reason)
+		}
+		for _, w := range s.Warnings {
+			res.Verdict.Warnings = append(res.Verdict.Warnings, prefix+w.Text)
 		}
 	}
 	if res.Interrupted {
@@ -209,4 +219,7 @@ func Finish(res *report.Results, code plan.ExitCode) {
 	}
 	res.Verdict.Pass = code == plan.ExitPass
 	res.Verdict.ExitCode, res.Verdict.Meaning = int(code), code.String()
+	if res.Verdict.Pass && len(res.Verdict.Warnings) > 0 {
+		res.Verdict.Meaning = "passed with warnings"
+	}
 }

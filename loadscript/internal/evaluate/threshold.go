@@ -43,6 +43,9 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 		}
 	}
 	out := ev.result(r, w)
+	if out.Pass && ev.schedule.ConsumeOnly() && aboutProducers(t.Metric) {
+		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated", Detail: "the scenario has no producer"}
+	}
 	// An interrupted run cannot pass. What it had no time to measure neither passes nor fails.
 	stoppedAt := ev.schedule.StoppedAt
 	unfinished := out.Shown == noSamples || out.Shown == notMeasured || t.Metric == "recovery.time" && out.Value < 0
@@ -51,6 +54,11 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 			Detail: "the run stopped before it was measured"}
 	}
 	return out
+}
+
+// aboutProducers reports whether a metric describes the scenario's producers.
+func aboutProducers(metric string) bool {
+	return strings.HasPrefix(metric, "produce.") || metric == "errors.rate" || metric == "dropped" || metric == "late"
 }
 
 // The values shown for a threshold without evidence.

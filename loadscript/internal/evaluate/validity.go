@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -108,7 +109,7 @@ func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Findin
 		list = append(list, report.Finding{Name: "records sent", Required: fmt.Sprintf(">= %.0f %% of the plan", sentFraction*100),
 			Measured: text, Pass: fraction >= sentFraction || pressed})
 	}
-	return list
+	return append(list, ev.missedRates(r)...)
 }
 
 // GeneratorLimit names the limit that the generator reached, or returns "" if it reached none. r.Thresholds must hold
@@ -121,6 +122,9 @@ func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 	}
 	if ev.plan.MaxInFlight > 0 && ev.outcome.Counts.Backpressured > 0 {
 		return "max_in_flight = " + plan.FormatCount(int64(ev.plan.MaxInFlight))
+	}
+	if part := ev.sentOnTime(r, plan.Threshold{}); part < maxrate.MinAchieved && r.Totals.AckedRate >= maxrate.MinAchieved*r.Totals.HandedRate {
+		return fmt.Sprintf("records sent on time: %.0f %%", 100*part)
 	}
 	return ""
 }

@@ -5,7 +5,6 @@ package maxrate
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -68,30 +67,4 @@ func (b *Bisection) Caveat() string {
 		return "the search ended before it found the limit"
 	}
 	return ""
-}
-
-// A rate beyond the capacity of the generator or the cluster leaves a backlog, which an SLO on errors alone would miss.
-// A trial therefore fails if draining takes longer than both catchUpFraction of its duration and minCatchUp.
-const (
-	catchUpFraction = 0.05
-	minCatchUp      = time.Second
-)
-
-// Overload lists the signs that a rate, offered for the time hold, was not sustained.
-func Overload(r *report.Scenario, hold time.Duration) (signs []string) {
-	if n := r.Totals.Dropped; n > 0 {
-		signs = append(signs, plan.FormatCount(n)+" records could not be sent in time")
-	}
-	limit := max(time.Duration(float64(hold)*catchUpFraction), minCatchUp)
-	if took := time.Duration(r.Drain.TookNs); took > limit {
-		signs = append(signs, fmt.Sprintf("took %s to catch up after the load ended, more than %s",
-			plan.FormatDuration(took.Round(10*time.Millisecond)), plan.FormatDuration(limit)))
-	}
-	if ThrottleOf(r).lasted > 0 {
-		signs = append(signs, "exceeded a quota, and was throttled")
-	}
-	if !r.Drain.Converged {
-		signs = append(signs, "the cluster did not converge: "+r.Drain.Detail)
-	}
-	return signs
 }

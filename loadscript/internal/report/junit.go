@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 )
@@ -44,7 +45,7 @@ type junitText struct {
 }
 
 // WriteJUnit writes junit.xml for CI systems. A scenario that did not run, a run that did not finish, or a failure
-// outside any scenario is reported as an error. A check without a result is reported as skipped.
+// outside any scenario is reported as an error. A check without a result, or with a warning, is reported as skipped.
 func WriteJUnit(w io.Writer, r *Results) error {
 	out := junitSuites{Name: "loadscript " + r.Script, Time: fmt.Sprintf("%.3f", float64(r.ElapsedNs)/1e9)}
 	for i := range r.Scenarios {
@@ -83,17 +84,17 @@ func junitScenario(s *Scenario) junitSuite {
 		return suite
 	}
 	for _, c := range checks(s) {
-		if c.Class == "info" && c.Kind == "invariant" { // the script did not request it
-			continue
-		}
 		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
 		switch {
 		case c.Class == "bad":
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}
 			suite.Failures++
-		case c.Class != "ok" && c.Kind != "validity": // a threshold that was not evaluated, or a weak trend
+		case c.Class != "ok" && c.Kind != "validity": // JUnit has no status for a warning.
 			jc.Skipped = &junitText{c.Measured, c.Detail}
+			if i := slices.IndexFunc(s.Warnings, func(w Warning) bool { return w.Check == c.Name }); i >= 0 {
+				jc.Skipped.Message = s.Warnings[i].Text
+			}
 			suite.Skipped++
 		}
 		suite.Cases = append(suite.Cases, jc)

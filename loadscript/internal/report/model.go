@@ -113,6 +113,8 @@ type Verdict struct {
 	ExitCode int      `json:"exit_code"`
 	Meaning  string   `json:"meaning"`
 	Reasons  []string `json:"reasons,omitempty"` // failure reasons, most severe first
+	// Warnings are the findings of all scenarios that do not affect the exit code.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Fail adds a failure that happened outside the scenarios.
@@ -145,6 +147,7 @@ type Scenario struct {
 	Series      []Second              `json:"series"`
 	ExitCode    int                   `json:"exit_code"`
 	Reasons     []string              `json:"reasons,omitempty"`
+	Warnings    []Warning             `json:"warnings,omitempty"`
 	Notes       []string              `json:"notes,omitempty"`
 	Curves      []Curve               `json:"curves"`
 	Config      plan.Scenario         `json:"plan"`
@@ -285,6 +288,8 @@ type Invariant struct {
 	Count    int64    `json:"count"`
 	Detail   string   `json:"detail,omitempty"`
 	Examples []string `json:"examples,omitempty"`
+	// Unchecked means that the run could not have found every violation, so a Count of 0 proves nothing.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // Threshold is the result of evaluating one threshold.
@@ -298,7 +303,7 @@ type Threshold struct {
 	Weak    bool    `json:"weak"`    // too few samples for that percentile
 	Detail  string  `json:"detail,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"` // Value is only a lower bound, which passes no upper limit
-	Skipped bool    `json:"skipped,omitempty"`  // the run stopped before it could be evaluated; Pass is false
+	Skipped bool    `json:"skipped,omitempty"`  // the run could not evaluate it, as Detail explains; Pass is false
 }
 
 // Failed reports whether the threshold was evaluated and did not pass.

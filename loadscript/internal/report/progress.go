@@ -200,7 +200,7 @@ func (p *Progress) lines(s Snapshot) []string {
 	}
 	lines = append(lines, errors)
 	if s.Fault != "" {
-		lines = append(lines, "  "+p.paint.with("33;1", "active fault: "+s.Fault))
+		lines = append(lines, "  "+p.paint.warn("active fault: "+s.Fault))
 	}
 	return lines
 }

@@ -187,6 +187,9 @@ func cards(s *Scenario) []card {
 		return list
 	}
 	list := []card{{"Achieved", FormatRate(t.AckedRate), "of " + FormatRate(t.OfferedRate) + " offered", ""}}
+	if s.Warns(NotSustained) {
+		list[0].Note, list[0].Class = list[0].Note+"; not sustained", "warn"
+	}
 	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"},
 		{"e2e.latency", "End to end"}} {
 		if c, ok := latencyCard(s, m.metric, m.name); ok {
@@ -194,22 +197,12 @@ func cards(s *Scenario) []card {
 		}
 	}
 	list = append(list, card{"Records", formatCount(t.Acked), formatBytes(t.Bytes) + " of values; " + s.outcome(), ""})
-	bad, verified := int64(0), false
-	for _, v := range s.Invariants {
-		if v.Judged {
-			bad, verified = bad+v.Count, true
-		}
-	}
-	if verified {
-		c := card{"Invariant violations", formatCount(bad), "lost, duplicated, reordered, corrupted", "good"}
-		if bad > 0 {
-			c.Class = "bad"
-		}
-		list = append(list, c)
-	}
+	list = append(list, violationsCard(s))
 	c := card{"Errors", formatCount(t.Failed + t.Unknown), formatCount(t.Dropped) + " dropped", "good"}
 	if t.Failed+t.Unknown+t.Dropped > 0 {
 		c.Class = "bad"
+	} else if t.Unconfirmed > 0 {
+		c.Note, c.Class = c.Note+"; brokers report no errors with acks=0", "weak"
 	}
 	return append(list, c)
 }
@@ -233,11 +226,11 @@ func checks(s *Scenario) (list []check) {
 		case v.Judged:
 			list = append(list, check{"invariant", v.Name, v.Detail, "", class(v.Pass), v.Examples})
 		case v.Count > 0:
-			list = append(list, check{"invariant", v.Name, v.Detail, "not requested", "info", v.Examples})
+			list = append(list, check{"invariant", v.Name, v.Detail, "not requested", "warn", v.Examples})
 		}
 	}
 	for i, t := range s.Thresholds {
-		c := check{"threshold", s.thresholdName(i), t.Shown, t.Detail, class(t.Pass), nil}
+		c := check{"threshold", s.ThresholdName(i), t.Shown, t.Detail, class(t.Pass), nil}
 		if t.Skipped {
 			c.Class = "info"
 		}
@@ -257,7 +250,7 @@ func checks(s *Scenario) (list []check) {
 		}
 		list = append(list, c)
 	}
-	return list
+	return withWarnings(list, s.Warnings)
 }
 
 // dedupeUnverified keeps the reason for a failed verification only on the first invariant that shares it.
@@ -486,8 +479,8 @@ func (m *Metric) stage(i int) *Latency {
 	return &Latency{}
 }
 
-// thresholdName returns a threshold's expression with its evaluation scope.
-func (s *Scenario) thresholdName(i int) string {
+// ThresholdName returns a threshold's expression with its evaluation scope.
+func (s *Scenario) ThresholdName(i int) string {
 	t := &s.Thresholds[i]
 	name := t.Expr
 	if t.During != "" {

@@ -24,9 +24,12 @@ func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 func summaryText(r *Results, files []string, width int, color bool) string {
 	t := &textWriter{paint: paint(color), width: width}
 	word := t.paint.verdict(r.Verdict.Pass, r.word()) + "  "
-	t.wrap(word, strings.TrimPrefix(r.Verdict.Meaning, "passed: "))
+	t.wrap(word, strings.TrimLeft(strings.TrimPrefix(r.Verdict.Meaning, "passed"), ": "))
 	for _, reason := range r.Verdict.Reasons {
 		t.wrap("    - ", reason)
+	}
+	for _, warning := range r.Verdict.Warnings {
+		t.wrap(t.paint.warn("warn")+"  ", warning)
 	}
 	if r.Cluster.Exit != "" {
 		t.b.WriteString(WrapLines(t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit)+"\n", width))
@@ -403,6 +406,9 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	}
 	for _, reason := range r.Verdict.Reasons {
 		fmt.Fprintf(&b, "\n  %s", reason)
+	}
+	for _, warning := range r.Verdict.Warnings {
+		fmt.Fprintf(&b, "\n  warning: %s", warning)
 	}
 	b.WriteByte('\n')
 	_, err := io.WriteString(w, mark+"  "+dir+WrapLines(b.String(), columns.Of(w)))

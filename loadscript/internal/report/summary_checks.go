@@ -41,20 +41,20 @@ func (t *textWriter) failedChecks(s *Scenario, prefix string, reasons []string) 
 
 // warnings prints the checks that neither failed nor clearly passed, and the notes.
 func (t *textWriter) warnings(s *Scenario, prefix string) {
-	warn := t.paint.with("33;1", "warn")
+	warn := t.paint.warn("warn")
 	for i, h := range s.Thresholds {
 		if h.Pass && h.Weak {
-			t.check(warn, prefix, check{Name: s.thresholdName(i), Measured: h.Shown, Detail: h.Detail})
+			t.check(warn, prefix, check{Name: s.ThresholdName(i), Measured: h.Shown, Detail: h.Detail})
 		}
 	}
 	for _, c := range checks(s) {
 		switch {
+		case c.Kind == "warning":
+			t.wrap("  "+warn+"  ", prefix+c.Measured)
 		case c.Class == "warn":
 			t.check(warn, prefix, c)
-		case c.Class == "info" && c.Kind == "threshold":
-			t.check(t.paint.dim("skip"), prefix, c)
 		case c.Class == "info":
-			t.check(t.paint.dim("info"), prefix, c)
+			t.check(t.paint.dim("skip"), prefix, c)
 		}
 	}
 	for _, note := range s.Notes {

@@ -21,6 +21,8 @@ func (t *textWriter) overview(r *Results) {
 		switch {
 		case s.passed():
 			verdict = "PASS"
+		case s.Ran && s.ExitCode == 0 && s.Warns(NotSustained):
+			verdict = "not sustained"
 		case !s.Ran:
 			verdict = "not run"
 		case s.Partial || s.ExitCode == int(plan.ExitSignal):
@@ -33,7 +35,10 @@ func (t *textWriter) overview(r *Results) {
 	t.table(rows, "produce p50")
 }
 
-func (s *Scenario) passed() bool { return s.Ran && !s.Partial && s.ExitCode == 0 }
+// passed reports whether the scenario shows that the cluster supports its load.
+func (s *Scenario) passed() bool {
+	return s.Ran && !s.Partial && s.ExitCode == 0 && !s.Warns(NotSustained)
+}
 
 // comparesSizes reports whether the scenarios run the same producers one after another, each at a higher constant rate.
 // Such a run asks how much load is supported, so the summary answers that instead of detailing each scenario. A run that
@@ -58,8 +63,8 @@ func (r *Results) comparesSizes() bool {
 	return len(r.Scenarios) > 1 && r.Verdict.ExitCode != int(plan.ExitInvariant)
 }
 
-// supportedSize names the largest scenario that passed along with all smaller ones. Only a failed threshold shows that the
-// next one is too large.
+// supportedSize names the largest scenario that passed along with all smaller ones. Only a failed threshold or an
+// overload shows that the next one is too large.
 func (r *Results) supportedSize() string {
 	subject := "The cluster"
 	if r.Cluster.Embedded {
@@ -72,7 +77,9 @@ func (r *Results) supportedSize() string {
 	if next < 0 {
 		return fmt.Sprintf("%s supports %s, the largest load tested.", subject, size(len(r.Scenarios)-1))
 	}
-	switch missed := r.Scenarios[next].ExitCode == int(plan.ExitThreshold); {
+	failed := &r.Scenarios[next]
+	overloaded := failed.ExitCode == 0 && failed.Warns(NotSustained) && failed.Validity.GeneratorLimit == ""
+	switch missed := overloaded || failed.ExitCode == int(plan.ExitThreshold); {
 	case slices.ContainsFunc(r.Scenarios[next:], func(s Scenario) bool { return s.passed() }):
 		return fmt.Sprintf("Inconclusive: %s did not pass, but a larger load did.", size(next))
 	case next == 0 && missed:

@@ -29,6 +29,7 @@ type paint bool
 
 func (p paint) good(s string) string { return p.with("32;1", s) }
 func (p paint) bad(s string) string  { return p.with("31;1", s) }
+func (p paint) warn(s string) string { return p.with("33;1", s) }
 func (p paint) dim(s string) string  { return p.with("2", s) }
 func (p paint) bold(s string) string { return p.with("1", s) }
 

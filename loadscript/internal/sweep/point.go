@@ -81,10 +81,6 @@ func classify(res *report.Results) run {
 	return r
 }
 
-// minAchieved is the fraction of the sent rate that the cluster must acknowledge. In a short run it reveals a backlog
-// that drains too quickly for maxrate.Overload.
-const minAchieved = 0.95
-
 // classifyMeasured classifies a scenario that ran to its end and was verified. Finding the limit is what a sweep is for,
 // so a missed SLO and the generator's limit do not fail it.
 func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
@@ -103,9 +99,6 @@ func classifyMeasured(s *report.Scenario) (Status, plan.ExitCode, string) {
 	}
 	if len(missed) == 0 {
 		missed = append(maxrate.Overload(s, s.Config.Duration()), s.Reasons...)
-	}
-	if t := s.Totals; len(missed) == 0 && t.AckedRate < minAchieved*t.HandedRate {
-		missed = []string{fmt.Sprintf("acknowledged %s of the %s sent", report.FormatRate(t.AckedRate), report.FormatRate(t.HandedRate))}
 	}
 	switch {
 	case len(missed) == 0:

@@ -172,6 +172,7 @@ func (m *model) variant() Variant {
 		m.rates = append(m.rates, rate)
 		res := &report.Results{Schema: report.SchemaVersion, Scenarios: []report.Scenario{{
 			Ran: true, Config: p.Scenarios[0], Drain: report.Drain{Converged: true}, Totals: report.Totals{HandedRate: rate, AckedRate: rate},
+			Stages:  []report.Stage{{EndNs: int64(time.Second), Records: int64(rate), AckedRate: rate}},
 			Metrics: []report.Metric{{Name: "produce.latency", Whole: report.Latency{Count: 1000, P50Ns: 1e6, P99Ns: int64(len(m.rates)) * 2e6}}},
 		}}}
 		if rate > m.limit {

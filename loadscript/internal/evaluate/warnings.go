@@ -1,0 +1,110 @@
+package evaluate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// warnings returns what the verdict must state besides its failures. The checks and the validity of r must be set.
+func (ev *Evaluator) warnings(r *report.Scenario) []report.Warning {
+	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), uncheckedLimits(r))
+}
+
+// allowedViolations states the violations of the invariants that the scenario does not require.
+func (ev *Evaluator) allowedViolations(r *report.Scenario) (list []report.Warning) {
+	for _, v := range r.Invariants {
+		if v.Judged || v.Count == 0 {
+			continue
+		}
+		found := v.Detail
+		if word := v.Violation(); word != "" {
+			found = fmt.Sprintf("%s %s of %s records", plan.FormatCount(v.Count), word, plan.FormatCount(r.Totals.Acked))
+		}
+		list = append(list, report.Warning{Kind: report.AllowedViolation, Check: v.Name, Text: found + ", " + ev.whyAllowed(r, v.Name)})
+	}
+	return list
+}
+
+// whyAllowed names the setting under which a violation does not fail the run. A producer's setting explains only the
+// violations in its own topic.
+func (ev *Evaluator) whyAllowed(r *report.Scenario, invariant string) string {
+	explains := func(setting func(plan.Produce) bool, count func(ledger.Verdict) int64) bool {
+		return !slices.ContainsFunc(r.Ledger, func(v ledger.Verdict) bool {
+			return count(v) > 0 && !slices.ContainsFunc(ev.plan.Produce, func(f plan.Produce) bool { return f.Topic.Name == v.Topic && setting(f) })
+		})
+	}
+	switch plan.Invariant(invariant) {
+	case plan.NoLoss, "consistent_offsets":
+		if explains(func(f plan.Produce) bool { return f.Acks == "1" }, func(v ledger.Verdict) int64 { return v.Lost + v.Inconsistent }) {
+			return "which acks=1 allows"
+		}
+	case plan.NoDuplicates, plan.InOrder:
+		if explains(func(f plan.Produce) bool { return !f.Idempotent }, func(v ledger.Verdict) int64 { return v.Duplicates + v.Reordered }) {
+			return "which idempotent=false allows"
+		}
+	}
+	return "which the scenario's verify does not forbid"
+}
+
+// offersRate reports whether the scenario offered a rate to its planned end, so that it can be sustained or not.
+func (ev *Evaluator) offersRate() bool {
+	return !ev.schedule.Closed() && !ev.schedule.ConsumeOnly() && !ev.outcome.Interrupted && ev.schedule.StoppedAt == 0
+}
+
+// notSustained states the signs of overload, and whether loadscript itself was the limit.
+func (ev *Evaluator) notSustained(r *report.Scenario) []report.Warning {
+	signs := maxrate.Overload(r, ev.plan.Duration())
+	if len(signs) == 0 || !ev.offersRate() {
+		return nil
+	}
+	subject := "the load was not sustained"
+	if limit := r.Validity.GeneratorLimit; limit != "" {
+		subject += ", with loadscript at its own limit (" + limit + ")"
+	}
+	return []report.Warning{{Kind: report.NotSustained, Check: "load sustained", Text: subject + ": " + strings.Join(signs, "; ")}}
+}
+
+// uncheckedRecords states what the run cannot say about its records. A required invariant that could not be verified
+// fails the run instead.
+func (ev *Evaluator) uncheckedRecords(r *report.Scenario) []report.Warning {
+	var found string
+	switch sum, _ := sumVerdicts(r.Ledger); {
+	case ev.schedule.ConsumeOnly():
+		return nil
+	case len(ev.plan.Verify) == 0:
+		found = "loss, duplicates, order and corruption were not checked, because verify is empty"
+	case r.Totals.Unconfirmed > 0:
+		found = fmt.Sprintf("loss was not checked for the %s records sent with acks=0", plan.FormatCount(r.Totals.Unconfirmed))
+		if missing := r.Totals.Unconfirmed - sum.UnknownSeen; missing > 0 {
+			found += fmt.Sprintf("; %s of them were not found in the log", plan.FormatCount(missing))
+		}
+	default:
+		return nil
+	}
+	return []report.Warning{{Kind: report.NotChecked, Check: "records verified", Text: found}}
+}
+
+// uncheckedLimits states the thresholds and trends that neither passed nor failed.
+func uncheckedLimits(r *report.Scenario) (list []report.Warning) {
+	add := func(check, why string) {
+		list = append(list, report.Warning{Kind: report.NotChecked, Check: check, Text: check + " was not checked: " + why})
+	}
+	for i, t := range r.Thresholds {
+		if t.Skipped {
+			add(r.ThresholdName(i), t.Detail)
+		}
+	}
+	for _, t := range r.Trends {
+		if t.Weak {
+			add(t.Expr, cmp.Or(t.Detail, "it had too few samples"))
+		}
+	}
+	return list
+}

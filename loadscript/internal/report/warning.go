@@ -1,0 +1,98 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// Warning is a finding that the verdict states although it does not affect the exit code.
+type Warning struct {
+	Kind WarningKind `json:"kind"`
+	// Check names the invariant, threshold or other check that the warning is about.
+	Check string `json:"check"`
+	Text  string `json:"text"`
+}
+
+// WarningKind classifies a Warning for programs.
+type WarningKind string
+
+// The kinds of warning.
+const (
+	AllowedViolation WarningKind = "allowed_violation"
+	NotSustained     WarningKind = "not_sustained"
+	NotChecked       WarningKind = "not_checked"
+)
+
+// Warns reports whether the scenario has a warning of the given kind.
+func (s *Scenario) Warns(kind WarningKind) bool {
+	return slices.ContainsFunc(s.Warnings, func(w Warning) bool { return w.Kind == kind })
+}
+
+// Violation returns the word for the records that violate the invariant, as in "3 lost". It returns "" for all but the
+// four invariants that apply to every record.
+func (v *Invariant) Violation() string {
+	return violationWords[plan.Invariant(v.Name)]
+}
+
+var violationWords = map[plan.Invariant]string{
+	plan.NoLoss: "lost", plan.NoDuplicates: "duplicated", plan.InOrder: "reordered", plan.NoCorruption: "corrupted",
+}
+
+// Unchecked reports whether an invariant's count of 0 proves nothing. It does not rely on Invariant.Unchecked, which the
+// results of earlier releases lack.
+func (s *Scenario) Unchecked(v *Invariant) bool {
+	unacknowledged := v.Name == string(plan.NoLoss) && s.Totals.Unconfirmed > 0
+	return v.Count == 0 && (!v.Pass || (!v.Judged && (len(s.Config.Verify) == 0 || unacknowledged)))
+}
+
+// violationsCard counts the violations, whether or not they fail the run. It is green only if every count was checked.
+func violationsCard(s *Scenario) card {
+	var count int64
+	var found, unchecked []string
+	class := "warn"
+	for i := range s.Invariants {
+		v := &s.Invariants[i]
+		count += v.Count
+		switch {
+		case v.Count > 0:
+			found = append(found, formatCount(v.Count)+" "+cmp.Or(v.Violation(), "of "+v.Name))
+		case s.Unchecked(v) && (v.Judged || v.Violation() != ""):
+			unchecked = append(unchecked, cmp.Or(v.Violation(), v.Name))
+		}
+		if v.Judged && !v.Pass {
+			class = "bad"
+		}
+	}
+	const name, all = "Invariant violations", "lost, duplicated, reordered, corrupted"
+	switch {
+	case count > 0:
+		return card{name, formatCount(count), strings.Join(found, ", "), class}
+	case len(unchecked) > 0 || len(s.Invariants) == 0:
+		return card{name, "unknown", "not checked: " + cmp.Or(strings.Join(unchecked, ", "), all), class}
+	}
+	return card{name, "0", all, "good"}
+}
+
+// Violations formats one topic's count for the named invariant.
+func (s section) Violations(invariant string, count int64) string {
+	if count == 0 && slices.ContainsFunc(s.Invariants, func(v Invariant) bool { return v.Name == invariant && s.Unchecked(&v) }) {
+		return "not checked"
+	}
+	return formatCount(count)
+}
+
+// withWarnings marks the checks that have a warning, and adds a check for each other warning.
+func withWarnings(list []check, warnings []Warning) []check {
+	for _, w := range warnings {
+		switch i := slices.IndexFunc(list, func(c check) bool { return c.Name == w.Check }); {
+		case i < 0:
+			list = append(list, check{Kind: "warning", Name: w.Check, Measured: w.Text, Class: "warn"})
+		case list[i].Kind == "invariant":
+			list[i].Measured, list[i].Detail = w.Text, ""
+		}
+	}
+	return list
+}

@@ -1,0 +1,37 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+func TestOnlyACheckedZeroIsGreen(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Scenario)
+		want   string
+	}{
+		"checked":                  {func(*Scenario) {}, "0 good"},
+		"checked but not required": {func(s *Scenario) { s.Invariants[0].Judged = false }, "0 good"},
+		"allowed loss":             {func(s *Scenario) { s.Invariants[0] = Invariant{Name: "no_loss", Count: 877} }, "877 warn"},
+		"not verified":             {func(s *Scenario) { s.Invariants[0].Pass = false }, "unknown bad"},
+		"acks=0":                   {func(s *Scenario) { s.Invariants[0].Judged, s.Totals.Unconfirmed = false, 5 }, "unknown warn"},
+		"empty verify":             {func(s *Scenario) { s.Invariants[0].Judged, s.Config.Verify = false, nil }, "unknown warn"},
+		"checkpoint":               {func(s *Scenario) { s.Invariants = nil }, "unknown warn"},
+	} {
+		s := &passingRun().Scenarios[0]
+		c.change(s)
+		if got := violationsCard(s); got.Value+" "+got.Class != c.want {
+			t.Errorf("%s: %+v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestOverloadedSizeIsNotSupported(t *testing.T) {
+	r := sizingRun([3]plan.ExitCode{})
+	r.Scenarios[2].Warnings = []Warning{{Kind: NotSustained}}
+	if got := r.supportedSize(); !strings.Contains(got, "but not large") {
+		t.Error(got)
+	}
+}
