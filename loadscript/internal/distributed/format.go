@@ -68,6 +68,9 @@ type endLine struct {
 	Topics   []topicResult       `json:"topics"`
 	Probes   int64               `json:"probe_records,omitempty"`
 	Watched  map[string][2]int64 `json:"watched,omitempty"` // last and maximum lag of each watched group
+
+	Wire      report.Wire       `json:"wire,omitzero"`
+	Breakdown measure.Breakdown `json:"breakdown,omitzero"`
 }
 
 type flowResult struct {

@@ -58,7 +58,8 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 	if len(e.Topics) != len(g.plan.Topics()) || len(e.Flows) != len(g.plan.Consume) {
 		return ErrInvalid
 	}
-	if err := g.metrics.Add(measure.MetricsState{Counters: e.Tallies, Series: e.Series, Errors: e.Errors}); err != nil {
+	state := measure.MetricsState{Counters: e.Tallies, Series: e.Series, Errors: e.Errors, Wire: e.Wire, Breakdown: e.Breakdown}
+	if err := g.metrics.Add(state); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	o.Counts.Offered += e.Counts.Offered

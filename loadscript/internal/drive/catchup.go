@@ -59,7 +59,7 @@ func (f *consumeFlow) backlog() (n int64) {
 		n += max(end-max(f.reader.Position(int32(p)), f.from[p]), 0)
 	}
 	if f.plan.Late && !f.run.schedule.ConsumeOnly() {
-		return max(n, f.lag())
+		return max(n, f.lag(func(int32, int64) {}))
 	}
 	return n
 }

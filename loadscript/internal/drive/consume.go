@@ -145,7 +145,7 @@ func (m *member) clientOpts() []kgo.Opt {
 		isolation = kgo.ReadCommitted()
 	}
 	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
-		kgo.WithHooks(throttleHook{&f.run.metrics.ConsumeThrottle}),
+		kgo.WithHooks(throttleHook{&f.run.metrics.ConsumeThrottle}, fetchBytesHook{&f.run.metrics.Wire}),
 		kgo.KeepRetryableFetchErrors(), // some need handling: see noteError
 		kgo.FetchIsolationLevel(isolation),
 		kgo.KeepControlRecords(), // markers occupy offsets, so every transaction would otherwise leave a gap
@@ -261,7 +261,9 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
 	if first && f.limiter == nil && !f.catchingUp() { // otherwise the latency says nothing about the cluster
-		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
+		latency := time.Duration(nowNs - stamp.IntendedNs)
+		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), latency)
+		f.topic.counters[r.Partition].Delivered(latency)
 	}
 	return stamp
 }

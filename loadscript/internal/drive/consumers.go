@@ -83,7 +83,7 @@ func (fs consumers) lags(watched map[string]int64) (by map[string]int64, worst i
 		if by == nil {
 			by = map[string]int64{}
 		}
-		lag := max(f.lag(), f.catchUp.unsampled.Swap(0))
+		lag := max(f.lag(f.topic.recordLag), f.catchUp.unsampled.Swap(0))
 		if f.plan.Group != "" {
 			by[f.plan.Group] += lag
 		} else {

@@ -97,6 +97,8 @@ func TestFailoverOnKafka(t *testing.T) {
 	}
 }
 
+func TestBottlenecksOnKafka(t *testing.T) { tryBottlenecks(t, threeKafkas(t, 18*time.Second)) }
+
 // logFaults logs what the faults did.
 func logFaults(t *testing.T, sc report.Scenario) {
 	t.Helper()

@@ -70,8 +70,8 @@ func (f *consumeFlow) atEnd(ctx context.Context) bool {
 }
 
 // lag returns how many records the flow is behind the log end, or how many of the run's records a share group has yet
-// to finish.
-func (f *consumeFlow) lag() (n int64) {
+// to finish. Except for a share group, it also passes the lag of each partition to observe.
+func (f *consumeFlow) lag(observe func(partition int32, lag int64)) (n int64) {
 	if f.share != nil {
 		return f.share.Behind()
 	}
@@ -84,12 +84,22 @@ func (f *consumeFlow) lag() (n int64) {
 		f.assignment.mu.Lock()
 		defer f.assignment.mu.Unlock()
 		for p := range f.assignment.owners {
-			n += max(ends[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
+			lag := max(ends[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
+			observe(p, lag)
+			n += lag
 		}
 		return n
 	}
-	for p := range ends {
-		n += max(ends[p].Load()-max(f.reader.Position(int32(p)), f.from[p]), 0)
+	for p := range int32(len(ends)) {
+		lag := max(ends[p].Load()-max(f.reader.Position(p), f.from[p]), f.reader.Lag(p))
+		observe(p, lag)
+		n += lag
 	}
-	return max(n, f.reader.Lag())
+	return n
+}
+
+// recordLag records a consumer's lag in a partition for the current sample.
+func (t *topicState) recordLag(partition int32, lag int64) {
+	p := &t.counters[partition]
+	p.Lag = max(p.Lag, lag)
 }

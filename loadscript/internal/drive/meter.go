@@ -39,12 +39,23 @@ func newMeter(s *scenario) *meter {
 	}
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
+		s.updateLeaders()
+		s.metrics.SamplePartitions(sample.Second)
 		if s.replies != nil {
 			s.replies.sample(&sample.Second)
 		}
 	}
 	m.phase.Store("running")
 	return m
+}
+
+// updateLeaders copies the partitions' leaders from the latest metadata to their counters.
+func (s *scenario) updateLeaders() {
+	for p, replicas := range s.incidents.watcher.Partitions() {
+		if t := s.topics[p.Topic]; t != nil && p.Index >= 0 && p.Index < t.partitions && replicas.Leader >= 0 {
+			t.counters[p.Index].Leader = replicas.Leader
+		}
+	}
 }
 
 // start begins sampling, and the polling that the samples depend on. stop takes a final sample.

@@ -171,7 +171,11 @@ func (s *scenario) noteSegmentedRows(flow *plan.Produce) {
 
 // open opens the client of the flow's nth producer.
 func (sh *shard) open(p *producer, n int) (err error) {
-	opts := sh.clientOpts(n)
+	compressor, err := kgo.DefaultCompressor(codec(sh.flow.Compression))
+	if err != nil {
+		return err
+	}
+	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire}))
 	if sh.flow.Transaction != nil {
 		p.txn = newTxnProducer(sh, p)
 		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout+sh.flow.Transaction.MaxAge),
@@ -182,14 +186,13 @@ func (sh *shard) open(p *producer, n int) (err error) {
 	return err
 }
 
-// clientOpts overrides every franz-go default that a plan can set.
+// clientOpts overrides every franz-go default that a plan can set, apart from the compressor.
 func (sh *shard) clientOpts(n int) []kgo.Opt {
 	run, flow := sh.run, sh.flow
 	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(flow.Linger),
-		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}),
-		kgo.ProducerBatchCompression(codec(flow.Compression)),
+		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}, produceBytesHook{&run.metrics.Wire}),
 		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
 		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
 		kgo.RecordDeliveryTimeout(cmp.Or(flow.DeliveryTimeout, run.deliveryTimeout()+flow.Linger)),
@@ -420,6 +423,7 @@ func (rec *record) produced(r *kgo.Record, err error) {
 
 // noteResponse records that the partition's leader responded.
 func (rec *record) noteResponse(partition int32, now time.Duration) {
+	rec.shard.topic.counters[partition].Written(now - rec.sent)
 	if rec.shard.flow.Acks != "0" {
 		rec.shard.topic.stalls[partition].Acked(rec.sent, now)
 	}

@@ -73,6 +73,7 @@ type topicState struct {
 	begin       []int64
 	ledger      *ledger.Topic
 	stalls      []measure.StallTracker // by partition
+	counters    []measure.Partition
 	ends        logEnds
 	settings    workload.Settings // on the cluster
 	replication int
@@ -232,6 +233,7 @@ func (s *scenario) openTopics(ctx *setup.IdleContext) error {
 		s.topics[name] = &topicState{
 			plan: t.Plan, partitions: t.Partitions, replication: t.Replication, created: t.Created, settings: t.Settings,
 			begin: t.EndOffsets, stalls: make([]measure.StallTracker, t.Partitions), ends: newLogEnds(t.Partitions),
+			counters: s.metrics.AddTopic(name, t.Partitions),
 			ledger: ledger.NewTopic(name, t.Partitions, s.runID, ledger.Options{
 				Exclusive: t.Created, ProbeID: s.probeID, Compacted: t.Settings.Compacts(),
 				Shared: s.opts.Segment.Distributed(), Processed: s.plan.Processed(name),

@@ -50,7 +50,7 @@ func (m *member) openShareClient() error {
 	c := &shareClient{flow: f, conns: map[net.Conn]bool{}, fetches: map[int32]shareFetch{}, results: map[int32]bool{}}
 	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
 		kgo.ShareGroup(f.group), kgo.ConsumeTopics(f.topic.plan.Name), kgo.ShareMaxRecords(int32(f.plan.Share.MaxRecords)),
-		kgo.ShareAckCallback(c.onAcks), kgo.WithHooks(c, throttleHook{&f.run.metrics.ConsumeThrottle}),
+		kgo.ShareAckCallback(c.onAcks), kgo.WithHooks(c, throttleHook{&f.run.metrics.ConsumeThrottle}, fetchBytesHook{&f.run.metrics.Wire}),
 	)
 	if f.plan.Share.Acquire == "record_limit" {
 		opts = append(opts, kgo.ShareMaxRecordsStrict())

@@ -100,6 +100,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	}
 	if !ev.schedule.Segment.Distributed() {
 		r.Warnings = ev.warnings(r)
+		r.Bottleneck = ev.bottleneck(r)
 	}
 	setExitCode(r, failures(r, ev.outcome.Interrupted))
 }
@@ -112,7 +113,7 @@ func (ev *Evaluator) withBacklog() Consumers {
 // measurements fills in what was measured, without any verdict. r.Series must be set.
 func (ev *Evaluator) measurements(r *report.Scenario) {
 	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
-	r.Heat = ev.monitor.heat.Result()
+	r.Heat, r.Breakdown, r.Wire = ev.monitor.heat.Result(), ev.metrics.Breakdown.Result(), ev.metrics.Wire.Totals()
 	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
 	ev.Totals(r)
 	ev.latencies(r)

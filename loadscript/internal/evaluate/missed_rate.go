@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // missedRates returns a finding for each threshold on throughput that would have passed if the generator had kept its
@@ -52,4 +54,26 @@ func (ev *Evaluator) sentOnTime(r *report.Scenario, t plan.Threshold) float64 {
 		return 1
 	}
 	return max(ev.result(r, actual).Value/want, 1-lag.Seconds()/period.Seconds())
+}
+
+// compressing returns the fraction of the time that the producers' connections spent compressing. A connection
+// compresses one batch at a time, so it can be the limit while cores are idle, and its queue counts as service time.
+func (ev *Evaluator) compressing() float64 {
+	b := &ev.metrics.Breakdown
+	leaders := map[string][]int32{}
+	for _, p := range b.Totals(b.Partitions, workload.Window{To: workload.Never}) {
+		if p.Written > 0 && !slices.Contains(leaders[p.Topic], p.Leader) {
+			leaders[p.Topic] = append(leaders[p.Topic], p.Leader)
+		}
+	}
+	connections := 0
+	for i := range ev.plan.Produce {
+		if f := &ev.plan.Produce[i]; f.Compression != "none" {
+			connections += max(ev.schedule.Segment.Count(f.Producers), 1) * len(leaders[f.Topic.Name])
+		}
+	}
+	if connections == 0 || b.End <= 0 {
+		return 0
+	}
+	return min(float64(ev.metrics.Wire.Totals().CompressNs)/float64(b.End)/float64(connections), 1)
 }

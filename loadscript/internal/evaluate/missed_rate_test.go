@@ -42,5 +42,22 @@ func TestRateMissedByTheGenerator(t *testing.T) {
 		if r.ExitCode != int(c.want) {
 			t.Errorf("%s: exit code %d, want %d: %q", name, r.ExitCode, c.want, r.Reasons)
 		}
+		if (r.Bottleneck.Cause == "generator") != (c.want == plan.ExitInvalid) {
+			t.Errorf("%s: %s", name, r.Bottleneck.Text)
+		}
+	}
+}
+
+// One connection that compresses all the time is the generator's limit. Four that share the same work are not.
+func TestCompressionIsAGeneratorLimit(t *testing.T) {
+	t.Parallel()
+	for producers, want := range map[int]string{1: compressionFinding + ": 95 %", 4: ""} {
+		ev := evaluator(func(sc *plan.Scenario) { sc.Produce[0].Producers, sc.Produce[0].Compression = producers, "gzip" })
+		ev.metrics.AddTopic("orders", 1)[0].Written(time.Second)
+		ev.metrics.SamplePartitions(report.Second{TNs: 1e9, WidthNs: 1e9})
+		ev.metrics.Wire.Add(report.Wire{CompressNs: 95e7})
+		if got := ev.GeneratorLimit(&report.Scenario{}); got != want {
+			t.Errorf("%d producers: limit %q, want %q", producers, got, want)
+		}
 	}
 }

@@ -8,27 +8,36 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
+// quota describes the throttling of the producers or of the consumers.
+type quota struct {
+	side             side
+	clients, setting string
+	throttleNs       func(*report.Second) int64
+}
+
+var quotas = []quota{
+	{producerSide, "producers", "producer_byte_rate", func(r *report.Second) int64 { return r.ProduceThrottleNs }},
+	{consumerSide, "consumers", "consumer_byte_rate", func(r *report.Second) int64 { return r.ConsumeThrottleNs }},
+}
+
+// throttled returns the longest throttle time and, if there was one, the whole seconds in which the clients were throttled.
+func (q quota) throttled(rows []report.Second) (during, longest time.Duration) {
+	for i := range rows {
+		if ns := q.throttleNs(&rows[i]); ns > 0 {
+			longest, during = max(longest, time.Duration(ns)), during+time.Duration(rows[i].WidthNs)
+		}
+	}
+	return max(during.Round(time.Second), time.Second), longest
+}
+
 // throttleNotes says whether brokers throttled the producers or the consumers. Without it, a quota looks like a slow
 // broker.
 func throttleNotes(rows []report.Second) (notes []string) {
-	for _, side := range []struct {
-		clients, quota string
-		of             func(*report.Second) int64
-	}{
-		{"producers", "producer_byte_rate", func(r *report.Second) int64 { return r.ProduceThrottleNs }},
-		{"consumers", "consumer_byte_rate", func(r *report.Second) int64 { return r.ConsumeThrottleNs }},
-	} {
-		var longest int64
-		var during time.Duration
-		for i := range rows {
-			if ns := side.of(&rows[i]); ns > 0 {
-				longest, during = max(longest, ns), during+time.Duration(rows[i].WidthNs)
-			}
-		}
-		if longest > 0 {
+	for _, q := range quotas {
+		if during, longest := q.throttled(rows); longest > 0 {
 			notes = append(notes, fmt.Sprintf(
 				"the cluster throttled the %s during %s of the load and the drain, for up to %s at a time: rates and latencies reflect a quota (%s or request_percentage), not the cluster's capacity",
-				side.clients, plan.FormatDuration(max(during.Round(time.Second), time.Second)), report.FormatLatency(longest), side.quota))
+				q.clients, plan.FormatDuration(during), formatTime(longest), q.setting))
 		}
 	}
 	return notes

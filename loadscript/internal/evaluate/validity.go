@@ -24,6 +24,14 @@ const (
 	maxBusyFraction    = 0.05
 	// The generator must send this fraction of the plan, unless the broker applied backpressure.
 	sentFraction = 0.99
+	// Producers that compress for more than this fraction of the time delay their own batches.
+	maxCompressing = 0.75
+)
+
+// The names of two checks of the generator.
+const (
+	lagFinding         = "generator lag p99"
+	compressionFinding = "producers' time spent compressing"
 )
 
 // validity checks that the results describe the broker and not the generator.
@@ -73,7 +81,7 @@ func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Findin
 	n := len(ev.plan.Stages)
 	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
 	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagFraction), ev.monitor.limits.LagFloor)
-	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)),
+	late := report.Finding{Name: lagFinding, Required: "<= " + report.FormatLatency(int64(limit)),
 		Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
 	if !late.Pass && ev.lagIsHarmless(r, lag) {
 		late.Pass, late.Warn = true, true
@@ -109,6 +117,11 @@ func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Findin
 		list = append(list, report.Finding{Name: "records sent", Required: fmt.Sprintf(">= %.0f %% of the plan", sentFraction*100),
 			Measured: text, Pass: fraction >= sentFraction || pressed})
 	}
+	if busy := ev.compressing(); busy > maxCompressing {
+		harmless := !slices.ContainsFunc(r.Thresholds, func(t report.Threshold) bool { return t.Failed() })
+		list = append(list, report.Finding{Name: compressionFinding, Required: fmt.Sprintf("<= %.0f %%", 100*maxCompressing),
+			Measured: fmt.Sprintf("%.0f %%", 100*busy), Pass: harmless, Warn: harmless, Detail: "add producers, or choose a faster codec"})
+	}
 	return append(list, ev.missedRates(r)...)
 }
 
@@ -116,7 +129,7 @@ func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Findin
 // the results of the plan's first thresholds.
 func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 	for _, f := range ev.generatorFindings(r) {
-		if !f.Pass {
+		if !f.Pass || f.Name == compressionFinding {
 			return f.Name + ": " + f.Measured
 		}
 	}
@@ -129,9 +142,14 @@ func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 	return ""
 }
 
+// generatorFailed reports whether a check of the generator's own speed invalidated the measurement.
+func generatorFailed(v report.Validity) bool {
+	return slices.ContainsFunc(v.Findings, func(f report.Finding) bool { return f.Generator && !f.Pass })
+}
+
 // encodingNotes names the flows whose schema may be why the generator reached its limit.
 func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
-	if !slices.ContainsFunc(v.Findings, func(f report.Finding) bool { return f.Generator && !f.Pass }) {
+	if !generatorFailed(v) {
 		return nil
 	}
 	for i := range ev.plan.Produce {

@@ -26,7 +26,7 @@ const (
 )
 
 // Watcher polls a cluster on connections of its own. One goroutine at a time may call its methods,
-// apart from Restarted.
+// apart from Restarted and Partitions.
 type Watcher struct {
 	client   *kgo.Client
 	topics   []string
@@ -97,6 +97,13 @@ func (w *Watcher) Restarted() (restarted, others []int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.tracker.Restarted()
+}
+
+// Partitions returns the partitions as of the latest metadata. The caller must not modify the map.
+func (w *Watcher) Partitions() map[Partition]Replicas {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.partitions
 }
 
 // poll sends the requests that are not still in flight, and waits for them up to limit. A slow broker thus delays

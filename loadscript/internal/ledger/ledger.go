@@ -439,25 +439,22 @@ func (r *Reader) Behind() int64 {
 	return n
 }
 
-// Lag returns the number of acknowledged records after the last one that the reader has seen of each stream. Skipped
-// records are losses, not lag.
-func (r *Reader) Lag() int64 {
-	var n int64
-	for partition, streams := range r.topic.streams {
-		p := r.parts[partition]
-		for producer, stream := range streams {
-			p.mu.Lock()
-			end := int64(0)
-			if runs := p.stream(producer).runs; len(runs) > 0 {
-				end = runs[len(runs)-1].hi
-			}
-			p.mu.Unlock()
-			stream.mu.Lock()
-			for i := len(stream.acked.runs) - 1; i >= 0 && stream.acked.runs[i].hi > end; i-- {
-				n += stream.acked.runs[i].hi - max(stream.acked.runs[i].lo, end)
-			}
-			stream.mu.Unlock()
+// Lag returns the number of a partition's acknowledged records after the last one that the reader has seen of each
+// stream. Skipped records are losses, not lag.
+func (r *Reader) Lag(partition int32) (n int64) {
+	p := r.parts[partition]
+	for producer, stream := range r.topic.streams[partition] {
+		p.mu.Lock()
+		end := int64(0)
+		if runs := p.stream(producer).runs; len(runs) > 0 {
+			end = runs[len(runs)-1].hi
 		}
+		p.mu.Unlock()
+		stream.mu.Lock()
+		for i := len(stream.acked.runs) - 1; i >= 0 && stream.acked.runs[i].hi > end; i-- {
+			n += stream.acked.runs[i].hi - max(stream.acked.runs[i].lo, end)
+		}
+		stream.mu.Unlock()
 	}
 	return n
 }

@@ -443,12 +443,12 @@ func TestLagCountsWhatLiesAhead(t *testing.T) {
 	r := b.t.Reader("group billing")
 	b.read(r, 0, 0, 10)
 	b.read(r, 0, 12, 20) // 10 and 11 were passed over
-	if lag, behind := r.Lag(), r.Behind(); lag != 20 || behind != 22 {
+	if lag, behind := r.Lag(0)+r.Lag(1), r.Behind(); lag != 20 || behind != 22 {
 		t.Errorf("lag %d, behind %d; want 10 of each partition, and the two that were passed over", lag, behind)
 	}
 	b.read(r, 0, 20, 30)
 	b.read(r, 1, 0, 10)
-	if lag := r.Lag(); lag != 0 {
+	if lag := r.Lag(0) + r.Lag(1); lag != 0 {
 		t.Errorf("lag %d at the end of the log", lag)
 	}
 }

@@ -3,6 +3,7 @@
 //
 //	workers --> Metrics (counters and histograms, by stage) --> Sampler --> one Sample per second
 //	        --> StallTracker (per partition)                       ^
+//	        --> Partition --> Breakdown (over time)                |
 //	        --> Timeline (events)                    Clients, and the CPU, memory and I/O of the processes
 //
 // It has no Kafka client and passes no verdict: package drive supplies the observations, and package evaluate consumes

@@ -29,6 +29,11 @@ type Metrics struct {
 	Reply      *hist.Series // nil if the scenario reads no replies
 
 	ProduceThrottle, ConsumeThrottle Throttle
+	Wire                             Wire
+
+	// Breakdown belongs to the sampler's goroutine while that runs.
+	Breakdown Breakdown
+	topics    []topicPartitions
 
 	errorsMu sync.Mutex
 	errors   map[string]int64 // guarded by errorsMu; occurrences by error text

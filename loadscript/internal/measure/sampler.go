@@ -74,6 +74,10 @@ func NewSampler(m *Metrics, clocks *Clocks, clients Clients, pids func() map[int
 // ended.
 func (s *Sampler) Rebase() {
 	s.last = s.consumed()
+	// The traffic so far is that of the probes. Without producers, it is the backlog that the consumers have prefetched.
+	if !s.metrics.schedule.ConsumeOnly() {
+		s.metrics.Wire.set(report.Wire{})
+	}
 	s.metrics.ProduceThrottle.take(time.Now())
 	s.metrics.ConsumeThrottle.take(time.Now())
 }

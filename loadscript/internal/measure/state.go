@@ -4,13 +4,16 @@ import (
 	"errors"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // MetricsState is the content of Metrics in a form that can be serialized and summed.
 type MetricsState struct {
-	Counters [][][9]int64       // by counter set and slot, in the order of the fields of Counters
-	Series   []hist.SeriesState // Latency, Service, Delay, Lag, E2E and, if present, Process
-	Errors   map[string]int64
+	Counters  [][][9]int64       // by counter set and slot, in the order of the fields of Counters
+	Series    []hist.SeriesState // Latency, Service, Delay, Lag, E2E and, if present, Process
+	Errors    map[string]int64
+	Wire      report.Wire
+	Breakdown Breakdown
 }
 
 // ErrShape means that a MetricsState belongs to a scenario with other stages, topics or flows.
@@ -31,6 +34,7 @@ func (m *Metrics) State() (state MetricsState) {
 		state.Series = append(state.Series, series.State())
 	}
 	_, state.Errors = m.Errors()
+	state.Wire, state.Breakdown = m.Wire.Totals(), m.Breakdown
 	return state
 }
 
@@ -59,19 +63,24 @@ func (m *Metrics) Add(state MetricsState) error {
 	for text, n := range state.Errors {
 		m.errors[text] += n
 	}
-	return nil
+	m.Wire.Add(state.Wire)
+	return m.Breakdown.merge(state.Breakdown)
 }
 
 // SavedMetrics holds the counters and histograms of one trial of a rate search.
 type SavedMetrics struct {
-	counters []counterSet
-	hists    []hist.Taken
+	counters  []counterSet
+	hists     []hist.Taken
+	wire      report.Wire
+	breakdown Breakdown
 }
 
 // Save moves the histograms out of the metrics and returns them with the counters. Call Reset or Restore before further
 // use.
 func (m *Metrics) Save() SavedMetrics {
-	saved := SavedMetrics{counters: m.counters}
+	saved := SavedMetrics{counters: m.counters, wire: m.Wire.Totals(), breakdown: m.Breakdown}
+	m.Breakdown = Breakdown{}
+	m.Wire.set(report.Wire{})
 	for _, series := range m.all() {
 		saved.hists = append(saved.hists, series.Take())
 	}
@@ -83,7 +92,8 @@ func (m *Metrics) Reset() { m.counters = emptyCounterSets(m.Save().counters) }
 
 // Restore replaces the counters and histograms with saved ones.
 func (m *Metrics) Restore(saved SavedMetrics) {
-	m.counters = saved.counters
+	m.counters, m.Breakdown = saved.counters, saved.breakdown
+	m.Wire.set(saved.wire)
 	for i, series := range m.all() {
 		series.Put(saved.hists[i])
 	}

@@ -127,3 +127,10 @@ func TestPageDrawsReplies(t *testing.T) {
 		t.Errorf("%s plots, want the 8 of every scenario and 2 of replies; error %q", attribute(dom, "data-plots"), e)
 	}
 }
+
+func TestHeatMapsAreDrawn(t *testing.T) {
+	dom := dump(t, failingRun())
+	if problem := attribute(dom, "data-error"); problem != "" || !strings.Contains(dom, `<span class="ramp"></span>100 ms`) {
+		t.Errorf("the heat map of service time has no scale up to 100 ms; error %q", problem)
+	}
+}

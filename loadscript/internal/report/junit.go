@@ -28,6 +28,7 @@ type junitSuite struct {
 	Skipped  int         `xml:"skipped,attr,omitempty"`
 	Started  string      `xml:"timestamp,attr"`
 	Cases    []junitCase `xml:"testcase"`
+	Out      string      `xml:"system-out,omitempty"`
 }
 
 type junitCase struct {
@@ -83,12 +84,18 @@ func junitScenario(s *Scenario) junitSuite {
 		suite.Tests, suite.Errors = 1, 1
 		return suite
 	}
+	if s.Bottleneck != nil {
+		suite.Out = s.Bottleneck.Text
+	}
 	for _, c := range checks(s) {
 		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
 		switch {
 		case c.Class == "bad":
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}
+			if c.Kind == "threshold" {
+				jc.Failure.Text = strings.TrimSpace(jc.Failure.Text + "\n" + suite.Out)
+			}
 			suite.Failures++
 		case c.Class != "ok" && c.Kind != "validity": // JUnit has no status for a warning.
 			jc.Skipped = &junitText{c.Measured, c.Detail}

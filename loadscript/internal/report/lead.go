@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -81,7 +80,7 @@ func (s *Scenario) aboutLag() bool {
 
 // classOf returns "bad" if a threshold on the metric failed, and otherwise class.
 func (s *Scenario) classOf(metric, class string) string {
-	if slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Failed() && strings.HasPrefix(t.Expr, metric) }) {
+	if s.fails(metric) {
 		return "bad"
 	}
 	return class

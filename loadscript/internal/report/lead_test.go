@@ -44,8 +44,12 @@ func TestPageLeadsWithWhatTheRunWasAbout(t *testing.T) {
 		page := render(t, r)
 		before, plots, _ := strings.Cut(page, `data-plot="`)
 		plots, _, _ = strings.Cut(plots, "<table")
+		first := "rate"
+		if c.want.Class == "bad" {
+			first = c.plot
+		}
 		if !strings.Contains(before, c.want.Name) || strings.Contains(before, "<table") ||
-			!strings.HasPrefix(plots, `rate"`) || !strings.Contains(plots, `data-plot="`+c.plot+`"`) {
+			!strings.HasPrefix(plots, first+`"`) || !strings.Contains(`data-plot="`+plots, `data-plot="`+c.plot+`"`) {
 			t.Errorf("%s: want the lead card, the plots of rate and %s, then the tables; the plots are %s", name, c.plot, plots)
 		}
 	}

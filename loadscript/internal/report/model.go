@@ -157,6 +157,9 @@ type Scenario struct {
 	Recoveries  []Recovery            `json:"recoveries,omitempty"` // one for each applied fault and each incident
 	Silences    []Silence             `json:"silences,omitempty"`   // intervals without acknowledgements, by partition
 	Heat        *Heat                 `json:"heat,omitempty"`       // produce.latency over time
+	Wire        Wire                  `json:"wire,omitzero"`
+	Breakdown   *Breakdown            `json:"breakdown,omitempty"`
+	Bottleneck  *Bottleneck           `json:"bottleneck,omitempty"`
 	Trends      []Trend               `json:"trends,omitempty"`
 	Probes      []Probe               `json:"probes,omitempty"`   // find_max_rate: the probed rates
 	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate

@@ -34,6 +34,7 @@ type plotData struct {
 	Brokers  []brokerData `json:"brokers"`
 	Curves   []curveData  `json:"curves"`
 	Heat     *heatData    `json:"heat"`
+	HeatMaps []heatMap    `json:"heatMaps"`
 	Bucket   float64      `json:"bucket"` // seconds per point if downsampled, otherwise 0
 }
 
@@ -86,7 +87,7 @@ func newPlotData(s *Scenario, points int) plotData {
 		Name: s.Name, Warmup: seconds(s.WarmupNs), Reads: len(s.Config.Consume) > 0, Writes: !s.consumerOnly(), Clock: timeOfDay(s.Started),
 		Stages: []span{}, Faults: []span{}, Marks: []mark{}, Silences: []span{}, T: []float64{}, Series: []namedData{},
 		Lags: []namedData{}, Parts: []partData{},
-		Brokers: []brokerData{}, Curves: []curveData{}, Heat: newHeat(s.Heat),
+		Brokers: []brokerData{}, Curves: []curveData{}, Heat: newHeat(s.Heat), HeatMaps: s.Breakdown.heatMaps(),
 	}
 	for _, st := range s.Stages {
 		d.Stages = append(d.Stages, span{st.Name, seconds(st.StartNs), seconds(st.EndNs)})

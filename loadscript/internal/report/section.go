@@ -42,6 +42,10 @@ type section struct {
 	Memory     bool // broker memory, disk and network usage are known, respectively
 	Disk       bool
 	Net        bool
+
+	Failures, WireCards []card
+	Overview, Details   []figure
+	HeatMaps            []heatMap
 }
 
 type card struct{ Name, Value, Note, Class string }
@@ -98,7 +102,8 @@ func newSection(i int, s *Scenario, n int) section {
 	for _, c := range quantileColumns {
 		sec.Heads = append(sec.Heads, c.name)
 	}
-	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), checks(s)
+	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), failedFirst(checks(s), func(c check) bool { return c.Class == "bad" })
+	sec.Failures, sec.WireCards, sec.HeatMaps = failureCards(s), wireCards(s), s.Breakdown.heatMaps()
 	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0 || !sec.Writes
 	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
@@ -117,8 +122,9 @@ func newSection(i int, s *Scenario, n int) section {
 		sec.Disk = sec.Disk || all.DiskRead >= 0 || all.DiskWrite >= 0
 		sec.Net = sec.Net || all.NetIn >= 0 || all.NetOut >= 0
 	}
-	for j := range s.Metrics {
-		sec.Metrics = append(sec.Metrics, latencyRow{s.Metrics[j].Name, cells(&s.Metrics[j].Whole)})
+	sec.arrangePlots()
+	for _, m := range s.latencyMetrics() {
+		sec.Metrics = append(sec.Metrics, latencyRow{m.Name, cells(&m.Whole)})
 	}
 	produce := s.metric("produce.latency")
 	farName, far := s.farLatency()

@@ -31,6 +31,9 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 	for _, warning := range r.Verdict.Warnings {
 		t.wrap(t.paint.warn("warn")+"  ", warning)
 	}
+	for _, bottleneck := range r.Bottlenecks() {
+		t.wrap(t.paint.bold("why")+"   ", bottleneck)
+	}
 	if r.Cluster.Exit != "" {
 		t.b.WriteString(WrapLines(t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit)+"\n", width))
 	}
@@ -112,6 +115,7 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 		t.stages(s)
 		t.parts(s)
 	}
+	t.breakdown(s)
 	t.warnings(s, "")
 	t.passedChecks(s)
 }
@@ -177,6 +181,12 @@ func (t *textWriter) totals(s *Scenario) {
 		list.Add("drain", took, "after the load, the clients had not caught up: "+s.Drain.Detail)
 	case s.Drain.TookNs >= int64(time.Second):
 		list.Add("drain", took, "for the clients to catch up after the load")
+	}
+	t.b.WriteString(list.Render(t.width))
+	t.blank()
+	list.Rows = nil
+	for _, c := range wireCards(s) {
+		list.Add(strings.ToLower(c.Name), c.Value, c.Note)
 	}
 	t.b.WriteString(list.Render(t.width))
 	t.blank()
@@ -246,8 +256,8 @@ func (t *textWriter) latencies(s *Scenario) {
 		head = append(head, c.name)
 	}
 	rows := [][]string{head}
-	for i := range s.Metrics {
-		rows = append(rows, quantileRow(s.Metrics[i].Name, &s.Metrics[i].Whole))
+	for _, m := range s.latencyMetrics() {
+		rows = append(rows, quantileRow(m.Name, &m.Whole))
 	}
 	t.table(rows, "p90")
 }
@@ -409,6 +419,9 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	}
 	for _, warning := range r.Verdict.Warnings {
 		fmt.Fprintf(&b, "\n  warning: %s", warning)
+	}
+	for _, bottleneck := range r.Bottlenecks() {
+		fmt.Fprintf(&b, "\n  %s", bottleneck)
 	}
 	b.WriteByte('\n')
 	_, err := io.WriteString(w, mark+"  "+dir+WrapLines(b.String(), columns.Of(w)))

@@ -210,6 +210,16 @@
     });
   };
 
+  // Shortens the label of a row from the left, to a width in pixels.
+  /** @type {(label: string, width: number) => string} */
+  const shorten = (label, width) => {
+    const ruler = document.createElement("canvas").getContext("2d");
+    ruler.font = "11px system-ui,sans-serif";
+    if (ruler.measureText(label).width <= width) return label;
+    while (label.length > 3 && ruler.measureText("…" + label).width > width) label = label.slice(1);
+    return "…" + label;
+  };
+
   /** @type {(p: Part, i: number, format: Format) => uPlot.Series} */
   const partLine = (p, i, format) => line(p.name, "k" + (i % 8 + 1), format, p.group ? {width: 1.6, dash: [6, 4]} : {width: 1.8});
 
@@ -318,6 +328,42 @@
       made.options.cursor.points = {show: false};
       return made;
     },
+    // A heat map with a row for each broker or partition. The scale is linear from zero, so that only an outlier stands out.
+    breakdown(d, el) {
+      const {unit, times, rows} = d.heatMaps[Number(el.dataset.map)];
+      const format = {rate, latency, count: number}[unit], shades = shadesOf(64);
+      const most = highest(rows.map(r => highest(r.values))) || 1;
+      /** @type {(u: uPlot) => void} */
+      const cells = u => {
+        const {ctx} = u, {left, top, width, height} = u.bbox, x = times.map(t => Math.round(u.valToPos(t, "x", true)));
+        ctx.save(); ctx.beginPath(); ctx.rect(left, top, width, height); ctx.clip();
+        rows.forEach((row, r) => {
+          const from = Math.round(u.valToPos(r, "y", true)), to = Math.round(u.valToPos(r + 1, "y", true));
+          row.values.forEach((v, c) => {
+            if (v == null) return;
+            ctx.fillStyle = shades[Math.round(v / most * 63)]; ctx.fillRect(x[c], from, x[c + 1] - x[c], to - from - 1);
+          });
+        });
+        ctx.restore();
+      };
+      // The caption shows the cell under the cursor, or else the scale.
+      /** @type {(u: uPlot) => void} */
+      const read = u => {
+        const out = el.parentElement.querySelector(".readout"), row = rows[Math.floor(u.posToVal(u.cursor.top, "y"))];
+        const at = u.posToVal(u.cursor.left, "x"), c = times.findIndex(t => t > at) - 1;
+        if (u.cursor.left >= 0 && row && c >= 0) out.textContent = `${format(row.values[c])} at ${clock(times[c])} in ${row.name}${row.note}`;
+        else out.replaceChildren("0", Object.assign(document.createElement("span"), {className: "ramp"}), format(most));
+      };
+      const labels = rows.map(r => shorten(r.name, 112));
+      /** @type {YAxis} */
+      const y = {scales: {y: {dir: -1, range: () => [0, rows.length]}}, axes: [axis({size: 120, splits: () => rows.map((r, i) => i + .5),
+        values: () => labels, font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
+      const made = time(d, el, [{label: unit, stroke: "transparent", points: {show: false}}], [d.t.map(() => 0)], y, {
+        height: 62 + (rows.length > 8 ? 13 : 20) * rows.length, legend: {show: false}, plugins: [{hooks: {draw: [cells], ready: [read], setCursor: [read]}}],
+      });
+      made.options.cursor.points = {show: false};
+      return made;
+    },
     silences(d, el) {
       const lanes = [...new Set(d.silences.map(s => s.name))];
       if (!lanes.length) return null;
@@ -326,15 +372,6 @@
       let front = lanes[0];
       lanes.forEach(l => { while (!l.startsWith(front)) front = front.slice(0, -1); });
       front = front.slice(0, Math.max(front.lastIndexOf("-"), front.lastIndexOf("."), front.lastIndexOf("_")) + 1);
-      const ruler = document.createElement("canvas").getContext("2d");
-      ruler.font = "11px system-ui,sans-serif";
-      /** @type {(l: string) => string} */
-      const short = l => {
-        let t = l.slice(front.length);
-        if (ruler.measureText(t).width <= 58) return t;
-        while (t.length > 3 && ruler.measureText("…" + t).width > 58) t = t.slice(1);
-        return "…" + t;
-      };
       /** @type {(u: uPlot) => void} */
       const bars = u => {
         const {ctx} = u, {left, top, width, height} = u.bbox, px = devicePixelRatio;
@@ -355,7 +392,7 @@
         out.textContent = s ? `${s.name}: unavailable for ${latency((s.to - s.from) * 1e3)} from ${clock(s.from)}` : d.hidden ? `and ${d.hidden} more partitions with shorter outages` : "";
       };
       /** @type {YAxis} */
-      const y = {scales: {y: {dir: -1, range: () => [0, lanes.length]}}, axes: [axis({size: 68, splits: () => lanes.map((l, i) => i + .5), values: () => lanes.map(l => one ? "partition " + l.slice(l.lastIndexOf("/") + 1) : short(l)), font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
+      const y = {scales: {y: {dir: -1, range: () => [0, lanes.length]}}, axes: [axis({size: 68, splits: () => lanes.map((l, i) => i + .5), values: () => lanes.map(l => one ? "partition " + l.slice(l.lastIndexOf("/") + 1) : shorten(l.slice(front.length), 58)), font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
       const made = time(d, el, [{label: "silence", stroke: "transparent", points: {show: false}}], [d.t.map(() => 0)], y, {
         height: 60 + 17 * lanes.length, legend: {show: false}, plugins: [bands(d, false), {hooks: {draw: [bars], setCursor: [read]}}],
       });

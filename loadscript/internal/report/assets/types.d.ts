@@ -28,6 +28,7 @@ interface PlotData {
   brokers: { name: string; series: Named[] }[];
   curves: { metric: string; stage: string; x: number[]; y: Values }[];
   heat: { edges: number[]; width: number; counts: number[] } | null;
+  heatMaps: { unit: "rate" | "latency" | "count"; times: number[]; rows: { name: string; note: string; values: Values }[] }[] | null;
   bucket: number;
   /** The scenario's position in the page, which page.js adds. */
   index?: string;

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"slices"
+	"strings"
+)
+
+// Bottleneck explains why a scenario missed a threshold or did not sustain its load.
+type Bottleneck struct {
+	// Cause is "generator", "quota", "outage", "rebalance", "hot_partition", "slow_broker", "slow_consumer", "cluster" or
+	// "unclear".
+	Cause string `json:"cause"`
+	// Text is one sentence that names the bottleneck and gives the evidence.
+	Text string `json:"text"`
+}
+
+// Bottlenecks returns the sentence of each scenario that has a bottleneck.
+func (r *Results) Bottlenecks() (list []string) {
+	for i := range r.Scenarios {
+		switch s := &r.Scenarios[i]; {
+		case s.Bottleneck == nil:
+		case len(r.Scenarios) > 1:
+			list = append(list, s.Name+": "+s.Bottleneck.Text)
+		default:
+			list = append(list, s.Bottleneck.Text)
+		}
+	}
+	return list
+}
+
+// maxFailureCards is how many failed checks get a card.
+const maxFailureCards = 4
+
+// failureCards returns the violated invariants and the failed thresholds, with which the page begins.
+func failureCards(s *Scenario) (list []card) {
+	if slices.ContainsFunc(s.Invariants, func(v Invariant) bool { return v.Count > 0 }) {
+		list = append(list, violationsCard(s))
+	}
+	for i, t := range s.Thresholds {
+		if !t.Failed() {
+			continue
+		}
+		c := card{s.ThresholdName(i), t.Shown, "threshold failed", "bad"}
+		if len(t.Shown) > len("at least 1.00 s") {
+			c.Value, c.Note = "failed", t.Shown
+		}
+		list = append(list, c)
+	}
+	return list[:min(len(list), maxFailureCards)]
+}
+
+// failedFirst returns a copy of the list with the failed items at its front.
+func failedFirst[T any](list []T, failed func(T) bool) []T {
+	var front, back []T
+	for _, item := range list {
+		if failed(item) {
+			front = append(front, item)
+		} else {
+			back = append(back, item)
+		}
+	}
+	return append(front, back...)
+}
+
+// fails reports whether a threshold failed on a metric whose name has the given prefix.
+func (s *Scenario) fails(metric string) bool {
+	return slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Failed() && strings.HasPrefix(t.Expr, metric) })
+}
+
+// latencyMetrics returns the rows of the latency table.
+func (s *Scenario) latencyMetrics() []Metric {
+	return failedFirst(s.Metrics, func(m Metric) bool { return s.fails(m.Name) })
+}
+
+// arrangePlots divides the plots over time between the overview and the details. The overview begins with the plots of
+// the metrics that failed.
+func (s *section) arrangePlots() {
+	type plot struct {
+		name              string
+		present, overview bool
+		// metrics holds prefixes of the thresholds that the plot explains.
+		metrics string
+	}
+	failed := func(p plot) bool { return slices.ContainsFunc(strings.Fields(p.metrics), s.fails) }
+	for _, p := range failedFirst([]plot{
+		{"rate", s.Writes || s.Reads, true, "produce.rate consume.rate process.rate errors.rate dropped"},
+		{"reply", s.Replies != nil, true, "reply.latency"},
+		{"produce", s.Writes, true, "produce.latency produce.service_time produce.delay"},
+		{"replies", s.Replies != nil, true, "reply.missing reply.repeated"},
+		{"bytes", s.Bytes, false, "produce.bytes consume.bytes"},
+		{"parts", s.PartSeries, false, ""},
+		{"partlatency", s.PartSeries, false, ""},
+		{"heat", s.Heat, false, ""},
+		{"e2e", s.Reads && s.Writes, false, "e2e.latency"},
+		{"process", s.Processes, false, "process.latency"},
+		{"throttle", s.Throttled, false, "produce.throttle_time consume.throttle_time"},
+		{"silences", len(s.Silences) > 0, false, "produce.unavailable"},
+		{"lag", s.Reads || s.Lagged, s.LagFirst, "consume.lag consume.catch_up rebalance converged"},
+		{"inflight", s.Writes, false, ""},
+		{"cpu", true, false, "broker.cpu generator.cpu"},
+		{"memory", s.Memory, false, "broker.memory generator.memory"},
+		{"disk", s.Disk, false, "broker.disk"},
+		{"net", s.Net, false, "broker.net"},
+	}, failed) {
+		switch {
+		case !p.present:
+		case p.overview || failed(p):
+			s.Overview = append(s.Overview, figure{p.name, s.Writes, s.Reads, s.Lagged})
+		default:
+			s.Details = append(s.Details, figure{p.name, s.Writes, s.Reads, s.Lagged})
+		}
+	}
+}
+
+// figure names a plot, and holds the fields of its section that the caption needs.
+type figure struct {
+	Plot                  string
+	Writes, Reads, Lagged bool
+}
