@@ -229,7 +229,10 @@ func (m *member) poll(ctx context.Context) {
 // pause applies one record's think time and the flow's rate limit. It reports whether it slept.
 func (m *member) pause(ctx context.Context, owed *time.Duration) (waited bool, err error) {
 	f := m.flow
-	*owed += f.plan.ThinkTime
+	// Think time for the probes would make the member begin the load with a backlog of them.
+	if f.run.clocks.ZeroNs.Load() != 0 {
+		*owed += f.plan.ThinkTime
+	}
 	wait := *owed
 	if f.limiter != nil {
 		wait = max(wait, f.limiter.reserve(f.run.clocks.Epoch.Now()))

@@ -43,3 +43,13 @@ func TestStageRatesCoverOnlyTheirStage(t *testing.T) {
 		}
 	})
 }
+
+// A member that can handle the load does not begin it with a backlog of probes.
+func TestProbesTakeNoThinkTime(t *testing.T) {
+	t.Parallel()
+	expect(t, runVirtual(t, load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Partitions = 100 }, withGroup(1), func(sc *plan.Scenario) {
+		sc.Consume[0].ThinkTime = 100 * time.Millisecond
+		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 2 * time.Second, From: 5, To: 5}}
+		sc.Thresholds = []plan.Threshold{{Expr: "e2e", Metric: "e2e.latency", Stat: "max", Op: "<", Value: 1e9}}
+	})), plan.ExitPass)
+}
