@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -21,15 +22,9 @@ type ACL struct {
 	Pattern    string `json:"pattern"` // LITERAL or PREFIXED
 }
 
-// aclCodes are an ACL's enumerated fields in their wire encoding.
-type aclCodes struct {
-	resource   kmsg.ACLResourceType
-	pattern    kmsg.ACLResourcePatternType
-	operation  kmsg.ACLOperation
-	permission kmsg.ACLPermissionType
-}
-
-func (a ACL) codes(filter bool) (r aclCodes, err error) {
+// encode parses an ACL or a filter.
+func (a ACL) encode(filter bool) (r kafka.ACL, err error) {
+	r.Principal, r.Host, r.Name = a.Principal, a.Host, a.Name
 	any := func(s string) string {
 		if s == "" && filter {
 			return "ANY"
@@ -42,13 +37,13 @@ func (a ACL) codes(filter bool) (r aclCodes, err error) {
 			errs = append(errs, fmt.Errorf("%w: %s %q: %w", ErrOptions, what, got, err))
 		}
 	}
-	r.resource, err = kmsg.ParseACLResourceType(any(a.Resource))
+	r.Resource, err = kmsg.ParseACLResourceType(any(a.Resource))
 	bad("resource", a.Resource, err)
-	r.pattern, err = kmsg.ParseACLResourcePatternType(any(a.Pattern))
+	r.Pattern, err = kmsg.ParseACLResourcePatternType(any(a.Pattern))
 	bad("pattern", a.Pattern, err)
-	r.operation, err = kmsg.ParseACLOperation(any(a.Operation))
+	r.Operation, err = kmsg.ParseACLOperation(any(a.Operation))
 	bad("operation", a.Operation, err)
-	r.permission, err = kmsg.ParseACLPermissionType(any(a.Permission))
+	r.Permission, err = kmsg.ParseACLPermissionType(any(a.Permission))
 	bad("permission", a.Permission, err)
 	if a.Principal != "" && !strings.Contains(a.Principal, ":") {
 		errs = append(errs, fmt.Errorf("%w: principal %q must be TYPE:NAME, as in User:alice", ErrOptions, a.Principal))
@@ -56,37 +51,25 @@ func (a ACL) codes(filter bool) (r aclCodes, err error) {
 	return r, errors.Join(errs...)
 }
 
-func optional(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
+func decodeACL(a kafka.ACL) ACL {
+	return ACL{a.Principal, a.Host, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String()}
 }
 
 // ACLs lists the ACLs that match a filter.
 func (c *Client) ACLs(ctx context.Context, filter ACL) ([]ACL, error) {
-	r, err := filter.codes(true)
+	r, err := filter.encode(true)
 	if err != nil {
 		return nil, err
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = r.resource, r.pattern, r.operation, r.permission
-	req.ResourceName, req.Principal, req.Host = optional(filter.Name), optional(filter.Principal), optional(filter.Host)
-	resp, err := call[*kmsg.DescribeACLsResponse](ctx, c, "list ACLs", req)
+	all, err := kafka.DescribeACLs(ctx, c.kgo, r)
 	if err != nil {
-		return nil, err
-	}
-	if err := c.responseError("list ACLs", resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
+		return nil, c.explain("list ACLs", err)
 	}
 	rows := []ACL{}
-	for _, on := range resp.Resources {
-		for _, a := range on.ACLs {
-			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
-				on.ResourceType.String(), on.ResourceName, on.ResourcePatternType.String()})
-		}
+	for _, a := range all {
+		rows = append(rows, decodeACL(a))
 	}
 	sortACLs(rows)
 	return rows, nil
@@ -103,67 +86,37 @@ func sortACLs(rows []ACL) {
 func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrCreateACLsRequest()
+	var acls []kafka.ACL
 	for _, a := range rules {
-		r, err := a.codes(false)
+		r, err := a.encode(false)
 		if err != nil {
 			return nil, err
 		}
-		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourceName, one.ResourcePatternType = r.resource, a.Name, r.pattern
-		one.Principal, one.Host, one.Operation, one.PermissionType = a.Principal, a.Host, r.operation, r.permission
-		req.Creations = append(req.Creations, one)
+		acls = append(acls, r)
 	}
-	resp, err := call[*kmsg.CreateACLsResponse](ctx, c, "create ACLs", req)
-	if err != nil {
-		return nil, err
-	}
-	made, errs := []ACL{}, []error{}
-	for i, r := range resp.Results {
-		if i >= len(rules) {
-			break
-		}
-		if err := c.responseError(fmt.Sprintf("create ACL for %s on %s %s", rules[i].Principal, rules[i].Resource,
-			rules[i].Name), r.ErrorCode, r.ErrorMessage); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		made = append(made, rules[i])
-	}
-	sortACLs(made)
-	return made, errors.Join(errs...)
+	results, err := kafka.CreateACLs(ctx, c.kgo, acls...)
+	return c.changedACLs("create", results, err, func(i int) ACL { return rules[i] })
 }
 
 // DeleteACLs deletes the ACLs that match a filter, and returns them.
 func (c *Client) DeleteACLs(ctx context.Context, filter ACL) ([]ACL, error) {
-	r, err := filter.codes(true)
+	r, err := filter.encode(true)
 	if err != nil {
 		return nil, err
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrDeleteACLsRequest()
-	one := kmsg.NewDeleteACLsRequestFilter()
-	one.ResourceType, one.ResourcePatternType, one.Operation, one.PermissionType = r.resource, r.pattern, r.operation, r.permission
-	one.ResourceName, one.Principal, one.Host = optional(filter.Name), optional(filter.Principal), optional(filter.Host)
-	req.Filters = append(req.Filters, one)
-	resp, err := call[*kmsg.DeleteACLsResponse](ctx, c, "delete ACLs", req)
-	if err != nil {
-		return nil, err
-	}
-	rows, errs := []ACL{}, []error{}
-	for _, f := range resp.Results {
-		if err := c.responseError("delete ACLs", f.ErrorCode, f.ErrorMessage); err != nil {
-			errs = append(errs, err)
-		}
-		for _, a := range f.MatchingACLs {
-			if err := c.responseError(fmt.Sprintf("delete ACL for %s on %s", a.Principal, a.ResourceName), a.ErrorCode,
-				a.ErrorMessage); err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
-				a.ResourceType.String(), a.ResourceName, a.ResourcePatternType.String()})
+	results, err := kafka.DeleteACLs(ctx, c.kgo, r)
+	return c.changedACLs("delete", results, err, func(i int) ACL { return decodeACL(results[i].ACL) })
+}
+
+// changedACLs returns the row of each result that succeeded, and the errors of the request and of the other results.
+func (c *Client) changedACLs(verb string, results []kafka.ACLResult, err error, row func(int) ACL) ([]ACL, error) {
+	rows, errs := []ACL{}, []error{c.explain(verb+" ACLs", err)}
+	for i, r := range results {
+		errs = append(errs, c.explain(fmt.Sprintf("%s ACL for %s on %s %s", verb, r.Principal, r.Resource, r.Name), r.Err))
+		if r.Err == nil {
+			rows = append(rows, row(i))
 		}
 	}
 	sortACLs(rows)

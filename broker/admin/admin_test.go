@@ -207,7 +207,7 @@ func TestBadOptions(t *testing.T) {
 			}
 		}
 	}
-	if _, err := (ACL{Principal: "alice"}).codes(true); !errors.Is(err, ErrOptions) {
+	if _, err := (ACL{Principal: "alice"}).encode(true); !errors.Is(err, ErrOptions) {
 		t.Errorf("a principal without a type: %v", err)
 	}
 	if err := (Resource{Broker: "one"}).check(); !errors.Is(err, ErrOptions) {

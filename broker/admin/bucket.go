@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
@@ -76,30 +77,23 @@ func (c *Client) Bucket(ctx context.Context) (Bucket, error) {
 
 func (c *Client) askBucket(ctx context.Context, r *bucketReport) error {
 	what := fmt.Sprintf("describe the bucket on broker %d", r.id)
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceType(status.ResourceType)}}
-	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(r.id))})
-	if err != nil {
-		return c.explain(what, err)
+	query := kafka.ConfigQuery{Type: kmsg.ConfigResourceType(status.ResourceType)}
+	entries, err := query.DescribeOne(ctx, retrying{c.kgo.Broker(int(r.id))}, "")
+	if errors.Is(err, kerr.InvalidRequest) {
+		return fmt.Errorf("%s: %w: it is not StreamBus, or an older release", what, ErrUnsupported)
 	}
 	r.topics = map[string]status.Topic{}
-	for _, resource := range resp.Resources {
-		if resource.ErrorCode == kerr.InvalidRequest.Code {
-			return fmt.Errorf("%s: %w: it is not StreamBus, or an older release", what, ErrUnsupported)
-		}
-		err = c.responseError(what, resource.ErrorCode, resource.ErrorMessage)
-		for _, entry := range resource.Configs {
-			value := []byte(deref(entry.Value, ""))
-			if name, ok := strings.CutPrefix(entry.Name, status.TopicPrefix); ok {
-				var t status.Topic
-				err = errors.Join(err, json.Unmarshal(value, &t))
-				r.topics[name] = t
-			} else if entry.Name == status.BrokerEntry {
-				err = errors.Join(err, json.Unmarshal(value, &r.Broker))
-			}
+	for _, entry := range entries {
+		value := []byte(deref(entry.Value, ""))
+		if name, ok := strings.CutPrefix(entry.Name, status.TopicPrefix); ok {
+			var t status.Topic
+			err = errors.Join(err, json.Unmarshal(value, &t))
+			r.topics[name] = t
+		} else if entry.Name == status.BrokerEntry {
+			err = errors.Join(err, json.Unmarshal(value, &r.Broker))
 		}
 	}
-	return err
+	return c.explain(what, err)
 }
 
 // mergeBucket fails only if no broker has reported.
@@ -283,24 +277,17 @@ func (c *Client) ClaimBucket(ctx context.Context, force bool, waiting func()) er
 		value = status.ClaimForced
 	}
 	for {
-		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceType(status.ResourceType),
-			Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: status.ClaimKey, Value: &value}},
-		}}
 		limited, done := c.withTimeout(ctx)
-		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](limited, c, what, req)
-		if done(); err != nil {
-			return err
-		}
-		if len(resp.Resources) != 1 {
+		update := kafka.ConfigUpdate{Type: kmsg.ConfigResourceType(status.ResourceType)}
+		err := update.AlterOne(limited, c.kgo, "", kafka.Change{Name: status.ClaimKey, Value: &value})
+		done()
+		switch refusal, _ := errors.AsType[kafka.BrokerError](err); {
+		case errors.Is(err, kafka.ErrOmitted):
 			return fmt.Errorf("%s: %w", what, ErrUnsupported)
-		}
-		switch r := resp.Resources[0]; {
-		case r.ErrorCode == kerr.PolicyViolation.Code:
-			return errors.New(deref(r.ErrorMessage, what))
-		case r.ErrorCode != kerr.OperationNotAttempted.Code:
-			return c.responseError(what, r.ErrorCode, r.ErrorMessage)
+		case refusal.Code == kerr.PolicyViolation:
+			return errors.New(refusal.Message)
+		case !errors.Is(err, kerr.OperationNotAttempted):
+			return c.explain(what, err)
 		case waiting != nil:
 			waiting()
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -111,7 +112,7 @@ func Connect(o Options) (*Client, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	adm := kadm.NewClient(c)
-	adm.SetTimeoutMillis(int32(min(o.Timeout.Milliseconds(), 1<<30)))
+	adm.SetTimeoutMillis(kafka.Millis(o.Timeout))
 	return &Client{o: o, kgo: c, kadm: adm, opts: opts}, nil
 }
 

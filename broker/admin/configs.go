@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -69,41 +70,31 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = of.kind()
+	kind, name := of.kind()
+	// A topic's own defaults are among the synonyms.
+	query := kafka.ConfigQuery{Type: kind, Synonyms: of.Topic != "" && len(keys) == 0 && !all}
 	if len(keys) > 0 { // null selects all keys, but an empty list selects none
-		one.ConfigNames = keys
+		query.Keys = keys
 	}
-	req.Resources = append(req.Resources, one)
-	req.IncludeSynonyms = of.Topic != "" && len(keys) == 0 && !all // a topic's own defaults are among them
 	what := "settings of " + of.String()
-	var resp *kmsg.DescribeConfigsResponse
-	var err error
+	var via kmsg.Requestor = c.kgo
 	if of.Topic != "" && c.o.Dial != nil { // the dialled broker knows them; franz-go may pick another one that hangs
-		resp, _, err = firstSeedResponse[*kmsg.DescribeConfigsResponse](ctx, c, what, func() kmsg.Request { return req })
-	} else {
-		resp, err = call[*kmsg.DescribeConfigsResponse](ctx, c, what, req)
+		via = retrying{c.kgo.SeedBrokers()[0]}
 	}
+	configs, err := query.DescribeOne(ctx, via, name)
 	if err != nil {
-		return nil, err
+		return nil, c.explain(what, err)
 	}
 	rows := []Setting{}
-	for _, r := range resp.Resources {
-		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
+	for _, s := range configs {
+		byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig ||
+			s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic+of.Group != ""
+		for _, own := range s.ConfigSynonyms {
+			if own.Name == "default."+s.Name && query.Synonyms {
+				rows = append(rows, Setting{of.String(), own.Name, deref(own.Value, ""), own.Source.String(), false, false})
+			}
 		}
-		for _, s := range r.Configs {
-			byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig ||
-				s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic+of.Group != ""
-			for _, own := range s.ConfigSynonyms {
-				if own.Name == "default."+s.Name && req.IncludeSynonyms {
-					rows = append(rows, Setting{of.String(), own.Name, deref(own.Value, ""), own.Source.String(), false, false})
-				}
-			}
-			if len(keys) == 0 && !all && byDefault {
-				continue
-			}
+		if len(keys) > 0 || all || !byDefault {
 			rows = append(rows, Setting{of.String(), s.Name, deref(s.Value, ""), s.Source.String(), s.ReadOnly, s.IsSensitive})
 		}
 	}
@@ -128,41 +119,29 @@ func (c *Client) AlterSettings(ctx context.Context, of Resource, set map[string]
 			return nil, err
 		}
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.ValidateOnly = dryRun
-	one := kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName = of.kind()
-	rows := []Result{}
-	add := func(key string, op kmsg.IncrementalAlterConfigOp, value *string, what string) {
-		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		s.Name, s.Op, s.Value = key, op, value
-		one.Configs = append(one.Configs, s)
+	rows, changes := []Result{}, kafka.Changes(set, unset...)
+	for _, change := range changes {
+		row := Result{"setting", change.Name, "set"}
+		if change.Value == nil {
+			row.Done = "unset"
+			if of == (Resource{}) { // a setting that a restore has written goes only with its marker; brokers ignore an absent one
+				changes = append(changes, kafka.Changes(nil, "restored."+change.Name)...)
+			}
+		}
 		if dryRun {
-			what = "could_be_" + what
+			row.Done = "could_be_" + row.Done
 		}
-		rows = append(rows, Result{"setting", key, what})
+		rows = append(rows, row)
 	}
-	for _, k := range slices.Sorted(maps.Keys(set)) {
-		v := set[k]
-		add(k, kmsg.IncrementalAlterConfigOpSet, &v, "set")
-	}
-	for _, k := range unset {
-		add(k, kmsg.IncrementalAlterConfigOpDelete, nil, "unset")
-		if of == (Resource{}) { // a setting that a restore has written goes only with its marker; brokers ignore an absent one
-			one.Configs = append(one.Configs,
-				kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "restored." + k, Op: kmsg.IncrementalAlterConfigOpDelete})
-		}
-	}
-	req.Resources = append(req.Resources, one)
 	what := "change settings of " + of.String()
-	resp, err := sendChange(ctx, c, of, what, req)
+	via, err := c.recipientOfChange(ctx, of, what)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range resp.Resources {
-		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
+	kind, name := of.kind()
+	err = kafka.ConfigUpdate{Type: kind, ValidateOnly: dryRun}.AlterOne(ctx, via, name, changes...)
+	if err != nil {
+		return nil, c.explain(what, err)
 	}
 	return rows, nil
 }
@@ -178,12 +157,11 @@ func checkValues(set map[string]string) error {
 	return nil
 }
 
-// sendChange sends a change of settings. Kafka accepts a change of one broker's settings at that broker only. If it is
-// unreachable another broker gets the request, which StreamBus accepts.
-func sendChange(ctx context.Context, c *Client, of Resource, what string,
-	req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+// recipientOfChange returns where a change of settings goes. Kafka accepts a change of one broker's settings at that broker
+// only. If it is unreachable another broker gets the request, which StreamBus accepts.
+func (c *Client) recipientOfChange(ctx context.Context, of Resource, what string) (kmsg.Requestor, error) {
 	if of.Topic+of.Group != "" || of.Broker == "" {
-		return call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
+		return c.kgo, nil
 	}
 	m, to, err := firstSeedResponse[*kmsg.MetadataResponse](ctx, c, what, brokersRequest)
 	if err != nil {
@@ -197,11 +175,7 @@ func sendChange(ctx context.Context, c *Client, of Resource, what string,
 			to = own
 		}
 	}
-	resp, err := req.RequestWith(ctx, to)
-	if err != nil {
-		return nil, c.explain(what, err)
-	}
-	return resp, nil
+	return to, nil
 }
 
 func responds(ctx context.Context, broker kmsg.Requestor) bool {
@@ -219,26 +193,18 @@ func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []
 	values := map[string]map[string]string{}
 	var refused error
 	for some := range slices.Chunk(topics, itemsPerRequest) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, topic := range some {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
-		}
-		resp, err := req.RequestWith(ctx, from)
+		all, err := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeTopic, Keys: keys}.Describe(ctx, from, some...)
 		if err != nil {
 			return values, c.explain("settings of topics", err)
 		}
-		for _, r := range resp.Resources {
-			if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-				continue
-			}
-			if err := c.responseError("settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
-				refused = cmp.Or(refused, err)
-				continue
-			}
-			values[r.ResourceName] = map[string]string{}
-			for _, s := range r.Configs {
-				values[r.ResourceName][s.Name] = deref(s.Value, "")
+		for _, topic := range some {
+			if err := all[topic].Err; err == nil {
+				values[topic] = map[string]string{}
+				for _, s := range all[topic].Configs {
+					values[topic][s.Name] = deref(s.Value, "")
+				}
+			} else if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				refused = cmp.Or(refused, c.explain("settings of topic "+topic, err))
 			}
 		}
 	}
@@ -257,22 +223,19 @@ func (c *Client) alterTopics(ctx context.Context, changes []topicChange) error {
 	const topicsAtOnce = 50 // each is a write to the metadata log, and a request must finish within the timeout
 	var errs []error
 	for some := range slices.Chunk(changes, topicsAtOnce) {
-		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		byTopic := map[string][]kafka.Change{}
 		for _, ch := range some {
-			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ch.topic,
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: ch.key, Op: ch.op, Value: &ch.value}},
-			})
+			byTopic[ch.topic] = []kafka.Change{{Name: ch.key, Op: ch.op, Value: &ch.value}}
 		}
 		ctx, done := c.withTimeout(ctx)
-		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, "change settings of topics", req)
+		failures, err := kafka.ConfigUpdate{Type: kmsg.ConfigResourceTypeTopic}.Alter(ctx, c.kgo, byTopic)
 		done()
 		if err != nil {
-			return errors.Join(append(errs, err)...)
+			return errors.Join(append(errs, c.explain("change settings of topics", err))...)
 		}
-		for _, r := range resp.Resources {
-			if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				errs = append(errs, c.responseError("change settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage))
+		for _, ch := range some {
+			if err := failures[ch.topic]; !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				errs = append(errs, c.explain("change settings of topic "+ch.topic, err))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -118,28 +119,19 @@ func describeBroker(ctx context.Context, broker kmsg.Requestor, id int32) (r bro
 }
 
 // brokerValues returns some settings of a broker with their documentation, as far as it discloses them.
-func brokerValues(ctx context.Context, from kmsg.Requestor, id int32,
-	keys ...string) (map[string]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func brokerValues(ctx context.Context, from kmsg.Requestor, id int32, keys ...string) (map[string]kafka.Config, error) {
 	return namedValues(ctx, from, brokerResource(id).Broker, keys...)
 }
 
 // namedValues is brokerValues for any resource of the broker type.
-func namedValues(ctx context.Context, from kmsg.Requestor, name string,
-	keys ...string) (map[string]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.IncludeDocumentation = true
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name, ConfigNames: keys},
-	}
-	resp, err := req.RequestWith(ctx, from)
+func namedValues(ctx context.Context, from kmsg.Requestor, name string, keys ...string) (map[string]kafka.Config, error) {
+	all, err := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeBroker, Keys: keys, Documentation: true}.Describe(ctx, from, name)
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
-	for _, r := range resp.Resources {
-		for _, s := range r.Configs {
-			values[s.Name] = s
-		}
+	values := map[string]kafka.Config{}
+	for _, s := range all[name].Configs {
+		values[s.Name] = s
 	}
 	return values, nil
 }

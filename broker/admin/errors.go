@@ -12,9 +12,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/client"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // ErrUnreachable reports that no broker responds.
@@ -83,7 +83,7 @@ func (c *Client) explain(what string, err error) error {
 		return fmt.Errorf("%s: %w", what, advised{err, strings.TrimSuffix(text, ".") + "; " + c.o.file.CredentialsAdvice()})
 	case errors.As(err, &code):
 		return fmt.Errorf("%s: %w", what, withAdvice(code, err))
-	case unsupported(err):
+	case kafka.Unsupported(err):
 		return fmt.Errorf("%s: %w (%s); `streambus cluster api-versions` lists the supported requests", what, ErrUnsupported, text)
 	case strings.Contains(text, "controller broker is not available"): // franz-go has no sentinel error for this
 		return fmt.Errorf("%s: %w", what,
@@ -139,19 +139,6 @@ func tlsHint(err error) string {
 	return ""
 }
 
-// unsupported reports whether the cluster does not support a request. franz-go has no sentinel error for this.
-func unsupported(err error) bool {
-	text := err.Error()
-	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old") ||
-		strings.Contains(text, "is not supported")
-}
-
-// retriable reports whether a retry may succeed.
-func retriable(err error) bool {
-	var code *kerr.Error
-	return !unsupported(err) && (!errors.As(err, &code) || code.Retriable)
-}
-
 // withAdvice adds the advice for a code to err, without repeating information.
 func withAdvice(code *kerr.Error, err error) error {
 	text := strings.TrimSuffix(err.Error(), ".")
@@ -159,7 +146,7 @@ func withAdvice(code *kerr.Error, err error) error {
 		text = code.Message
 	}
 	what := advice[code]
-	if what == "" || slices.Contains(genericAdvice, code) && errors.As(err, new(advised)) {
+	if what == "" || slices.Contains(genericAdvice, code) && errors.As(err, new(kafka.BrokerError)) {
 		return advised{err, text}
 	}
 	return advised{err, text + "; " + what}
@@ -176,25 +163,15 @@ func (a advised) Unwrap() error { return a.err }
 
 // responseError converts the error code and message of a response to an error. It returns nil for code 0.
 func (c *Client) responseError(what string, code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil {
-		return nil
-	}
-	return c.kadmError(what, err, deref(message, ""))
+	return c.explain(what, kafka.Error(code, message))
 }
 
 // kadmError is like responseError for an error and message from kadm.
 func (c *Client) kadmError(what string, err error, message string) error {
-	return c.explain(what, withBrokerMessage(err, message))
-}
-
-// withBrokerMessage replaces the generic description of an error code with the broker's more specific message.
-func withBrokerMessage(err error, message string) error {
-	var code *kerr.Error
-	if !errors.As(err, &code) || message == "" {
-		return err
+	if code, ok := errors.AsType[*kerr.Error](err); ok && message != "" {
+		err = kafka.Error(code.Code, &message)
 	}
-	return advised{err, code.Message + ": " + message}
+	return c.explain(what, err)
 }
 
 func deref[T any](p *T, none T) T {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
-	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -133,28 +133,34 @@ func (f *fetcher) fetchLoop(ctx context.Context, leader int32, next map[int32]in
 			return false
 		}
 	}
+	o := kafka.FetchOptions{Wait: fetchWait, Bytes: fetchBytes, PartitionBytes: partitionBytes, ReadCommitted: f.committed}
 	for len(next) > 0 {
-		resp, err := f.fetch(ctx, leader, next)
+		var cursors []kafka.Cursor
+		for _, index := range slices.Sorted(maps.Keys(next)) {
+			partition := kafka.Partition{Topic: f.topic, TopicID: f.topicID, Index: index}
+			cursors = append(cursors, kafka.Cursor{Partition: partition, LeaderEpoch: -1, Offset: next[index]})
+		}
+		bounded, done := context.WithTimeout(ctx, fetchWait+f.c.o.Timeout)
+		fetched, err := kafka.Fetch(bounded, f.c.kgo.Broker(int(leader)), o, cursors)
+		done()
 		if err != nil {
 			give(chunk{err: err})
 			return
 		}
-		for _, t := range resp.Topics {
-			for i := range t.Partitions {
-				p := &t.Partitions[i]
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					give(chunk{partition: p.Partition, err: partitionError{p.Partition, err}})
+		for _, at := range cursors {
+			switch p := fetched[at.Partition]; {
+			case p == nil:
+			case p.ErrorCode != 0:
+				give(chunk{partition: at.Index, err: partitionError{at.Index, kerr.ErrorForCode(p.ErrorCode)}})
+				return
+			case len(p.RecordBatches) > 0:
+				got := f.decode(p, at.Offset)
+				if !give(got) {
 					return
 				}
-				got := f.decode(p, next[p.Partition])
-				if len(p.RecordBatches) == 0 {
-					continue
-				}
-				if next[p.Partition] = got.next; !give(got) {
-					return
-				}
-				if f.end != nil && got.next >= f.end[p.Partition] {
-					delete(next, p.Partition)
+				next[at.Index] = got.next
+				if f.end != nil && got.next >= f.end[at.Index] {
+					delete(next, at.Index)
 				}
 			}
 		}
@@ -168,30 +174,6 @@ type partitionError struct {
 }
 
 func (p partitionError) Unwrap() error { return p.error }
-
-func (f *fetcher) fetch(ctx context.Context, leader int32, next map[int32]int64) (*kmsg.FetchResponse, error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
-	if f.committed {
-		req.IsolationLevel = 1
-	}
-	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.TopicID = f.topic, f.topicID
-	for _, p := range slices.Sorted(maps.Keys(next)) {
-		one := kmsg.NewFetchRequestTopicPartition()
-		one.Partition, one.FetchOffset, one.PartitionMaxBytes = p, next[p], partitionBytes
-		topic.Partitions = append(topic.Partitions, one)
-	}
-	req.Topics = append(req.Topics, topic)
-	ctx, done := context.WithTimeout(ctx, fetchWait+f.c.o.Timeout)
-	defer done()
-	resp, err := f.c.kgo.Broker(int(leader)).Request(ctx, client.ByName(req))
-	if err != nil {
-		return nil, err
-	}
-	got := resp.(*kmsg.FetchResponse)
-	return got, kerr.ErrorForCode(got.ErrorCode)
-}
 
 // decode returns the records of a partition's batches from offset next on. It skips control batches and aborted
 // transactions.

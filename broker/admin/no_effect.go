@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 )
 
 // noEffectMarker precedes the reason in a StreamBus broker's documentation of a setting that it stores but does not use.
@@ -18,26 +18,13 @@ func (c *Client) WithoutEffect(ctx context.Context, of Resource, keys []string) 
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = of.kind()
-	one.ConfigNames = keys
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources, req.IncludeDocumentation = append(req.Resources, one), true
-	what := "settings of " + of.String()
-	resp, err := call[*kmsg.DescribeConfigsResponse](ctx, c, what, req)
-	if err != nil {
-		return nil, err
-	}
+	kind, name := of.kind()
+	configs, err := kafka.ConfigQuery{Type: kind, Keys: keys, Documentation: true}.DescribeOne(ctx, c.kgo, name)
 	reasons := map[string]string{}
-	for _, r := range resp.Resources {
-		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		for _, s := range r.Configs {
-			if _, why, found := strings.Cut(deref(s.Documentation, ""), noEffectMarker); found {
-				reasons[s.Name] = strings.TrimSuffix(why, ".")
-			}
+	for _, s := range configs {
+		if _, why, found := strings.Cut(deref(s.Documentation, ""), noEffectMarker); found {
+			reasons[s.Name] = strings.TrimSuffix(why, ".")
 		}
 	}
-	return reasons, nil
+	return reasons, c.explain("settings of "+of.String(), err)
 }

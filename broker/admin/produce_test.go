@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -78,14 +79,13 @@ func TestProduceRetries(t *testing.T) {
 func TestProduceCountsTheOthers(t *testing.T) {
 	t.Parallel()
 	s := &sender{c: connect(t, Options{}), topic: "t", by: map[int32]*Produced{}}
-	req := &kmsg.ProduceRequest{Topics: make([]kmsg.ProduceRequestTopic, 1)}
-	resp := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, 1)}
+	req, resp := make([]kafka.Payload, 3), kafka.Produced{}
 	for p := range int32(3) {
 		s.queues = append(s.queues, partitionQueue{records: []*Record{{}}, count: 1, sealed: []byte{}, since: time.Now()})
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: p})
-		resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, kmsg.ProduceResponseTopicPartition{Partition: p, BaseOffset: 7})
+		req[p].Index = p
+		resp[req[p].Partition] = &kmsg.ProduceResponseTopicPartition{Partition: p, BaseOffset: 7}
 	}
-	resp.Topics[0].Partitions[1].ErrorCode = kerr.InvalidRecord.Code
+	resp[req[1].Partition].ErrorCode = kerr.InvalidRecord.Code
 	err := s.handleResponse(req, resp, nil)
 	if rows := s.rows(); !errors.Is(err, kerr.InvalidRecord) || len(rows) != 2 || rows[1] != (Produced{"t", 2, 1, 7, 7}) {
 		t.Errorf("%+v, %v", rows, err)

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 )
 
 // Entity is a quota entity: a name for each of its types (user, client-id, ip). The empty name selects the default
@@ -29,6 +29,14 @@ func (e Entity) String() string {
 		parts = append(parts, kind+"="+cmp.Or(e[kind], "<default>"))
 	}
 	return strings.Join(parts, ",")
+}
+
+func (e Entity) encode() kafka.Entity {
+	names := kafka.Entity{}
+	for kind, name := range e {
+		names[kind] = kafka.Optional(name)
+	}
+	return names
 }
 
 // Quota keys (KIP-13, KIP-124, KIP-599, KIP-612).
@@ -103,32 +111,17 @@ func (c *Client) Quotas(ctx context.Context, filter Entity) ([]Quota, error) {
 
 // quotas lists the quotas of all entities that contain of or, with strict, of exactly that entity.
 func (c *Client) quotas(ctx context.Context, of Entity, strict bool) ([]Quota, error) {
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	req.Strict = strict
-	for _, kind := range slices.Sorted(maps.Keys(of)) {
-		one := kmsg.NewDescribeClientQuotasRequestComponent()
-		one.EntityType, one.MatchType = kind, kmsg.QuotasMatchTypeDefault
-		if name := of[kind]; name != "" {
-			one.MatchType, one.Match = kmsg.QuotasMatchTypeExact, &name
-		}
-		req.Components = append(req.Components, one)
-	}
-	resp, err := call[*kmsg.DescribeClientQuotasResponse](ctx, c, "list quotas", req)
+	all, err := kafka.DescribeQuotas(ctx, c.kgo, of.encode(), strict)
 	if err != nil {
-		return nil, err
-	}
-	if err := c.responseError("list quotas", resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
+		return nil, c.explain("list quotas", err)
 	}
 	rows := []Quota{}
-	for _, entry := range resp.Entries {
+	for _, q := range all {
 		e := Entity{}
-		for _, p := range entry.Entity {
-			e[p.Type] = deref(p.Name, "")
+		for kind, name := range q.Entity {
+			e[kind] = deref(name, "")
 		}
-		for _, v := range entry.Values {
-			rows = append(rows, Quota{e.String(), v.Key, v.Value})
-		}
+		rows = append(rows, Quota{e.String(), q.Key, q.Value})
 	}
 	slices.SortFunc(rows, func(a, b Quota) int {
 		return cmp.Or(strings.Compare(a.Entity, b.Entity), strings.Compare(a.Key, b.Key))
@@ -159,22 +152,10 @@ func (c *Client) AlterQuotas(ctx context.Context, of Entity, set map[string]floa
 			was[q.Key] = q.Value
 		}
 	}
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.ValidateOnly = dryRun
-	entry := kmsg.NewAlterClientQuotasRequestEntry()
-	for _, kind := range slices.Sorted(maps.Keys(of)) {
-		part := kmsg.NewAlterClientQuotasRequestEntryEntity()
-		part.Type, part.Name = kind, optional(of[kind])
-		entry.Entity = append(entry.Entity, part)
-	}
+	var changes []kafka.QuotaChange
 	rows := []AlteredQuota{}
 	add := func(key string, v float64, remove bool, what string) {
-		op := kmsg.NewAlterClientQuotasRequestEntryOp()
-		op.Key, op.Remove = key, remove
-		if !remove {
-			op.Value = v
-		}
-		entry.Ops = append(entry.Ops, op)
+		changes = append(changes, kafka.QuotaChange{Key: key, Value: set[key], Remove: remove})
 		if dryRun && what != "not_set" {
 			what = "could_be_" + what
 		}
@@ -190,16 +171,8 @@ func (c *Client) AlterQuotas(ctx context.Context, of Entity, set map[string]floa
 			add(key, -1, true, "not_set")
 		}
 	}
-	req.Entries = append(req.Entries, entry)
-	what := "quotas of " + of.String()
-	resp, err := call[*kmsg.AlterClientQuotasResponse](ctx, c, what, req)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range resp.Entries {
-		if err := c.responseError(what, e.ErrorCode, e.ErrorMessage); err != nil {
-			return nil, err
-		}
+	if err := kafka.AlterQuotas(ctx, c.kgo, of.encode(), dryRun, changes...); err != nil {
+		return nil, c.explain("quotas of "+of.String(), err)
 	}
 	return rows, nil
 }

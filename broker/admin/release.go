@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,23 +79,11 @@ func (c *Client) Release(ctx context.Context, p Placements) ([]Result, error) {
 func (c *Client) releaseBroker(ctx context.Context, id int32) error {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: problem.AutopilotResource,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: problem.EmptiedKey(id), Op: kmsg.IncrementalAlterConfigOpDelete}},
-	}}
 	what := fmt.Sprintf("release broker %d", id)
-	resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
-	if err != nil {
-		return err
+	err := kafka.ConfigUpdate{Type: kmsg.ConfigResourceTypeBroker}.AlterOne(ctx, c.kgo, problem.AutopilotResource,
+		kafka.Changes(nil, problem.EmptiedKey(id))...)
+	if errors.Is(err, kerr.InvalidRequest) {
+		return fmt.Errorf("%s: the controller runs a release that does not record emptied brokers; finish the upgrade first", what)
 	}
-	for _, r := range resp.Resources {
-		if r.ErrorCode == kerr.InvalidRequest.Code {
-			return fmt.Errorf("%s: the controller runs a release that does not record emptied brokers; finish the upgrade first", what)
-		}
-		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.explain(what, err)
 }

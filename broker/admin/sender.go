@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/internal/client"
@@ -133,9 +134,9 @@ func (s *sender) initProducerID(ctx context.Context) error {
 	}
 	var why error // last error from a broker
 	for {
-		id, epoch, err := newProducer(ctx, s.client)
+		id, epoch, err := kafka.NewProducer(ctx, s.client)
 		switch {
-		case err == nil && id == batch.NoProducerID:
+		case id == batch.NoProducerID && (err == nil || !kafka.Retriable(err)):
 			s.idempotent, s.id = false, id
 			return nil
 		case err == nil:
@@ -151,22 +152,6 @@ func (s *sender) initProducerID(ctx context.Context) error {
 		}
 		_ = sleep.For(ctx, retryBackoff)
 	}
-}
-
-// newProducer requests a producer ID. It returns NoProducerID if the cluster refuses permanently; any error is
-// retriable.
-func newProducer(ctx context.Context, cluster *kgo.Client) (batch.ProducerID, batch.ProducerEpoch, error) {
-	resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, cluster)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	switch {
-	case err == nil:
-		return batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch), nil
-	case retriable(err):
-		return batch.NoProducerID, -1, err
-	}
-	return batch.NoProducerID, -1, nil
 }
 
 // run sends records until their channel is closed and all are acknowledged.
@@ -261,7 +246,7 @@ func (s *sender) produceByName() error {
 
 // round sends one batch per partition and handles the responses.
 func (s *sender) round(ctx context.Context) error {
-	requests := map[int32]*kmsg.ProduceRequest{} // by leader
+	requests := map[int32][]kafka.Payload{} // by leader
 	for i := range s.queues {
 		l := &s.queues[i]
 		if len(l.records) == 0 {
@@ -270,19 +255,12 @@ func (s *sender) round(ctx context.Context) error {
 		if err := s.seal(l); err != nil {
 			return err
 		}
-		req := requests[l.leader]
-		if req == nil {
-			req = kmsg.NewPtrProduceRequest()
-			req.Acks, req.TimeoutMillis = -1, int32(min(s.c.o.Timeout.Milliseconds(), 1<<30))
-			req.Topics = []kmsg.ProduceRequestTopic{{Topic: s.topic, TopicID: s.topicID}}
-			requests[l.leader] = req
-		}
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
-			kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: l.sealed})
+		partition := kafka.Partition{Topic: s.topic, TopicID: s.topicID, Index: int32(i)}
+		requests[l.leader] = append(requests[l.leader], kafka.Payload{Partition: partition, Batches: l.sealed})
 	}
 	type answer struct {
 		leader int32
-		resp   *kmsg.ProduceResponse
+		resp   kafka.Produced
 		err    error
 	}
 	answers := make(chan answer, len(requests))
@@ -293,9 +271,7 @@ func (s *sender) round(ctx context.Context) error {
 			defer done()
 			a := answer{leader: leader, err: kerr.LeaderNotAvailable}
 			if leader >= 0 {
-				var resp kmsg.Response
-				resp, a.err = s.client.Broker(int(leader)).Request(bounded, req)
-				a.resp, _ = resp.(*kmsg.ProduceResponse)
+				a.resp, a.err = kafka.Produce(bounded, s.client.Broker(int(leader)), "", s.c.o.Timeout, req)
 			}
 			answers <- a
 		})
@@ -343,27 +319,18 @@ func (s *sender) seal(l *partitionQueue) error {
 }
 
 // handleResponse processes one leader's response. It returns a fatal error only after processing all partitions.
-func (s *sender) handleResponse(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, err error) (failed error) {
-	answered := map[int32]*kmsg.ProduceResponseTopicPartition{}
-	if err == nil && resp != nil {
-		for _, t := range resp.Topics {
-			for i := range t.Partitions {
-				answered[t.Partitions[i].Partition] = &t.Partitions[i]
-			}
-		}
-	}
-	for _, p := range req.Topics[0].Partitions {
-		l := &s.queues[p.Partition]
-		a := answered[p.Partition]
+func (s *sender) handleResponse(req []kafka.Payload, resp kafka.Produced, err error) (failed error) {
+	for _, p := range req {
+		l, a := &s.queues[p.Index], resp[p.Partition]
 		switch {
 		case err != nil:
 			l.ambiguous, l.err = true, err
 		case s.noAcks:
-			s.acknowledge(p.Partition, -1)
+			s.acknowledge(p.Index, -1)
 		case a == nil:
-			failed = cmp.Or(failed, fmt.Errorf("the broker's response omits partition %d", p.Partition))
+			failed = cmp.Or(failed, fmt.Errorf("the broker's response omits partition %d", p.Index))
 		default:
-			failed = cmp.Or(failed, s.handlePartition(p.Partition, a))
+			failed = cmp.Or(failed, s.handlePartition(p.Index, a))
 		}
 		if l.err != nil && time.Since(l.since) >= s.c.o.Timeout {
 			failed = cmp.Or(failed, l.err)
@@ -384,7 +351,7 @@ func (s *sender) handlePartition(partition int32, a *kmsg.ProduceResponseTopicPa
 		s.maxBatchBytes, l.sealed, l.err = min(s.maxBatchBytes, len(l.sealed))/2, nil, nil
 		return nil
 	}
-	l.err = withBrokerMessage(code, deref(a.ErrorMessage, ""))
+	l.err = kafka.Error(a.ErrorCode, a.ErrorMessage)
 	switch {
 	// the broker has expired this producer's state
 	case (code == kerr.OutOfOrderSequenceNumber || code == kerr.UnknownProducerID) && !l.ambiguous:

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -132,7 +133,7 @@ func (s *shareConsumer) poll(ctx context.Context) (int, error) {
 	fetches := s.client.PollRecords(soon, int(most))
 	cancel()
 	for _, e := range fetches.Errors() {
-		if code := (*kerr.Error)(nil); errors.As(e.Err, &code) && !code.Retriable || unsupported(e.Err) {
+		if code := (*kerr.Error)(nil); errors.As(e.Err, &code) && !code.Retriable || kafka.Unsupported(e.Err) {
 			return 0, s.c.explain(fmt.Sprintf("read %s in share group %s", s.o.Topic, s.o.ShareGroup), e.Err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,7 +50,7 @@ func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffs
 	for {
 		all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
 		err = cmp.Or(err, all[group].Err, all[group].Offsets.Error())
-		if err != nil && retriable(err) {
+		if err != nil && kafka.Retriable(err) {
 			if sleep.For(ctx, retryBackoff) == nil {
 				continue
 			}

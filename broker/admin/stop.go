@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/sleep"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ErrUnsafeToStop is wrapped by the error of CanStop if stopping the broker would make something unavailable.
@@ -167,15 +167,12 @@ func (c *Client) checkSeesAllTopics(ctx context.Context, from kmsg.Requestor) er
 // checkSeesProblems returns an error that wraps ErrUnsafeToStop if ACLs hide the brokers' problems from the caller.
 func (c *Client) checkSeesProblems(ctx context.Context, nodes []Node) error {
 	id := nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.Controller })].ID
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: brokerResource(id).Broker, ConfigNames: []string{problem.Key}},
-	}
-	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(id))})
+	query, name := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeBroker, Keys: []string{problem.Key}}, brokerResource(id).Broker
+	all, err := query.Describe(ctx, retrying{c.kgo.Broker(int(id))}, name)
 	if err != nil {
 		return c.explain("describe the brokers' problems", err)
 	}
-	if len(resp.Resources) > 0 && resp.Resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+	if errors.Is(all[name].Err, kerr.ClusterAuthorizationFailed) {
 		return fmt.Errorf("%w: the state of the brokers' certificates and signing keys is unknown; get DESCRIBE_CONFIGS on the cluster, "+
 			"or skip that check with --waive health", ErrUnsafeToStop)
 	}

@@ -3,9 +3,9 @@ package admin
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -64,15 +64,5 @@ func (c *Client) DeleteTopicByID(ctx context.Context, id string) error {
 	topic.TopicID = [16]byte(raw)
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{topic}, int32(min(c.o.Timeout.Milliseconds(), 1<<30))
-	what := "delete topic " + id
-	resp, err := call[*kmsg.DeleteTopicsResponse](ctx, c, what, req)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		err = errors.Join(err, c.responseError(what, t.ErrorCode, t.ErrorMessage))
-	}
-	return err
+	return c.explain("delete topic "+id, kafka.DeleteTopic(ctx, c.kgo, topic, c.o.Timeout))
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -214,27 +215,18 @@ func (v *verification) giveUp(ctx context.Context, informant kmsg.Requestor, rep
 // ask sends one broker the request of package status.
 func (v *verification) ask(ctx context.Context, broker int32, topics []string, r *verifyReport) error {
 	what := fmt.Sprintf("verify the replicas on broker %d", broker)
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceType(status.ResourceType), ResourceName: r.ticket, ConfigNames: topics},
+	query := kafka.ConfigQuery{Type: kmsg.ConfigResourceType(status.ResourceType), Keys: topics}
+	entries, err := query.DescribeOne(ctx, retrying{v.c.kgo.Broker(int(broker))}, r.ticket)
+	if errors.Is(err, kerr.InvalidRequest) {
+		return fmt.Errorf("%s: %w", what, ErrUnsupported)
 	}
-	resp, err := req.RequestWith(ctx, retrying{v.c.kgo.Broker(int(broker))})
-	if err != nil {
-		return v.c.explain(what, err)
-	}
-	for _, resource := range resp.Resources {
-		if resource.ErrorCode == kerr.InvalidRequest.Code {
-			return fmt.Errorf("%s: %w", what, ErrUnsupported)
-		}
-		err = v.c.responseError(what, resource.ErrorCode, resource.ErrorMessage)
-		for _, entry := range resource.Configs {
-			var p status.Partition
-			if value := deref(entry.Value, ""); entry.Name == status.TicketEntry {
-				r.ticket = value
-			} else if json.Unmarshal([]byte(value), &p) == nil {
-				r.partitions = append(r.partitions, p)
-			}
+	for _, entry := range entries {
+		var p status.Partition
+		if value := deref(entry.Value, ""); entry.Name == status.TicketEntry {
+			r.ticket = value
+		} else if json.Unmarshal([]byte(value), &p) == nil {
+			r.partitions = append(r.partitions, p)
 		}
 	}
-	return err
+	return v.c.explain(what, err)
 }

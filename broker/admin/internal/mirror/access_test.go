@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -156,7 +157,7 @@ func TestCompareTransactions(t *testing.T) {
 	of := func(producer int64) listing {
 		return listing{ListedTransactions: kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}}
 	}
-	failed := listing{err: errNoResponse}
+	failed := listing{err: kafka.ErrOmitted}
 	if len(compareTransactions(failed, of(0), Differs)) != 1 || len(compareTransactions(of(0), failed, Differs)) != 1 ||
 		len(compareTransactions(failed, failed, Differs)) != 1 || len(compareTransactions(failed, of(1<<44), Differs)) != 0 {
 		t.Error("a failed listing is a difference if it may hide the same producer ID")

@@ -6,19 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // acl is one ACL binding. It is stored in the state.
-type acl struct {
-	Principal  string                      `json:"principal"`
-	Host       string                      `json:"host"`
-	Permission kmsg.ACLPermissionType      `json:"permission"`
-	Operation  kmsg.ACLOperation           `json:"operation"`
-	Resource   kmsg.ACLResourceType        `json:"resource"`
-	Name       string                      `json:"name"`
-	Pattern    kmsg.ACLResourcePatternType `json:"pattern"`
-}
+type acl kafka.ACL
 
 func (a acl) String() string {
 	s := fmt.Sprintf("%s %s %s on %s %s", a.Permission, a.Principal, a.Operation, a.Resource, a.Name)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,22 +34,27 @@ const (
 	writeBatch = 100
 )
 
-// send issues one request through via, which is the cluster's client or one of its brokers.
-func send[R kmsg.Response](ctx context.Context, c *Cluster, via kmsg.Requestor, req kmsg.Request) (resp R, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
-	defer cancel()
-	c.waits.begin()
-	got, err := via.Request(ctx, client.ByName(req))
-	c.waits.end(err)
-	if err != nil {
-		return resp, err
-	}
-	return got.(R), nil
+// link sends requests to a cluster's client or to one of its brokers, each with the cluster's timeout.
+type link struct {
+	cluster *Cluster
+	to      kmsg.Requestor
 }
 
-func (c *Cluster) broker(id int32) kmsg.Requestor { return c.Client.Broker(int(id)) }
+func (l link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.cluster.Timeout+fetchWait)
+	defer cancel()
+	l.cluster.waits.begin()
+	resp, err := l.to.Request(ctx, client.ByName(req))
+	l.cluster.waits.end(err)
+	return resp, err
+}
 
-func (c *Cluster) timeoutMillis() int32 { return int32(min(c.Timeout.Milliseconds(), 1<<30)) }
+// Request sends a request to the broker that is responsible for it, or to any.
+func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return link{c, c.Client}.Request(ctx, req)
+}
+
+func (c *Cluster) broker(id int32) kmsg.Requestor { return link{c, c.Client.Broker(int(id))} }
 
 // wrap says what failed on which cluster. For an authorization failure it names the permission that is needed.
 func (c *Cluster) wrap(err error, what, needs string) error {
@@ -56,9 +62,8 @@ func (c *Cluster) wrap(err error, what, needs string) error {
 	case err == nil:
 		return nil
 	case denied(err):
-		var code *kerr.Error
-		errors.As(err, &code)
-		return fmt.Errorf("%s: %w", what, brokerError{code, "the principal needs " + needs})
+		code, _ := errors.AsType[*kerr.Error](err)
+		return fmt.Errorf("%s: %w", what, kafka.BrokerError{Code: code, Message: "the principal needs " + needs})
 	}
 	return requestError{c.Explain(what, err), c}
 }
@@ -90,7 +95,7 @@ func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, erro
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := send[*kmsg.MetadataResponse](ctx, c, c.Client, req)
+	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return metadata{}, c.wrap(err, "list topics", "DESCRIBE on the topics")
 	}
@@ -137,6 +142,10 @@ type routed interface{ to() route }
 
 func (r route) to() route { return r }
 
+func (r route) partition() kafka.Partition {
+	return kafka.Partition{Topic: r.topic, TopicID: r.topicID, Index: r.index}
+}
+
 // perLeader calls f with at most size items at a time that have the same leader. Leaders are served concurrently.
 func perLeader[T routed](items []T, size int, f func(leader int32, items []T)) {
 	byLeader := map[int32][]T{}
@@ -163,14 +172,4 @@ func byTopic[T routed](items []T) map[string][]T {
 		topics[name] = append(topics[name], item)
 	}
 	return topics
-}
-
-// topicNames resolves the topics of a response, which newer versions identify by ID only.
-type topicNames map[topicID]string
-
-func (n topicNames) partition(name string, id topicID, index int32) partitionID {
-	if name == "" {
-		name = n[id]
-	}
-	return partitionID{name, index}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +36,7 @@ func (c *Cluster) listGroups(ctx context.Context) (map[string]listedGroup, error
 // checkSeesAllGroups returns an error if listGroups may omit groups, which brokers do silently.
 func (c *Cluster) checkSeesAllGroups(ctx context.Context) error {
 	// DescribeACLs needs the same permission as listing all groups, and says so when it is missing.
-	_, err := c.describeACLs(ctx, new(probeName))
+	_, err := c.describeACLs(ctx, probeName)
 	if err == nil || errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
@@ -96,7 +97,7 @@ func (c *Cluster) fetchOffsets(ctx context.Context, groups []string) map[string]
 			})
 			switch {
 			case !ok:
-				g.err = errNoResponse
+				g.err = kafka.ErrOmitted
 			case errors.Is(g.err, kerr.GroupIDNotFound):
 				g.err = nil
 			}
@@ -126,7 +127,7 @@ func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []rou
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	var via kmsg.Requestor = c.Client
+	var via kmsg.Requestor = c
 	if slices.ContainsFunc(commits, func(one routedCommit) bool { return one.topicID == topicID{} }) { // see client.ByName
 		find, cancel := context.WithTimeout(ctx, c.Timeout)
 		coordinator := kadm.NewClient(c.Client).FindGroupCoordinators(find, group)[group]
@@ -135,7 +136,7 @@ func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []rou
 		}
 		via = c.broker(coordinator.NodeID)
 	}
-	resp, err := send[*kmsg.OffsetCommitResponse](ctx, c, via, req)
+	resp, err := req.RequestWith(ctx, via)
 	if err == nil {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -156,7 +157,7 @@ func (c *Cluster) deleteOffsets(ctx context.Context, group string, partitions []
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := send[*kmsg.OffsetDeleteResponse](ctx, c, c.Client, req)
+	resp, err := req.RequestWith(ctx, c)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 		for _, t := range resp.Topics {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -47,7 +48,7 @@ func (c *Cluster) listOffsets(ctx context.Context, logs []*partitionLog) {
 			l.start, l.end, l.err = start.Offset, end.Offset, err
 			failure := kerr.ErrorForCode(cmp.Or(start.ErrorCode, end.ErrorCode))
 			if failure == nil && (!hasStart || !hasEnd || l.start < 0 || l.end < 0) {
-				failure = errNoResponse
+				failure = kafka.ErrOmitted
 			}
 			if err == nil && failure != nil {
 				l.err = c.wrap(failure, "list the offsets of "+l.String(), "DESCRIBE on topic "+l.topic)
@@ -59,7 +60,7 @@ func (c *Cluster) listOffsets(ctx context.Context, logs []*partitionLog) {
 func (c *Cluster) listAt(ctx context.Context, leader int32, logs []*partitionLog, timestamp int64) (
 	map[partitionID]kmsg.ListOffsetsResponseTopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.TimeoutMillis = c.timeoutMillis()
+	req.TimeoutMillis = kafka.Millis(c.Timeout)
 	for name, logs := range byTopic(logs) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for _, l := range logs {
@@ -69,7 +70,7 @@ func (c *Cluster) listAt(ctx context.Context, leader int32, logs []*partitionLog
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := send[*kmsg.ListOffsetsResponse](ctx, c, c.broker(leader), req)
+	resp, err := req.RequestWith(ctx, c.broker(leader))
 	if err != nil {
 		return nil, err
 	}
@@ -106,49 +107,28 @@ func (f fetched) first() batch.Batch {
 // an unclean election cannot go unnoticed. A throttling broker may leave partitions out of the result.
 func (c *Cluster) fetch(ctx context.Context, leader int32, cursors []cursor, partitionBytes int32,
 	wait time.Duration) map[partitionID]fetched {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, fetchBytes
-	names, offsets := topicNames{}, map[partitionID]int64{}
-	for name, cursors := range byTopic(cursors) {
-		t := kmsg.FetchRequestTopic{Topic: name, TopicID: cursors[0].topicID}
-		names[t.TopicID] = name
-		for _, at := range cursors {
-			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = at.index, at.epoch, at.offset, partitionBytes
-			t.Partitions, offsets[at.partitionID] = append(t.Partitions, p), at.offset
-		}
-		req.Topics = append(req.Topics, t)
+	o, asked := kafka.FetchOptions{Wait: wait, Bytes: fetchBytes, PartitionBytes: partitionBytes}, make([]kafka.Cursor, len(cursors))
+	for i, at := range cursors {
+		asked[i] = kafka.Cursor{Partition: at.partition(), LeaderEpoch: at.epoch, Offset: at.offset}
 	}
-	resp, err := send[*kmsg.FetchResponse](ctx, c, c.broker(leader), req)
+	resp, err := kafka.Fetch(ctx, c.broker(leader), o, asked)
 	if err != nil && kgo.IsRetryableBrokerErr(err) { // canceling another fetch closes the connection that they share
-		resp, err = send[*kmsg.FetchResponse](ctx, c, c.broker(leader), req)
+		resp, err = kafka.Fetch(ctx, c.broker(leader), o, asked)
 	}
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	err = c.wrap(err, fmt.Sprintf("fetch from broker %d", leader), "READ on the topics")
 	results := make(map[partitionID]fetched, len(cursors))
-	if err != nil {
-		err = c.wrap(err, fmt.Sprintf("fetch from broker %d", leader), "READ on the topics")
-		for id := range offsets {
-			results[id] = fetched{err: err}
-		}
-		return results
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			id := names.partition(t.Topic, t.TopicID, p.Partition)
-			offset, asked := offsets[id]
-			if !asked {
-				continue
-			}
+	for _, at := range cursors {
+		if err != nil {
+			results[at.partitionID] = fetched{err: err}
+		} else if p := resp[at.partition()]; p != nil {
 			f := fetched{logStart: p.LogStartOffset, highWatermark: p.HighWatermark, err: kerr.ErrorForCode(p.ErrorCode)}
 			if f.err == nil {
-				f.chunk, f.err = cutChunk(p.RecordBatches, offset)
+				f.chunk, f.err = cutChunk(p.RecordBatches, at.offset)
 			}
 			if f.err != nil {
-				f.err = c.wrap(f.err, "fetch "+id.String(), "READ on topic "+id.topic)
+				f.err = c.wrap(f.err, "fetch "+at.String(), "READ on topic "+at.topic)
 			}
-			results[id] = f
+			results[at.partitionID] = f
 		}
 	}
 	return results
@@ -214,40 +194,29 @@ func (c *Cluster) produce(ctx context.Context, payloads []payload, asMirror bool
 	var mu sync.Mutex
 	results := make(map[partitionID]produced, len(payloads))
 	perLeader(payloads, writeBatch, func(leader int32, payloads []payload) {
-		req, names := kmsg.NewPtrProduceRequest(), topicNames{}
-		req.Acks, req.TimeoutMillis = -1, c.timeoutMillis()
+		transactionalID, sent := "", make([]kafka.Payload, len(payloads))
 		if asMirror {
-			req.TransactionID = new(mirrorID)
+			transactionalID = mirrorID
 		}
-		for name, payloads := range byTopic(payloads) {
-			t := kmsg.ProduceRequestTopic{Topic: name, TopicID: payloads[0].topicID}
-			names[t.TopicID] = name
-			for _, p := range payloads {
-				t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.index, Records: p.batches})
-			}
-			req.Topics = append(req.Topics, t)
+		for i, p := range payloads {
+			sent[i] = kafka.Payload{Partition: p.partition(), Batches: p.batches}
 		}
-		resp, err := send[*kmsg.ProduceResponse](ctx, c, c.broker(leader), req)
-		unanswered := c.wrap(cmp.Or(err, errNoResponse), fmt.Sprintf("write to broker %d", leader), "")
+		resp, err := kafka.Produce(ctx, c.broker(leader), transactionalID, c.Timeout, sent)
 		mu.Lock()
 		defer mu.Unlock()
-		for _, p := range payloads {
-			results[p.partitionID] = produced{err: unanswered}
-		}
-		if err != nil {
-			return
-		}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				id := names.partition(t.Topic, t.TopicID, p.Partition)
-				err := codeError(p.ErrorCode, p.ErrorMessage)
-				if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
-					err = c.wrap(err, "write records", "WRITE on transactional ID "+mirrorID)
-				} else if err != nil {
-					err = c.wrap(err, "write to "+id.String(), "WRITE on topic "+id.topic)
-				}
-				results[id] = produced{p.BaseOffset, err}
+		for _, to := range payloads {
+			var result produced
+			switch p := resp[to.partition()]; {
+			case p == nil:
+				result.err = c.wrap(cmp.Or(err, kafka.ErrOmitted), fmt.Sprintf("write to broker %d", leader), "")
+			case p.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code:
+				result.err = c.wrap(kerr.TransactionalIDAuthorizationFailed, "write records", "WRITE on transactional ID "+mirrorID)
+			case p.ErrorCode != 0:
+				result.err = c.wrap(kafka.Error(p.ErrorCode, p.ErrorMessage), "write to "+to.String(), "WRITE on topic "+to.topic)
+			default:
+				result.baseOffset = p.BaseOffset
 			}
+			results[to.partitionID] = result
 		}
 	})
 	return results
@@ -258,7 +227,7 @@ func (c *Cluster) deleteRecords(ctx context.Context, cursors []cursor) (failures
 	var mu sync.Mutex
 	perLeader(cursors, writeBatch, func(leader int32, cursors []cursor) {
 		req := kmsg.NewPtrDeleteRecordsRequest()
-		req.TimeoutMillis = c.timeoutMillis()
+		req.TimeoutMillis = kafka.Millis(c.Timeout)
 		for name, cursors := range byTopic(cursors) {
 			t := kmsg.DeleteRecordsRequestTopic{Topic: name}
 			for _, at := range cursors {
@@ -266,7 +235,7 @@ func (c *Cluster) deleteRecords(ctx context.Context, cursors []cursor) (failures
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := send[*kmsg.DeleteRecordsResponse](ctx, c, c.broker(leader), req)
+		resp, err := req.RequestWith(ctx, c.broker(leader))
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -78,14 +79,14 @@ func (c *Cluster) outdatedBrokers(ctx context.Context) (outdated []int32, err er
 	if err != nil {
 		return nil, err
 	}
-	failure := errNoResponse
+	failure := kafka.ErrOmitted
 	for _, id := range m.brokers {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeFencedBrokers = true
 		req.UnknownTags.Set(wire.TagChecksRetries, nil)
-		resp, err := send[*kmsg.DescribeClusterResponse](ctx, c, c.broker(id), req)
+		resp, err := req.RequestWith(ctx, c.broker(id))
 		if err == nil {
-			err = codeError(resp.ErrorCode, resp.ErrorMessage)
+			err = kafka.Error(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			failure = err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,15 +18,15 @@ func (c *Cluster) fetchStartOffsets(ctx context.Context, group string) committed
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
 	g := committed{offsets: map[partitionID]commit{}, lags: map[partitionID]int64{}}
-	resp, err := send[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, c.Client, req)
+	resp, err := req.RequestWith(ctx, c)
 	if err == nil && len(resp.Groups) != 1 {
-		err = errNoResponse
+		err = kafka.ErrOmitted
 	}
 	if err == nil {
-		err = codeError(resp.Groups[0].ErrorCode, resp.Groups[0].ErrorMessage)
+		err = kafka.Error(resp.Groups[0].ErrorCode, resp.Groups[0].ErrorMessage)
 		for _, t := range resp.Groups[0].Topics {
 			for _, p := range t.Partitions {
-				err = cmp.Or(err, codeError(p.ErrorCode, p.ErrorMessage))
+				err = cmp.Or(err, kafka.Error(p.ErrorCode, p.ErrorMessage))
 				g.offsets[partitionID{t.Topic, p.Partition}] = commit{offset: max(p.StartOffset, noCommit.offset)}
 				if resp.Version >= 1 && p.StartOffset >= 0 && p.Lag >= 0 {
 					g.lags[partitionID{t.Topic, p.Partition}] = p.Lag
@@ -56,12 +57,12 @@ func (c *Cluster) alterStartOffsets(ctx context.Context, group string, commits [
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := send[*kmsg.AlterShareGroupOffsetsResponse](ctx, c, c.Client, req)
+	resp, err := req.RequestWith(ctx, c)
 	if err == nil {
-		err = codeError(resp.ErrorCode, resp.ErrorMessage)
+		err = kafka.Error(resp.ErrorCode, resp.ErrorMessage)
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				err = cmp.Or(err, codeError(p.ErrorCode, p.ErrorMessage))
+				err = cmp.Or(err, kafka.Error(p.ErrorCode, p.ErrorMessage))
 			}
 		}
 	}
@@ -69,18 +70,9 @@ func (c *Cluster) alterStartOffsets(ctx context.Context, group string, commits [
 }
 
 // groupSettings returns the effective settings of a group, which need not exist.
-func (c *Cluster) groupSettings(ctx context.Context, group string) (s settings, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
-	resp, err := send[*kmsg.DescribeConfigsResponse](ctx, c, c.Client, req)
-	if err == nil && len(resp.Resources) != 1 {
-		err = errNoResponse
-	}
-	if err == nil {
-		r := resp.Resources[0]
-		s, err = settingsOf(r.Configs, resp.Version), codeError(r.ErrorCode, r.ErrorMessage)
-	}
-	return s, c.wrap(err, "describe the settings of group "+group, "DESCRIBE_CONFIGS on group "+group)
+func (c *Cluster) groupSettings(ctx context.Context, group string) (settings, error) {
+	configs, err := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeGroupConfig}.DescribeOne(ctx, c, group)
+	return settingsOf(configs), c.wrap(err, "describe the settings of group "+group, "DESCRIBE_CONFIGS on group "+group)
 }
 
 // setGroupSettings applies the source's values atomically.
@@ -88,18 +80,10 @@ func (c *Cluster) setGroupSettings(ctx context.Context, group string, all []sett
 	if len(all) == 0 {
 		return nil
 	}
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
+	var changes []kafka.Change
 	for _, d := range all {
-		r.Configs = append(r.Configs,
-			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: d.key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &d.source})
+		changes = append(changes, kafka.Change{Name: d.key, Value: &d.source})
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = append(req.Resources, r)
-	resp, err := send[*kmsg.IncrementalAlterConfigsResponse](ctx, c, c.Client, req)
-	if err == nil {
-		for _, r := range resp.Resources {
-			err = cmp.Or(err, codeError(r.ErrorCode, r.ErrorMessage))
-		}
-	}
+	err := kafka.ConfigUpdate{Type: kmsg.ConfigResourceTypeGroupConfig}.AlterOne(ctx, c, group, changes...)
 	return c.wrap(err, "change the settings of group "+group, "ALTER_CONFIGS on group "+group)
 }

@@ -10,27 +10,28 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// perTopic asks about names in batches. ask reports each topic's outcome through done; perTopic returns the failures.
+// perTopic asks about names in batches. ask puts each topic's error or nil into outcomes; perTopic returns the failures.
 // It stops asking after a request has failed as a whole, because every further one would wait for the timeout too.
 func (c *Cluster) perTopic(names []string, size int, what, operation string,
-	ask func(names []string, done func(name string, code int16, message *string)) error) map[string]error {
+	ask func(names []string, outcomes map[string]error) error) map[string]error {
 	failures := map[string]error{}
 	var failed error
 	for some := range slices.Chunk(names, size) {
 		outcomes := map[string]error{}
 		if failed == nil {
-			failed = ask(some, func(name string, code int16, message *string) { outcomes[name] = codeError(code, message) })
+			failed = ask(some, outcomes)
 		}
 		for _, name := range some {
 			switch err, ok := outcomes[name]; {
 			case failed != nil:
 				failures[name] = c.wrap(failed, what+" topics", operation+" on the topics")
 			case !ok:
-				failures[name] = c.wrap(errNoResponse, what+" topic "+name, "")
+				failures[name] = c.wrap(kafka.ErrOmitted, what+" topic "+name, "")
 			case err != nil:
 				failures[name] = c.wrap(err, what+" topic "+name, operation+" on topic "+name)
 			}
@@ -42,27 +43,16 @@ func (c *Cluster) perTopic(names []string, size int, what, operation string,
 // describeSettings fills in the settings of topics, or their errors. They stay nil if the cluster describes none.
 func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side) {
 	failures := c.perTopic(slices.Sorted(maps.Keys(topics)), readBatch, "describe the settings of", "DESCRIBE_CONFIGS",
-		func(names []string, done func(string, int16, *string)) error {
-			req := kmsg.NewPtrDescribeConfigsRequest()
-			req.IncludeSynonyms = true // topic defaults are among them
+		func(names []string, outcomes map[string]error) error {
+			// Topic defaults are among the synonyms.
+			all, err := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeTopic, Synonyms: true}.Describe(ctx, c, names...)
 			for _, name := range names {
-				req.Resources = append(req.Resources,
-					kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+				topics[name].settings, outcomes[name] = settingsOf(all[name].Configs).translated(), all[name].Err
 			}
-			resp, err := send[*kmsg.DescribeConfigsResponse](ctx, c, c.Client, req)
-			if err != nil {
-				return err
-			}
-			for _, r := range resp.Resources {
-				done(r.ResourceName, r.ErrorCode, r.ErrorMessage)
-				if t := topics[r.ResourceName]; t != nil {
-					t.settings = settingsOf(r.Configs, resp.Version).translated()
-				}
-			}
-			return nil
+			return err
 		})
 	for name, err := range failures {
-		if topics[name].settings = nil; !unsupported(err) {
+		if topics[name].settings = nil; !kafka.Unsupported(err) {
 			topics[name].err = err
 		}
 	}
@@ -72,27 +62,17 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 func (c *Cluster) brokerSettings(ctx context.Context) (settings, error) {
 	m, err := c.metadata(ctx, probeName)
 	if err != nil || len(m.brokers) == 0 {
-		return nil, cmp.Or(err, errNoResponse)
+		return nil, cmp.Or(err, kafka.ErrOmitted)
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(m.brokers[0])}}
-	resp, err := send[*kmsg.DescribeConfigsResponse](ctx, c, c.Client, req)
-	if err == nil {
-		err = errNoResponse
-		for _, r := range resp.Resources {
-			if err = codeError(r.ErrorCode, r.ErrorMessage); err == nil {
-				return settingsOf(r.Configs, resp.Version), nil
-			}
-		}
-	}
-	return nil, c.wrap(err, "describe the settings of a broker", "DESCRIBE_CONFIGS on the cluster")
+	configs, err := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeBroker}.DescribeOne(ctx, c, fmt.Sprint(m.brokers[0]))
+	return settingsOf(configs), c.wrap(err, "describe the settings of a broker", "DESCRIBE_CONFIGS on the cluster")
 }
 
-func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig, version int16) settings {
+func settingsOf(configs []kafka.Config) settings {
 	s := make(settings, len(configs))
 	for _, c := range configs {
 		if c.Value != nil {
-			s[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig || version == 0 && !c.IsDefault}
+			s[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig}
 		}
 		for _, synonym := range c.ConfigSynonyms {
 			if name, ok := strings.CutPrefix(synonym.Name, defaultPrefix); ok && name == c.Name && synonym.Value != nil {
@@ -113,20 +93,20 @@ func (c *Cluster) createTopics(ctx context.Context, partitions map[string]int, r
 		replicas = -1 // the cluster's default
 	}
 	return c.perTopic(slices.Sorted(maps.Keys(partitions)), writeBatch, "create", "CREATE",
-		func(names []string, done func(string, int16, *string)) error {
+		func(names []string, outcomes map[string]error) error {
 			req := kmsg.NewPtrCreateTopicsRequest()
-			req.TimeoutMillis = c.timeoutMillis()
+			req.TimeoutMillis = kafka.Millis(c.Timeout)
 			for _, name := range names {
 				req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
 					Topic: name, NumPartitions: int32(partitions[name]), ReplicationFactor: int16(replicas), Configs: configs,
 				})
 			}
-			resp, err := send[*kmsg.CreateTopicsResponse](ctx, c, c.Client, req)
+			resp, err := req.RequestWith(ctx, c)
 			if err != nil {
 				return err
 			}
 			for _, t := range resp.Topics {
-				done(t.Topic, t.ErrorCode, t.ErrorMessage)
+				outcomes[t.Topic] = kafka.Error(t.ErrorCode, t.ErrorMessage)
 			}
 			return nil
 		})
@@ -137,9 +117,9 @@ func (c *Cluster) createTopics(ctx context.Context, partitions map[string]int, r
 func (c *Cluster) replicasFor(ctx context.Context, brokers int, probe string) func(source int) int {
 	usual := sync.OnceValue(func() int {
 		req := kmsg.NewPtrCreateTopicsRequest()
-		req.TimeoutMillis, req.ValidateOnly = c.timeoutMillis(), true
+		req.TimeoutMillis, req.ValidateOnly = kafka.Millis(c.Timeout), true
 		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: probe, NumPartitions: 1, ReplicationFactor: -1}}
-		resp, err := send[*kmsg.CreateTopicsResponse](ctx, c, c.Client, req)
+		resp, err := req.RequestWith(ctx, c)
 		if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {
 			return brokers // the creation reports the error, or a comparison the lower factor
 		}
@@ -193,18 +173,18 @@ func (c *Cluster) alterState(ctx context.Context, plans map[string]settingsPlan)
 // growTopics raises the partition counts of topics.
 func (c *Cluster) growTopics(ctx context.Context, partitions map[string]int) map[string]error {
 	return c.perTopic(slices.Sorted(maps.Keys(partitions)), writeBatch, "add partitions to", "ALTER",
-		func(names []string, done func(string, int16, *string)) error {
+		func(names []string, outcomes map[string]error) error {
 			req := kmsg.NewPtrCreatePartitionsRequest()
-			req.TimeoutMillis = c.timeoutMillis()
+			req.TimeoutMillis = kafka.Millis(c.Timeout)
 			for _, name := range names {
 				req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: int32(partitions[name])})
 			}
-			resp, err := send[*kmsg.CreatePartitionsResponse](ctx, c, c.Client, req)
+			resp, err := req.RequestWith(ctx, c)
 			if err != nil {
 				return err
 			}
 			for _, t := range resp.Topics {
-				done(t.Topic, t.ErrorCode, t.ErrorMessage)
+				outcomes[t.Topic] = kafka.Error(t.ErrorCode, t.ErrorMessage)
 			}
 			return nil
 		})
@@ -213,29 +193,14 @@ func (c *Cluster) growTopics(ctx context.Context, partitions map[string]int) map
 // alterSettings carries out plans. Each topic changes atomically.
 func (c *Cluster) alterSettings(ctx context.Context, plans map[string]settingsPlan, validateOnly bool) map[string]error {
 	return c.perTopic(slices.Sorted(maps.Keys(plans)), writeBatch, "change the settings of", "ALTER_CONFIGS",
-		func(names []string, done func(string, int16, *string)) error {
-			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-			req.ValidateOnly = validateOnly
+		func(names []string, outcomes map[string]error) error {
+			changes := map[string][]kafka.Change{}
 			for _, name := range names {
-				r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}
-				for key, value := range plans[name].set {
-					r.Configs = append(r.Configs,
-						kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
-				}
-				for _, key := range plans[name].unset {
-					r.Configs = append(r.Configs,
-						kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
-				}
-				req.Resources = append(req.Resources, r)
+				changes[name] = kafka.Changes(plans[name].set, plans[name].unset...)
 			}
-			resp, err := send[*kmsg.IncrementalAlterConfigsResponse](ctx, c, c.Client, req)
-			if err != nil {
-				return err
-			}
-			for _, r := range resp.Resources {
-				done(r.ResourceName, r.ErrorCode, r.ErrorMessage)
-			}
-			return nil
+			all, err := kafka.ConfigUpdate{Type: kmsg.ConfigResourceTypeTopic, ValidateOnly: validateOnly}.Alter(ctx, c, changes)
+			maps.Copy(outcomes, all)
+			return err
 		})
 }
 
@@ -276,15 +241,7 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 	case !slices.EqualFunc(now.logs, was.logs, func(a, b partitionLog) bool { return a.end == b.end }):
 		return fmt.Errorf("topic %s has received records meanwhile", name)
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.DeleteTopicsRequestTopic{{Topic: new(onlyIfMirror(was.settings)), TopicID: was.id}}
-	resp, err := send[*kmsg.DeleteTopicsResponse](ctx, c, c.Client, req)
-	if err == nil {
-		err = errNoResponse
-		for _, t := range resp.Topics {
-			err = codeError(t.ErrorCode, t.ErrorMessage)
-		}
-	}
+	err = kafka.DeleteTopic(ctx, c, kmsg.DeleteTopicsRequestTopic{Topic: new(onlyIfMirror(was.settings)), TopicID: was.id}, c.Timeout)
 	switch {
 	case errors.Is(err, kerr.UnknownTopicID): // another process was faster
 		return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,13 +53,13 @@ func (c *Cluster) orphansOn(ctx context.Context, leader int32, routes []route) (
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := send[*kmsg.DescribeProducersResponse](ctx, c, c.broker(leader), req)
+	resp, err := req.RequestWith(ctx, c.broker(leader))
 	if err != nil {
 		return nil, c.wrap(err, "look for open transactions", "")
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			err = cmp.Or(err, c.wrap(codeError(p.ErrorCode, p.ErrorMessage), "look for open transactions in "+t.Topic, "READ on topic "+t.Topic))
+			err = cmp.Or(err, c.wrap(kafka.Error(p.ErrorCode, p.ErrorMessage), "look for open transactions in "+t.Topic, "READ on topic "+t.Topic))
 			for _, x := range p.ActiveProducers {
 				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Foreign() {
 					all = append(all, orphan{route{partitionID: partitionID{t.Topic, p.Partition}, leader: leader}, x})
@@ -98,7 +99,7 @@ func (c *Cluster) abort(ctx context.Context, o orphan) error {
 		ProducerID: o.producer.ProducerID, ProducerEpoch: int16(o.producer.ProducerEpoch), CoordinatorEpoch: max(o.producer.CoordinatorEpoch, 0),
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: o.topic, Partitions: []int32{o.index}}},
 	}}
-	resp, err := send[*kmsg.WriteTxnMarkersResponse](ctx, c, c.broker(o.leader), req)
+	resp, err := req.RequestWith(ctx, c.broker(o.leader))
 	if err == nil {
 		for _, marker := range resp.Markers {
 			for _, t := range marker.Topics {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -17,7 +17,6 @@ var (
 	errNoTopics    = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
 	errBackwards   = errors.New("the selected topics of --from are mirrors of this cluster's: exchange --from and --bootstrap-server")
 	errOwnRegistry = errors.New("the target has a schema registry of its own (see `streambus schema import`)")
-	errNoResponse  = errors.New("the broker's response does not mention it")
 )
 
 // permanentError is a failure that lasts until an operator acts.
@@ -34,22 +33,8 @@ var resolvedByNextRound = []*kerr.Error{
 
 // permanent reports whether waiting will not resolve err.
 func permanent(err error) bool {
-	var code *kerr.Error
-	switch {
-	case err == nil:
-		return false
-	case errors.As(err, new(permanentError)):
-		return true
-	case errors.As(err, &code):
-		return !code.Retriable && !slices.Contains(resolvedByNextRound, code)
-	}
-	return unsupported(err)
-}
-
-// unsupported reports whether a cluster does not serve a request at all.
-func unsupported(err error) bool {
-	text := fmt.Sprint(err) // franz-go exports no error for it
-	return errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old")
+	code, _ := errors.AsType[*kerr.Error](err)
+	return err != nil && (errors.As(err, new(permanentError)) || (!kafka.Retriable(err) && !slices.Contains(resolvedByNextRound, code)))
 }
 
 // denied reports whether err is an authorization failure.
@@ -57,21 +42,3 @@ func denied(err error) bool {
 	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
 		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
 }
-
-// codeError is the error for a code and the broker's message, or nil.
-func codeError(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil || message == nil || *message == "" {
-		return err
-	}
-	return brokerError{kerr.TypedErrorForCode(code), *message}
-}
-
-// brokerError replaces the generic description of a code by the broker's message.
-type brokerError struct {
-	code    *kerr.Error
-	message string
-}
-
-func (e brokerError) Error() string { return e.code.Message + ": " + e.message }
-func (e brokerError) Unwrap() error { return e.code }

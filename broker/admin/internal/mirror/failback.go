@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // producer is an idempotent producer of one partition. Its sequences follow from the offsets, so a batch whose
@@ -64,9 +64,10 @@ func (w *failbackWriter) admit(ctx context.Context, streams []*stream) (admitted
 	if len(fresh) == 0 {
 		return admitted, nil
 	}
-	p, err := w.initProducer(ctx)
-	if err != nil {
-		return admitted, err
+	var p producer
+	p.id, p.epoch, err = kafka.NewProducer(ctx, w.target)
+	if err != nil && !permanent(err) {
+		return admitted, w.target.wrap(err, "get a producer ID", "")
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.target.Timeout)
 	defer cancel()
@@ -86,20 +87,6 @@ func (w *failbackWriter) admit(ctx context.Context, streams []*stream) (admitted
 		w.producers[s.target.partitionID], admitted = p, append(admitted, s)
 	}
 	return admitted, err
-}
-
-func (w *failbackWriter) initProducer(ctx context.Context) (producer, error) {
-	resp, err := send[*kmsg.InitProducerIDResponse](ctx, w.target, w.target.Client, kmsg.NewPtrInitProducerIDRequest())
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	switch {
-	case err == nil:
-		return producer{id: batch.ProducerID(resp.ProducerID), epoch: batch.ProducerEpoch(resp.ProducerEpoch)}, nil
-	case permanent(err):
-		return producer{id: batch.NoProducerID, epoch: -1}, nil
-	}
-	return producer{}, w.target.wrap(err, "get a producer ID", "")
 }
 
 // write is a sink. It sends one batch of each partition at a time, because a producer may send no more.

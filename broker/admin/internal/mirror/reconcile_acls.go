@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -22,8 +23,8 @@ func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
 	if p.outOfScope > 0 {
 		m.progress.note(fmt.Sprintf("ACLs of the cluster itself or of other topics are not mirrored: %d", p.outOfScope))
 	}
-	created, failures := m.target.createACLs(ctx, p.create)
-	deleted, moreFailures := m.target.deleteACLs(ctx, p.delete)
+	created, failures := m.target.changeACLs(ctx, p.create, "create", kafka.CreateACLs)
+	deleted, moreFailures := m.target.changeACLs(ctx, p.delete, "delete", kafka.DeleteACLs)
 	for _, err := range slices.Concat(failures, moreFailures) {
 		m.report("acl", err)
 	}

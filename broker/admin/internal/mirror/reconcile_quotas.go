@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 )
 
 // syncQuotas makes the client quotas converge. It changes the target before the state, so a change is never skipped.
@@ -42,44 +42,18 @@ func (m *mirror) observeQuotas(ctx context.Context, s *snapshot) ([]quotaChange,
 }
 
 func (c *Cluster) describeQuotas(ctx context.Context) (map[quota]float64, error) {
-	resp, err := send[*kmsg.DescribeClientQuotasResponse](ctx, c, c.Client, kmsg.NewPtrDescribeClientQuotasRequest())
-	if err == nil {
-		err = codeError(resp.ErrorCode, resp.ErrorMessage)
-	}
-	if err != nil {
-		return nil, c.wrap(err, "list quotas", "DESCRIBE_CONFIGS on the cluster")
-	}
+	all, err := kafka.DescribeQuotas(ctx, c, nil, false)
 	values := map[quota]float64{}
-	for _, e := range resp.Entries {
-		names := map[string]*string{}
-		for _, component := range e.Entity {
-			names[component.Type] = component.Name
-		}
-		entity, err := json.Marshal(names)
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range e.Values {
-			values[quota{string(entity), v.Key}] = v.Value
-		}
+	for _, q := range all {
+		// A map of strings always encodes.
+		entity, _ := json.Marshal(q.Entity)
+		values[quota{string(entity), q.Key}] = q.Value
 	}
-	return values, nil
+	return values, c.wrap(err, "list quotas", "DESCRIBE_CONFIGS on the cluster")
 }
 
 // alterQuota sets a quota, or removes it if value is 0.
 func (c *Cluster) alterQuota(ctx context.Context, q quota, value float64) error {
-	e := kmsg.AlterClientQuotasRequestEntry{Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: q.key, Value: value, Remove: value == 0}}}
-	for kind, name := range q.components() {
-		e.Entity = append(e.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: name})
-	}
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Entries = append(req.Entries, e)
-	resp, err := send[*kmsg.AlterClientQuotasResponse](ctx, c, c.Client, req)
-	if err == nil {
-		err = errNoResponse
-		for _, e := range resp.Entries {
-			err = codeError(e.ErrorCode, e.ErrorMessage)
-		}
-	}
+	err := kafka.AlterQuotas(ctx, c, q.components(), false, kafka.QuotaChange{Key: q.key, Value: value, Remove: value == 0})
 	return c.wrap(err, "change the quota "+q.String(), "ALTER_CONFIGS on the cluster")
 }

@@ -583,7 +583,7 @@ func (r *reverser) resetACLs(ctx context.Context) (entries []entry, err error) {
 	if !r.ACLs {
 		return nil, nil
 	}
-	present, err := r.target.describeACLs(ctx, nil)
+	present, err := r.target.describeACLs(ctx, "")
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return nil, err
 	}

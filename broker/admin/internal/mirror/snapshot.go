@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -315,9 +316,9 @@ func (m *mirror) observeShareSettings(ctx context.Context, group string) ([]sett
 // process is creating never looks revoked.
 func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) {
 	known := m.store.aclsOf(s.sourceCluster)
-	target, targetErr := m.target.describeACLs(ctx, nil)
-	source, err := m.source.describeACLs(ctx, nil)
-	if errors.Is(err, kerr.SecurityDisabled) || unsupported(err) {
+	target, targetErr := m.target.describeACLs(ctx, "")
+	source, err := m.source.describeACLs(ctx, "")
+	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
 		return aclPlan{}, errNoAuthorizer
 	}
 	if err != nil {

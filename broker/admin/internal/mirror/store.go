@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,7 +72,7 @@ func (s *store) read(ctx context.Context) error {
 			return f.err
 		}
 		if f.next <= s.next {
-			return s.cluster.wrap(errNoResponse, "fetch "+StateTopic, "")
+			return s.cluster.wrap(kafka.ErrOmitted, "fetch "+StateTopic, "")
 		}
 		if err := s.applyBatches(f.batches); err != nil {
 			return permanentf("%s: topic %s is corrupt: %w; delete it, and the mirror rebuilds it without its knowledge of "+

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/streambus/streambus/internal/text"
 )
 
 // checkInstallation compares what the clients of a snapshot's topics and groups depend on besides their data: the brokers'
@@ -125,7 +125,7 @@ func (c *Cluster) checkPermissions(ctx context.Context, topics []string) (checks
 	for _, name := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := send[*kmsg.MetadataResponse](ctx, c, c.Client, req)
+	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return nil, c.wrap(err, "list topics", "DESCRIBE on the topics")
 	}
@@ -147,8 +147,8 @@ func (c *Cluster) checkPermissions(ctx context.Context, topics []string) (checks
 
 // policy reads how a cluster with some broker settings authorizes clients, leaving some of its ACLs out.
 func (c *Cluster) policy(ctx context.Context, broker settings, without []acl) (policy, error) {
-	acls, err := c.describeACLs(ctx, nil)
-	if errors.Is(err, kerr.SecurityDisabled) || unsupported(err) {
+	acls, err := c.describeACLs(ctx, "")
+	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
 		return policy{}, nil
 	}
 	maps.DeleteFunc(acls, func(a acl, _ bool) bool { return slices.Contains(without, a) })

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -24,7 +25,7 @@ func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string
 			failure = cmp.Or(failure, err)
 		}
 	}
-	if _, err := m.source.describeACLs(ctx, new(probeName)); denied(err) {
+	if _, err := m.source.describeACLs(ctx, probeName); denied(err) {
 		checks = append(checks, lacksDescribe(result, "source", "cluster", "the cluster",
 			"it cannot tell whether an ACL hides topics, groups or transactional IDs from it"))
 	} else if !permanent(err) {
@@ -103,7 +104,7 @@ func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) 
 // listTargetGroups returns the target's groups to a reversal or a rebuild. It refuses a principal that may
 // not list the ACLs, because a DENY could then hide a topic, a group or an open transaction unnoticed.
 func (m *mirror) listTargetGroups(ctx context.Context) (map[string]listedGroup, error) {
-	_, err := m.target.describeACLs(ctx, new(probeName))
+	_, err := m.target.describeACLs(ctx, probeName)
 	if denied(err) {
 		err = m.unlessWaived("access", "mirror/target/cluster",
 			fmt.Errorf("%w; without it, an ACL may hide a topic, a group or an open transaction", err))
@@ -120,11 +121,9 @@ func (m *mirror) listTargetGroups(ctx context.Context) (map[string]listedGroup, 
 // hiddenTopics returns the patterns of topics that a selection's patterns may match and that the principal may not
 // describe. The error is an authorization failure if the principal may not list the ACLs that could hide more.
 func (c *Cluster) hiddenTopics(ctx context.Context, s selection) (hidden []string, failure error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
-	defer cancel()
 	for _, prefix := range s.prefixes() {
-		patterns, err := client.HiddenTopicsWithPrefix(ctx, c.Client, prefix)
-		if !unsupported(err) && (failure == nil || err != nil && denied(failure)) {
+		patterns, err := client.HiddenTopicsWithPrefix(ctx, c, prefix)
+		if !kafka.Unsupported(err) && (failure == nil || err != nil && denied(failure)) {
 			failure = err
 		}
 		for _, pattern := range patterns {
@@ -141,22 +140,21 @@ func (c *Cluster) hiddenTopics(ctx context.Context, s selection) (hidden []strin
 // hiddenTransactionalIDs is hiddenTopics for the transactional IDs of applications. Kafka before 3.0 has no listing to filter.
 func (c *Cluster) hiddenTransactionalIDs(ctx context.Context) (hidden []string, err error) {
 	// The probe can make a standalone broker create __transaction_state, so a cluster without an authorizer gets none.
-	if _, err := c.describeACLs(ctx, new(probeName)); errors.Is(err, kerr.SecurityDisabled) {
+	if _, err := c.describeACLs(ctx, probeName); errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil
 	}
 	m, err := c.metadata(ctx, probeName)
 	if err != nil {
 		return nil, err
 	}
-	err = errNoResponse
+	err = kafka.ErrOmitted
 	for _, id := range m.brokers {
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 		hidden, err = client.HiddenTransactionalIDs(ctx, c.broker(id))
-		if cancel(); err == nil || permanent(err) {
+		if err == nil || permanent(err) {
 			break
 		}
 	}
-	if unsupported(err) {
+	if kafka.Unsupported(err) {
 		return nil, nil
 	}
 	hidden = slices.DeleteFunc(hidden, func(pattern string) bool { return pattern == mirrorID })
