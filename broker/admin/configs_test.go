@@ -22,7 +22,10 @@ func TestChangeGoesToItsBroker(t *testing.T) {
 	cluster.ControlKey(kmsg.IncrementalAlterConfigs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		receiver.Store(cluster.CurrentNode())
-		return req.ResponseKind(), nil, true
+		resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+		name := req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].ResourceName
+		resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{{ResourceName: name}}
+		return resp, nil, true
 	})
 	c := connect(t, Options{Brokers: cluster.ListenAddrs()[:1], Timeout: time.Minute})
 	for id := range int32(3) {

@@ -21,6 +21,14 @@ type MirrorOptions struct {
 	Force    bool     // Cutover proceeds despite differences, and needs nothing from the source
 	Waive    []string // differences that verification accepts: the Kind of a MirrorCheck, or Kind:Name, where Name may be a pattern
 
+	// Rehearse makes Cutover and SwitchMirror mirror and check while the source's clients run, and open nothing. They fail
+	// for whatever would block them, except lag.
+	Rehearse bool
+	// OpenDeleted makes a forced Cutover open the copies of topics that the source has deleted too.
+	OpenDeleted bool
+	// KeepDeleted is for how long the target keeps the copy of a deleted topic. 0 selects DefaultKeepDeleted.
+	KeepDeleted time.Duration
+
 	// Deprecated: Use ACLs.
 	Rules bool
 
@@ -32,6 +40,9 @@ type MirrorOptions struct {
 	Observe func(MirrorStatus)
 }
 
+// DefaultKeepDeleted is the default of MirrorOptions.KeepDeleted.
+const DefaultKeepDeleted = mirror.DefaultKeepDeleted
+
 // MirrorStatus says how far the target is from being able to take over.
 type MirrorStatus struct {
 	Topics          []MirrorRow
@@ -40,6 +51,8 @@ type MirrorStatus struct {
 
 	// Differences are those that lag does not explain and that Waive does not cover, including missing permissions.
 	Differences []MirrorCheck
+	// DeletedTopics counts the topics that the source has deleted, and whose copies the target still keeps.
+	DeletedTopics int
 }
 
 // MirrorRow is the progress of one topic.
@@ -81,7 +94,7 @@ func (c *Client) Mirror(ctx context.Context, from *Client, o MirrorOptions) erro
 }
 
 // VerifyMirror compares the mirrored topics, committed offsets and ACLs of both clusters, and changes nothing. The error
-// beside the rows is ErrMirrorDiffers if any of them differs.
+// beside the rows is ErrMirrorDiffers if any of them differs, or if Cutover would be refused.
 func (c *Client) VerifyMirror(ctx context.Context, from *Client, o MirrorOptions) ([]MirrorCheck, error) {
 	options, err := o.options()
 	if err != nil {
@@ -99,11 +112,41 @@ func (c *Client) Cutover(ctx context.Context, from *Client, o MirrorOptions) ([]
 		return nil, err
 	}
 	topics, err := mirror.Cutover(ctx, from.asSource(), c.asTarget(), options)
-	var done []Result
-	for _, name := range topics {
-		done = append(done, Result{"topic", name, "turned_over"})
+	return topicResults(topics, "turned_over"), err
+}
+
+// SwitchMirror exchanges the roles of a StreamBus primary and this cluster, its standby: it fences the primary's topics, cuts
+// over, and reverses the primary. Producers may keep running. After an interruption, another call finishes the switch.
+func (c *Client) SwitchMirror(ctx context.Context, from *Client, o MirrorOptions) ([]Result, error) {
+	options, err := o.options()
+	if err == nil && o.Force {
+		err = fmt.Errorf("%w: a switch cannot be forced", ErrOptions)
 	}
-	return done, err
+	if err != nil {
+		return nil, err
+	}
+	topics, err := mirror.Switch(ctx, from.asSource(), c.asTarget(), options)
+	return topicResults(topics, "switched"), err
+}
+
+func topicResults(topics []string, done string) (all []Result) {
+	for _, name := range topics {
+		all = append(all, Result{"topic", name, done})
+	}
+	return all
+}
+
+// MirrorACLs returns the ACLs that the principal of a mirror needs on its source and on its target. For ReverseMirror and
+// SwitchMirror it needs the target's on both clusters.
+func MirrorACLs(o MirrorOptions, principal string) (source, target []ACL, err error) {
+	options, err := o.options()
+	for _, a := range mirror.Permissions(options, principal, false) {
+		source = append(source, decodeACL(a))
+	}
+	for _, a := range mirror.Permissions(options, principal, true) {
+		target = append(target, decodeACL(a))
+	}
+	return source, target, err
 }
 
 // MirrorBack writes the records that were produced here since the cutover to the original cluster, at the same offsets,
@@ -118,22 +161,39 @@ func (c *Client) MirrorBack(ctx context.Context, to *Client, o MirrorOptions) er
 	return mirror.Failback(ctx, streambus, original, options)
 }
 
+// user returns the name with which the client authenticates, if it uses a password.
+func (c *Client) user() string {
+	if c.o.file != nil {
+		return c.o.file.User
+	}
+	return c.o.User
+}
+
 func (c *Client) asTarget() *mirror.Cluster {
-	return &mirror.Cluster{Name: "target", User: c.o.User, Client: c.kgo, Timeout: c.o.Timeout, Explain: c.explain}
+	return &mirror.Cluster{Name: "target", User: c.user(), Client: c.kgo, Timeout: c.o.Timeout, Explain: c.explain}
 }
 
 // sourceFlags turns advice about connection flags into advice about the source's.
 var sourceFlags = strings.NewReplacer("--bootstrap-server", "--from", "--tls", "--from-tls", "--sasl", "--from-sasl")
 
 func (c *Client) asSource() *mirror.Cluster {
-	return &mirror.Cluster{Name: "source", User: c.o.User, Client: c.kgo, Timeout: c.o.Timeout, Explain: func(what string, err error) error {
+	return &mirror.Cluster{Name: "source", User: c.user(), Client: c.kgo, Timeout: c.o.Timeout, Explain: func(what string, err error) error {
 		err = c.explain(what, err)
 		return advised{err, sourceFlags.Replace(err.Error())}
 	}}
 }
 
 func (o MirrorOptions) options() (mirror.Options, error) {
-	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs || o.Rules, Once: o.Until, Force: o.Force}
+	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs || o.Rules, Once: o.Until, Force: o.Force,
+		Rehearse: o.Rehearse, OpenDeleted: o.OpenDeleted, KeepDeleted: o.KeepDeleted}
+	switch {
+	case o.Rehearse && o.Force:
+		return out, fmt.Errorf("%w: a forced cutover cannot be rehearsed; the mirror's /readyz says whether it would succeed", ErrOptions)
+	case o.OpenDeleted && !o.Force:
+		return out, fmt.Errorf("%w: --open-deleted needs --force", ErrOptions)
+	case o.KeepDeleted < 0:
+		return out, fmt.Errorf("%w: the time to keep deleted topics is negative", ErrOptions)
+	}
 	for _, pattern := range o.Topics {
 		if _, err := path.Match(pattern, ""); err != nil {
 			return out, fmt.Errorf("%w: the pattern %q: %w", ErrOptions, pattern, err)
@@ -154,7 +214,7 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 	}
 	if out.Quotas = o.Quotas; o.Observe != nil {
 		out.Observe = func(s mirror.Status) {
-			o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers, mirrorChecks(s.Differences)})
+			o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers, mirrorChecks(s.Differences), s.DeletedTopics})
 		}
 	}
 	if o.Report != nil {
@@ -178,7 +238,7 @@ func mirrorRows(rows []mirror.Row) []MirrorRow {
 func mirrorChecks(checks []mirror.Check) []MirrorCheck {
 	out := make([]MirrorCheck, len(checks))
 	for i, c := range checks {
-		out[i] = MirrorCheck(c)
+		out[i] = MirrorCheck{c.Kind, c.Name, c.Source, c.Target, c.Result, c.Detail}
 	}
 	return out
 }

@@ -28,6 +28,7 @@ import (
 )
 
 var switchSeed = flag.Uint64("switch.seed", 0, "seed of TestSwitches; 0: fixed, or fresh in a nightly run")
+var switchWays = flag.String("switch.ways", "", "the handovers of TestSwitches, such as switched,killed")
 
 // site is a cluster of three. Its listener APPS advertises the fronts, which both sites share as they would host names.
 type site struct {
@@ -124,7 +125,7 @@ func (s *site) follow(primary *site) *launch.Process {
 
 // The ways in which a primary hands over, and what happens to a topic just before, unseen by the mirror.
 var (
-	handovers    = []string{"killed", "planned", "two brokers are killed", "frozen", "still serving its clients"}
+	handovers    = []string{"killed", "switched", "planned", "two brokers are killed", "frozen", "still serving its clients"}
 	topicChanges = []string{"created", "re-created", "deleted on the new primary", "grown"}
 )
 
@@ -142,7 +143,9 @@ func TestSwitches(t *testing.T) {
 	load, stop := startProducers(t, []string{fronts[0].addr(), fronts[1].addr(), fronts[2].addr()})
 
 	ways := testenv.Size(handovers[:2], slices.Repeat(handovers, 3))
-	if testenv.Nightly() {
+	if *switchWays != "" {
+		ways = strings.Split(*switchWays, ",")
+	} else if testenv.Nightly() {
 		random.Shuffle(len(ways), func(i, j int) { ways[i], ways[j] = ways[j], ways[i] })
 	}
 	topics, partitions := []string{"events", "ledger"}, 2
@@ -160,7 +163,7 @@ func TestSwitches(t *testing.T) {
 			}
 		}
 		if change != "created" { // deleting a topic gives its records up
-			create(change == "grown" || (change == "re-created" && way == "planned"))
+			create(change == "grown")
 		}
 		mirror := standby.follow(primary)
 		load.await(5 + random.IntN(20))
@@ -168,7 +171,7 @@ func TestSwitches(t *testing.T) {
 		switch {
 		case change == "created":
 			create(true)
-		case change == "re-created" && way != "planned": // a planned cutover refuses that
+		case change == "re-created":
 			primary.run("topic", "delete", topic, "--yes")
 			create(true)
 		case change == "grown":
@@ -193,7 +196,9 @@ func TestSwitches(t *testing.T) {
 			p.Signal(syscall.SIGCONT)
 		}
 		standby.start()
-		standby.run("mirror", "reverse", "--from", primary.address(), "--save", filepath.Join(saved, fmt.Sprint(n)))
+		if way != "switched" {
+			standby.run("mirror", "reverse", "--from", primary.address(), "--save", filepath.Join(saved, fmt.Sprint(n)))
+		}
 	}
 	stop()
 	primary.awaitTransactions()
@@ -204,6 +209,9 @@ func TestSwitches(t *testing.T) {
 // takeOver fails the primary in one of the ways of handovers, and cuts over.
 func (s *site) takeOver(primary *site, way string, topicChanged bool) {
 	switch way {
+	case "switched":
+		s.run("mirror", "switch", "--from", primary.address())
+		return
 	case "planned":
 		for _, front := range s.fronts {
 			front.redirect(freeAddr(s.t))

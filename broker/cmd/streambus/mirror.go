@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
@@ -19,11 +18,12 @@ type mirrorFlags struct {
 	from       admin.Options
 	fromConfig string // --from-command-config
 	o          admin.MirrorOptions
+	http       string
+	progress   mirrorProgress
 }
 
 func mirrorCommand() *cobra.Command {
 	m := &mirrorFlags{}
-	var address string
 	c := &cobra.Command{
 		Use:   "mirror --from HOST:PORT",
 		Short: "Replicate topics from a running Kafka cluster, at the same offsets",
@@ -32,33 +32,43 @@ offsets, so consumer groups continue exactly where they are. Partitions, setting
 ACLs follow the source. A mirror topic refuses producers until its cutover.
 
 The command may stop at any time: it resumes without losing or repeating a record. Its state is in the target's topic
-__streambus_mirror_state. A topic that cannot be mirrored is reported, and does not stop the others.
+__streambus_mirror_state. A topic that cannot be mirrored is reported, and does not stop the others. If the source deletes a
+topic, the target keeps its copy for --keep-deleted.
 ` + connectionHelp,
 		Example: `  streambus mirror --from kafka-1:9092                             # all topics, until interrupted
   streambus mirror --from kafka-1:9092 --topic 'orders-*' --once   # catch up, verify and exit
   streambus mirror verify --from kafka-1:9092                      # compare both clusters
   streambus mirror cutover --from kafka-1:9092 --topic orders      # after its producers have stopped`,
 		Args: cobra.NoArgs,
-		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
-			if address != "" {
-				stop, err := serveMirror(address, &m.o, c.ErrOrStderr())
-				if err != nil {
-					return err
-				}
-				defer stop()
-			}
-			return target.Mirror(ctx, source, m.o)
-		}),
+		RunE: m.run(m.follow),
 	}
 	back := m.backCommand()
 	for _, x := range []*cobra.Command{c, back} {
 		x.Flags().BoolVar(&m.o.Until, "once", false,
 			"exit when caught up with an idle source; the exit code is 0 only if verification passes")
 	}
-	c.Flags().StringVar(&address, "http", "", "serve /readyz and /metrics at this `HOST:PORT`, without TLS or authentication")
+	cutover, switchover := m.cutoverCommand(), m.switchCommand()
+	for _, x := range []*cobra.Command{c, switchover} {
+		x.Flags().StringVar(&m.http, "http", "", "serve the mirror's /readyz and /metrics at this `HOST:PORT`, without TLS or authentication")
+	}
+	for _, x := range []*cobra.Command{cutover, switchover} {
+		x.Flags().BoolVar(&m.o.Rehearse, "rehearse", false, "mirror and check while the clients still run, and open nothing")
+	}
 	m.register(c)
-	c.AddCommand(m.verifyCommand(), m.cutoverCommand(), m.reverseCommand(), back)
+	c.AddCommand(m.aclsCommand(), m.verifyCommand(), cutover, switchover, m.reverseCommand(), back)
 	return c
+}
+
+// follow runs the mirror.
+func (m *mirrorFlags) follow(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
+	if m.http != "" {
+		stop, err := serveMirror(m.http, &m.o, c.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	return target.Mirror(ctx, source, m.o)
 }
 
 func (m *mirrorFlags) verifyCommand() *cobra.Command {
@@ -69,7 +79,8 @@ offset and the last batch, shown as START..END/CHECKSUM. It also compares the se
 accepts, the committed offsets, the ACLs and the brokers' limits for clients, and checks that applications are authorized on the
 target. For a topic that is cut over, it looks for later writes to the source.
 
-The exit code is 1 if a consumer or producer would see a difference. Read the notes too: a cutover refuses some of them. Lag is a difference, so stop the clients first.`,
+The exit code is 1 if a cutover would be refused, or if a client would see a difference. Lag is a difference, so while the
+clients run, use ` + "`streambus mirror cutover --rehearse`" + ` instead.`,
 		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			checks, err := target.VerifyMirror(ctx, source, m.o)
@@ -89,6 +100,9 @@ func (m *mirrorFlags) cutoverCommand() *cobra.Command {
 		Long: `Stop the source's producers and consumers first. The command mirrors until the source has received nothing for 3 seconds,
 verifies as ` + "`streambus mirror verify`" + ` does, and prints that table to stderr. If nothing differs, the topics accept producers
 from then on, and transactions that the source's producers have left open are aborted. Otherwise no topic is cut over.
+After an interruption, the same command finishes the cutover.
+
+Run it with --rehearse before you stop the clients. That mirrors and makes the same checks, but accepts lag and opens nothing.
 
 The schema registry's topic _schemas is cut over only if --topic selects it. Do that last, once the old registry is read-only.
 
@@ -97,19 +111,15 @@ progresses), and opens the topics that were mirrored from it, with _schemas if i
 which time each is current. The exit code is 1, although topics are open, if one is missing, had stopped following or had never
 caught up, if a DENY locks every application out of one, if the source's registry is left out, or if nothing can be verified and the
 mirror had found a lasting difference. Keep clients away from the source if it returns.`,
-		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'\n" +
+		Example: "  streambus mirror cutover --from kafka-1:9092 --rehearse   # while the clients still run\n" +
+			"  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'\n" +
 			"  streambus mirror cutover --from primary-1:9092 --force   # the source is lost",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
-			m.o.Report = func(checks []admin.MirrorCheck) {
-				clearLine(c.ErrOrStderr())
-				fmt.Fprint(c.ErrOrStderr(), renderMirrorChecks(checks, columns.Of(c.ErrOrStderr())))
-			}
-			done, err := target.Cutover(ctx, source, m.o)
-			clearLine(c.ErrOrStderr())
-			return printResult(c, &m.remote, done, err)
+			return m.takeOver(ctx, c, source, target.Cutover)
 		}),
 	}
 	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite differences, however the source has failed")
+	c.Flags().BoolVar(&m.o.OpenDeleted, "open-deleted", false, "with --force, also open the copies of topics that the source has deleted")
 	return c
 }
 
@@ -147,6 +157,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the source's if there are enough brokers, and at least the target's default)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
 	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
+	f.DurationVar(&m.o.KeepDeleted, "keep-deleted", admin.DefaultKeepDeleted, "how long the target keeps its copy of a topic that the source has deleted")
 	f.StringArrayVar(&m.o.Waive, "waive", nil,
 		"accept the differences of one `KIND[:NAME]` of the verification table, such as access or 'setting:logs-*'; repeatable")
 	f.BoolVar(&m.o.ACLs, "rules", true, "")
@@ -162,39 +173,20 @@ func (m *mirrorFlags) run(f func(ctx context.Context, c *cobra.Command, target, 
 		if len(m.from.Brokers) == 0 {
 			return fmt.Errorf("%w: name the source cluster with --from HOST:PORT", errUsage)
 		}
+		if m.o.KeepDeleted <= 0 {
+			return fmt.Errorf("%w: --keep-deleted must be positive, as in 24h", errUsage)
+		}
 		m.from.Timeout = m.remote.o.Timeout
 		source, err := admin.Connect(m.from)
 		if err != nil {
 			return fmt.Errorf("source: %w", err)
 		}
 		defer source.Close()
-		p := &mirrorProgress{out: c.ErrOrStderr()}
-		m.o.Show = p.show
-		defer p.finish()
+		m.progress = mirrorProgress{out: c.ErrOrStderr()}
+		m.o.Show = m.progress.show
+		defer m.progress.finish()
 		return f(ctx, c, target, source)
 	})
-}
-
-// renderMirrorChecks returns the checks, differences first. A terminal gets a count in place of those that passed.
-func renderMirrorChecks(checks []admin.MirrorCheck, width int) string {
-	order := []string{"differs", "waived", "note", "ok"}
-	rows := slices.SortedStableFunc(slices.Values(checks), func(a, b admin.MirrorCheck) int {
-		return slices.Index(order, a.Result) - slices.Index(order, b.Result)
-	})
-	if width == 0 {
-		return renderRows(rows, 0)
-	}
-	counts := map[string]int{}
-	for _, c := range checks {
-		counts[c.Result]++
-	}
-	verdict := fmt.Sprintf("%s; %d of %s passed.\n", text.Plural(counts["differs"], "difference"), counts["ok"],
-		text.Plural(len(checks), "check"))
-	rows = slices.DeleteFunc(rows, func(c admin.MirrorCheck) bool { return c.Result == "ok" && c.Detail == "" })
-	if len(rows) == 0 {
-		return verdict
-	}
-	return verdict + "\n" + renderRows(rows, width)
 }
 
 // mirrorProgress prints notes and a progress line: on a terminal in place, otherwise every ten seconds and at the end.
@@ -209,7 +201,11 @@ func (p *mirrorProgress) show(rows []admin.MirrorRow, notes []string) {
 	for _, text := range notes {
 		fmt.Fprintln(columns.Fit(p.out), "note:", text)
 	}
-	if p.line = progressLine(rows); columns.ANSI(p.out) > 0 {
+	if rows == nil {
+		return
+	}
+	p.line = progressLine(rows)
+	if columns.ANSI(p.out) > 0 {
 		fmt.Fprint(p.out, p.line)
 	} else if p.calls%10 == 0 {
 		fmt.Fprintln(p.out, p.line)
@@ -222,6 +218,7 @@ func (p *mirrorProgress) finish() {
 	if p.line != p.printed {
 		clearLine(p.out)
 		fmt.Fprintln(p.out, p.line)
+		p.printed = p.line
 	}
 }
 

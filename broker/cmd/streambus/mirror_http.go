@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,6 +23,28 @@ const staleAfter = 2 * time.Minute
 type mirrorHealth struct {
 	began  time.Time
 	status atomic.Pointer[admin.MirrorStatus]
+	// behind has, for each topic that has never caught up, since when the mirror has known that.
+	behind atomic.Pointer[map[string]time.Time]
+}
+
+// observe takes the mirror's latest status. A new or re-created topic ages from its appearance, so that it raises no alert
+// merely because the mirror has run for long.
+func (h *mirrorHealth) observe(s admin.MirrorStatus) {
+	behind := map[string]time.Time{}
+	for _, t := range s.Topics {
+		if t.CaughtUp.IsZero() {
+			behind[t.Topic] = h.behindSince(t.Topic)
+		}
+	}
+	h.behind.Store(&behind)
+	h.status.Store(&s)
+}
+
+func (h *mirrorHealth) behindSince(topic string) time.Time {
+	if behind := h.behind.Load(); behind != nil {
+		return cmp.Or((*behind)[topic], time.Now())
+	}
+	return h.began
 }
 
 // serveMirror serves the health of the mirror that gets o, until stop is called.
@@ -32,7 +55,7 @@ func serveMirror(address string, o *admin.MirrorOptions, out io.Writer) (stop fu
 	}
 	h := &mirrorHealth{began: time.Now()}
 	h.status.Store(&admin.MirrorStatus{MissingUsers: -1})
-	o.Observe = func(s admin.MirrorStatus) { h.status.Store(&s) }
+	o.Observe = h.observe
 	server := httpd.Serve(ln, httpd.Options{Source: h, Native: metrics.OfMirror(h.metrics),
 		Loopback: ln.Addr().(*net.TCPAddr).IP.IsLoopback(), Logger: slog.New(slog.NewTextHandler(out, nil))})
 	fmt.Fprintf(out, "serving /readyz and /metrics at http://%s\n", ln.Addr())
@@ -81,13 +104,14 @@ func (h *mirrorHealth) metrics() metrics.MirrorState {
 	s := h.status.Load()
 	age := func(at time.Time) time.Duration { return min(time.Since(at), time.Since(h.began)) }
 	state := metrics.MirrorState{Ready: mirrorReadiness(*s, time.Now()).Ready, OffsetsAge: age(s.OffsetsCaughtUp), MissingUsers: s.MissingUsers}
-	state.Differences = map[string]int{}
+	state.Differences, state.DeletedTopics = map[string]int{}, s.DeletedTopics
 	for _, c := range s.Differences {
 		state.Differences[c.Kind]++
 	}
 	for _, t := range s.Topics {
+		current := cmp.Or(t.CaughtUp, h.behindSince(t.Topic))
 		state.Topics = append(state.Topics,
-			metrics.MirrorTopic{Name: t.Topic, Records: t.Copied, Lag: t.Lag, Age: age(t.CaughtUp), Failing: t.Error != ""})
+			metrics.MirrorTopic{Name: t.Topic, Records: t.Copied, Lag: t.Lag, Age: age(current), Failing: t.Error != ""})
 	}
 	return state
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
@@ -60,4 +61,17 @@ func TestMirrorHTTP(t *testing.T) {
 	observe(admin.MirrorRow{CaughtUp: now, Error: "it has diverged"}, now)
 	want("/readyz", 503, "it has diverged")
 	want("/metrics", 200, `streambus_mirror_topic_failing{topic="t"} 1`)
+}
+
+func TestNewTopicIsNotStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &mirrorHealth{began: time.Now()}
+		for _, topics := range [][]admin.MirrorRow{{{Topic: "old"}}, {{Topic: "old"}, {Topic: "new"}}} {
+			h.observe(admin.MirrorStatus{Topics: topics})
+			time.Sleep(time.Hour)
+		}
+		if got := h.metrics().Topics; got[0].Age != 2*time.Hour || got[1].Age != time.Hour {
+			t.Errorf("%+v", got)
+		}
+	})
 }

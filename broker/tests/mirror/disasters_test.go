@@ -176,6 +176,8 @@ func TestReverseAccountsForEveryTopic(t *testing.T) {
 		a.write(topic, "mirrored")
 	}
 	b.catchUp(a)
+	// The group keeps the mirror from setting the old copy aside.
+	b.commit("local", "recreated-here", 1)
 	a.delete("recreated-here")
 	a.create(nil, "recreated-here")
 	status, stop := b.follow(a)

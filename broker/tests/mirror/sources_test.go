@@ -127,5 +127,6 @@ func TestMirrorCutoverNeedsEvidence(t *testing.T) {
 		t.Fatalf("%v, %v", done, err)
 	}
 	_, err = target.VerifyMirror(target.ctx, source.Client, admin.MirrorOptions{})
-	target.must(err)
+	wantError(t, err, "--waive access")
+	target.must(target.Mirror(target.ctx, source.Client, admin.MirrorOptions{Until: true}))
 }

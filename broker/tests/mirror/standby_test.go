@@ -166,10 +166,13 @@ func (s *site) offset(group, topic string) int64 {
 
 // follow mirrors another site until stop is called. status returns the mirror's latest.
 func (s *site) follow(source *site) (status func() admin.MirrorStatus, stop func()) {
+	return s.followWith(source, standbyOptions)
+}
+
+func (s *site) followWith(source *site, o admin.MirrorOptions) (status func() admin.MirrorStatus, stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	var latest atomic.Pointer[admin.MirrorStatus]
 	latest.Store(&admin.MirrorStatus{})
-	o := standbyOptions
 	o.Observe = func(status admin.MirrorStatus) { latest.Store(&status) }
 	o.Show = func(_ []admin.MirrorRow, notes []string) {
 		for _, note := range notes {
@@ -287,7 +290,7 @@ func TestStandbyReverse(t *testing.T) {
 	member := a.client(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("same"), kgo.DisableAutoCommit())
 	member.PollRecords(a.ctx, 1)
 	_, err = a.reverse(b, admin.ReverseOptions{Save: dir})
-	wantError(t, err, "members on this cluster: active")
+	wantError(t, err, "that is to follow: active")
 	a.wantFenced("same")
 	member.Close()
 

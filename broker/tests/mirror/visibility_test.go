@@ -77,7 +77,7 @@ func TestFilteredListings(t *testing.T) {
 			once := b.Mirror(b.ctx, a.Client, o)
 			checks, err := b.VerifyMirror(b.ctx, a.Client, o)
 			omits := strings.HasPrefix(c.want, "source/topic/app") // a DENY hides records
-			if (once != nil) != omits || (err != nil) != omits || !strings.Contains(fmt.Sprint(checks), c.want) {
+			if (once != nil) != omits || (err != nil) != (c.want != "") || !strings.Contains(fmt.Sprint(checks), c.want) {
 				t.Errorf("mirror: %v; verification: %v, %v", once, checks, err)
 			}
 			if c.want != "" {

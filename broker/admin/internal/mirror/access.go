@@ -100,6 +100,23 @@ func (p policy) knows(principal string) bool {
 	return p.types == nil || slices.Contains(p.types, kind)
 }
 
+// foreignPrincipals returns a note for each principal that has ACLs although no client can have it.
+func (p policy) foreignPrincipals() (checks []Check) {
+	counts := map[string]int{}
+	for _, acls := range append(slices.Collect(maps.Values(p.literal)), p.patterns) {
+		for _, a := range acls {
+			if !p.knows(a.Principal) {
+				counts[a.Principal]++
+			}
+		}
+	}
+	for _, principal := range slices.Sorted(maps.Keys(counts)) {
+		checks = append(checks, newCheck("access", "principal/"+principal, "", fmt.Sprint("acls=", counts[principal]), Note,
+			"its ACLs have no effect, because no client of the target can have such a principal; create ACLs for its members"))
+	}
+	return checks
+}
+
 // rules are the ACLs that apply to one resource.
 type rules []acl
 
@@ -174,7 +191,7 @@ type accessComparison struct {
 // compare returns a row for each resource and user that would be locked out or exposed, and one row for the rest.
 func (c accessComparison) compare(resources []resource) (checks []Check) {
 	if !c.target.enforced {
-		return []Check{{"access", "*", "", "", OK, "the target does not authorize clients"}}
+		return []Check{newCheck("access", "*", "", "", OK, "the target does not authorize clients")}
 	}
 	needed, usable := map[string]bool{}, 0 // principals that use the target
 	for _, r := range resources {
@@ -192,18 +209,19 @@ func (c accessComparison) compare(resources []resource) (checks []Check) {
 	}
 	for _, user := range c.missingUsers {
 		if principal := "User:" + user; (needed[principal] || needed[anyUser]) && !c.source.mirrors[principal] {
-			checks = append(checks, Check{"access", "user/" + user, "present", "-", Differs,
-				"the user has no password on the target; create it with `streambus user create " + user + "`"})
+			checks = append(checks, newCheck("access", "user/"+user, "present", "-", Differs,
+				"the user has no password on the target; create it with `streambus user create "+user+"`"))
 		}
 	}
+	checks = append(checks, c.target.foreignPrincipals()...)
 	n := fmt.Sprintf("resources=%d", usable)
-	return append(checks, Check{"access", "*", n, n, OK, ""})
+	return append(checks, newCheck("access", "*", n, n, OK, ""))
 }
 
 // compareResource compares the source's rules, want, with the target's. open says that the target allows everyone.
 func (c accessComparison) compareResource(r resource, want, have rules, open bool) Check {
 	row := func(source, target, result, detail string) Check {
-		return Check{"access", r.String(), source, target, result, detail}
+		return newCheck("access", r.String(), source, target, result, detail)
 	}
 	restricted := c.source.enforced && (len(want) > 0 || c.source.fallback == "false") // as far as ACLs tell
 	if open && restricted {

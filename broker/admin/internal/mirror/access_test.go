@@ -158,11 +158,11 @@ func TestCompareTransactions(t *testing.T) {
 		return listing{ListedTransactions: kadm.ListedTransactions{"app": {TxnID: "app", ProducerID: producer}}}
 	}
 	failed := listing{err: kafka.ErrOmitted}
-	if len(compareTransactions(failed, of(0), Differs)) != 1 || len(compareTransactions(of(0), failed, Differs)) != 1 ||
-		len(compareTransactions(failed, failed, Differs)) != 1 || len(compareTransactions(failed, of(1<<44), Differs)) != 0 {
+	if len(compareTransactions(failed, of(0))) != 1 || len(compareTransactions(of(0), failed)) != 1 ||
+		len(compareTransactions(failed, failed)) != 1 || len(compareTransactions(failed, of(1<<44))) != 0 {
 		t.Error("a failed listing is a difference if it may hide the same producer ID")
 	}
-	if len(compareTransactions(of(0), of(0), Differs)) != 1 || len(compareTransactions(of(0), of(1<<44), Differs)) != 0 {
+	if len(compareTransactions(of(0), of(0))) != 1 || len(compareTransactions(of(0), of(1<<44))) != 0 {
 		t.Error("only the same producer ID is a difference")
 	}
 }

@@ -60,7 +60,7 @@ type aclPlan struct {
 	delete     []acl // mirrored, and since deleted on the source
 	equal      []acl
 	revoked    []acl // deleted on the target, and never created again
-	targetOnly []acl // the target's own
+	targetOnly []acl // the target's own, except the mirror's permissions
 	withheld   []acl // not created, because they would deny the mirror itself
 	fences     []acl // not created, because they would deny everyone, the mirror included
 	outOfScope int   // ACLs of the source that are not mirrored
@@ -83,13 +83,8 @@ func (p *aclPlan) keepOwnAccess(mirrors map[string]bool) {
 		}
 		return true
 	})
-	p.delete = slices.DeleteFunc(p.delete, func(a acl) bool {
-		kept := a.Permission == kmsg.ACLPermissionTypeAllow && own(a)
-		if kept {
-			p.targetOnly = append(p.targetOnly, a)
-		}
-		return kept
-	})
+	granted := func(a acl) bool { return a.Permission == kmsg.ACLPermissionTypeAllow && own(a) }
+	p.delete, p.targetOnly = slices.DeleteFunc(p.delete, granted), slices.DeleteFunc(p.targetOnly, granted)
 }
 
 // planACLs is a three-way merge of both clusters, with the state as the common ancestor.

@@ -134,7 +134,7 @@ func TestAuditInShards(t *testing.T) {
 	target, copied := cluster(-1)
 	for _, lacking := range []int{-1, 0, 13, 26, keys - 1} {
 		source, log := cluster(lacking)
-		m := newMirror(source, target, Options{})
+		m := newMirror(source, target, Options{}, forOnce)
 		m.auditKeys = keys / 4
 		f, err := m.audit(t.Context(), log, copied, true, time.Hour)
 		named, _ := regexp.MatchString(fmt.Sprintf(`offset %d\b`, lacking), f.stale) // by A1 or A3, whichever shard comes first

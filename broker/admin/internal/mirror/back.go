@@ -18,7 +18,7 @@ type back struct {
 // Failback is Run in the other direction: it writes what producers have appended since the cutover to the original
 // cluster, at the same offsets, with the committed offsets. The state stays in the StreamBus cluster.
 func Failback(ctx context.Context, streambus, original *Cluster, o Options) error {
-	b := &back{newMirror(streambus, original, o), &failbackWriter{target: original, producers: map[partitionID]producer{}}}
+	b := &back{newMirror(streambus, original, o, forBack), &failbackWriter{target: original, producers: map[partitionID]producer{}}}
 	b.store.cluster = streambus
 	b.streams.sink, b.streams.gapless = b.writer.write, true
 	_, err := b.run(ctx, b)
@@ -98,7 +98,7 @@ func (b *back) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	b.reportTopics(s)
 	b.progress.publish(s)
 	if len(s.with(actionFollow)) > 0 {
-		b.report("group", b.syncGroups(ctx, s, b.observeOffsets, final))
+		b.report("group", b.syncGroups(ctx, s, final))
 	}
 	return s, ctx.Err()
 }
@@ -111,16 +111,5 @@ func (b *back) verify(ctx context.Context) (*verification, error) {
 	if len(s.topics) == 0 {
 		return nil, errNoTopics
 	}
-	v := &verification{snapshot: s}
-	e := evidence{tails: b.readTails(ctx, s.with(actionFollow), func(partitionID) bool { return true })}
-	for _, t := range s.topics {
-		v.checks = append(v.checks, b.compareLogs(t, e)...)
-	}
-	v.checks = append(v.checks, b.checkSelection(ctx, s)...)
-	if len(s.with(actionFollow)) > 0 {
-		groups, err := b.observeOffsets(ctx, s)
-		v.checks = append(v.checks, b.checkGroups(ctx, groups, err)...)
-	}
-	waive(v.checks, b.Waivers)
-	return v, ctx.Err()
+	return &verification{s, b.inspect(ctx, forBack, s, nil)}, ctx.Err()
 }

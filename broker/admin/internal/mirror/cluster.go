@@ -91,11 +91,15 @@ type metadata struct {
 
 // metadata describes the named topics, or all. The offsets of the partitions are not filled in.
 func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, error) {
+	return c.metadataFrom(ctx, c, names)
+}
+
+func (c *Cluster) metadataFrom(ctx context.Context, via kmsg.Requestor, names []string) (metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, via)
 	if err != nil {
 		return metadata{}, c.wrap(err, "list topics", "DESCRIBE on the topics")
 	}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
@@ -57,4 +58,74 @@ func (c *Cluster) scramUsers(ctx context.Context) (kadm.DescribedUserSCRAMs, err
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return kadm.NewClient(c.Client).DescribeUserSCRAMs(ctx)
+}
+
+// grants has the operations that the principal may perform on some resources, by name. Each value has the bit of each
+// operation, or is negative if the broker does not tell.
+type grants struct{ topics, groups, transactionalIDs map[string]int32 }
+
+// granted asks about some topics, StateTopic, mirrorID, and those of some groups that exist and have not moved.
+func (c *Cluster) granted(ctx context.Context, topics []string, groups []*group) (grants, error) {
+	g := grants{map[string]int32{}, map[string]int32{}, map[string]int32{}}
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations = true
+	for _, name := range append(topics, StateTopic) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return g, err
+	}
+	var probe []payload
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		g.topics[*t.Topic] = t.AuthorizedOperations
+		if len(t.Partitions) > 0 && t.Partitions[0].Leader >= 0 {
+			probe = []payload{{route{partitionID{*t.Topic, -1}, t.TopicID, t.Partitions[0].Leader, -1}, []byte{}}}
+		}
+	}
+	// No request reports the operations on a transactional ID. A write to partition -1 is authorized, and then fails.
+	for _, p := range c.produce(ctx, probe, true) {
+		if errors.Is(p.err, kerr.TransactionalIDAuthorizationFailed) {
+			g.transactionalIDs[mirrorID] = 0
+		}
+	}
+	for some := range slices.Chunk(groups, readBatch) {
+		consumers := kmsg.DescribeGroupsRequest{IncludeAuthorizedOperations: true}
+		shares := kmsg.ShareGroupDescribeRequest{IncludeAuthorizedOperations: true}
+		for _, x := range some {
+			switch {
+			case x.err != nil || x.hasMoved():
+			case x.share:
+				shares.GroupIDs = append(shares.GroupIDs, x.name)
+			default:
+				consumers.Groups = append(consumers.Groups, x.name)
+			}
+		}
+		if len(consumers.Groups) > 0 {
+			resp, err := consumers.RequestWith(ctx, c)
+			if err != nil {
+				return g, err
+			}
+			for _, x := range resp.Groups {
+				if x.ErrorCode == 0 {
+					g.groups[x.Group] = x.AuthorizedOperations
+				}
+			}
+		}
+		if len(shares.GroupIDs) > 0 {
+			resp, err := shares.RequestWith(ctx, c)
+			if err != nil {
+				return g, err
+			}
+			for _, x := range resp.Groups {
+				if x.ErrorCode == 0 {
+					g.groups[x.GroupID] = x.AuthorizedOperations
+				}
+			}
+		}
+	}
+	return g, nil
 }

@@ -13,6 +13,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// fencePlans returns the plans that make topics refuse producers.
+func fencePlans(topics []string) map[string]settingsPlan {
+	plans := map[string]settingsPlan{}
+	for _, name := range topics {
+		plans[name] = mirrorPlan(true)
+	}
+	return plans
+}
+
+// fence returns once topics refuse producers.
+func (c *Cluster) fence(ctx context.Context, topics []string) error {
+	if err := joined(c.alterState(ctx, fencePlans(topics), false)); err != nil {
+		return err
+	}
+	return retry(ctx, c.Timeout, func() error { return c.checkFenced(ctx, topics) })
+}
+
 // checkFenced returns nil once the leader of every partition treats the topics as mirror topics, and has committed all that
 // it accepted before. A mirror's write without batches succeeds exactly then.
 func (c *Cluster) checkFenced(ctx context.Context, topics []string) error {

@@ -40,34 +40,34 @@ func (l listing) mayHide(other listing) error {
 	return nil
 }
 
-// compareTransactions returns a row with a result for each transactional ID that has one producer ID on both clusters. The
+// compareTransactions returns a row for each transactional ID that has one producer ID on both clusters. The
 // target could take a running producer of the source for its own, and commit a part of its transaction.
-func compareTransactions(source, target listing, result string) (checks []Check) {
+func compareTransactions(source, target listing) (checks []Check) {
 	if err := cmp.Or(source.mayHide(target), target.mayHide(source)); err != nil {
-		checks = append(checks, Check{"broker", "transactional-id/unknown", "?", "?", result, err.Error()})
+		checks = append(checks, unknown("broker", "transactional-id/unknown", err))
 	}
 	for _, theirs := range source.Sorted() {
 		if ours, ok := target.ListedTransactions[theirs.TxnID]; ok && ours.ProducerID == theirs.ProducerID {
 			id := fmt.Sprint("producer=", ours.ProducerID)
-			checks = append(checks, Check{"broker", "transactional-id/" + ours.TxnID, id, id, result,
-				"both clusters have given it the same producer ID, so its producer must not move without a restart; " +
-					"restart it on an upgraded StreamBus cluster, which gives it a new ID, or stop it and pass --waive 'broker:transactional-id/*'"})
+			checks = append(checks, newCheck("broker", "transactional-id/"+ours.TxnID, id, id, Differs,
+				"both clusters have given it the same producer ID, so its producer must not move without a restart; "+
+					"restart it on an upgraded StreamBus cluster, which gives it a new ID, or stop it and pass --waive 'broker:transactional-id/*'"))
 		}
 	}
 	return checks
 }
 
-// checkProducerIDs returns a row with a result for each broker that could take a producer of another cluster for one of its
+// checkProducerIDs returns a row for each broker that could take a producer of another cluster for one of its
 // own. The IDs that a broker assigns do not show that, because they come from the controller.
-func (c *Cluster) checkProducerIDs(ctx context.Context, result string) (checks []Check) {
-	outdated, err := c.outdatedBrokers(ctx)
+func (in *inspection) checkProducerIDs(ctx context.Context) (checks []Check) {
+	outdated, err := in.target.outdatedBrokers(ctx)
 	if err != nil {
-		return []Check{{"broker", "producer-ids/unknown", "", "?", result, err.Error()}}
+		return []Check{unknown("broker", "producer-ids/unknown", err)}
 	}
 	for _, id := range outdated {
-		checks = append(checks, Check{"broker", fmt.Sprint("producer-ids/", id), "", "outdated", result,
-			"this broker of the target may take a running producer of the source for one of its own, and drop records that it " +
-				"acknowledges; upgrade and start it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"})
+		checks = append(checks, newCheck("broker", fmt.Sprint("producer-ids/", id), "", "outdated", Differs,
+			"this broker of the target may take a running producer of the source for one of its own, and drop records that it "+
+				"acknowledges; upgrade and start it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"))
 	}
 	return checks
 }

@@ -159,15 +159,30 @@ func (c *Cluster) keepsDefaults(ctx context.Context, topic string) bool {
 	return !errors.Is(c.alterSettings(ctx, map[string]settingsPlan{topic: probe}, true)[topic], kerr.InvalidConfig)
 }
 
-// alterState is alterSettings for plans from withState. On a cluster without topic defaults it sets overrides.
-func (c *Cluster) alterState(ctx context.Context, plans map[string]settingsPlan) map[string]error {
+// alterState is alterSettings for plans from withState. It retries transient failures. On a cluster without topic defaults
+// it sets overrides.
+func (c *Cluster) alterState(ctx context.Context, plans map[string]settingsPlan, validateOnly bool) (failures map[string]error) {
+	plans = maps.Clone(plans)
 	if names := slices.Sorted(maps.Keys(plans)); len(names) > 0 && !c.keepsDefaults(ctx, names[0]) {
-		plans = maps.Clone(plans)
 		for name, p := range plans {
 			plans[name] = p.asOverrides(nil)
 		}
 	}
-	return c.alterSettings(ctx, plans, false)
+	_ = retry(ctx, c.Timeout, func() error {
+		failures = c.alterSettings(ctx, plans, validateOnly)
+		maps.DeleteFunc(plans, func(name string, _ settingsPlan) bool { return failures[name] == nil })
+		return joined(failures)
+	})
+	return failures
+}
+
+// joined joins the failures of topics, in the order of their names.
+func joined(failures map[string]error) error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		errs = append(errs, failures[name])
+	}
+	return errors.Join(errs...)
 }
 
 // growTopics raises the partition counts of topics.

@@ -19,6 +19,21 @@ type Check struct {
 	Target string `json:"target"`
 	Result string `json:"result"`
 	Detail string `json:"detail"` // what differs, and what to do
+
+	// Err is why the check could not be made.
+	Err error `json:"-"`
+	// lag marks a difference that ends by itself once the source's clients have stopped.
+	lag bool
+}
+
+func newCheck(kind, name, source, target, result, detail string) Check {
+	return Check{Kind: kind, Name: name, Source: source, Target: target, Result: result, Detail: detail}
+}
+
+// lagging returns a difference that ends by itself once the source's clients have stopped.
+func (c Check) lagging() Check {
+	c.lag = true
+	return c
 }
 
 func (c Check) String() string { return fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Detail) }
@@ -49,7 +64,7 @@ const runMirror = "run `streambus mirror` until it has caught up"
 
 // unknown is the row of a check that could not be made.
 func unknown(kind, name string, err error) Check {
-	return Check{kind, name, "?", "?", Differs, err.Error()}
+	return Check{Kind: kind, Name: name, Source: "?", Target: "?", Result: Differs, Detail: err.Error(), Err: err}
 }
 
 // verdict returns an ErrDifferent that names the differences, or nil.
@@ -76,18 +91,18 @@ type evidence struct {
 func compareTopic(t *topic, e evidence) (checks []Check) {
 	switch t.action {
 	case actionRefuse:
-		return []Check{{"topic", t.name, partitionCount(t.source), partitionCount(t.target), Differs, t.err.Error()}}
+		return []Check{newCheck("topic", t.name, partitionCount(t.source), partitionCount(t.target), Differs, t.err.Error())}
 	case actionSkip:
 		return nil
 	case actionCreate:
-		return []Check{{"topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; " + runMirror}}
+		return []Check{newCheck("topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; "+runMirror)}
 	case actionNone:
 		return []Check{compareCutOver(t, e)}
 	}
 	for i := range t.source.logs {
 		source := &t.source.logs[i]
 		if i >= len(t.target.logs) {
-			checks = append(checks, Check{"partition", source.String(), "", "-", Differs, "the target does not have it; " + runMirror})
+			checks = append(checks, newCheck("partition", source.String(), "", "-", Differs, "the target does not have it; "+runMirror))
 			continue
 		}
 		checks = append(checks, comparePartition(source, &t.target.logs[i], e, t.compacted()))
@@ -115,8 +130,12 @@ func comparePartition(source, target *partitionLog, e evidence, compacted bool) 
 	case compared && !last.matches(compacted):
 		c.Detail = fmt.Sprintf("the batches at offset %d differ: the source log was truncated or replaced; %s",
 			last.offset, remirror(source.topic))
+	case e.heads != nil && target.start > source.start && compareStarts(c, source, target, head).Result == Differs:
+		// Lag must not hide this from a rehearsal.
+		return compareStarts(c, source, target, head)
 	case target.end != source.end:
 		c.Detail = fmt.Sprintf("the target is %d offsets behind; stop the producers and %s", source.end-target.end, runMirror)
+		c.lag = true
 	case e.heads == nil:
 		c.Result = OK
 	default:
@@ -132,7 +151,7 @@ func compareStarts(c Check, source, target *partitionLog, head fetched) Check {
 	case target.start == source.start:
 		c.Result = OK
 	case target.start < source.start:
-		c.Detail = "the target still has records that the source has deleted; " + runMirror
+		c.lag, c.Detail = true, "the target still has records that the source has deleted; "+runMirror
 	case head.first() == nil || int64(head.first().BaseOffset()) >= target.start:
 		c.Result, c.Detail = Note, "the log starts later on the target, but the source has no records before that"
 	default:
@@ -144,7 +163,7 @@ func compareStarts(c Check, source, target *partitionLog, head fetched) Check {
 
 // compareCutOver looks for records that a forgotten producer has written to the source since the cutover.
 func compareCutOver(t *topic, e evidence) Check {
-	c := Check{"topic", t.name, partitionCount(t.source), partitionCount(t.target), OK, "cut over"}
+	c := newCheck("topic", t.name, partitionCount(t.source), partitionCount(t.target), OK, "cut over")
 	if t.source == nil {
 		return c
 	}
@@ -167,9 +186,15 @@ func compareCutOver(t *topic, e evidence) Check {
 func compareSettings(t *topic) (checks []Check) {
 	source, compared := t.source.settings, 0
 	if source == nil {
-		return []Check{{"setting", t.name + "/*", "?", "", Differs, fmt.Sprintf("the source does not describe its settings, and the "+
+		return []Check{unknown("setting", t.name+"/*", permanentf("the source does not describe its settings, and the "+
 			"target has cleanup.policy=%s and retention.ms=%s; set them as on the source, and waive this check",
-			t.target.settings["cleanup.policy"].value, t.target.settings["retention.ms"].value)}}
+			t.target.settings["cleanup.policy"].value, t.target.settings["retention.ms"].value))}
+	}
+	for _, key := range []string{remoteCopyDisable, remoteStorageEnable} {
+		if have, known := t.target.settings[key]; known && source.excludesBy(key) && have.value != source[key].value {
+			checks = append(checks, newCheck("setting", t.name+"/"+key, source[key].value, have.value, Differs,
+				"the source keeps its records out of buckets; `streambus mirror` sets it, or says why the target refuses it"))
+		}
 	}
 	for _, key := range visibleSettings {
 		want, ok := source[key]
@@ -177,11 +202,11 @@ func compareSettings(t *topic) (checks []Check) {
 		switch {
 		case !ok || !known && !want.override:
 		case !known:
-			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, "-", Differs,
-				"the target does not have this setting; upgrade it, or waive this check"})
+			checks = append(checks, newCheck("setting", t.name+"/"+key, want.value, "-", Differs,
+				"the target does not have this setting; upgrade it, or waive this check"))
 		case !sameValue(want.value, have.value):
-			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, have.value, Differs,
-				"`streambus mirror` sets it, or says why the target refuses it"})
+			checks = append(checks, newCheck("setting", t.name+"/"+key, want.value, have.value, Differs,
+				"`streambus mirror` sets it, or says why the target refuses it"))
 		default:
 			compared++
 		}
@@ -190,7 +215,7 @@ func compareSettings(t *topic) (checks []Check) {
 		return checks
 	}
 	n := fmt.Sprintf("settings=%d", compared)
-	return []Check{{"setting", t.name + "/*", n, n, OK, ""}}
+	return []Check{newCheck("setting", t.name+"/*", n, n, OK, "")}
 }
 
 // compareReplicas returns a row if a topic has fewer replicas than on the source. That is a difference unless the target
@@ -199,22 +224,23 @@ func compareReplicas(t *topic, brokers, chosen int) []Check {
 	if t.target.replicas >= t.source.replicas {
 		return nil
 	}
-	c := Check{"setting", t.name + "/replication.factor", strconv.Itoa(t.source.replicas), strconv.Itoa(t.target.replicas), Note,
-		"it has fewer replicas than on the source"}
+	c := newCheck("setting", t.name+"/replication.factor", strconv.Itoa(t.source.replicas), strconv.Itoa(t.target.replicas), Note,
+		"it has fewer replicas than on the source")
+
 	if t.target.replicas < min(t.source.replicas, brokers, cmp.Or(chosen, brokers)) {
 		c.Result, c.Detail = Differs, c.Detail+"; add some with `streambus topic reassign`, or waive this check"
 	}
 	return []Check{c}
 }
 
-// compareOverrides returns a row with a result for each override that decides what a topic keeps, and that a topic
+// compareOverrides returns a row for each override that decides what a topic keeps, and that a topic
 // manager would delete because the source has none.
-func compareOverrides(t *topic, result string) (checks []Check) {
+func compareOverrides(t *topic) (checks []Check) {
 	for _, key := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
 		if want, ok := t.source.settings[key]; ok && !want.override && t.target.settings[key].override {
-			checks = append(checks, Check{"override", t.name + "/" + key, "inherited", t.target.settings[key].value, result,
-				"a topic manager would delete this override, and retention might then delete records; upgrade the target, so that " +
-					"`streambus mirror` can make it a topic default, or declare it and waive this check"})
+			checks = append(checks, newCheck("override", t.name+"/"+key, "inherited", t.target.settings[key].value, Differs,
+				"a topic manager would delete this override, and retention might then delete records; upgrade the target, so that "+
+					"`streambus mirror` can make it a topic default, or declare it and waive this check"))
 		}
 	}
 	return checks
@@ -240,8 +266,8 @@ func compareBrokers(source, target settings, sourceErr error) (checks []Check) {
 	if sourceErr != nil && !permanent(sourceErr) {
 		return []Check{unknown("broker", "*", sourceErr)}
 	} else if sourceErr != nil {
-		checks = append(checks, Check{"broker", "*", "?", "", Note,
-			"the target's settings are compared with Kafka's defaults instead of the source's: " + sourceErr.Error()})
+		checks = append(checks, newCheck("broker", "*", "?", "", Note,
+			"the target's settings are compared with Kafka's defaults instead of the source's: "+sourceErr.Error()))
 	}
 	level := func(s setting) int64 {
 		if s.value == "true" {
@@ -260,15 +286,15 @@ func compareBrokers(source, target settings, sourceErr error) (checks []Check) {
 			want.value = limit.usual
 		}
 		if compared++; cmp.Compare(level(have), level(want)) == limit.stricter {
-			checks = append(checks, Check{"broker", limit.key, want.value, have.value, Differs,
-				limit.effect + "; set it on the target's brokers, or waive this check"})
+			checks = append(checks, newCheck("broker", limit.key, want.value, have.value, Differs,
+				limit.effect+"; set it on the target's brokers, or waive this check"))
 		}
 	}
 	if len(checks) > 0 {
 		return checks
 	}
 	n := fmt.Sprintf("settings=%d", compared)
-	return []Check{{"broker", "*", n, n, OK, ""}}
+	return []Check{newCheck("broker", "*", n, n, OK, "")}
 }
 
 // compareGroup returns a row for each committed offset that differs, or one row for the group.
@@ -277,8 +303,8 @@ func compareGroup(g *group) (checks []Check) {
 		return []Check{unknown("group", g.name, g.err)}
 	}
 	for _, d := range g.settings {
-		checks = append(checks, Check{"group", g.name + "/" + d.key, d.source, d.target, Differs,
-			"`streambus mirror` sets it, or says why the target refuses it"})
+		checks = append(checks, newCheck("group", g.name+"/"+d.key, d.source, d.target, Differs,
+			"`streambus mirror` sets it, or says why the target refuses it"))
 	}
 	moved, onSource, onTarget := g.hasMoved(), 0, 0
 	for _, p := range g.positions {
@@ -288,24 +314,24 @@ func compareGroup(g *group) (checks []Check) {
 		if p.target != noCommit {
 			onTarget++
 		}
-		var detail string
+		c := newCheck("group", g.name+"/"+p.String(), p.source.String(), p.target.String(), Differs, "")
 		switch planOffset(p, moved, g.targetMembers, true) {
 		case offsetCommit, offsetDelete:
-			detail = "the committed offsets or their metadata differ; stop the consumers on the source and " + runMirror
+			c.lag, c.Detail = true, "the committed offsets or their metadata differ; stop the consumers on the source and "+runMirror
 		case offsetBlocked:
-			detail = "the source is ahead, and the group has members on the target; stop them and " + runMirror
+			c.Detail = "the source is ahead, and the group has members on the target; stop them and " + runMirror
 		case offsetBehind:
-			detail = "the group has consumed on both clusters and would read records again; set its offset on the target " +
+			c.Detail = "the group has consumed on both clusters and would read records again; set its offset on the target " +
 				"with `streambus group reset-offsets`, or waive this check"
 		default:
 			continue
 		}
-		checks = append(checks, Check{"group", g.name + "/" + p.String(), p.source.String(), p.target.String(), Differs, detail})
+		checks = append(checks, c)
 	}
 	if len(checks) > 0 {
 		return checks
 	}
-	c := Check{"group", g.name, fmt.Sprintf("offsets=%d", onSource), fmt.Sprintf("offsets=%d", onTarget), OK, ""}
+	c := newCheck("group", g.name, fmt.Sprintf("offsets=%d", onSource), fmt.Sprintf("offsets=%d", onTarget), OK, "")
 	switch {
 	case g.sourceMembers:
 		c.Result, c.Detail = Note, "it still has members on the source; what they commit after the cutover is not mirrored"
@@ -313,8 +339,8 @@ func compareGroup(g *group) (checks []Check) {
 		c.Detail = "it has moved to the target, and keeps its offsets there"
 	}
 	if g.finished > 0 && !moved {
-		return []Check{c, {"group", g.name, fmt.Sprintf("finished=%d", g.finished), "", Note, fmt.Sprintf("the target will deliver "+
-			"%d finished records again, because they follow unfinished ones; let the workers finish those first", g.finished)}}
+		return []Check{c, newCheck("group", g.name, fmt.Sprintf("finished=%d", g.finished), "", Note, fmt.Sprintf("the target will deliver "+
+			"%d finished records again, because they follow unfinished ones; let the workers finish those first", g.finished))}
 	}
 	return []Check{c}
 }
@@ -324,8 +350,8 @@ func compareFrozen(g *group) []Check {
 	if !slices.ContainsFunc(g.positions, g.frozen) {
 		return nil
 	}
-	return []Check{{"group", g.name, "", "", Differs, "it has consumed from the target, so its offsets there no longer follow " +
-		"the source's; stop its members on the target, and run `streambus group delete " + g.name + "` there"}}
+	return []Check{newCheck("group", g.name, "", "", Differs, "it has consumed from the target, so its offsets there no longer follow "+
+		"the source's; stop its members on the target, and run `streambus group delete "+g.name+"` there")}
 }
 
 func (c commit) String() string {
@@ -342,19 +368,19 @@ var errNoAuthorizer = errors.New("the source has no authorizer")
 func compareACLs(p aclPlan, err error) []Check {
 	switch {
 	case errors.Is(err, errNoAuthorizer):
-		return []Check{{"acl", "*", "-", "-", OK, err.Error()}}
+		return []Check{newCheck("acl", "*", "-", "-", OK, err.Error())}
 	case err != nil:
 		return []Check{unknown("acl", "*", err)}
 	}
 	rows := func(list []acl, source, target, result, detail string) (checks []Check) {
 		for _, a := range list {
-			checks = append(checks, Check{"acl", a.String(), source, target, result, detail})
+			checks = append(checks, newCheck("acl", a.String(), source, target, result, detail))
 		}
 		return checks
 	}
 	n := fmt.Sprintf("acls=%d", len(p.equal))
 	return slices.Concat(
-		[]Check{{"acl", "*", n, n, OK, ""}},
+		[]Check{newCheck("acl", "*", n, n, OK, "")},
 		rows(p.create, "present", "-", Differs, "`streambus mirror` creates it, or says why the target refuses it"),
 		rows(p.delete, "-", "present", Differs, "it was revoked on the source; `streambus mirror` deletes it"),
 		compareFences(p.fences),
@@ -367,8 +393,8 @@ func compareACLs(p aclPlan, err error) []Check {
 // compareFences returns the rows of aclPlan.fences. They differ, because the target allows what the source denies.
 func compareFences(fences []acl) (checks []Check) {
 	for _, a := range fences {
-		checks = append(checks, Check{"acl", a.String(), "present", "-", Differs, "it is not mirrored, because it would lock the " +
-			"mirror out; pass --waive 'acl:" + a.String() + "', and create it after the cutover if the target needs it"})
+		checks = append(checks, newCheck("acl", a.String(), "present", "-", Differs, "it is not mirrored, because it would lock the "+
+			"mirror out; pass --waive 'acl:"+a.String()+"', and create it after the cutover if the target needs it"))
 	}
 	return checks
 }

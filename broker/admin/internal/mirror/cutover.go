@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,17 +17,23 @@ import (
 // topics that it cut over.
 func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string, error) {
 	o.Once = true
-	m := newMirror(source, target, o)
-	m.cutover = true
-	// The old registry's clients keep using it for a while, and the target needs the schemas that they add.
-	m.alsoSelected[schemasTopic] = o.Force
 	if o.Force {
-		return m.failOver(ctx)
+		return newMirror(source, target, o, forForce).failOver(ctx)
 	}
+	return newMirror(source, target, o, forCutover).cutOver(ctx)
+}
+
+// cutOver is a planned cutover, or its rehearsal.
+func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	v, err := m.run(ctx, m)
 	switch {
-	case errors.Is(err, errAllCutOver): // an earlier cutover may have died before its last step
-		return nil, errors.Join(err, target.endOrphans(ctx, namesOf(m.last.with(actionNone))))
+	case m.Rehearse:
+		return nil, err
+	case errors.Is(err, errAllCutOver):
+		return m.resume(ctx)
+	case err != nil && len(m.last.unfinished()) > 0:
+		return nil, fmt.Errorf("an interrupted cutover has opened %s, but no other topic was cut over: %w",
+			text.Abridge(namesOf(m.last.unfinished()), 5, ", "), err)
 	case errors.As(err, new(unreachableError)):
 		return nil, fmt.Errorf("no topic was cut over: %w; if the source is lost, --force cuts over without it", err)
 	case errors.Is(err, ErrDifferent):
@@ -37,9 +44,7 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 
 	// From here on an interrupt would only leave the work half done.
 	ctx = context.WithoutCancel(ctx)
-	mirrored := slices.DeleteFunc(slices.Clone(v.topics), func(t *topic) bool { // with those whose failures are waived
-		return t.target == nil || !t.target.settings.mirrored() || t.action == actionSkip
-	})
+	mirrored := v.openable()
 	opened := m.open(ctx, v.snapshot, mirrored, v.matches(schemasTopic) && !schemasRestored(v.snapshot))
 	for _, x := range opened.aborted {
 		m.progress.noteTopic(x.topic, "aborted a transaction that a producer of the source had left open")
@@ -52,10 +57,83 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 		errs = append(errs, verdict(knownDefects(m.store.state, t)))
 	}
 	errs = append(errs, m.checkSourceIdle(ctx, v.with(actionFollow)))
+	opened.topics = append(namesOf(v.unfinished()), opened.topics...)
+	if opened.err == nil {
+		errs = append(errs, m.finish(ctx, opened.topics))
+	}
 	if m.Show != nil {
 		m.Show(m.progress.rows(m.streams), m.progress.takeNotes())
 	}
 	return opened.topics, errors.Join(errs...)
+}
+
+// openable returns the topics that a planned cutover opens, including those whose failures are waived.
+func (s *snapshot) openable() []*topic {
+	return slices.DeleteFunc(slices.Clone(s.topics), func(t *topic) bool {
+		return t.target == nil || !t.target.settings.mirrored() || t.action == actionSkip
+	})
+}
+
+// unfinished returns the topics that an interrupted cutover has opened. s may be nil.
+func (s *snapshot) unfinished() []*topic {
+	return slices.DeleteFunc(cmp.Or(s, &snapshot{}).with(actionNone), func(t *topic) bool { return t.record == nil || !t.record.Unfinished })
+}
+
+// resume takes the last steps of a cutover that was interrupted after it had opened all topics.
+func (m *mirror) resume(ctx context.Context) ([]string, error) {
+	err := m.target.endOrphans(ctx, namesOf(m.last.with(actionNone)))
+	names := namesOf(m.last.unfinished())
+	if err != nil || len(names) == 0 {
+		return names, cmp.Or(err, errAllCutOver)
+	}
+	v, err := m.verify(ctx)
+	if err != nil {
+		return names, err
+	}
+	return names, errors.Join(verdict(v.checks), m.finish(ctx, names))
+}
+
+// finish records that the cutover of some topics is complete.
+func (m *mirror) finish(ctx context.Context, names []string) error {
+	var entries []entry
+	for _, name := range names {
+		r := m.store.topics[topicKey(name)]
+		r.Unfinished = false
+		entries = append(entries, entry{topicKey(name), r})
+	}
+	return m.store.write(ctx, entries)
+}
+
+// checkOpening has the target validate the requests that open the topics, so that it accepts all of them or gets none.
+func (in *inspection) checkOpening(ctx context.Context) []Check {
+	plans := map[string]settingsPlan{}
+	for _, t := range in.s.openable() {
+		plans[t.name], _ = in.openingPlan(ctx, t, true)
+	}
+	return refusals("mirror/open/", in.target.alterState(ctx, plans, true))
+}
+
+// refusals returns a row for each topic whose state cannot be changed.
+func refusals(prefix string, failures map[string]error) (checks []Check) {
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		checks = append(checks, newCheck("access", prefix+name, "", "refused", Differs, failures[name].Error()))
+	}
+	return checks
+}
+
+// openingPlan returns the plan that opens a topic, and whether the built-in schema registry adopts it.
+func (m *mirror) openingPlan(ctx context.Context, t *topic, schemasVerified bool) (p settingsPlan, adopts bool) {
+	p = mirrorPlan(false)
+	if t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name) { // an older release skips no IDs
+		return p, false
+	}
+	if schemasVerified { // the broker counts a takeover unless the request has the count
+		p = p.withState(registryTakeovers, t.target.settings[registryTakeovers].value)
+	}
+	if (m.purpose == forForce || m.purpose == forSwitch) && t.record != nil && t.record.Registry {
+		return p.withState(registryManaged, "true"), true
+	}
+	return p, false
 }
 
 // restoredEpoch is the least leader epoch that a restore gives a partition (meta.GenerationEpochs).
@@ -79,7 +157,7 @@ type opening struct {
 
 // open records where some mirror topics of a snapshot end, lets producers write to them, and ends the transactions that
 // the source has left open. Unless schemasVerified, the schema registry then skips the IDs that the source may have
-// assigned. With Force, a built-in registry continues the source's.
+// assigned. In a failover or a switch, a built-in registry continues the source's.
 func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemasVerified bool) (o opening) {
 	var names []string
 	var records []entry
@@ -91,26 +169,25 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		}
 		r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), Inherited: true})
 		r.SourceCluster = cmp.Or(t.sourceCluster, r.SourceCluster)
-		r.CutoverEnds = endsOf(t.target)
-		names, records, plans[t.name] = append(names, t.name), append(records, entry{topicKey(t.name), r}), mirrorPlan(false)
-		switch {
-		case t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name): // an older release skips no IDs
-		case schemasVerified: // the broker counts a takeover unless the request has the count
-			plans[t.name] = plans[t.name].withState(registryTakeovers, t.target.settings[registryTakeovers].value)
-		case m.Force && r.Registry:
-			plans[t.name], o.adopted = plans[t.name].withState(registryManaged, "true"), true
-		}
+		r.CutoverEnds, r.Unfinished, r.Deleted = endsOf(t.target), !m.Force, deletion{}
+		names, records = append(names, t.name), append(records, entry{topicKey(t.name), r})
+		plan, adopts := m.openingPlan(ctx, t, schemasVerified)
+		plans[t.name], o.adopted = plan, o.adopted || adopts
 	}
 	if err := m.store.write(ctx, records); err != nil {
 		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
 	}
 	open, _ := m.target.orphans(ctx, names) // only for the report: endOrphans looks again, and returns the error
-	failures := m.target.alterState(ctx, plans)
+	m.opening = true
+	failures := m.target.alterState(ctx, plans, false)
 	var errs []error
 	for _, name := range names {
 		if errs = append(errs, failures[name]); failures[name] == nil {
 			o.topics = append(o.topics, name)
 		}
+	}
+	if len(failures) > 0 {
+		errs = append(errs, errors.New("run the command again to open the remaining topics"))
 	}
 	errs = append(errs, m.checkNotReplaced(ctx, s, o.topics))
 	o.aborted = slices.DeleteFunc(open, func(x orphan) bool { return failures[x.topic] != nil })

@@ -50,10 +50,10 @@ func (s *state) selectionsOf(cluster string) (all []selection) {
 	return all
 }
 
-// differencesOf returns what the mirrors of a source found last, and whether any has recorded that.
-func (s *state) differencesOf(cluster string) (all []Check, recorded bool) {
+// differencesOf returns what the mirrors of some sources found last, and whether any has recorded that.
+func (s *state) differencesOf(clusters []string) (all []Check, recorded bool) {
 	for key, checks := range s.differences {
-		if key.Cluster == cluster {
+		if slices.Contains(clusters, key.Cluster) {
 			all, recorded = append(all, checks...), true
 		}
 	}
@@ -66,7 +66,42 @@ func sortedDifferences(checks []Check) []Check {
 	slices.SortFunc(checks, func(a, b Check) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Detail, b.Detail))
 	})
-	return slices.Compact(checks)
+	return slices.CompactFunc(checks, sameRow)
+}
+
+func sameRow(a, b Check) bool {
+	return a.String() == b.String() && a.Source == b.Source && a.Target == b.Target
+}
+
+// union returns the rows of both lists, each once. The result of a later row replaces that of an equal, earlier one.
+func union(checks, more []Check) (all []Check) {
+	positions := map[string]int{}
+	for _, c := range slices.Concat(checks, more) {
+		if at, ok := positions[c.String()]; ok {
+			all[at] = c
+		} else {
+			positions[c.String()] = len(all)
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// nextDifferences returns the lasting differences after a comparison that has found some rows. One that met transient
+// errors has not seen everything, so it removes none of the earlier differences.
+func nextDifferences(earlier, found []Check, transientErrors int, waivers []Waiver) []Check {
+	next := slices.Clone(found)
+	if transientErrors > 0 {
+		renewed := map[[2]string]bool{}
+		for _, c := range found {
+			if c.Result == Differs {
+				renewed[[2]string{c.Kind, c.Name}] = true
+			}
+		}
+		next = append(next, slices.DeleteFunc(slices.Clone(earlier), func(c Check) bool { return renewed[[2]string{c.Kind, c.Name}] })...)
+	}
+	waive(next, waivers)
+	return sortedDifferences(next)
 }
 
 // report notes an error that concerns a part of a round. kind is that of the check which it keeps from passing.
@@ -93,39 +128,30 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 	f := &m.found
 	resources := len(s.with(actionFollow)) + len(s.groups)
 	if len(f.installation) > 0 || resources != f.resources || time.Since(f.compared) >= installationInterval {
-		checks, err := m.checkInstallation(ctx, s, Differs)
-		if err == nil {
-			var permissions []Check
-			permissions, err = m.target.checkPermissions(ctx, namesOf(s.with(actionFollow)))
-			checks = slices.Concat(checks, permissions, m.target.checkProducerIDs(ctx, Differs))
-		}
-		if err == nil {
-			var hidden []Check
-			hidden, err = m.checkVisibility(ctx, s, Differs)
-			checks = append(checks, hidden...)
-		}
-		m.report("access", err)
-		if err == nil {
-			waive(checks, m.Waivers)
-			f.installation, f.compared, f.resources = sortedDifferences(checks), time.Now(), resources
+		transient := 0
+		checks := slices.DeleteFunc(m.inspect(ctx, forReady, s, nil), func(c Check) bool {
+			if c.Result != Differs || c.Err == nil || permanent(c.Err) {
+				return false
+			}
+			transient++
+			m.report(c.Kind, c.Err)
+			return true
+		})
+		f.installation = nextDifferences(f.installation, checks, transient, m.Waivers)
+		if transient == 0 {
+			f.compared, f.resources = time.Now(), resources
 		}
 	}
 	m.differs(f.installation...)
 }
 
-// recordDifferences ends a round. One that could not see everything removes no difference.
+// recordDifferences ends a round.
 func (m *mirror) recordDifferences(ctx context.Context, s *snapshot) error {
 	key := differencesKey(s.sourceCluster, m.selection)
 	was, recorded := m.store.differences[key]
-	if len(m.found.transient) > 0 {
-		m.differs(slices.DeleteFunc(slices.Clone(was), func(old Check) bool {
-			return slices.ContainsFunc(m.found.round, func(c Check) bool { return c.Kind == old.Kind && c.Name == old.Name })
-		})...)
-	}
-	waive(m.found.round, m.Waivers)
-	now := sortedDifferences(m.found.round)
-	now = now[:min(len(now), maxRecordedDifferences)]
-	if recorded && slices.Equal(was, now) {
+	m.found.round = nextDifferences(was, m.found.round, len(m.found.transient), m.Waivers)
+	now := m.found.round[:min(len(m.found.round), maxRecordedDifferences)]
+	if recorded && slices.EqualFunc(was, now, sameRow) {
 		return nil
 	}
 	return m.store.write(ctx, []entry{{key, now}})
@@ -145,7 +171,9 @@ func (m *mirror) publishDifferences(now time.Time) {
 	waive(checks, m.Waivers)
 	checks = sortedDifferences(checks)
 	for _, c := range checks {
-		if c.Source != "?" { // otherwise it is an error, which has been noted
+		if c.Err != nil {
+			m.progress.note(c.Detail)
+		} else {
 			m.progress.note(c.String())
 		}
 	}

@@ -13,13 +13,15 @@
 //	            lease.go      for how long gaps in the source are harmless
 //	            audit.go      whether a copy lacks a tombstone or marker that the source has removed
 //	            rebuild.go    how such a copy is replaced
+//	            deletion.go   when a topic counts as deleted, and when its copy expires
+//	            permissions.go the ACLs that a mirror needs
 //	            settings.go   topic settings to change
 //	            offsets.go    committed offsets to change
 //	            acls.go       ACLs to create and delete
 //	            quotas.go     client quotas to change
 //	            reversal.go   what a former primary has that the new one lacks
 //	            access.go     whether applications can use the target
-//	            compare.go    the verification table; waivers.go accepts differences in it
+//	            compare.go    the rows of a verification; waivers.go accepts differences
 //	            state.go      what must survive a restart
 //	            currency.go   up to which time a copy is known to be complete
 //	            shortfall.go  which records a forced cutover is known to leave on the source
@@ -27,11 +29,12 @@
 //	            store.go      the state, in a compacted topic
 //	            snapshot.go   reading both clusters; zip.go reads two logs side by side
 //	            reconcile*.go one round
+//	            checks.go     the table of all checks, and its runner; verify*.go has the checks
 //	            differences.go what keeps the target from taking over
 //	            replicator.go the streams
 //	            back.go       the rounds of a failback; failback.go writes to a cluster that is not StreamBus
 //	            reverse.go    making a former primary a target; saved.go writes its records to files
-//	            run.go, verify*.go, cutover.go, failover.go, deadline.go, progress.go
+//	            run.go, cutover.go, switch.go, failover.go, deadline.go, progress.go
 //
 // Several processes may work on the same topics: a cutover usually runs beside a mirror. The broker skips batches that
 // it already has, and every other change is idempotent.

@@ -26,7 +26,7 @@ type failover struct {
 	verified *verification // nil unless every check could be made
 	cause    error         // why there is no verification
 	failed   failedWrites
-	omitted  []Check // what checkOmissions has found in any round
+	omitted  []Check // what the checks that need the source have found in any round
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
@@ -52,28 +52,29 @@ func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 	if s == nil || ctx.Err() != nil { // a partition's error has its row
 		return nil, fmt.Errorf("no topic was cut over: %w", cmp.Or(ctx.Err(), err))
 	}
-	opening := slices.Concat(s.with(actionOpen), s.with(actionSalvage))
+	opening, checks := s.forced(), union(f.omitted, f.inspect(ctx, forForce, s, f))
 	switch done := namesOf(s.with(actionNone)); {
 	case len(opening) == 0 && len(done) > 0:
 		return nil, errors.Join(errAllCutOver, m.target.endOrphans(ctx, done))
+	case len(opening) == 0 && len(s.deleted()) > 0:
+		return nil, fmt.Errorf("no topic was cut over: %w", errAllDeleted)
 	case len(opening) == 0:
-		return nil, fmt.Errorf("no topic was cut over: %w", errors.Join(f.cause, verdict(f.compare(ctx, s, nil)),
+		return nil, fmt.Errorf("no topic was cut over: %w", errors.Join(f.cause, verdict(checks),
 			errors.New("the target has no record of a selected mirror topic; check --bootstrap-server, or name them with --topic")))
 	}
-	checks := f.compare(ctx, s, opening)
 
 	ctx = context.WithoutCancel(ctx) // from here on an interrupt would only leave the work half done
 	o := m.open(ctx, s, opening, false)
 	for _, x := range o.aborted {
-		checks = append(checks, Check{"transaction", x.partitionID.String(), "?", fmt.Sprint(x.producer.CurrentTxnStartOffset, ".."), Note,
-			"aborted here; the source may have committed it, and so may other partitions"})
+		checks = append(checks, newCheck("transaction", x.partitionID.String(), "?", fmt.Sprint(x.producer.CurrentTxnStartOffset, ".."), Note,
+			"aborted here; the source may have committed it, and so may other partitions"))
 	}
 	if slices.Contains(o.topics, schemasTopic) {
 		detail := "the built-in schema registry is read-only until `streambus schema adopt`"
 		if o.adopted {
 			detail = "the built-in schema registry has adopted it, and skips the IDs that the source may have assigned"
 		}
-		checks = append(checks, Check{"registry", schemasTopic, "?", "", Note, detail})
+		checks = append(checks, newCheck("registry", schemasTopic, "?", "", Note, detail))
 	}
 	if m.Report != nil {
 		m.Report(union(cmp.Or(f.verified, &verification{}).checks, checks))
@@ -141,7 +142,7 @@ func (f *failover) catchUp(ctx context.Context) error {
 		return err
 	case v == nil:
 		f.cause = cmp.Or(context.Cause(attempt), err)
-	case slices.ContainsFunc(v.checks, func(c Check) bool { return c.Result == Differs && c.Source == "?" }):
+	case slices.ContainsFunc(v.checks, func(c Check) bool { return c.Result == Differs && c.Err != nil }):
 		f.cause = err
 	default:
 		f.verified = v
@@ -160,9 +161,8 @@ func (f *failover) reconcile(ctx context.Context, final bool) (*snapshot, error)
 		s, err = f.mirror.reconcile(ctx, final)
 	}
 	if err == nil {
-		omitted, err := f.checkOmissions(ctx, s, Differs)
-		f.omitted = union(f.omitted, omitted)
-		f.report("access", err)
+		// A source that fails during a check is what a forced cutover expects.
+		f.omitted = union(f.omitted, slices.DeleteFunc(f.inspect(ctx, forForce, s, nil), func(c Check) bool { return c.Err != nil }))
 	}
 	return s, err
 }
@@ -297,19 +297,21 @@ func (f *failover) observeTarget(ctx context.Context) (*snapshot, error) {
 		case t.name == schemasTopic && len(f.selection) == 0 && (t.record == nil || !t.record.Registry):
 			s.unselected = append(s.unselected, t.name)
 			continue
-		case live != nil && live.phase == phaseStopped && t.sourceCluster == f.last.sourceCluster:
+		case live != nil && (live.phase == phaseStopped || live.phase == phaseRecreated) && t.sourceCluster == f.last.sourceCluster:
 			t.phase, t.action, t.err = live.phase, actions[live.phase][commandForce], live.err
+		case t.phase == phaseDeleted && (f.OpenDeleted || slices.Contains(f.selection.literals(), t.name)):
+			t.action, t.err = actionOpen, nil
 		}
 		delete(seen, t.name)
 		s.topics, sides[t.name] = append(s.topics, t), t.target
 	}
 	for _, name := range f.selection.literals() {
-		if sides[name] == nil {
+		if sides[name] == nil && !f.store.topics[topicKey(name)].Deleted.recorded() {
 			return nil, permanentf("the target has no mirror topic %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(seen)) {
-		if t := seen[name]; actions[t.phase][commandForce] == actionRefuse {
+		if t := seen[name]; t.action != actionSkip && actions[t.phase][commandForce] == actionRefuse {
 			s.topics = append(s.topics, &topic{name: name, action: actionRefuse,
 				err: cmp.Or(t.err, fmt.Errorf("topic %s does not exist on the target", name))})
 		}
@@ -318,145 +320,5 @@ func (f *failover) observeTarget(ctx context.Context) (*snapshot, error) {
 	return s, ctx.Err()
 }
 
-// compare returns the rows that say what the target may lack once it has opened some topics of a snapshot.
-func (f *failover) compare(ctx context.Context, s *snapshot, opening []*topic) (checks []Check) {
-	var waivable []Check
-	for _, t := range slices.Concat(s.with(actionSalvage), s.with(actionRefuse)) {
-		waivable = append(waivable, Check{"topic", t.name, "?", partitionCount(t.target), Differs, t.err.Error()})
-	}
-	waivable = append(waivable, f.target.checkRecordedTopics(ctx, f.store.state, f.sources, f.selection)...)
-	if len(opening) == 0 {
-		return waivable
-	}
-	seen := f.seen()
-	for _, t := range opening {
-		waivable = append(waivable, uncertainties(f.store.state, t, time.Now())...)
-		checks = append(append(checks, knownDefects(f.store.state, t)...), shortfalls(t, seen[t.name], f.failed)...)
-	}
-	for key, old := range f.store.oldCopies {
-		if slices.Contains(f.sources, old.SourceCluster) && (len(f.selection) == 0 || f.selection.includes(old.Topic)) &&
-			(f.verified == nil || !f.verified.matches(old.Topic)) {
-			checks = append(checks, Check{"topic", old.Topic, "?", "", Differs,
-				"it was being mirrored again, and may lack records; its earlier copy is in topic " + key.Name})
-		}
-	}
-	if len(s.unselected) > 0 {
-		waivable = append(waivable, Check{"topic", schemasTopic, "?", "", Differs,
-			"it belongs to another schema registry, and stays a mirror topic; cut it over with --topic " + schemasTopic})
-	}
-	if f.verified == nil {
-		waivable = append(waivable, f.compareUnverified(ctx, s, opening)...)
-	} else { // Force accepts its differences, unless they leave a topic closed
-		waivable = append(waivable, f.target.checkUsable(ctx, namesOf(opening), true)...)
-	}
-	waivable = union(waivable, f.omitted)
-	if errors.Is(f.cause, errTargetSlow) {
-		checks = append(checks, unknown("topic", "*", f.cause))
-	}
-	waivable = slices.DeleteFunc(waivable, func(c Check) bool { // the mirror recorded it, perhaps before an upgrade
-		return c.Kind == "broker" && strings.HasPrefix(c.Name, "producer-ids/")
-	})
-	waivable = append(waivable, f.target.checkProducerIDs(ctx, Differs)...)
-	waive(waivable, f.Waivers)
-	return append(waivable, checks...)
-}
-
-// union returns checks, followed by those of more that are not among them.
-func union(checks, more []Check) []Check {
-	seen := map[Check]bool{}
-	for _, c := range checks {
-		seen[c] = true
-	}
-	return slices.Concat(checks, slices.DeleteFunc(slices.Clone(more), func(c Check) bool { return seen[c] }))
-}
-
-// compareUnverified returns what the target alone can tell in place of a verification.
-func (f *failover) compareUnverified(ctx context.Context, s *snapshot, opening []*topic) []Check {
-	checks := []Check{{"cluster", s.sourceCluster, "?", "", Note, "nothing is verified: " + strings.ReplaceAll(f.cause.Error(), "\n  ", " ")}}
-	compared := false
-	for _, cluster := range f.sources {
-		differences, recorded := f.store.differencesOf(cluster)
-		compared = compared || recorded
-		for _, c := range differences {
-			if name, ok := c.topic(); !ok || len(f.selection) == 0 || f.selection.includes(name) {
-				checks = append(checks, c)
-			}
-		}
-	}
-	checks = union(checks, f.target.checkUsable(ctx, namesOf(opening), compared))
-	return append(checks, f.checkMissingOffsets(ctx, s.sourceCluster, opening)...)
-}
-
-// uncertainties returns the rows that say up to which time a topic is current.
-func uncertainties(s *state, t *topic, now time.Time) []Check {
-	since := func(what string, at time.Time) string {
-		if at.IsZero() {
-			return what + ": no mirror has recorded that they were ever current"
-		}
-		return fmt.Sprintf("%s: current as of %s, %v ago; later ones may be missing",
-			what, at.UTC().Format(time.RFC3339), now.Sub(at).Round(time.Second))
-	}
-	c := s.currencyOf(t)
-	checks := []Check{
-		{"topic", t.name, "?", partitionCount(t.target), Note, since("records", c.Records)},
-		{"group", "*/" + t.name, "?", "", Note, since("committed offsets", c.Offsets)},
-	}
-	if c.Records.IsZero() {
-		checks[0].Result = Differs
-	}
-	for _, l := range t.target.logs {
-		if _, ok := s.copyOf(t, l.index); !ok && strings.Contains(t.target.settings["cleanup.policy"].value, "compact") {
-			checks = append(checks, Check{"partition", l.String(), "?", "", Note,
-				"no audit has compared it with the source, so it may have keys that the source had deleted"})
-		}
-	}
-	return checks
-}
-
-// knownDefects returns a row for each partition that is on record as incomplete or stale.
-func knownDefects(s *state, t *topic) (checks []Check) {
-	for i, l := range t.target.logs {
-		defect := func(detail string) { checks = append(checks, Check{"partition", l.String(), "?", "", Differs, detail}) }
-		if t.record != nil && i < len(t.record.Emptied) && l.err == nil && l.end < t.record.Emptied[i] {
-			defect(fmt.Sprintf("%s was emptied by `streambus mirror reverse`, and lacks the source's offsets from %d to at least %d",
-				l.partitionID, l.end, t.record.Emptied[i]-1))
-		}
-		if r, ok := s.copyOf(t, l.index); ok && !r.Proven {
-			defect(staleError{id: l.partitionID, why: cmp.Or(r.Stale, unconfirmed), cutOver: true}.Error())
-		}
-	}
-	return checks
-}
-
-// checkMissingOffsets names the groups that have consumed a topic, but lack an offset for one of its partitions.
-func (m *mirror) checkMissingOffsets(ctx context.Context, cluster string, topics []*topic) (checks []Check) {
-	listed, err := m.target.listGroups(ctx)
-	if err != nil {
-		return []Check{{"group", "*", "?", "?", Note, err.Error()}}
-	}
-	names := slices.Sorted(slices.Values(m.store.groups(cluster)))
-	groups := m.target.fetchGroups(ctx, names, func(name string) bool { return listed[name].share })
-	for _, name := range names {
-		if err := groups[name].err; err != nil {
-			checks = append(checks, Check{"group", name, "?", "?", Note, err.Error()})
-			continue
-		}
-		var missing []string
-		for _, t := range topics {
-			if len(m.store.claims[offsetsKey(cluster, name, t.name)]) == 0 {
-				continue
-			}
-			for _, l := range t.target.logs {
-				if groups[name].of(l.partitionID) == noCommit {
-					missing = append(missing, l.String())
-				}
-			}
-		}
-		if len(missing) > 0 {
-			checks = append(checks, Check{"group", name, "?", "-", Note,
-				"it has no offset for " + text.Abridge(missing, 5, ", ") + ", so auto.offset.reset applies"})
-		}
-	}
-	return append(checks, Check{"group", "*", "?", fmt.Sprintf("groups=%d", len(names)), Note,
-		"auto.offset.reset applies to any group whose offsets were never mirrored"})
-}
+// forced returns the topics that a forced cutover opens.
+func (s *snapshot) forced() []*topic { return slices.Concat(s.with(actionOpen), s.with(actionSalvage)) }

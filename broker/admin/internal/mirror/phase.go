@@ -21,6 +21,8 @@ const (
 	phaseReplaced                // the same, but one of them has been deleted or re-created since it was mirrored
 	phaseReversing               // Reverse has fenced the target's topic, and has not finished
 	phaseUnrelated               // the target has an ordinary topic that was never mirrored between the two
+	phaseDeleted                 // the source has deleted the topic that the target's mirror topic continues
+	phaseRecreated               // the same, and it has a new topic of that name
 	phaseCount
 )
 
@@ -64,6 +66,8 @@ var actions = [phaseCount][commandCount]action{
 	phaseReplaced:   {actionRefuse, actionRefuse, actionReplace, actionRefuse},
 	phaseReversing:  {actionRefuse, actionSalvage, actionCompare, actionRefuse},
 	phaseUnrelated:  {actionRefuse, actionRefuse, actionReplace, actionFollow},
+	phaseDeleted:    {actionSkip, actionSkip, actionSkip, actionRefuse},
+	phaseRecreated:  {actionRefuse, actionSalvage, actionSkip, actionRefuse},
 }
 
 // history is what the states of both clusters say about a topic, besides the target's record of it.
@@ -75,7 +79,8 @@ type history struct {
 	// The rest comes from the source's state. It is zero if the source has none, or if nothing depends on it.
 	theirs         topicRecord // of any incarnation of the source's topic
 	theirReversal  reversal
-	sourceIsTarget bool // the source mirrors some topic of the target
+	handover       string // the ID of the topic that Switch has fenced on the source
+	sourceIsTarget bool   // the source mirrors some topic of the target
 }
 
 // historyOf looks a topic up in the target's state and in the source's.
@@ -85,6 +90,7 @@ func historyOf(name, sourceCluster, targetCluster string, ours, theirs *state) h
 		reversal:       ours.reversals[reversalKey(sourceCluster, name)],
 		theirs:         theirs.topics[topicKey(name)],
 		theirReversal:  theirs.reversals[reversalKey(targetCluster, name)],
+		handover:       theirs.handovers[handoverKey(targetCluster, name)],
 		sourceIsTarget: theirs.sources[targetCluster],
 	}
 }
@@ -108,6 +114,11 @@ func (t *topic) takenOver() bool {
 
 // reversalDue reports whether Reverse has yet to begin or to finish with the topic.
 func (t *topic) reversalDue() bool { return t.takenOver() || t.reversal.Pending != "" }
+
+// handingOver reports whether Switch has fenced the source's topic. It looks like a mirror topic, but is still the original.
+func (t *topic) handingOver() bool {
+	return t.source != nil && t.source.settings.mirrored() && t.handover != "" && t.handover == t.source.id.String()
+}
 
 // mirrorsTarget reports whether the source's topic is a mirror topic of the target. A new one has no record yet.
 func (t *topic) mirrorsTarget() bool {
@@ -159,7 +170,7 @@ func phaseOf(t *topic) (phase, error) {
 		return phaseCutOver, permanentf("topic %s was cut over to this cluster last: exchange --from and --bootstrap-server", t.name)
 	case sourceErr != nil:
 		return phaseUnknown, sourceErr
-	case t.mirrorsTarget():
+	case t.mirrorsTarget() && !t.handingOver():
 		return phaseBackwards, permanentf("topic %s of --from is a mirror of this cluster's, and has not been cut over", t.name)
 	case !exists && t.source == nil:
 		return phaseAbsent, permanentf("topic %s does not exist on the source, or the principal lacks DESCRIBE on it", t.name)
@@ -167,6 +178,8 @@ func phaseOf(t *topic) (phase, error) {
 		return phaseMissing, permanentf("topic %s does not exist on the target", t.name)
 	case wasSource && t.describesSource():
 		return phaseSuperseded, permanentf("the source has taken topic %s over from the target; run `streambus mirror reverse`", t.name)
+	case mirrored && t.sourceDeleted():
+		return t.deletedPhase()
 	case mirrored:
 		if err := t.checkIdentity(); err != nil {
 			return phaseStopped, err

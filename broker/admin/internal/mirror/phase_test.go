@@ -57,6 +57,11 @@ func (w *world) do(step string) {
 		w.create(c)
 	case "delete":
 		c.topic = nil
+	case "grow":
+		c.topic.logs = append(c.topic.logs, partitionLog{})
+	case "handover":
+		c.state.handovers[handoverKey(other.id, "t")] = c.topic.id.String()
+		c.setMirrored(true)
 	case "hide":
 		c.topic.err = errors.New("hidden")
 	case "mirror":
@@ -102,21 +107,24 @@ var stages = []struct {
 	{"create:a", [...]string{
 		"missing unrelated", "absent absent", "missing unrelated", "missing unrelated", "unrelated unrelated", "absent absent"}},
 	{stepsMirrored, [...]string{
-		"following backwards", "stopped backwards", "stopped backwards", "missing unrelated", "unrelated unrelated", "absent absent"}},
+		"following backwards", "deleted backwards", "recreated backwards", "missing unrelated", "unrelated unrelated", "absent absent"}},
+	{stepsMirrored + " grow:b", [...]string{
+		"stopped backwards", "deleted backwards", "recreated backwards", "missing unrelated", "unrelated unrelated", "absent absent"}},
 	{stepsCutOver, [...]string{
 		"cut-over superseded", "cut-over missing", "cut-over replaced", "missing replaced", "unrelated replaced", "absent absent"}},
 	{stepsCutOver + " fence:a", [...]string{
 		"cut-over reversing", "cut-over missing", "cut-over replaced", "missing reversing", "unrelated reversing", "absent absent"}},
 	{stepsReversed, [...]string{
-		"cut-over following", "cut-over missing", "cut-over unrelated", "backwards stopped", "backwards stopped", "absent absent"}},
+		"cut-over following", "cut-over missing", "cut-over unrelated", "backwards deleted", "backwards recreated", "absent absent"}},
 	{stepsReversed + " cutover:a", [...]string{
 		"superseded cut-over", "replaced missing", "replaced unrelated", "missing cut-over", "replaced cut-over", "absent absent"}},
 	{stepsReversed + " cutover:a fence:b finish:b", [...]string{
-		"following cut-over", "stopped backwards", "stopped backwards", "missing cut-over", "unrelated cut-over", "absent absent"}},
+		"following cut-over", "deleted backwards", "recreated backwards", "missing cut-over", "unrelated cut-over", "absent absent"}},
 }
 
 var phaseNames = [phaseCount]string{
 	"unknown", "absent", "missing", "following", "stopped", "cut-over", "backwards", "superseded", "replaced", "reversing", "unrelated",
+	"deleted", "recreated",
 }
 
 // TestPhases creates, deletes and re-creates a topic on either cluster in each stage, and checks each command's action in
@@ -169,7 +177,7 @@ func violation(t *topic, c command) string {
 		return "it continues another topic"
 	case (a == actionOpen || a == actionSalvage) && !isMirror(t.target):
 		return "it opens an ordinary topic"
-	case c == commandForce && isMirror(t.target) && t.phase != phaseBackwards && a != actionOpen && a != actionSalvage:
+	case c == commandForce && isMirror(t.target) && t.phase != phaseBackwards && t.phase != phaseDeleted && a != actionOpen && a != actionSalvage:
 		return "it leaves a mirror topic closed"
 	case c == commandReverse && t.target != nil && !isMirror(t.target) && a != actionRefuse && a != actionCompare && a != actionReplace:
 		return "it silently leaves a topic that accepts producers"
@@ -199,6 +207,18 @@ func TestLimitReversal(t *testing.T) {
 		limitReversal(topics, c.selected, c.mirrors)
 		if topics[0].action != c.want {
 			t.Errorf("%s: action %d, want %d: %v", name, topics[0].action, c.want, topics[0].err)
+		}
+	}
+}
+
+// A topic that a switch has fenced stays the source, also on a cluster that has been the target before.
+func TestHandoverPhases(t *testing.T) {
+	for _, before := range []string{stepsMirrored, stepsReversed + " cutover:a fence:b finish:b"} {
+		for steps, want := range map[string]string{" handover:a": "following backwards", " handover:a cutover:b": "cut-over superseded"} {
+			w := newWorld(before + steps)
+			if got := phaseNames[w.b.view(w.a, commandMirror).phase] + " " + phaseNames[w.a.view(w.b, commandReverse).phase]; got != want {
+				t.Errorf("%s: %s, want %s", before+steps, got, want)
+			}
 		}
 	}
 }

@@ -28,6 +28,7 @@ type Status struct {
 	Rows            []Row
 	OffsetsCaughtUp time.Time // when the committed offsets of all groups were last mirrored
 	MissingUsers    int       // -1 if unknown
+	DeletedTopics   int       // whose copies the target keeps
 	Differences     []Check   // those that lag does not explain, and that no waiver covers
 }
 

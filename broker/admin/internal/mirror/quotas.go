@@ -101,12 +101,12 @@ func compareQuotas(changes []quotaChange, err error) (checks []Check) {
 	}
 	for _, c := range changes {
 		if c.applies() {
-			checks = append(checks, Check{"quota", c.String(), format(c.source), format(c.target), Differs,
-				"`streambus mirror --quotas` changes it, or says why the target refuses"})
+			checks = append(checks, newCheck("quota", c.String(), format(c.source), format(c.target), Differs,
+				"`streambus mirror --quotas` changes it, or says why the target refuses"))
 		}
 	}
 	if len(checks) == 0 {
-		return []Check{{"quota", "*", "", "", OK, ""}}
+		return []Check{newCheck("quota", "*", "", "", OK, "")}
 	}
 	return checks
 }

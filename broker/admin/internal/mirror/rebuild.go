@@ -25,6 +25,14 @@ type oldCopy struct {
 	TargetID      string `json:"target_id"`
 	SourceCluster string `json:"source_cluster"`
 	SourceID      string `json:"source_id"`
+
+	// Deleted is set if the source has deleted the topic. No new copy supersedes this one then, and it expires instead.
+	Deleted deletion `json:"deleted,omitzero"`
+}
+
+// replacing reports whether the topic of an old copy is still to get the new copy that replaces it.
+func (s *state) replacing(old oldCopy) bool {
+	return !old.Deleted.recorded() || (old.Deleted.Recreated && s.topics[topicKey(old.Topic)].TargetID == old.TargetID)
 }
 
 func oldCopyKey(sibling string) stateKey { return stateKey{Kind: kindOldCopy, Name: sibling} }
@@ -35,10 +43,19 @@ func siblingName(topic string, id topicID) string {
 	return fmt.Sprintf("%s%.200s.%s", oldCopyPrefix, topic, id)
 }
 
-// siblingsOf returns the sorted names of the topics that keep old copies of a topic.
+// sibling returns the name under which a topic is set aside. Brokers do not recognize that of a deleted topic, so clients
+// can auto-create the topic again.
+func (t *topic) sibling() string {
+	if t.phase == phaseDeleted {
+		return fmt.Sprintf("%s%.190s.%s.deleted", oldCopyPrefix, t.name, t.target.id)
+	}
+	return siblingName(t.name, t.target.id)
+}
+
+// siblingsOf returns the sorted names of the topics in which rebuilds keep old copies of a topic.
 func (s *state) siblingsOf(topic string) (names []string) {
 	for key, old := range s.oldCopies {
-		if old.Topic == topic {
+		if old.Topic == topic && !old.Deleted.recorded() {
 			names = append(names, key.Name)
 		}
 	}

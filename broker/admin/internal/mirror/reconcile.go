@@ -34,6 +34,9 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	if err := m.syncAudits(ctx, s); err != nil {
 		return nil, err
 	}
+	if err := m.syncDeletions(ctx, s); err != nil {
+		return nil, err
+	}
 	m.syncRebuilds(ctx, s)
 	m.syncOffsetRanges(ctx, s)
 	m.streams.start(ctx, m.newStreams(s, tails))
@@ -41,7 +44,7 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	m.progress.publish(s)
 	m.last = s
 	if len(s.with(actionFollow)) > 0 {
-		m.report("group", m.syncGroups(ctx, s, m.observeGroups, final))
+		m.report("group", m.syncGroups(ctx, s, final))
 		if m.ACLs {
 			m.report("acl", m.syncACLs(ctx, s))
 		}
@@ -51,12 +54,12 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 		if m.Quotas {
 			m.report("quota", m.syncQuotas(ctx, s))
 		}
-		if !m.cutover {
+		if !m.cutsOver() {
 			m.syncInstallation(ctx, s)
 		}
 	}
 	// The state comes last, and the status follows it, so a ready mirror has left a failover all that it needs.
-	if !m.cutover && len(s.topics) > len(s.with(actionNone))+len(s.with(actionSkip)) && ctx.Err() == nil {
+	if !m.cutsOver() && s.pending() && ctx.Err() == nil {
 		if err := m.recordDifferences(ctx, s); err != nil {
 			return nil, err
 		}
@@ -232,14 +235,18 @@ func (m *mirror) recordOf(t *topic, sourceCluster string) topicRecord {
 	if r.SourceID == "" {
 		r.SourceID = t.source.id.String()
 	}
-	r.Diverged = m.diverged[t.name]
+	r.Diverged, r.Deleted = m.diverged[t.name], deletion{}
 	delete(m.diverged, t.name)
 	return r
 }
 
-// dropRefused removes the values from a plan that the target refuses on their own.
+// dropRefused removes the values from a plan that the target refuses on their own. It keeps an exclusion from
+// buckets, so that the topic stops rather than have its records uploaded.
 func (m *mirror) dropRefused(ctx context.Context, topic string, p settingsPlan) {
 	for key, value := range p.set {
+		if bucketExclusions[key] != "" {
+			continue
+		}
 		pair := key + "=" + value
 		if _, known := m.refused[pair]; !known {
 			err := m.target.alterSettings(ctx, map[string]settingsPlan{topic: {set: map[string]string{key: value}}}, true)[topic]

@@ -180,7 +180,7 @@ func (m *mirror) auditUnproven(ctx context.Context, s *snapshot) error {
 				target.err = fmt.Errorf("compare the contents: %w", err)
 			case f.stale != "":
 				target.err = permanentError{staleError{id: source.partitionID, why: f.stale}}
-			case m.cutover:
+			case m.cutsOver() && !m.Rehearse:
 				proven = append(proven, entry{copyKey(source.partitionID), copyRecord{TargetID: t.target.id.String(), Proven: true}})
 			}
 		})

@@ -22,11 +22,10 @@ type groupChange struct {
 }
 
 // syncGroups makes the committed offsets converge.
-func (m *mirror) syncGroups(ctx context.Context, s *snapshot, observe func(context.Context, *snapshot) ([]*group, error),
-	final bool) error {
+func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error {
 	m.report("group", m.source.checkSeesAllGroups(ctx)) // every time, because an operator can revoke the permission
 	began, complete := time.Now(), true
-	groups, err := observe(ctx, s)
+	groups, err := m.observeGroups(ctx, s)
 	if err != nil {
 		return err
 	}

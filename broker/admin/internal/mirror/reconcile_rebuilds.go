@@ -16,9 +16,16 @@ import (
 // rebuildPause is how long a rebuild that only an operator can unblock waits before it reads the topic again.
 const rebuildPause = time.Minute
 
-// siblingSettings keep every batch of an old copy.
-var siblingSettings = map[string]string{
-	"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
+// maxRebuilds is how many topics are set aside at once.
+const maxRebuilds = 4
+
+// siblingSettings keep every batch of a topic's old copy, and keep it out of the bucket if the topic is.
+func siblingSettings(of settings) map[string]string {
+	set := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	if of.excludesBy(remoteStorageEnable) || of.excludesBy(remoteCopyDisable) {
+		set[remoteStorageEnable] = "false"
+	}
+	return set
 }
 
 // rebuildRun is steps R1 and R2 in the background. Its results may be read once done is closed.
@@ -53,22 +60,8 @@ func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 			}
 			continue
 		}
-		run := m.rebuilds[t.target.id]
-		if run != nil {
-			select {
-			case <-run.done:
-				m.reportAbout("topic", t.name, run.err)
-				if !permanent(run.err) || time.Since(run.ended) > rebuildPause {
-					run = nil
-				}
-			default:
-			}
-		}
-		if run == nil {
-			run = m.startRebuild(ctx, t, s.sourceCluster)
-		}
-		if runs[t.target.id] = run; run.blocked() {
-			m.reportAbout("topic", t.name, run.err)
+		if err := m.rebuild(ctx, t, runs); err != nil {
+			m.reportAbout("topic", t.name, err)
 			continue
 		}
 		for i := range t.target.logs {
@@ -77,28 +70,72 @@ func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 			m.streams.stop(l.partitionID)
 		}
 	}
+	// A forced cutover has no time to copy, and a copy that it finds in place may be the one that the operator wants.
+	for _, t := range s.deleted() {
+		switch {
+		case t.phase == phaseRecreated && m.purpose == forForce:
+			t.fail(permanentError{t.err})
+		case t.phase == phaseRecreated:
+			t.err = cmp.Or(m.rebuild(ctx, t, runs), t.err)
+		case m.cutsOver() && m.purpose != forForce && s.pending():
+			t.err = cmp.Or(m.rebuild(ctx, t, runs), fmt.Errorf("topic %s was deleted on the source", t.name))
+		}
+	}
 	m.rebuilds = runs
 }
 
-func (m *mirror) startRebuild(ctx context.Context, t *topic, sourceCluster string) *rebuildRun {
+// rebuild puts the run that sets a topic aside into runs, and starts one if necessary. It returns the error that blocks it.
+func (m *mirror) rebuild(ctx context.Context, t *topic, runs map[topicID]*rebuildRun) error {
+	run := m.rebuilds[t.target.id]
+	if run != nil {
+		select {
+		case <-run.done:
+			m.reportAbout("topic", t.name, run.err)
+			if !permanent(run.err) || time.Since(run.ended) > rebuildPause {
+				run = nil
+			}
+		default:
+		}
+	}
+	if run == nil {
+		run = m.startRebuild(ctx, t)
+	}
+	runs[t.target.id] = run
+	if run.blocked() {
+		return run.err
+	}
+	return nil
+}
+
+func (m *mirror) startRebuild(ctx context.Context, t *topic) *rebuildRun {
 	run, name, id := &rebuildRun{done: make(chan struct{})}, t.name, t.target.id
-	sibling := siblingName(name, id)
+	sibling, old := t.sibling(), oldCopy{name, id.String(), t.sourceCluster, t.record.SourceID, t.record.Deleted}
+	verb, note := "rebuild", "mirroring it again; topic "+sibling+" keeps the old copy until the new one is verified"
+	if old.Deleted.recorded() {
+		verb, note = "set aside", "moving its old copy to topic "+sibling+", which is kept until "+old.Deleted.KeptUntil.Format(time.RFC3339)
+	}
 	end := func(err error) {
 		if run.ended = time.Now(); err != nil {
-			run.err = fmt.Errorf("cannot rebuild topic %s: %w", name, err)
+			run.err = fmt.Errorf("cannot %s topic %s: %w", verb, name, err)
 		}
 		close(run.done)
 	}
-	err := m.checkRebuild(ctx, t, sibling, sourceCluster)
+	err := m.checkRebuild(ctx, t, sibling)
+	if err == nil && old.Deleted.recorded() {
+		err = m.protect(ctx, name, sibling)
+	}
 	if err == nil {
-		err = m.store.write(ctx, []entry{{oldCopyKey(sibling), oldCopy{name, id.String(), sourceCluster, t.record.SourceID}}})
+		err = m.store.write(ctx, []entry{{oldCopyKey(sibling), old}})
 	}
 	if err != nil {
 		end(err)
 		return run
 	}
-	m.progress.noteTopic(name, "mirroring it again; topic "+sibling+" keeps the old copy until the new one is verified")
+	m.progress.noteTopic(name, note)
 	m.streams.wg.Go(func() {
+		// The slots bound the memory when many topics are set aside at once.
+		m.rebuildSlots <- struct{}{}
+		defer func() { <-m.rebuildSlots }()
 		if end(m.setAside(ctx, name, id, sibling)); run.err == nil {
 			m.streams.requestRound()
 		}
@@ -107,10 +144,15 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic, sourceCluster strin
 }
 
 // checkRebuild returns an error if a rebuild needs an operator's decision.
-func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling, sourceCluster string) error {
-	if old := m.store.siblingsOf(t.name); len(old) >= maxOldCopies && !slices.Contains(old, sibling) {
+func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling string) error {
+	if old := m.store.siblingsOf(t.name); t.phase == phaseFollowing && len(old) >= maxOldCopies && !slices.Contains(old, sibling) {
 		return permanentf("%d new copies in a row have failed their audits: raise delete.retention.ms on the source", len(old))
 	}
+	return m.checkUnused(ctx, t.name, t.sourceCluster)
+}
+
+// checkUnused returns an error if a group has offsets of its own in a topic of the target, which a deletion would destroy.
+func (m *mirror) checkUnused(ctx context.Context, topic, sourceCluster string) error {
 	groups, err := m.listTargetGroups(ctx)
 	if err != nil {
 		return err
@@ -125,7 +167,7 @@ func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling, sourceClus
 			return all[name].err
 		}
 		for id := range all[name].offsets {
-			if id.topic == t.name {
+			if id.topic == topic {
 				return permanentf("group %s consumes it on the target, and would lose its offsets: stop the group, discard "+
 					"what it has built from the topic, and delete the group there", name)
 			}
@@ -142,7 +184,7 @@ func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling 
 		return err // without an error, another process was faster
 	}
 	partitions := map[string]int{sibling: len(old.logs)}
-	err = c.createMirrorTopics(ctx, partitions, old.replicas, siblingSettings)[sibling]
+	err = c.createMirrorTopics(ctx, partitions, old.replicas, siblingSettings(old.settings))[sibling]
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		if err = c.growTopics(ctx, partitions)[sibling]; errors.Is(err, kerr.InvalidPartitions) {
 			err = nil

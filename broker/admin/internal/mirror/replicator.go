@@ -87,6 +87,14 @@ func (r *replicator) retain(routes map[partitionID][2]route) {
 			delete(r.streams, id)
 		}
 	}
+	// What the replicator knows about a partition says nothing about that of a re-created topic.
+	for id, l := range r.leases {
+		if now, ok := routes[id]; ok && now[0].topicID != l.source.topicID {
+			delete(r.leases, id)
+			delete(r.blocked, id)
+			delete(r.caughtUp, id)
+		}
+	}
 	for id := range r.errs {
 		if _, ok := routes[id]; !ok {
 			delete(r.errs, id)

@@ -51,13 +51,15 @@ func limitReversal(topics []*topic, selected selection, mirrors []selection) {
 		unproven := t.phase == phaseUnrelated || (t.phase == phaseCutOver && t.record == nil)
 		switch {
 		case t.action == actionFinish && t.reversalDue():
+		case t.deletedBeforeCutover():
+			t.action, t.err = actionSkip, nil
 		case reversed(t):
 			t.action = actionNone
 		case t.action == actionFinish && named:
 			t.fail(fmt.Errorf("topic %s has not been cut over from this cluster to the source", t.name))
 		case t.action == actionFinish: // it is a mirror's business
 			t.action = actionSkip
-		case t.phase == phaseStopped:
+		case t.phase == phaseStopped || t.phase == phaseDeleted || t.phase == phaseRecreated:
 			t.err = errors.New("left as it is, because it is a mirror topic that does not follow the source")
 		case named:
 			if unproven {

@@ -58,7 +58,7 @@ type reverseTopic struct {
 // the source has none, after it has saved every record that the source lacks. A topic that fails does not stop the others,
 // and each step can be repeated.
 func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]Reversed, error) {
-	r := &reverser{mirror: newMirror(source, target, o.Options), save: o.Save, dryRun: o.DryRun}
+	r := &reverser{mirror: newMirror(source, target, o.Options, forOnce), save: o.Save, dryRun: o.DryRun}
 	defer r.showNotes()
 	topics, errs, err := r.plan(ctx)
 	if err != nil {
@@ -163,7 +163,7 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 	r.brokers = len(target.brokers)
 	names := slices.AppendSeq(slices.AppendSeq(r.selection.literals(), maps.Keys(source.topics)), maps.Keys(target.topics))
 	for key, pending := range r.store.reversals {
-		if key.Cluster == r.primary && pending.Pending != "" && (len(r.selection) == 0 || r.selection.includes(key.Name)) {
+		if key.Cluster == r.primary && pending.Pending != "" && r.selection.admits(key.Name) {
 			names = append(names, key.Name)
 		}
 	}
@@ -189,7 +189,12 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 		all = append(all, t)
 	}
 	limitReversal(all, r.selection, r.theirs.selectionsOf(r.former))
+	var deletions []entry
 	for _, t := range all {
+		// The mirror of the new direction must know of the deletion too, if it selects the topic by name.
+		if t.deletedBeforeCutover() && !r.dryRun {
+			deletions = append(deletions, entry{topicKey(t.name), topicRecord{SourceCluster: r.primary, Deleted: t.theirs.Deleted}})
+		}
 		switch t.action {
 		case actionRefuse:
 			errs = append(errs, t.err)
@@ -205,7 +210,7 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 		return nil, nil, errors.Join(append(errs, errors.New("no topic has been cut over from this cluster to the source: "+
 			"--from names the new primary, and --bootstrap-server the former one"))...)
 	}
-	return topics, errs, nil
+	return topics, errs, r.store.write(ctx, deletions)
 }
 
 func newReverseTopic(t *topic) *reverseTopic {
@@ -234,14 +239,14 @@ func (r *reverser) localGroups(ctx context.Context) (map[string]listedGroup, map
 }
 
 // checkNoMembers refuses a cluster that is in use. With a selection, only the groups of its topics count.
-func (r *reverser) checkNoMembers(ctx context.Context, topics []*reverseTopic) error {
+func (r *reverser) checkNoMembers(ctx context.Context, topics []string) error {
 	return retry(ctx, r.target.Timeout, func() error {
 		groups, offsets, err := r.localGroups(ctx)
 		var active []string
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			concerned := len(r.selection) == 0
 			for id := range offsets[name].offsets {
-				concerned = concerned || slices.ContainsFunc(topics, func(t *reverseTopic) bool { return t.name == id.topic })
+				concerned = concerned || slices.Contains(topics, id.topic)
 			}
 			if groups[name].members && concerned {
 				active = append(active, name)
@@ -250,47 +255,35 @@ func (r *reverser) checkNoMembers(ctx context.Context, topics []*reverseTopic) e
 		if err != nil || len(active) == 0 {
 			return err
 		}
-		return permanentf("these groups have members on this cluster: %s; stop their consumers, or wait for the session "+
-			"timeout of those that are gone", text.Abridge(active, 5, ", "))
+		return permanentf("%w: %s; stop their consumers, or wait for the session "+
+			"timeout of those that are gone", errMembers, text.Abridge(active, 5, ", "))
 	})
 }
 
 // silence stops the topics' producers, whatever else fails, and returns when their logs and offsets are final.
 func (r *reverser) silence(ctx context.Context, topics []*reverseTopic) error {
-	if r.dryRun {
-		return r.checkNoMembers(ctx, topics)
+	var all, fenced []string
+	var entries []entry
+	for _, t := range topics {
+		all = append(all, t.name)
+		if t.action != actionFinish {
+			fenced = append(fenced, t.name)
+			entries = append(entries, entry{reversalKey(r.primary, t.name), t.next}, entry{key: handoverKey(r.primary, t.name)})
+		}
 	}
-	fenced, err := r.fence(ctx, topics)
-	if err != nil {
+	if r.dryRun {
+		return r.checkNoMembers(ctx, all)
+	}
+	if err := r.store.write(ctx, entries); err != nil { // first: no mirror may continue a log that is not compared
 		return err
 	}
-	if err := r.checkNoMembers(ctx, topics); err != nil {
+	if err := r.target.fence(ctx, fenced); err != nil {
+		return err
+	}
+	if err := r.checkNoMembers(ctx, all); err != nil {
 		return fmt.Errorf("the topics refuse producers now, but %w; then run the command again", err)
 	}
 	return r.awaitTransactions(ctx, fenced)
-}
-
-// fence returns the topics that it has made refuse producers.
-func (r *reverser) fence(ctx context.Context, topics []*reverseTopic) ([]string, error) {
-	var entries []entry
-	plans := map[string]settingsPlan{}
-	for _, t := range topics {
-		if t.action != actionFinish {
-			entries = append(entries, entry{reversalKey(r.primary, t.name), t.next})
-			plans[t.name] = mirrorPlan(true)
-		}
-	}
-	if err := r.store.write(ctx, entries); err != nil { // first: no mirror may continue a log that is not compared
-		return nil, err
-	}
-	names := slices.Sorted(maps.Keys(plans))
-	err := retry(ctx, r.target.Timeout, func() error {
-		return errors.Join(slices.Collect(maps.Values(r.target.alterState(ctx, plans)))...)
-	})
-	if err == nil {
-		err = retry(ctx, r.target.Timeout, func() error { return r.target.checkFenced(ctx, names) })
-	}
-	return names, err
 }
 
 // awaitTransactions waits until no transaction is open in the topics. A late marker would take an offset of the source.

@@ -23,6 +23,13 @@ type Options struct {
 	Force    bool // cut over despite differences, or without the source
 	Waivers  []Waiver
 
+	// Rehearse makes a planned cutover or a switch mirror and check as usual, but accept lag and open nothing.
+	Rehearse bool
+	// OpenDeleted makes a forced cutover open the copies of topics that the source has deleted too.
+	OpenDeleted bool
+	// KeepDeleted is for how long the target keeps the copy of a topic that the source has deleted.
+	KeepDeleted time.Duration
+
 	// Show receives the progress once a second, and each note once. Report receives the verification table. Both run on
 	// the caller's goroutine, and may be nil.
 	Show   func(rows []Row, notes []string)
@@ -49,7 +56,7 @@ type mirror struct {
 	Options
 	selection      selection
 	source, target *Cluster
-	cutover        bool
+	purpose        purpose
 	writer         string // identifies this process in claims
 
 	store    *store
@@ -59,9 +66,10 @@ type mirror struct {
 
 	audits       map[partitionID]*auditRun // whose results are outstanding
 	auditSlots   chan struct{}
+	rebuildSlots chan struct{}
 	auditKeys    int                     // maxAuditKeys
 	auditFetches atomic.Int64            // since the last round
-	rebuilds     map[topicID]*rebuildRun // of the target topics that have a stale copy
+	rebuilds     map[topicID]*rebuildRun // of the target topics that are being set aside
 
 	created         map[string]bool       // topics that this process found missing
 	diverged        map[string]string     // from checkTails to recordOf
@@ -71,28 +79,36 @@ type mirror struct {
 	found           findings
 	offsetsCaughtUp time.Time
 	usersCompared   time.Time
+	// opening is set once this process may have opened a topic.
+	opening bool
 
 	alsoSelected map[string]bool // topics that the default selection includes although their names begin with _
 }
 
-func newMirror(source, target *Cluster, o Options) *mirror {
+func newMirror(source, target *Cluster, o Options, p purpose) *mirror {
 	return &mirror{
-		Options: o, selection: o.Topics, source: source, target: target, writer: rand.Text()[:12],
+		Options: o, purpose: p, selection: o.Topics, source: source, target: target, writer: rand.Text()[:12],
 		store:   &store{state: newState(), cluster: target, replicas: o.Replicas},
 		streams: newReplicator(source, mirrorSink(target)),
 		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
-		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys,
-		progress:     progress{status: Status{MissingUsers: -1}},
-		theirs:       &store{state: newState(), cluster: source},
-		found:        findings{transient: map[string]error{}, since: map[string]time.Time{}},
-		alsoSelected: map[string]bool{schemasTopic: true},
+		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys, rebuildSlots: make(chan struct{}, maxRebuilds),
+		progress: progress{status: Status{MissingUsers: -1}},
+		theirs:   &store{state: newState(), cluster: source},
+		found:    findings{transient: map[string]error{}, since: map[string]time.Time{}},
+		// After a cutover, the old registry's clients keep using it for a while, and the target needs the schemas that they add.
+		alsoSelected: map[string]bool{schemasTopic: p != forCutover},
 	}
+}
+
+// cutsOver reports whether the command opens topics, or rehearses that.
+func (m *mirror) cutsOver() bool {
+	return m.purpose == forCutover || m.purpose == forSwitch || m.purpose == forForce
 }
 
 // Run mirrors until ctx ends. With Once it returns when the target has caught up, and nil only if verification finds no
 // difference. It resumes where any earlier run has stopped, and waits out transient errors of either cluster.
 func Run(ctx context.Context, source, target *Cluster, o Options) error {
-	m := newMirror(source, target, o)
+	m := newMirror(source, target, o, forOnce)
 	_, err := m.run(ctx, m)
 	return err
 }
@@ -138,7 +154,7 @@ func (m *mirror) run(parent context.Context, j job) (v *verification, err error)
 	case err != nil:
 		return nil, err
 	}
-	if m.Report != nil && !(m.cutover && m.Force) { // a failover adds to the table
+	if m.Report != nil && m.purpose != forForce { // a failover adds to the table
 		m.Report(v.checks)
 	}
 	return v, verdict(v.checks)
@@ -151,9 +167,11 @@ func (m *mirror) rounds(ctx context.Context, j job) (*verification, error) {
 		began := time.Now()
 		m.found.round = nil
 		clear(m.found.transient)
-		s, err := j.reconcile(ctx, m.Once && activity.quiet(began))
+		fenced := m.last != nil && !slices.ContainsFunc(m.last.with(actionFollow), func(t *topic) bool { return !t.handingOver() })
+		final := m.Once && !m.Rehearse && (activity.quiet(began) || (m.purpose == forSwitch && fenced))
+		s, err := j.reconcile(ctx, final)
 		if first && err == nil {
-			err = nothingToMirror(s, m.Force || slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.kind == "topic" }))
+			err = m.nothingToMirror(s)
 		}
 		if m.auditFetches.Swap(0) > 0 {
 			activity.progressed = time.Now()
@@ -170,12 +188,11 @@ func (m *mirror) rounds(ctx context.Context, j job) (*verification, error) {
 		took := time.Since(began)
 
 		if m.Once && err == nil {
-			wasQuiet := activity.quiet(began)
-			changed := activity.update(s, time.Now())
+			changed := activity.update(m.awaited(s), time.Now())
 			stalled = stalled && !changed
-			if settled := m.settled(s); settled && !first && activity.sourceChanged.After(began) {
+			if settled := m.settled(s); settled && !first && !m.Rehearse && activity.sourceChanged.After(began) {
 				m.progress.note("the source is still receiving records; waiting until its producers have stopped")
-			} else if settled && wasQuiet || stalled {
+			} else if (settled && (final || m.Rehearse)) || stalled {
 				v, err := j.verify(ctx)
 				if len(m.found.transient) == 0 {
 					attempts++
@@ -202,8 +219,9 @@ func (m *mirror) rounds(ctx context.Context, j job) (*verification, error) {
 	}
 }
 
-// nothingToMirror returns an error if waiting is pointless. With force, failed topics can still be cut over.
-func nothingToMirror(s *snapshot, force bool) error {
+// nothingToMirror returns an error if waiting is pointless. With Force or a waiver, failed topics can still be cut over.
+func (m *mirror) nothingToMirror(s *snapshot) error {
+	force := m.Force || slices.ContainsFunc(m.Waivers, func(w Waiver) bool { return w.kind == "topic" })
 	var failures []string
 	for _, t := range s.topics {
 		switch {
@@ -221,16 +239,28 @@ func nothingToMirror(s *snapshot, force bool) error {
 		return errAllCutOver
 	case slices.ContainsFunc(s.topics, func(t *topic) bool { return t.phase == phaseBackwards }):
 		return errBackwards
+	case len(s.deleted()) > 0 && m.purpose == forOnce && !m.Once:
+		return nil
+	case len(s.deleted()) > 0:
+		return errAllDeleted
 	}
 	return errNoTopics
 }
 
+// awaited returns the topics whose progress the command waits for. The source of a rehearsal is busy, so a topic is done
+// once it has caught up and keeps following.
+func (m *mirror) awaited(s *snapshot) []*topic {
+	return slices.DeleteFunc(slices.Clone(s.topics), func(t *topic) bool {
+		return m.Rehearse && t.action == actionFollow && !s.caughtUp[t.name].IsZero() && m.streams.errorOf(t) == nil
+	})
+}
+
 // settled reports whether every topic has caught up or failed permanently, and no audit or rebuild is running.
 func (m *mirror) settled(s *snapshot) bool {
-	for _, t := range s.topics {
+	for _, t := range m.awaited(s) {
 		switch {
 		case t.action == actionNone || t.action == actionSkip || permanent(m.streams.errorOf(t)):
-		case t.action != actionFollow || !t.caughtUp():
+		case t.action != actionFollow || !t.caughtUp() || m.Rehearse:
 			return false
 		}
 	}
@@ -253,9 +283,12 @@ func (a *activity) quiet(now time.Time) bool {
 }
 
 // update reports whether the target has changed since the last snapshot.
-func (a *activity) update(s *snapshot, now time.Time) (progressed bool) {
+func (a *activity) update(topics []*topic, now time.Time) (progressed bool) {
 	sourceEnds, targetEnds := map[partitionID]int64{}, map[partitionID]int64{}
-	for _, t := range s.with(actionFollow) {
+	for _, t := range topics {
+		if t.action != actionFollow {
+			continue
+		}
 		t.pairs(func(source, target *partitionLog) {
 			sourceEnds[source.partitionID], targetEnds[target.partitionID] = source.end, target.end
 		})

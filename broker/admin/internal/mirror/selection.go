@@ -40,6 +40,9 @@ func (s selection) includes(topic string) bool {
 	})
 }
 
+// admits is includes for a topic that is known to have been mirrored, which the default selection never leaves out.
+func (s selection) admits(topic string) bool { return len(s) == 0 || s.includes(topic) }
+
 // literals returns the topics that are selected by name, and so must exist.
 func (s selection) literals() []string {
 	return slices.DeleteFunc(slices.Clone(s), func(name string) bool {
@@ -66,6 +69,8 @@ func (s selection) covers(a acl) bool {
 	switch {
 	case a.Resource != kmsg.ACLResourceTypeTopic:
 		return a.Resource == kmsg.ACLResourceTypeGroup || a.Resource == kmsg.ACLResourceTypeTransactionalId
+	case a.Pattern == kmsg.ACLResourcePatternTypeLiteral && strings.HasPrefix(a.Name, oldCopyPrefix):
+		return false
 	case len(s) == 0 || a.Name == "*":
 		return true
 	case a.Pattern != kmsg.ACLResourcePatternTypePrefixed:

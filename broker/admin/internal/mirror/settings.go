@@ -62,6 +62,20 @@ func clusterSpecific(key string) bool {
 		strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 
+const remoteStorageEnable, remoteCopyDisable = "remote.storage.enable", "remote.log.copy.disable"
+
+// bucketExclusions are the values that keep a topic's records out of a bucket, or allow their removal from it. Unlike the
+// other settings of tiered storage they follow the source, because they concern the records wherever they are.
+var bucketExclusions = map[string]string{remoteStorageEnable: "false", remoteCopyDisable: "true", "remote.log.delete.on.disable": "true"}
+
+// excludesBy reports whether a topic itself has one of bucketExclusions. An inherited value says only that its cluster has
+// no bucket.
+func (s settings) excludesBy(key string) bool {
+	value, ok := bucketExclusions[key]
+	_, isDefault := s[defaultPrefix+key]
+	return ok && s[key].value == value && (s[key].override || isDefault)
+}
+
 // unlimitedMillis is Kafka's value for a duration without a limit, and redpandaUnlimited is Redpanda's.
 const unlimitedMillis, redpandaUnlimited = "9223372036854775807", "9223372036854"
 
@@ -172,11 +186,13 @@ func planSettings(source, target settings, owned []string) settingsPlan {
 			if known && number(want.value) > number(have.value) {
 				p.set[defaultPrefix+key], p.unset = want.value, append(p.unset, key)
 			}
-		case !known || clusterSpecific(key):
-			if want.override && (!known || key == "remote.storage.enable" && want.value == "true") {
+		case bucketExclusions[key] != "" && !source.excludesBy(key) && have.override && slices.Contains(owned, key):
+			p.unset = append(p.unset, key)
+		case !known || (clusterSpecific(key) && !source.excludesBy(key)):
+			if want.override && (!known || key == remoteStorageEnable && want.value == "true") {
 				p.unsupported = append(p.unsupported, key+"="+want.value)
 			}
-		case want.override:
+		case want.override || source.excludesBy(key):
 			p.owned = append(p.owned, key)
 			if !have.override || !sameValue(want.value, have.value) {
 				p.set[key] = want.value

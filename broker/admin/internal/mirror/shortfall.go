@@ -44,7 +44,7 @@ func (w failedWrites) watch(ctx context.Context, write sink) sink {
 // shortfalls returns a row for each partition of a topic that is known to lack records of the source. That is a difference
 // if the target is at fault. seen is the topic as the last round saw it on both clusters, or nil.
 func shortfalls(t, seen *topic, failed failedWrites) (checks []Check) {
-	if seen == nil || seen.phase == phaseStopped { // the source may have another log by now
+	if seen == nil || seen.phase == phaseStopped || seen.phase == phaseRecreated { // the source may have another log by now
 		seen = &topic{}
 	}
 	sources, before := cmp.Or(seen.source, &side{}).logs, cmp.Or(seen.target, &side{}).logs
@@ -72,8 +72,9 @@ func shortfalls(t, seen *topic, failed failedWrites) (checks []Check) {
 		if end >= sourceEnd {
 			continue
 		}
-		row := Check{"partition", id.String(), "?", "", Note,
-			fmt.Sprintf("it lacks the source's records from offset %d to at least %d, which `streambus mirror reverse` saves", end, sourceEnd-1)}
+		row := newCheck("partition", id.String(), "?", "", Note,
+			fmt.Sprintf("it lacks the source's records from offset %d to at least %d, which `streambus mirror reverse` saves", end, sourceEnd-1))
+
 		if fault != nil {
 			row.Result, row.Detail = Differs, row.Detail+": "+fault.Error()
 		}

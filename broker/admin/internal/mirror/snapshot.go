@@ -38,6 +38,11 @@ func (s *snapshot) with(a action) (topics []*topic) {
 	return topics
 }
 
+// pending reports whether some topic is neither cut over nor left out.
+func (s *snapshot) pending() bool {
+	return slices.ContainsFunc(s.topics, func(t *topic) bool { return t.action != actionNone && t.action != actionSkip })
+}
+
 // observe takes a snapshot. The order of its reads keeps another process from making a topic look diverged: the target's
 // offsets come before the source's, and before the setting that says whether producers may have raised them.
 func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
@@ -76,6 +81,7 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 			t.fail(fmt.Errorf("topic %s of the source may be a mirror of the target's: %w", t.name, theirsErr))
 		}
 	}
+	m.confirmDeletions(ctx, s, source.brokers)
 	m.markStale(s)
 	return s, ctx.Err()
 }
@@ -142,7 +148,7 @@ func (m *mirror) whyUnselected(s *snapshot, topic string) string {
 		return "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
 	case s.noRegistry != nil:
 		return s.noRegistry.Error()
-	case m.cutover:
+	case m.purpose == forCutover:
 		return "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic +
 			", or run `streambus schema import` if the target has its own"
 	}
@@ -219,11 +225,11 @@ func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(par
 	return tails
 }
 
-// observeGroups is observeOffsets with the settings of share groups.
+// observeGroups is observeOffsets with the settings of share groups, which a failback leaves alone.
 func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, error) {
 	groups, err := m.observeOffsets(ctx, s)
 	for _, g := range groups {
-		if g.onSource && g.share && g.err == nil && !g.hasMoved() {
+		if g.onSource && g.share && g.err == nil && !g.hasMoved() && m.purpose != forBack {
 			g.settings, g.err = m.observeShareSettings(ctx, g.name)
 		}
 	}
@@ -345,4 +351,17 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 			"give it a listener with authentication, or leave ACLs out with --acls=false", n)
 	}
 	return aclPlan{}, nil
+}
+
+// readHeads reads the source's first batch of each partition whose log starts later on the target.
+func (m *mirror) readHeads(ctx context.Context, topics []*topic) map[partitionID]fetched {
+	var heads []cursor
+	for _, t := range topics {
+		t.pairs(func(source, target *partitionLog) {
+			if target.start > source.start {
+				heads = append(heads, cursor{source.route, source.start})
+			}
+		})
+	}
+	return m.source.firstBatches(ctx, heads)
 }

@@ -20,6 +20,7 @@ import (
 //	moved    cluster, name              true: the group has consumed from the target
 //	quota    cluster, name, quota       the value that was last mirrored; name is the entity
 //	reversal cluster, name              reversal
+//	handover cluster, name              the ID of a topic that Switch has fenced; here cluster is the target
 //	acl      cluster, acl               aclStatus
 //	differs  cluster, name              []Check: the lasting differences; name is the mirror's selection
 //
@@ -35,6 +36,7 @@ const (
 	kindMoved    = "moved"
 	kindQuota    = "quota"
 	kindReversal = "reversal"
+	kindHandover = "handover"
 	kindACL      = "acl"
 
 	kindDifferences = "differs"
@@ -70,6 +72,12 @@ type topicRecord struct {
 	// CutoverEnds are the target's end offsets, by partition, just before the last cutover; -1 if unknown. All records
 	// below them came from the source. A mirror that ran beside a forced cutover may have added more.
 	CutoverEnds []int64 `json:"cutover_ends,omitempty"`
+
+	// Unfinished is set from just before a planned cutover opens the topic until it has made its last check.
+	Unfinished bool `json:"unfinished,omitempty"`
+
+	// Deleted is set once the source has deleted its topic.
+	Deleted deletion `json:"deleted,omitzero"`
 
 	// Compared has the end offsets at which Reverse found the topic to be a prefix of its source.
 	Compared []int64 `json:"compared,omitempty"`
@@ -113,13 +121,17 @@ type state struct {
 
 	differences map[stateKey][]Check
 	sources     map[string]bool // the clusters that topics have been mirrored from
+	handovers   map[stateKey]string
+
+	// written is the time of the last record, by the clock of its broker.
+	written time.Time
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
 		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{}, map[stateKey]currency{},
-		map[stateKey][]Check{}, map[string]bool{},
+		map[stateKey][]Check{}, map[string]bool{}, map[stateKey]string{}, time.Time{},
 	}
 }
 
@@ -129,7 +141,10 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	if err := json.Unmarshal(rawKey, &key); err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
+	s.written = at
 	switch key.Kind {
+	case kindHandover:
+		return put(s.handovers, key, value)
 	case kindTopic:
 		err := put(s.topics, key, value)
 		if r, ok := s.topics[key]; ok && !key.Failback {

@@ -19,10 +19,10 @@ func (v *verification) matches(topic string) bool {
 	})
 }
 
-// Verify compares both clusters and changes nothing. Beside the table it returns ErrDifferent if a consumer or producer
-// would see a difference, or if a check could not be made.
+// Verify compares both clusters and changes nothing. Beside the table it returns ErrDifferent if a cutover would be
+// refused, if a consumer or producer would see a difference, or if a check could not be made.
 func Verify(ctx context.Context, source, target *Cluster, o Options) ([]Check, error) {
-	v, err := newMirror(source, target, o).verify(ctx)
+	v, err := newMirror(source, target, o, forVerify).verify(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,103 +35,100 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 		return nil, err
 	}
 	if len(s.topics) == len(s.with(actionSkip)) {
-		return nil, nothingToMirror(s, false)
+		return nil, m.nothingToMirror(s)
 	}
 	if err := m.auditUnproven(ctx, s); err != nil {
 		return nil, err
 	}
-	v := &verification{snapshot: s}
-	e := m.gatherEvidence(ctx, s)
-	for _, t := range s.topics {
-		v.checks = append(v.checks, m.compareLogs(t, e)...)
-		if t.action == actionFollow {
-			v.checks = append(v.checks, slices.Concat(
-				compareSettings(t), compareReplicas(t, s.targetBrokers, m.Replicas), compareOverrides(t, m.cutoverOnly()))...)
+	p := m.purpose
+	if p == forForce {
+		// A forced cutover shows the whole comparison, but takes its verdict from its own column.
+		p = forVerify
+	}
+	return &verification{s, m.inspect(ctx, p, s, nil)}, ctx.Err()
+}
+
+func (in *inspection) checkLogs(ctx context.Context) (checks []Check) {
+	mirrored := in.s.with(actionFollow)
+	cutOver := slices.DeleteFunc(in.s.with(actionNone), func(t *topic) bool { return t.source == nil })
+	e := evidence{tails: in.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true })}
+	if in.purpose != forBack {
+		e.heads = in.readHeads(ctx, mirrored)
+	}
+	for _, t := range in.s.topics {
+		// A rehearsal accepts lag, so it must not accept a stream that has stopped.
+		if err := in.streams.errorOf(t); t.action == actionFollow && err != nil && (permanent(err) || in.Rehearse) {
+			t.fail(err)
 		}
+		checks = append(checks, compareTopic(t, e)...)
 	}
-	v.checks = append(v.checks, m.checkSelection(ctx, s)...)
-	if len(s.with(actionFollow)) > 0 {
-		groups, err := m.observeGroups(ctx, s)
-		v.checks = append(v.checks, m.checkGroups(ctx, groups, err)...)
-	}
-	if m.ACLs && len(s.with(actionNone)) < len(s.topics) {
-		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
-	}
-	if len(s.with(actionFollow)) > 0 {
-		checks, _ := m.checkInstallation(ctx, s, m.cutoverOnly()) // the error has its row
-		v.checks = append(v.checks, checks...)
-		if !m.Force { // a forced cutover checks that with or without a verification
-			v.checks = append(v.checks, m.target.checkProducerIDs(ctx, m.cutoverOnly())...)
-		}
-	}
-	if m.Quotas && len(s.with(actionNone)) < len(s.topics) {
-		v.checks = append(v.checks, compareQuotas(m.observeQuotas(ctx, s))...)
-	}
-	waive(v.checks, m.Waivers)
-	return v, ctx.Err()
+	return in.withFailures(checks, "partition")
 }
 
-// cutoverOnly returns the result of a check that matters only once the clients move: a difference for a cutover, and
-// otherwise a note.
-func (m *mirror) cutoverOnly() string {
-	if m.cutover {
-		return Differs
+// withFailures adds the last round's errors of one kind to a rehearsal's rows. They would otherwise pass for lag.
+func (in *inspection) withFailures(checks []Check, kind string) []Check {
+	if !in.Rehearse {
+		return checks
 	}
-	return Note
+	if err := in.found.transient[kind]; err != nil {
+		checks = append(checks, unknown(kind, "*", err))
+	}
+	return union(checks, slices.DeleteFunc(slices.Clone(in.found.round), func(c Check) bool { return c.Kind != kind || c.Err == nil }))
 }
 
-// compareLogs is compareTopic, with the reason why a stream has stopped.
-func (m *mirror) compareLogs(t *topic, e evidence) []Check {
-	if err := m.streams.errorOf(t); t.action == actionFollow && permanent(err) {
-		t.fail(err)
+func (in *inspection) checkSettings(context.Context) (checks []Check) {
+	for _, t := range in.s.with(actionFollow) {
+		checks = append(append(checks, compareSettings(t)...), compareReplicas(t, in.s.targetBrokers, in.Replicas)...)
 	}
-	return compareTopic(t, e)
+	return checks
 }
 
-func (m *mirror) gatherEvidence(ctx context.Context, s *snapshot) evidence {
-	mirrored := s.with(actionFollow)
-	cutOver := slices.DeleteFunc(s.with(actionNone), func(t *topic) bool { return t.source == nil })
-	return evidence{
-		tails: m.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true }),
-		heads: m.readHeads(ctx, mirrored),
+func (in *inspection) checkOverrides(context.Context) (checks []Check) {
+	for _, t := range in.s.with(actionFollow) {
+		checks = append(checks, compareOverrides(t)...)
 	}
+	return checks
 }
 
-// readHeads reads the source's first batch of each partition whose log starts later on the target.
-func (m *mirror) readHeads(ctx context.Context, topics []*topic) map[partitionID]fetched {
-	var heads []cursor
-	for _, t := range topics {
-		t.pairs(func(source, target *partitionLog) {
-			if target.start > source.start {
-				heads = append(heads, cursor{source.route, source.start})
-			}
-		})
+// checkSelection points out topics that the operator may believe to be mirrored.
+func (in *inspection) checkSelection(context.Context) (checks []Check) {
+	for _, name := range in.s.unselected {
+		checks = append(checks, newCheck("topic", name, "present", "", Note, "not selected, because "+in.whyUnselected(in.s, name)))
 	}
-	return m.source.firstBatches(ctx, heads)
+	return checks
 }
 
-// checkSelection points out topics that the operator may believe to be mirrored, and what the principal cannot list.
-func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Check) {
-	for _, name := range s.unselected {
-		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(s, name)})
-	}
-	hidden, err := m.checkVisibility(ctx, s, m.cutoverOnly())
-	if err != nil {
-		hidden = append(hidden, unknown("access", "mirror/*", err))
-	}
-	return append(checks, hidden...)
-}
-
-// checkGroups compares the result of observeGroups.
-func (m *mirror) checkGroups(ctx context.Context, groups []*group, err error) (checks []Check) {
+// checkGroups also puts the groups into the snapshot, for the checks that follow.
+func (in *inspection) checkGroups(ctx context.Context) (checks []Check) {
+	groups, err := in.observeGroups(ctx, in.s)
 	if err == nil {
-		err = m.source.checkSeesAllGroups(ctx)
+		err = in.source.checkSeesAllGroups(ctx)
 	}
 	for _, g := range groups {
 		checks = append(checks, compareGroup(g)...)
+		if in.Rehearse && g.sourceMembers {
+			// Its members on the source may yet overtake the offsets that it has committed on the target.
+			checks = append(checks, compareFrozen(g)...)
+		}
 	}
+	all := newCheck("group", "*", fmt.Sprintf("groups=%d", len(groups)), "", OK, "")
 	if err != nil {
-		return append(checks, unknown("group", "*", err))
+		all = unknown("group", "*", err)
 	}
-	return append(checks, Check{"group", "*", fmt.Sprintf("groups=%d", len(groups)), "", OK, ""})
+	return in.withFailures(append(checks, all), "group")
+}
+
+// checkACLs also puts the revoked ACLs into the snapshot, for the checks that follow.
+func (in *inspection) checkACLs(ctx context.Context) []Check {
+	if !in.ACLs {
+		return nil
+	}
+	return compareACLs(in.observeACLs(ctx, in.s))
+}
+
+func (in *inspection) checkQuotas(ctx context.Context) []Check {
+	if !in.Quotas {
+		return nil
+	}
+	return compareQuotas(in.observeQuotas(ctx, in.s))
 }

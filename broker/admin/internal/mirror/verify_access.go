@@ -1,13 +1,13 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/text"
@@ -15,61 +15,86 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// checkInstallation compares what the clients of a snapshot's topics and groups depend on besides their data: the brokers'
-// settings, and access. result is that of a check for which the principal lacks a permission on the target, or which
-// concerns only clients that keep running. It also returns the first transient error.
-func (m *mirror) checkInstallation(ctx context.Context, s *snapshot, result string) (checks []Check, transient error) {
-	failed := func(err error) bool {
-		if !permanent(err) {
-			transient = cmp.Or(transient, err)
-		}
-		return err != nil
-	}
-	source, err := m.source.brokerSettings(ctx)
-	failed(err)
-	target, targetErr := m.target.brokerSettings(ctx)
-	if failed(targetErr) {
-		checks = []Check{unreadable("broker", targetErr, result)}
-	} else {
-		checks = compareBrokers(source, target, err)
-	}
-	transactions := m.source.transactions(ctx)
-	if len(transactions.ListedTransactions) > 0 || transactions.err != nil {
-		checks = append(checks, compareTransactions(transactions, m.target.transactions(ctx), result)...)
-	}
+// installation is what a cluster's clients depend on besides their data.
+type installation struct {
+	broker               settings
+	policy               policy
+	brokerErr, policyErr error
+	transactions         func() listing
+}
 
-	c := accessComparison{samePrincipals: m.ACLs}
-	c.target, err = m.target.policy(ctx, target, nil)
-	if failed(err) {
-		return append(checks, unreadable("access", err, result)), transient
+// installation reads a cluster's installation, leaving some of its ACLs out.
+func (c *Cluster) installation(ctx context.Context, without []acl) (x installation) {
+	x.transactions = sync.OnceValue(func() listing { return c.transactions(ctx) })
+	x.broker, x.brokerErr = c.brokerSettings(ctx)
+	acls, err := c.describeACLs(ctx, "")
+	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
+		return x
 	}
-	if !c.target.enforced {
-		return append(checks, c.compare(nil)...), transient
+	for _, a := range without {
+		delete(acls, a)
 	}
-	c.source, err = m.source.policy(ctx, source, s.revoked)
-	if denied(err) {
+	x.policy, x.policyErr = newPolicy(acls, strings.ToLower(x.broker[allowEveryone].value), c.User), err
+	x.policy.types = principalTypes(x.broker)
+	return x
+}
+
+// unlessDenied returns the row of a check that has failed with an error. A missing permission has a check of its own.
+func unlessDenied(kind, name string, err error) []Check {
+	if err == nil || denied(err) {
+		return nil
+	}
+	return []Check{unknown(kind, name, err)}
+}
+
+func (in *inspection) checkBrokers(context.Context) []Check {
+	source, target := in.ofSource(), in.ofTarget()
+	if target.brokerErr != nil {
+		return unlessDenied("broker", "*", target.brokerErr)
+	}
+	return compareBrokers(source.broker, target.broker, source.brokerErr)
+}
+
+func (in *inspection) checkTransactions(context.Context) []Check {
+	source := in.ofSource().transactions()
+	if len(source.ListedTransactions) == 0 && source.err == nil {
+		return nil
+	}
+	return compareTransactions(source, in.ofTarget().transactions())
+}
+
+func (in *inspection) checkAccess(ctx context.Context) (checks []Check) {
+	source, target := in.ofSource(), in.ofTarget()
+	c := accessComparison{source: source.policy, target: target.policy, samePrincipals: in.ACLs}
+	switch {
+	case target.policyErr != nil:
+		return unlessDenied("access", "*", target.policyErr)
+	case !c.target.enforced:
+		return c.compare(nil)
+	case denied(source.policyErr):
 		c.source = newPolicy(nil, "", "")
-	} else if failed(err) {
-		return append(checks, unknown("access", "*", err)), transient
+	case source.policyErr != nil:
+		return []Check{unknown("access", "*", source.policyErr)}
 	}
-	if m.ACLs {
-		c.missingUsers, err = m.missingUsers(ctx)
+	if in.ACLs {
+		var err error
+		c.missingUsers, err = in.missingUsers(ctx)
 		if permanent(err) { // a cluster need not list its users
-			checks = append(checks, Check{"access", "user/*", "?", "?", Note, "the SCRAM users are not compared: " + err.Error()})
-		} else if failed(err) {
+			checks = append(checks, newCheck("access", "user/*", "?", "?", Note, "the SCRAM users are not compared: "+err.Error()))
+		} else if err != nil {
 			checks = append(checks, unknown("access", "user/*", err))
 		}
 	}
-	resources := topicResources(namesOf(s.with(actionFollow)))
-	for _, g := range s.groups {
+	resources := topicResources(namesOf(in.s.with(actionFollow)))
+	for _, g := range in.s.groups {
 		resources = append(resources, resource{kmsg.ACLResourceTypeGroup, g.name})
 	}
-	if len(m.selection) == 0 { // nothing tells which topics a transactional ID writes to
-		for _, id := range transactions.TransactionalIDs() {
+	if len(in.selection) == 0 { // nothing tells which topics a transactional ID writes to
+		for _, id := range source.transactions().TransactionalIDs() {
 			resources = append(resources, resource{kmsg.ACLResourceTypeTransactionalId, id})
 		}
 	}
-	return append(checks, c.compare(resources)...), transient
+	return append(checks, c.compare(resources)...)
 }
 
 func topicResources(names []string) (resources []resource) {
@@ -81,78 +106,45 @@ func topicResources(names []string) (resources []resource) {
 	return resources
 }
 
-// unreadable is the row of a part of the target's installation that could not be read. Copying needs no permission for
-// that, so the caller chooses the result of a refusal.
-func unreadable(kind string, err error, refused string) Check {
-	row := unknown(kind, "*", err)
-	if denied(err) {
-		row.Result, row.Detail = refused, row.Detail+"; a cutover needs that permission, or --waive "+kind
-	}
-	return row
-}
-
-// checkUsable returns a row for each topic that no application may use, without knowing whom the source allows. If a mirror
-// has compared both clusters, only a DENY counts, which it may have copied since.
-func (c *Cluster) checkUsable(ctx context.Context, topics []string, compared bool) []Check {
-	var p policy
-	err := retry(ctx, c.Timeout, func() (err error) {
-		broker, _ := c.brokerSettings(ctx) // without them, the ACLs decide
-		p, err = c.policy(ctx, broker, nil)
-		return err
-	})
-	comparison := accessComparison{source: newPolicy(nil, "", ""), target: p}
-	switch {
-	case compared && denied(err): // that comparison has its row
+// ifDenied returns a row if the principal may not read a part of the target's installation.
+func ifDenied(kind string, err error) []Check {
+	if !denied(err) {
 		return nil
-	case err != nil:
-		return []Check{unreadable("access", err, Differs)}
-	case compared:
-		comparison.source = p
-		comparison.source.fallback = cmp.Or(p.fallback, "false")
 	}
-	return sortedDifferences(comparison.compare(topicResources(topics)))
+	return []Check{unknown(kind, "*", fmt.Errorf("%w; a cutover needs that permission, or --waive %s", err, kind))}
 }
 
-// topicOperations are those that a mirror needs on its topics sooner or later, and a cutover at the worst time.
-var topicOperations = []kmsg.ACLOperation{
-	kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter, kmsg.ACLOperationAlterConfigs,
+func (in *inspection) checkPermissions(ctx context.Context) []Check {
+	x := in.ofTarget()
+	return slices.Concat(ifDenied("broker", x.brokerErr), ifDenied("access", x.policyErr), in.target.missingPermissions(ctx, "mirror/", in.s))
 }
 
-// checkPermissions returns a row for each of topicOperations that the principal lacks on some of the topics.
-func (c *Cluster) checkPermissions(ctx context.Context, topics []string) (checks []Check, err error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.IncludeTopicAuthorizedOperations = true
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	resp, err := req.RequestWith(ctx, c)
-	if err != nil {
-		return nil, c.wrap(err, "list topics", "DESCRIBE on the topics")
-	}
-	for _, op := range topicOperations {
-		var lacking []string
-		for _, t := range resp.Topics {
-			if t.Topic != nil && t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<op) == 0 {
-				lacking = append(lacking, *t.Topic)
+func (in *inspection) checkReturnPermissions(ctx context.Context) []Check {
+	return in.source.missingPermissions(ctx, "mirror/source/", in.s)
+}
+
+// missingPermissions returns a row, whose name has a prefix, for each permission that the principal lacks to be a mirror of
+// a snapshot's topics and groups. It asks the brokers, because the need may otherwise first show during a cutover.
+func (c *Cluster) missingPermissions(ctx context.Context, prefix string, s *snapshot) (checks []Check) {
+	require := func(name, noun string, granted map[string]int32, operations ...kmsg.ACLOperation) {
+		for _, op := range operations {
+			lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(granted)), func(name string) bool {
+				return granted[name] < 0 || granted[name]&(1<<op) != 0
+			})
+			if len(lacking) > 0 {
+				checks = append(checks, newCheck("access", prefix+name+op.String(), "", "denied", Differs,
+					fmt.Sprintf("the mirror's principal needs %s on these %s of the %s: %s", op, noun, c.Name, text.Abridge(lacking, 5, ", "))))
 			}
 		}
-		slices.Sort(lacking)
-		if len(lacking) > 0 {
-			checks = append(checks, Check{"access", "mirror/" + op.String(), "", "denied", Differs,
-				fmt.Sprintf("the mirror's principal needs %s on these topics of the %s: %s", op, c.Name, text.Abridge(lacking, 5, ", "))})
-		}
 	}
-	return checks, nil
-}
-
-// policy reads how a cluster with some broker settings authorizes clients, leaving some of its ACLs out.
-func (c *Cluster) policy(ctx context.Context, broker settings, without []acl) (policy, error) {
-	acls, err := c.describeACLs(ctx, "")
-	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
-		return policy{}, nil
+	g, err := c.granted(ctx, namesOf(s.with(actionFollow)), s.groups)
+	if err != nil {
+		return []Check{unknown("access", prefix+"*", c.wrap(err, "check the mirror's permissions", "DESCRIBE on the topics and groups"))}
 	}
-	maps.DeleteFunc(acls, func(a acl, _ bool) bool { return slices.Contains(without, a) })
-	p := newPolicy(acls, strings.ToLower(broker[allowEveryone].value), c.User)
-	p.types = principalTypes(broker)
-	return p, err
+	require("state/", "topics", map[string]int32{StateTopic: g.topics[StateTopic]}, opRead, opWrite)
+	delete(g.topics, StateTopic)
+	require("", "topics", g.topics, topicOperations...)
+	require("group/", "groups", g.groups, opRead)
+	require("transactional-id/", "transactional IDs", g.transactionalIDs, opWrite)
+	return checks
 }

@@ -17,88 +17,82 @@ import (
 // ListTransactions, and checkSeesAllGroups does for ListGroups. OffsetFetch, DescribeShareGroupOffsets and
 // DescribeTransactions omit only the topics that Metadata omits too.
 
-// checkVisibility returns a row with a result for each permission whose lack can make a listing incomplete, and the first
-// other error. The target's topics and groups need no row: the mirror names them in its requests, which then fail.
-func (m *mirror) checkVisibility(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
-	failed := func(err error) {
-		if !denied(err) { // a refusal to list the ACLs has one row: below, or checkInstallation's for the target
-			failure = cmp.Or(failure, err)
-		}
-	}
-	if _, err := m.source.describeACLs(ctx, probeName); denied(err) {
-		checks = append(checks, lacksDescribe(result, "source", "cluster", "the cluster",
+// checkListings returns a row for each permission whose lack can hide ACLs or transactional IDs. The target's topics and
+// groups need no row: the mirror names them in its requests, which then fail.
+func (in *inspection) checkListings(ctx context.Context) (checks []Check) {
+	if err := in.ofSource().policyErr; denied(err) {
+		checks = append(checks, lacksDescribe("source", "cluster", "the cluster",
 			"it cannot tell whether an ACL hides topics, groups or transactional IDs from it"))
 	} else if !permanent(err) {
-		failed(err)
+		checks = unlessDenied("access", "mirror/*", err)
 	}
-	omitted, err := m.checkOmissions(ctx, s, result)
-	checks, failure = append(checks, omitted...), cmp.Or(failure, err)
 	transactions := func(side string, c *Cluster) {
 		ids, err := c.hiddenTransactionalIDs(ctx)
-		failed(err)
+		checks = append(checks, unlessDenied("access", "mirror/*", err)...)
 		for _, pattern := range ids {
-			checks = append(checks, lacksDescribe(result, side, "transactional-id/"+pattern, "transactional ID "+pattern,
+			checks = append(checks, lacksDescribe(side, "transactional-id/"+pattern, "transactional ID "+pattern,
 				"it cannot tell whether a transactional producer has the same producer ID on both clusters"))
 		}
 	}
-	transactions("source", m.source)
-	transactions("target", m.target)
-	return checks, failure
+	transactions("source", in.source)
+	transactions("target", in.target)
+	return checks
 }
 
-func lacksDescribe(result, side, name, what, consequence string) Check {
-	c := Check{"access", "mirror/" + side + "/" + name, "", "denied", result,
-		fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence)}
+func lacksDescribe(side, name, what, consequence string) Check {
+	c := newCheck("access", "mirror/"+side+"/"+name, "", "denied", Differs,
+		fmt.Sprintf("the mirror's principal lacks DESCRIBE on %s on the %s, so %s", what, side, consequence))
 	if side == "source" {
 		c.Source, c.Target = c.Target, c.Source
 	}
 	return c
 }
 
-// checkOmissions returns a row for the registry and each pattern of topics that the mirror leaves out although they are
-// selected. A principal may be granted only the topics that it is to copy, so result applies to the others.
-func (m *mirror) checkOmissions(ctx context.Context, s *snapshot, result string) (checks []Check, failure error) {
-	patterns, err := m.source.hiddenTopics(ctx, m.selection)
-	if !denied(err) { // checkVisibility has the row
-		failure = err
-	}
-	// Such a principal sees some topics of a hidden pattern. A DENY hides them all.
-	resultOf := func(pattern string) string {
-		prefix, prefixed := strings.CutSuffix(pattern, "*")
-		visible := func(t *topic) bool { return t.source != nil && strings.HasPrefix(t.name, prefix) }
-		if prefixed && slices.ContainsFunc(s.topics, visible) {
-			return result
-		}
-		return Differs
-	}
-	for _, pattern := range patterns {
-		checks = append(checks, lacksDescribe(resultOf(pattern), "source", "topic/"+pattern, "topic "+pattern,
-			"topics that it cannot see are neither mirrored nor compared; grant it, narrow --topic, or waive this check"))
-	}
-	if len(m.selection) > 0 {
-		return checks, failure
-	}
-	registry, err := m.checkRegistry(ctx, s, result)
-	return append(checks, registry...), cmp.Or(failure, err)
+func (in *inspection) checkHiddenTopics(context.Context) []Check {
+	_, err := in.hidden()
+	return append(in.hiddenPatterns(false), unlessDenied("access", "mirror/*", err)...)
 }
 
-// checkRegistry returns a row if the default selection leaves schemasTopic out, because the target has its own or because
-// the principal may not read it. result applies to the latter, because clusters often reserve the topic for their registry.
-func (m *mirror) checkRegistry(ctx context.Context, s *snapshot, result string) ([]Check, error) {
-	switch {
-	case m.cutover && !m.Force || len(s.with(actionNone)) == len(s.topics): // the registry moves after a planned cutover
-		result = Note
-	case errors.Is(s.noRegistry, errOwnRegistry):
-		return []Check{{"topic", schemasTopic, "present", "present", Differs, "the source's schemas are not mirrored, because " +
-			errOwnRegistry.Error() + "; if it has all that clients need, pass --waive topic:" + schemasTopic}}, nil
+func (in *inspection) checkPartlyHiddenTopics(context.Context) []Check {
+	return in.hiddenPatterns(true)
+}
+
+// hiddenPatterns returns a row for each pattern of selected topics that is hidden partly, or wholly. A principal that is
+// granted only the topics that it is to copy sees some topics of a hidden pattern. A DENY hides them all.
+func (in *inspection) hiddenPatterns(partly bool) (checks []Check) {
+	patterns, _ := in.hidden()
+	for _, pattern := range patterns {
+		prefix, prefixed := strings.CutSuffix(pattern, "*")
+		visible := func(t *topic) bool { return prefixed && t.source != nil && strings.HasPrefix(t.name, prefix) }
+		if slices.ContainsFunc(in.s.topics, visible) == partly {
+			checks = append(checks, lacksDescribe("source", "topic/"+pattern, "topic "+pattern,
+				"topics that it cannot see are neither mirrored nor compared; grant it, narrow --topic, or waive this check"))
+		}
 	}
-	named, err := m.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
-	refusal := cmp.Or(s.noRegistry, cmp.Or(named.topics[schemasTopic], &side{}).err)
+	return checks
+}
+
+func (in *inspection) checkOwnRegistry(context.Context) []Check {
+	if !errors.Is(in.s.noRegistry, errOwnRegistry) {
+		return nil
+	}
+	return []Check{newCheck("topic", schemasTopic, "present", "present", Differs, "the source's schemas are not mirrored, because "+
+		errOwnRegistry.Error()+"; if it has all that clients need, pass --waive topic:"+schemasTopic)}
+}
+
+// checkHiddenRegistry returns a row if the default selection leaves schemasTopic out because the principal may not read it.
+// Clusters often reserve the topic for their registry, which moves after a planned cutover.
+func (in *inspection) checkHiddenRegistry(ctx context.Context) []Check {
+	if len(in.selection) > 0 {
+		return nil
+	}
+	named, err := in.source.metadata(ctx, schemasTopic) // the snapshot's listing omits it if it is hidden
+	refusal := cmp.Or(in.s.noRegistry, cmp.Or(named.topics[schemasTopic], &side{}).err)
 	if !denied(refusal) {
-		return nil, err
+		return unlessDenied("access", "mirror/*", err)
 	}
-	return []Check{{"access", "mirror/source/topic/" + schemasTopic, "denied", "", result,
-		"a schema registry, if the source has one, is not mirrored: " + refusal.Error()}}, nil
+	return []Check{newCheck("access", "mirror/source/topic/"+schemasTopic, "denied", "", Differs,
+		"a schema registry, if the source has one, is not mirrored: "+refusal.Error())}
 }
 
 // listTargetGroups returns the target's groups to a reversal or a rebuild. It refuses a principal that may
@@ -167,7 +161,7 @@ func (c *Cluster) checkRecordedTopics(ctx context.Context, s *state, sources []s
 	var names []string
 	for key, r := range s.topics {
 		if key == topicKey(key.Name) && (len(sources) == 0 || slices.Contains(sources, r.SourceCluster)) &&
-			(len(selected) == 0 || selected.includes(key.Name)) {
+			selected.admits(key.Name) {
 			names = append(names, key.Name)
 		}
 	}

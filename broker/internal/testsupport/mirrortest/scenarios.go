@@ -239,7 +239,7 @@ func topicManager(e *env) {
 	e.must(e.verify(e.options()))
 }
 
-// replacedSource: a re-created topic stops, and blocks the cutover of its selection only. So does a wrong --from.
+// replacedSource: a re-created topic is mirrored again, and its old copy is kept. A wrong --from is refused.
 func replacedSource(e *env) {
 	orders, good := e.source.create("orders"), e.source.create("good")
 	e.source.produce(orders, "old", 100)
@@ -248,10 +248,7 @@ func replacedSource(e *env) {
 	e.source.create(orders)
 	e.source.produce(orders, "new", 150)
 	e.source.produce(good, "k", 5)
-	e.wantDifference(e.cutover(e.options()), "re-created on the source", "streambus topic delete "+orders)
-	e.target.wantSpan(orders, 0, 100)
-	e.target.wantSpan(good, 0, 5)
-	e.target.wantSetting(good, "mirror.enable", "true", false)
+	e.wantDifference(e.verify(e.options()), "re-created on the source")
 
 	other := e.newTarget()
 	other.create(good)
@@ -260,8 +257,10 @@ func replacedSource(e *env) {
 		e.Errorf("mirroring from another cluster: %v", err)
 	}
 
-	e.target.delete(orders)
 	e.must(e.cutover(e.options()))
+	if old := e.target.oldCopies(); len(old) != 1 || string(e.target.read(old[0], 0, 100)[99].Value) != "old99" {
+		e.Errorf("the old copies are %q", old)
+	}
 	e.target.wantSpan(orders, 0, 150)
 }
 
@@ -396,16 +395,15 @@ func badTopicsBesideGoodOnes(e *env) {
 	e.eventually("the good topics converge", func() bool {
 		return e.target.span(late).end == 3 && e.verify(e.options(live)) == nil && e.row(live).Partitions == 2 && e.row(live).Lag == 0
 	})
-	for _, topic := range []string{deleted, taken} {
-		if r := e.row(topic); !r.LagUnknown || r.Lag == 0 || r.Error == "" {
-			e.Errorf("progress of %s: %+v", topic, r)
-		}
+	if r := e.row(taken); !r.LagUnknown || r.Lag == 0 || r.Error == "" {
+		e.Errorf("progress of %s: %+v", taken, r)
 	}
+	e.wantNote(deleted + " was deleted on the source")
 	e.target.wantCommitted("g", live, 15)
 	e.target.wantSpan(deleted, 0, 10)
 	e.target.wantSpan(moved, 0, 10)
 	e.target.wantSpan(taken, 0, 0)
-	e.wantDifference(e.verify(e.options()), "deleted on the source", "is not a mirror topic", "wrote there after the cutover")
+	e.wantDifference(e.verify(e.options()), "is not a mirror topic", "wrote there after the cutover")
 }
 
 // missingPermissions: each missing permission is named, and the documented ones suffice on both clusters.

@@ -1,0 +1,163 @@
+package mirror
+
+import (
+	"context"
+	"sync"
+)
+
+// A purpose is a column of the table of checks: the command that asks for a verdict.
+type purpose int
+
+const (
+	forOnce purpose = iota
+	forVerify
+	forReady
+	forCutover
+	forSwitch
+	forForce
+	forBack
+	purposeCount
+)
+
+// A severity is what a check's differences mean for one purpose.
+type severity int
+
+const (
+	// skips means that the check does not run.
+	skips severity = iota
+	// notes means that its differences are only notes.
+	notes
+	// fails means that they fail the command, unless they are waived.
+	fails
+	// always means that no waiver applies.
+	always
+	// lasting means that the check does not run, because the rounds find the same differences while they copy.
+	lasting
+)
+
+// needs is what a check cannot run without.
+type needs int
+
+const (
+	// needsSource marks a check that reads the source. A forced cutover runs it while the source still responds.
+	needsSource needs = 1 << iota
+	// needsMirror marks a check that is pointless once all topics are cut over.
+	needsMirror
+	needsBoth = needsSource | needsMirror
+)
+
+type severities = [purposeCount]severity
+
+// checkRow is one check. kinds and finds describe it in the manual.
+type checkRow struct {
+	kinds, finds string
+	severity     severities
+	needs        needs
+	run          func(*inspection, context.Context) []Check
+}
+
+// checkTable has every check of every command. A rehearsal uses the column of the command that it rehearses. The columns
+// are: once, verify, ready, cutover, switch, force, back.
+var checkTable = []checkRow{
+	{"topic partition", "A topic is missing or has stopped, or its offsets or last batches differ",
+		severities{fails, fails, lasting, fails, fails, skips, fails}, needsSource, (*inspection).checkLogs},
+	{"setting", "A topic differs in what it keeps, accepts or uploads, or has fewer replicas",
+		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkSettings},
+	{"override", "A topic manager would delete a retention setting",
+		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkOverrides},
+	{"topic", "A topic is not selected",
+		severities{notes, notes, skips, notes, notes, skips, notes}, needsSource, (*inspection).checkSelection},
+	{"topic", "The target keeps the copy of a deleted topic",
+		severities{notes, notes, skips, notes, notes, notes, skips}, 0, (*inspection).checkDeleted},
+	{"group", "Committed offsets or a share group's settings differ, or groups are hidden",
+		severities{fails, fails, lasting, fails, fails, skips, fails}, needsBoth, (*inspection).checkGroups},
+	{"acl", "An ACL is not mirrored",
+		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkACLs},
+	{"quota", "With `--quotas`, a quota is not mirrored",
+		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkQuotas},
+	{"broker", "The target is stricter in auto-creation, offset retention, or transaction and session timeouts",
+		severities{fails, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkBrokers},
+	{"broker", "A transactional ID has the same producer ID on both clusters",
+		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkTransactions},
+	{"broker", "A broker of the target must be upgraded first",
+		severities{notes, fails, fails, fails, fails, fails, skips}, needsMirror, (*inspection).checkProducerIDs},
+	{"access", "The target allows more or less than the source, or lacks a user, a group or a role",
+		severities{fails, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkAccess},
+	{"access", "Selected topics are hidden from the mirror",
+		severities{fails, fails, fails, fails, fails, fails, fails}, needsSource, (*inspection).checkHiddenTopics},
+	{"access", "The mirror is granted only some of the selected topics",
+		severities{notes, fails, fails, fails, fails, fails, notes}, needsBoth, (*inspection).checkPartlyHiddenTopics},
+	{"access", "The source's ACLs, or transactional IDs, are hidden from the mirror",
+		severities{notes, fails, fails, fails, fails, skips, notes}, needsBoth, (*inspection).checkListings},
+	{"access broker", "The mirror lacks a permission on the target",
+		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkPermissions},
+	{"access", "The target would refuse to open a topic",
+		severities{notes, fails, skips, always, always, skips, skips}, needsBoth, (*inspection).checkOpening},
+	{"topic", "The target has a `_schemas` of its own",
+		severities{fails, fails, fails, notes, fails, fails, skips}, needsBoth, (*inspection).checkOwnRegistry},
+	{"access", "The mirror may not read the source's `_schemas`",
+		severities{notes, notes, fails, notes, fails, fails, notes}, needsBoth, (*inspection).checkHiddenRegistry},
+	{"access topic group", "The source cannot be fenced, or its groups have members",
+		severities{skips, skips, skips, skips, always, skips, skips}, needsBoth, (*inspection).checkHandover},
+	{"access", "The mirror lacks a target's permissions on the source",
+		severities{skips, skips, skips, skips, fails, skips, skips}, needsBoth, (*inspection).checkReturnPermissions},
+	{"topic", "A topic had stopped following, is hidden on the target, or stays closed",
+		severities{skips, skips, skips, skips, skips, fails, skips}, 0, (*inspection).checkLeftOut},
+	{"topic", "A topic has never caught up",
+		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkCurrency},
+	{"topic partition", "A copy is offline, incomplete or stale, or the target has not stored a write",
+		severities{skips, skips, skips, skips, skips, always, skips}, needsMirror, (*inspection).checkDefects},
+	{"access", "No application may use a topic",
+		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkUsable},
+	{"", "Nothing can be verified, and the mirror had recorded a difference",
+		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkRecorded},
+}
+
+// inspection is one run of checks on a snapshot.
+type inspection struct {
+	*mirror
+	s       *snapshot
+	purpose purpose
+	// forced is set once a forced cutover has given up on the source.
+	forced *failover
+
+	// These read, at most once, what several checks share.
+	ofSource, ofTarget func() installation
+	hidden             func() ([]string, error)
+}
+
+// inspect runs the checks of a purpose, and returns their rows with the severities and the waivers applied. A forced cutover
+// calls it with a nil failover for the checks that need the source, and later with itself for the others.
+func (m *mirror) inspect(ctx context.Context, p purpose, s *snapshot, forced *failover) (all []Check) {
+	in := &inspection{mirror: m, s: s, purpose: p, forced: forced,
+		ofSource: sync.OnceValue(func() installation { return m.source.installation(ctx, s.revoked) }),
+		ofTarget: sync.OnceValue(func() installation { return m.target.installation(ctx, nil) }),
+		hidden:   sync.OnceValues(func() ([]string, error) { return m.source.hiddenTopics(ctx, m.selection) }),
+	}
+	for _, row := range checkTable {
+		switch {
+		case row.severity[p] == skips || row.severity[p] == lasting:
+		case row.needs&needsMirror != 0 && !s.pending():
+		case p == forForce && (row.needs&needsSource != 0) == (forced != nil):
+		default:
+			for _, c := range row.run(in, ctx) {
+				all = append(all, row.judge(c, p, m.Options))
+			}
+		}
+	}
+	return all
+}
+
+// judge returns one of a check's rows with the result that it has for a purpose.
+func (row checkRow) judge(c Check, p purpose, o Options) Check {
+	switch severity := row.severity[p]; {
+	case c.Result != Differs:
+	case c.lag && o.Rehearse:
+		c.Result, c.Detail = Note, "the source's clients are still running"
+	case severity != always && waived(c, o.Waivers):
+		c.Result = Waived
+	case severity == notes:
+		c.Result = Note
+	}
+	return c
+}

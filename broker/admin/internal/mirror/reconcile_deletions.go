@@ -1,0 +1,132 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/admin/internal/kafka"
+)
+
+// confirmDeletions stops the topics of a snapshot that only appear to be deleted. It asks every broker of the source by
+// name, because a listing omits hidden topics, and because one broker's metadata may be stale.
+func (m *mirror) confirmDeletions(ctx context.Context, s *snapshot, brokers []int32) {
+	doubt := func(t *topic, err error) {
+		if err != nil {
+			t.phase = phaseStopped
+			t.fail(err)
+		}
+	}
+	if len(brokers) == 0 {
+		for _, t := range s.deleted() {
+			doubt(t, m.source.wrap(kafka.ErrOmitted, "list the brokers", ""))
+		}
+	}
+	for _, id := range brokers {
+		for some := range slices.Chunk(s.deleted(), readBatch) {
+			named, err := m.source.metadataFrom(ctx, m.source.broker(id), namesOf(some))
+			for _, t := range some {
+				doubt(t, cmp.Or(err, t.doubtDeletion(named.topics[t.name])))
+			}
+		}
+	}
+	// A topic that is selected by name must exist, unless the mirror has seen its deletion.
+	for _, t := range s.topics {
+		if r := m.store.topics[topicKey(t.name)]; t.phase == phaseAbsent && r.SourceCluster == s.sourceCluster && r.Deleted.recorded() {
+			named, err := m.source.metadata(ctx, t.name)
+			t.err = cmp.Or(err, t.doubtDeletion(named.topics[t.name]))
+			if t.err == nil {
+				t.action, t.err = actionSkip, fmt.Errorf("topic %s was deleted on the source", t.name)
+			}
+		}
+	}
+}
+
+// syncDeletions records which topics the source has deleted, and deletes the copies that have expired.
+func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
+	keep, clocks := cmp.Or(m.KeepDeleted, DefaultKeepDeleted), []time.Time{time.Now(), m.store.written}
+	var entries []entry
+	for _, t := range s.deleted() {
+		if d, recreated := &t.record.Deleted, t.phase == phaseRecreated; !d.recorded() || d.Recreated != recreated {
+			if !d.recorded() {
+				*d = newDeletion(keep, clocks...)
+			}
+			d.Recreated = recreated
+			entries = append(entries, entry{topicKey(t.name), *t.record})
+			t.decide(commandMirror)
+		}
+	}
+	m.progress.update(func(status *Status) { status.DeletedTopics = len(m.keptCopies(s)) })
+	// A source that has lost all its topics has had a disaster, so nothing expires.
+	if err := m.store.write(ctx, entries); err != nil || m.cutsOver() || len(s.with(actionFollow)) == 0 {
+		return err
+	}
+	for _, t := range s.deleted() {
+		if t.phase == phaseDeleted && t.record.Deleted.expired(keep, clocks...) {
+			m.expire(ctx, s, t.name, t.target)
+		}
+	}
+	entries = nil
+	for key, old := range m.store.oldCopies {
+		if old.SourceCluster == s.sourceCluster && m.includes(old.Topic) && !m.store.replacing(old) && old.Deleted.expired(keep, clocks...) {
+			kept, err := m.target.describe(ctx, key.Name)
+			if err != nil {
+				m.progress.note(err.Error())
+			} else if kept == nil || m.expire(ctx, s, key.Name, kept) {
+				m.unprotect(ctx, key.Name)
+				entries = append(entries, entry{key: key})
+			}
+		}
+	}
+	return m.store.write(ctx, entries)
+}
+
+// protect restricts a sibling as its topic is restricted, before it gets the records of a deleted topic.
+func (m *mirror) protect(ctx context.Context, topic, sibling string) error {
+	x := m.target.installation(ctx, nil)
+	_, failures := m.target.changeACLs(ctx, x.policy.siblingACLs(topic, sibling), "create", kafka.CreateACLs)
+	return cmp.Or(x.policyErr, errors.Join(failures...))
+}
+
+// unprotect deletes the ACLs of a sibling that is gone. They are harmless, so it ignores failures.
+func (m *mirror) unprotect(ctx context.Context, sibling string) {
+	acls, _ := m.target.describeACLs(ctx, sibling)
+	m.target.changeACLs(ctx, slices.Collect(maps.Keys(acls)), "delete", kafka.DeleteACLs)
+}
+
+// expire deletes a topic that keeps a deleted one's records, and reports whether it has. A failure costs only disk space.
+func (m *mirror) expire(ctx context.Context, s *snapshot, name string, kept *side) bool {
+	err := m.checkUnused(ctx, name, s.sourceCluster)
+	if err == nil {
+		err = m.target.deleteUnchanged(ctx, name, kept)
+	}
+	if err != nil {
+		m.progress.noteTopic(name, "kept beyond --keep-deleted: "+err.Error())
+		return false
+	}
+	m.progress.noteTopic(name, "deleted on the target, because --keep-deleted has passed since the source deleted it")
+	return true
+}
+
+func (in *inspection) checkDeleted(context.Context) []Check { return in.keptCopies(in.s) }
+
+// keptCopies returns a note for each copy of a deleted topic.
+func (m *mirror) keptCopies(s *snapshot) (checks []Check) {
+	for _, t := range s.deleted() {
+		if t.action == actionSkip {
+			checks = append(checks, newCheck("topic", t.name, "-", partitionCount(t.target), Note, t.err.Error()))
+		}
+	}
+	for key, old := range m.store.oldCopies {
+		if old.Deleted.recorded() && old.SourceCluster == s.sourceCluster && m.selection.admits(old.Topic) {
+			checks = append(checks, newCheck("topic", key.Name, "-", "", Note,
+				"it was set aside with the records of a deleted topic; after a cutover, delete it yourself"))
+		}
+	}
+	slices.SortFunc(checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
+	return checks
+}
