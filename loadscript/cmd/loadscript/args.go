@@ -172,6 +172,8 @@ type scriptFlags struct {
 	// use and clusterLimit say whether read may contact the cluster, and how long it waits for it.
 	use          clusterUse
 	clusterLimit time.Duration
+	// unreachable says why read could not look at a topic. Its plan must then not run.
+	unreachable error
 }
 
 // namedBrokers returns the brokers of the flags and files. A script can name others.

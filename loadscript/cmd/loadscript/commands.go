@@ -206,7 +206,7 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err != nil {
 		return err
 	}
-	opts.Brokers, opts.Only = l.brokers, f.only
+	opts.Brokers, opts.Only, opts.Unreachable = l.brokers, f.only, f.unreachable
 	if opts.Security, err = f.security(l.brokers); err != nil {
 		return err
 	}

@@ -33,6 +33,9 @@ type consumerPerf struct {
 	fetchSize                        int
 	timeoutMs, intervalMs            int64
 	fromLatest, detailed, hideHeader bool
+
+	// pattern is set by check, and like Java's matches whole names.
+	pattern *regexp.Regexp
 }
 
 func newConsumerPerf(stdout, stderr io.Writer) *cobra.Command {
@@ -43,7 +46,7 @@ func newConsumerPerf(stdout, stderr io.Writer) *cobra.Command {
       --topic perf --num-records 1000000`,
 	}, func(cmd *cobra.Command) error { return f.run(cmd.Context(), stdout, stderr) })
 	flags := cmd.Flags()
-	flags.StringVar(&f.include, "include", "", "read the topics that match this regular `expression`, instead of --topic")
+	flags.StringVar(&f.include, "include", "", "read the existing topics that match this regular `expression`, instead of --topic")
 	flags.StringVar(&f.group, "group", "", "`name` of the consumer group (default: perf-consumer- and a random number)")
 	flags.IntVar(&f.fetchSize, "fetch-size", 0, "most `bytes` to fetch from one partition in a request (default 1048576)")
 	flags.BoolVar(&f.fromLatest, "from-latest", false, "start at the end of the partitions that have no committed offset")
@@ -60,9 +63,11 @@ func newConsumerPerf(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
-func (f *consumerPerf) check() error {
-	if _, err := regexp.Compile(f.include); err != nil {
-		return usagef("--include: %v", err)
+func (f *consumerPerf) check() (err error) {
+	if f.include != "" {
+		if f.pattern, err = regexp.Compile("^(?:" + f.include + ")$"); err != nil {
+			return usagef("--include: %v", err)
+		}
 	}
 	if _, err := formatJavaDate(f.dateFormat, time.Time{}); err != nil {
 		return usagef("--date-format: %v", err)
@@ -80,7 +85,7 @@ func (f *consumerPerf) check() error {
 func (f *consumerPerf) read(properties *client.Properties) drive.CountedRead {
 	d := tuning.Defaults(properties, plan.Defaults{ConsumerID: "perf-consumer-client"})
 	flow := plan.Consume{
-		Topic: plan.Topic{Name: cmp.Or(f.topic, "^(?:"+f.include+")$")}, Group: cmp.Or(f.group, fmt.Sprint("perf-consumer-", rand.Uint32())),
+		Topic: plan.Topic{Name: f.topic}, Group: cmp.Or(f.group, fmt.Sprint("perf-consumer-", rand.Uint32())),
 		ClientID: d.ConsumerID, Isolation: d.Isolation, Fetch: d.Fetch, Commit: plan.Commit{Kind: "every", Every: 5 * time.Second},
 		Protocol: strings.ToLower(properties.TakeUnlisted("group.protocol")),
 	}
@@ -95,7 +100,7 @@ func (f *consumerPerf) read(properties *client.Properties) drive.CountedRead {
 	}
 	tuning.Reconcile(properties, d, &plan.Plan{Scenarios: []plan.Scenario{{Consume: []plan.Consume{flow}}}})
 	timeout := time.Duration(min(f.timeoutMs, plan.MaxDuration.Milliseconds())) * time.Millisecond
-	return drive.CountedRead{Flow: flow, Pattern: f.include != "", Records: f.records, Timeout: timeout}
+	return drive.CountedRead{Flow: flow, Pattern: f.pattern, Records: f.records, Timeout: timeout}
 }
 
 // perfColumns follow the two columns that say which period a line covers.
@@ -133,7 +138,7 @@ func (f *consumerPerf) run(ctx context.Context, stdout, stderr io.Writer) error 
 	}
 	t, err := read.Run(ctx, config)
 	switch {
-	case errors.Is(err, drive.ErrGroupInUse):
+	case errors.Is(err, drive.ErrNotRead):
 		return usagef("%v", err)
 	case err != nil && ctx.Err() == nil:
 		return &exit{code: plan.ExitUnreachable, msg: err.Error()}

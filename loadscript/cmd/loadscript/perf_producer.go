@@ -23,7 +23,7 @@ const producerPerfLong = `Takes the command line of Kafka's kafka-producer-perf-
 --producer-props and --producer.config work too. As in that tool, --throughput is an upper limit, latency counts from the
 actual send, the defaults are those of the Java client, and the topic is kept.
 
-Afterwards, loadscript reads the records back to verify them. The exit codes are those of run.`
+--verify and --out are loadscript's own. A record that is not acknowledged fails the test, with the exit codes of run.`
 
 // producerPerf holds the flags of producer-perf-test.
 type producerPerf struct {
@@ -31,7 +31,7 @@ type producerPerf struct {
 	throughput             float64
 	size, keyRange         int
 	payloadFile, delimiter string
-	monotonic, noVerify    bool
+	monotonic, verify      bool
 	transactionalID        string
 	transactionMs          int32
 	warmup, seed           int64
@@ -59,7 +59,7 @@ func newProducerPerf(stdout, stderr io.Writer) *cobra.Command {
 	flags.IntVar(&f.keyRange, "record-key-range", 0, "`number` of different keys")
 	flags.Int64Var(&f.seed, "random-seed", 0, "`seed` of the keys and payloads")
 	flags.Int64("reporting-interval", 0, noEffect+"loadscript shows its own progress on stderr")
-	flags.BoolVar(&f.noVerify, "no-verify", false, "do not read the records back, as for a user who may only write")
+	flags.BoolVar(&f.verify, "verify", false, "read the records back, and fail if any is lost, duplicated, reordered or corrupt")
 	flags.StringVar(&f.out, "out", "", "also write the report and the result files into this `directory`")
 	return cmd
 }
@@ -108,6 +108,9 @@ func (f *producerPerf) deliver(res *report.Results, opts runOptions) plan.ExitCo
 	_, err := io.WriteString(stdout, text)
 	if err == nil && f.printMetrics {
 		err = report.WriteVerdict(stdout, res, nil, colored(stdout))
+	} else if err == nil && code != plan.ExitPass {
+		// Only the summary has the errors of the brokers.
+		err = report.WriteVerdict(opts.Stderr, res, nil, colored(opts.Stderr))
 	}
 	if err != nil {
 		report.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
@@ -163,7 +166,8 @@ func (f *producerPerf) plan(properties *client.Properties, transactional bool) (
 		id = properties.TakeUnlisted("transactional.id")
 	}
 	if transactional || id != "" {
-		flow.Transaction = &plan.Txn{ID: id, Records: math.MaxInt32, MaxAge: time.Duration(f.transactionMs) * time.Millisecond}
+		flow.Transaction = &plan.Txn{ID: id, Records: math.MaxInt32, UntilResponse: true,
+			MaxAge: time.Duration(f.transactionMs) * time.Millisecond}
 	}
 	p := &plan.Plan{Script: "producer-perf-test"}
 	add := func(name string, records int64) {
@@ -173,7 +177,7 @@ func (f *producerPerf) plan(properties *client.Properties, transactional bool) (
 			Executor:   &plan.Executor{Kind: plan.ExecutorRecords, Records: records, Throttle: max(f.throughput, 0)},
 			Thresholds: []plan.Threshold{{Expr: "errors.rate <= 0%", Metric: "errors.rate", Op: "<="}},
 		}
-		if !f.noVerify {
+		if f.verify {
 			s.Verify = s.GuaranteedInvariants()
 		}
 		p.Scenarios = append(p.Scenarios, s)

@@ -24,7 +24,7 @@ func TestProducerPerfTest(t *testing.T) {
 	for _, c := range []struct{ flags, prints, stored string }{
 		{"--record-size 5 --producer-props acks=1 bootstrap.servers=BROKER buffer.memory=1 --throughput -1",
 			`^4 records sent, .* 99.9th.\n(?s:.*)command line: note: buffer.memory is not applied`, `(=[A-Z]{5} ){4}`},
-		{"--payload-monotonic --throughput=1e9 --bootstrap BROKER --key-distribution range --record-key-range 3 --no-verify",
+		{"--payload-monotonic --throughput=1e9 --bootstrap BROKER --key-distribution range --record-key-range 3 --verify",
 			`^4 records sent`, `0=0 1=1 2=2 0=3 `},
 		{"--payload-monotonic --throughput 500 --bootstrap-server BROKER --warmup-records 1 --print-metrics --reporting-interval 5",
 			`^1 warmup records sent.*\n3 steady state records sent(?s:.*)produce.latency(?s:.*)has no effect`, `=0 =1 =2 =3 `},
@@ -78,6 +78,7 @@ func TestPerfTestErrors(t *testing.T) {
 		producer + "--throughput 1 --key-distribution random":      "--record-key-range",
 		producer + "--throughput 1 --producer-props acks=2":        "command line: acks: must be",
 		producer + "--throughput 1 --producer-props acks=1 secret": "property 2 of the command line",
+		consumer + "--include x.* --broker-list BROKER":            "no topic matches",
 		consumer:                                "exactly one of --topic and --include",
 		consumer + "--topic t --date-format ww": "w is not supported",
 	} {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
-	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -84,7 +83,7 @@ const (
 // sampleTopic looks at a topic of the cluster that the flags name. Without one, no topic exists.
 func (f *scriptFlags) sampleTopic(ctx context.Context, topic string, notes io.Writer) (s setup.TopicSample, err error) {
 	config := kclient.Config{Brokers: f.namedBrokers()}
-	if f.use == offline || len(config.Brokers) == 0 {
+	if f.use == offline || len(config.Brokers) == 0 || f.unreachable != nil {
 		return s, nil
 	}
 	if err := checkBrokers(config.Brokers); err != nil {
@@ -98,7 +97,8 @@ func (f *scriptFlags) sampleTopic(ctx context.Context, topic string, notes io.Wr
 	case err == nil || errors.Is(err, setup.ErrNotSampled):
 		return s, err
 	case f.use == loading:
-		return s, &exit{code: plan.ExitUnreachable, msg: err.Error()}
+		f.unreachable = err
+		return s, nil
 	}
 	report.Printf(notes, "loadscript: note: the cluster does not respond, so this plan takes %s for a new topic\n", topic)
 	return s, nil

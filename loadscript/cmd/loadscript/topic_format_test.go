@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -159,4 +160,14 @@ func TestAnUnreadableTopicIsNotTakenForEmpty(t *testing.T) {
 		return response, nil, true
 	})
 	c.expect("run --topic t --brokers BROKER", plan.ExitConfig, "TOPIC_AUTHORIZATION_FAILED.*--size")
+}
+
+func TestAnUnreachableClusterStillHasResults(t *testing.T) {
+	t.Parallel()
+	c := newTopicCluster(t)
+	c.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		return nil, io.EOF, true
+	})
+	c.expect("run --topic t --brokers BROKER --prepare-limit 1s --format json --out "+t.TempDir(), plan.ExitUnreachable, `"exit_code": 94`)
 }

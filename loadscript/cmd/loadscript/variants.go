@@ -191,6 +191,9 @@ func (f *sweepFlags) loadVariant(sweepCmd *cobra.Command, cl commandLine, common
 	if err != nil {
 		return nil, v.opts, err
 	}
+	if err := v.script.unreachable; err != nil {
+		return nil, v.opts, &exit{code: plan.ExitUnreachable, msg: err.Error()}
+	}
 	opts := v.opts
 	opts.Brokers, opts.Sources, opts.Quiet, opts.Stderr = l.brokers, sources(path), f.quiet, stderr
 	if opts.Security, err = v.script.security(l.brokers); err != nil {

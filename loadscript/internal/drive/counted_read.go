@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,8 +21,8 @@ import (
 type CountedRead struct {
 	// Flow gives the topic, the group and the client's settings.
 	Flow plan.Consume
-	// Pattern says that the topic's name is a regular expression.
-	Pattern bool
+	// Pattern selects the topics that exist at the start instead, unless it is nil.
+	Pattern *regexp.Regexp
 	Records int64
 	// Timeout ends the read when no record has arrived for this long.
 	Timeout time.Duration
@@ -29,8 +30,8 @@ type CountedRead struct {
 	Progress func(ReadTotals)
 }
 
-// ErrGroupInUse refuses a CountedRead in the group of a running application.
-var ErrGroupInUse = errors.New("the group is in use")
+// ErrNotRead means that the group or the pattern of a CountedRead does not suit the cluster.
+var ErrNotRead = errors.New("nothing was read")
 
 // ReadTotals are the figures of a CountedRead from Start until At.
 type ReadTotals struct {
@@ -44,12 +45,13 @@ type ReadTotals struct {
 // Run reads until it has the records, the timeout expires or ctx ends. It refuses a group that has members with another
 // client ID, because it would take records from an application.
 func (r CountedRead) Run(ctx context.Context, config kclient.Config) (t ReadTotals, err error) {
-	if err := r.checkGroup(ctx, config); err != nil {
+	topics, err := r.prepare(ctx, config)
+	if err != nil {
 		return t, err
 	}
 	var joining atomic.Int64
 	start := time.Now()
-	client, err := kgo.NewClient(append(r.clientOpts(config),
+	client, err := kgo.NewClient(append(r.clientOpts(config), kgo.ConsumeTopics(topics...),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) {
 			joining.CompareAndSwap(0, int64(time.Since(start)))
 		}))...)
@@ -75,7 +77,7 @@ func (r CountedRead) Run(ctx context.Context, config kclient.Config) (t ReadTota
 		}
 	}
 	if err != nil && t.Records < r.Records {
-		return t, fmt.Errorf("reading %s in group %s: %w", r.Flow.Topic.Name, r.Flow.Group, err)
+		return t, fmt.Errorf("reading in group %s: %w", r.Flow.Group, err)
 	}
 	if r.Flow.Commit.Kind == "none" {
 		return t, nil
@@ -87,40 +89,41 @@ func (r CountedRead) Run(ctx context.Context, config kclient.Config) (t ReadTota
 	return t, nil
 }
 
-func (r CountedRead) checkGroup(ctx context.Context, config kclient.Config) error {
+// prepare checks the group, and returns the topics to read.
+func (r CountedRead) prepare(ctx context.Context, config kclient.Config) (topics []string, err error) {
 	client, err := kgo.NewClient(append(config.Opts("admin"), kgo.RequestRetries(4))...)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	ctx, cancel := context.WithTimeout(ctx, DefaultPrepare)
 	defer cancel()
 	if _, err := admin.BrokerMetadata(ctx); err != nil {
-		return config.Explain(DefaultPrepare, err)
-	}
-	if !r.Pattern {
-		// A missing topic is not an error, because a producer that starts at the same time may create it.
-		if _, err := admin.ListTopics(ctx, r.Flow.Topic.Name); kclient.IsDenied(err) {
-			return fmt.Errorf("topic %s: %w", r.Flow.Topic.Name, err)
-		}
+		return nil, config.Explain(DefaultPrepare, err)
 	}
 	for _, id := range kclient.GroupMembers(ctx, admin, []string{r.Flow.Group})[r.Flow.Group] {
 		if id != r.Flow.ClientID {
-			return fmt.Errorf("%w: %s has a member with the client ID %q, which would miss the records that this test reads: "+
-				"choose another --group, or give all members of a test one client.id", ErrGroupInUse, r.Flow.Group, id)
+			return nil, fmt.Errorf("%w: group %s has a member with the client ID %q, which would miss the records that this test reads: "+
+				"choose another --group, or give all members of a test one client.id", ErrNotRead, r.Flow.Group, id)
 		}
 	}
-	return nil
+	if r.Pattern == nil {
+		// A missing topic is not an error, because a producer that starts at the same time may create it.
+		_, err := admin.ListTopics(ctx, r.Flow.Topic.Name)
+		return []string{r.Flow.Topic.Name}, err
+	}
+	all, err := admin.ListTopics(ctx)
+	topics = slices.DeleteFunc(all.Names(), func(name string) bool { return !r.Pattern.MatchString(name) })
+	if err == nil && len(topics) == 0 {
+		err = fmt.Errorf("%w: no topic matches %s", ErrNotRead, r.Pattern)
+	}
+	return topics, err
 }
 
 func (r CountedRead) clientOpts(config kclient.Config) []kgo.Opt {
 	f := r.Flow
-	opts := slices.Concat(config.Opts("consume"), fetchOpts(f.Fetch), clientID(f.ClientID),
-		[]kgo.Opt{kgo.ConsumerGroup(f.Group), kgo.ConsumeTopics(f.Topic.Name)})
-	if r.Pattern {
-		opts = append(opts, kgo.ConsumeRegex())
-	}
+	opts := slices.Concat(config.Opts("consume"), fetchOpts(f.Fetch), clientID(f.ClientID), []kgo.Opt{kgo.ConsumerGroup(f.Group)})
 	if f.Start == "latest" {
 		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	}

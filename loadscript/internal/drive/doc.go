@@ -10,7 +10,7 @@
 //
 // The phases, and the type that runs each:
 //
-//	prepare   scenario, prober    open topics and clients, wait for assignments and a probe on every partition
+//	prepare   scenario, prober    open topics and clients, wait for assignments and for the probe records
 //	run       executor, search    send the stages' load and inject faults, which are healed before the drain
 //	drain     drainer             wait until every record has an outcome and every consumer has caught up
 //	verify    verifier            read back any topic that no consumer read completely
@@ -37,4 +37,5 @@
 //	D11 A violation that consumers reveal is announced during the load, and retention cannot erase it from the verdict.
 //	    A record that retention deleted before any consumer read it is not verified.
 //	D12 From the first sample on, a checkpoint of the results is at most a minute older than the load.
+//	D13 A key goes to one partition, in probes too, and the rows of one key go through one producer in their order.
 package drive

@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,7 @@ func exitCode(err error) plan.ExitCode {
 }
 
 func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results) error {
-	if err := opts.Segment.Validate(p); err != nil {
+	if err := cmp.Or(opts.Segment.Validate(p), opts.Unreachable); err != nil {
 		return err
 	}
 	client, err := kgo.NewClient(append(opts.client().Opts("admin"), kgo.RequestRetries(4),

@@ -17,6 +17,10 @@ import (
 
 // Options configures Run. Brokers is required; all other fields have defaults.
 type Options struct {
+	// Unreachable is the error of an earlier attempt to ask the cluster for something that the plan depends on. If it is
+	// set, the run sends nothing and reports that error.
+	Unreachable error
+
 	Brokers []string
 	Cluster report.Cluster // facts for the report; Run fills in Brokers and Nodes
 	// BrokerPIDs returns the local broker processes by broker ID. It is called every second, because a restart changes

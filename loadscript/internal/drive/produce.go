@@ -76,6 +76,7 @@ type record struct {
 	seq       int64
 	intended  time.Duration
 	sent      time.Duration
+	responded time.Duration
 	slot      int
 	size      int64 // its share of the bytes in flight
 	responses *pace.Responses
@@ -414,7 +415,8 @@ func (rec *record) finish(r *kgo.Record, err error) {
 func (rec *record) produced(r *kgo.Record, err error) {
 	switch rec.err, rec.offset = err, r.Offset; {
 	case err == nil:
-		rec.noteResponse(r.Partition, rec.shard.run.clocks.Load.Now())
+		rec.responded = rec.shard.run.clocks.Load.Now()
+		rec.noteResponse(r.Partition, rec.responded)
 	case !isRejected(err):
 		rec.shard.topic.stalls[r.Partition].Abandoned(rec.sent)
 	}

@@ -253,6 +253,8 @@ func (x *txnProducer) conclude(commit, intended bool, err error) {
 		switch {
 		case undecided:
 			rec.unknown(err)
+		case !aborted && x.shard.flow.Transaction.UntilResponse:
+			rec.acked(rec.offset, rec.responded)
 		case !aborted:
 			rec.acked(rec.offset, now)
 		case rec.err != nil && isRejected(rec.err):

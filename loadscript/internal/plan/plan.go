@@ -134,6 +134,8 @@ type Txn struct {
 	ID string `json:"id,omitempty"`
 	// MaxAge ends a producer's transaction that has fewer than Records. If it is 0, the run chooses it.
 	MaxAge time.Duration `json:"max_age_ns,omitempty"`
+	// UntilResponse ends a record's latency with its own produce response, and not with the commit.
+	UntilResponse bool `json:"until_response,omitempty"`
 }
 
 // Consume is a flow of records out of a topic, read by a group or, if Group is empty, by one consumer of all
