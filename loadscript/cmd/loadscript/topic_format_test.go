@@ -147,6 +147,7 @@ func TestEarlierRunsDoNotHideATopicsFormat(t *testing.T) {
 
 func TestAnUnreadableTopicIsNotTakenForEmpty(t *testing.T) {
 	t.Parallel()
+	newTopicCluster(t, &kgo.Record{Key: []byte("gone")}).expect("run --topic t --brokers BROKER", plan.ExitConfig, "tombstones.*--size")
 	c := newTopicCluster(t, kgo.StringRecord("{}"))
 	c.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()

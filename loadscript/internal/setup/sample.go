@@ -26,7 +26,7 @@ type TopicSample struct {
 }
 
 // ErrNotSampled means that the cluster responds, but the records of a topic cannot be read.
-var ErrNotSampled = errors.New("its records cannot be read")
+var ErrNotSampled = errors.New("its values cannot be read")
 
 // formatTimeout limits the wait for the records of all sampled partitions. Compaction can leave one without any.
 const formatTimeout = 10 * time.Second
@@ -79,6 +79,9 @@ func (s *TopicSample) read(ctx context.Context, config kclient.Config, admin *ka
 		case !responded[topic]:
 			return err
 		}
+	}
+	if s.Record == nil {
+		return errors.New("the first and last ones are all tombstones or transaction markers")
 	}
 	return nil
 }
