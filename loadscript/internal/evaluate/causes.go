@@ -41,7 +41,7 @@ func (d *diagnosis) saturatedGenerator() string {
 			continue
 		}
 		if f.Name != lagFinding || onlyProblem || d.explains(d.latency("generator.lag")) {
-			evidence = append(evidence, f.Name+" was "+f.Measured)
+			evidence = append(evidence, f.Name+": "+f.Measured)
 		}
 	}
 	limit := r.Validity.GeneratorLimit
@@ -51,7 +51,7 @@ func (d *diagnosis) saturatedGenerator() string {
 	if len(evidence) == 0 {
 		return ""
 	}
-	return "loadscript itself or its machine: " + strings.Join(evidence, ", and ")
+	return "loadscript itself or its machine (" + strings.Join(evidence, "; ") + ")"
 }
 
 // inFlightLimit blames the script's max_in_flight if records waited longer for it than for the cluster.

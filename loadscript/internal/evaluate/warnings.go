@@ -75,16 +75,14 @@ func (ev *Evaluator) notSustained(r *report.Scenario) []report.Warning {
 // fails the run instead.
 func (ev *Evaluator) uncheckedRecords(r *report.Scenario) []report.Warning {
 	var found string
-	switch sum, _ := sumVerdicts(r.Ledger); {
+	switch {
 	case ev.schedule.ConsumeOnly():
 		return nil
 	case len(ev.plan.Verify) == 0:
 		found = "loss, duplicates, order and corruption were not checked, because verify is empty"
-	case r.Totals.Unconfirmed > 0:
-		found = fmt.Sprintf("loss was not checked for the %s records sent with acks=0", plan.FormatCount(r.Totals.Unconfirmed))
-		if missing := r.Totals.Unconfirmed - sum.UnknownSeen; missing > 0 {
-			found += fmt.Sprintf("; %s of them were not found in the log", plan.FormatCount(missing))
-		}
+	case r.Unaccounted() > 0:
+		found = fmt.Sprintf("%s of the %s records sent with acks=0 were not found in the log, and may be lost",
+			plan.FormatCount(r.Unaccounted()), plan.FormatCount(r.Totals.Unconfirmed))
 	default:
 		return nil
 	}

@@ -117,19 +117,20 @@ func (r *BreakdownRow) note(noun string) string {
 // shownBreakdownRows is how many brokers, and how many partitions, the terminal lists.
 const shownBreakdownRows = 5
 
-// breakdown prints the slowest brokers and partitions of a scenario that has a bottleneck.
+// breakdown prints the brokers and partitions whose records waited longest in total, if the scenario has a bottleneck.
 func (t *textWriter) breakdown(s *Scenario) {
 	if s.Bottleneck == nil || s.Breakdown == nil {
 		return
 	}
 	mean := func(ns int64) string { return latency(time.Duration(max(ns, 0))) }
+	waited := func(c BreakdownCell) float64 { return float64(c.Records) * float64(max(c.ServiceNs, c.E2ENs)) }
 	table := func(noun string, all []BreakdownRow) {
 		list := slices.DeleteFunc(slices.Clone(all), func(r BreakdownRow) bool { return r.Members > 1 })
 		if len(list) < 2 {
 			return
 		}
 		slices.SortStableFunc(list, func(a, b BreakdownRow) int {
-			return cmp.Or(cmp.Compare(max(b.Whole.ServiceNs, b.Whole.E2ENs), max(a.Whole.ServiceNs, a.Whole.E2ENs)), cmp.Compare(b.Whole.Lag, a.Whole.Lag))
+			return cmp.Or(cmp.Compare(waited(b.Whole), waited(a.Whole)), cmp.Compare(b.Whole.Lag, a.Whole.Lag))
 		})
 		rows := [][]string{{"slowest " + noun + "s", "records", "mean service time", "mean e2e", "peak lag"}}
 		for _, r := range list[:min(len(list), shownBreakdownRows)] {

@@ -170,7 +170,11 @@ func (t *textWriter) totals(s *Scenario) {
 		list.Add("errors", plan.FormatPercent(n.ErrorsRate), n.errorKinds())
 	}
 	if n.Dropped > 0 {
-		list.Add("dropped", formatCount(n.Dropped), "never sent, because backpressure delayed them too long")
+		why := "backpressure delayed them too long"
+		if n.Pressed == 0 && s.Validity.GeneratorLimit != "" {
+			why = "loadscript fell too far behind"
+		}
+		list.Add("dropped", formatCount(n.Dropped), "never sent, because "+why)
 	}
 	if n.ProbeRecords > 0 {
 		list.Add("probes", formatCount(n.ProbeRecords), "extra records that tested the partitions beforehand")

@@ -44,8 +44,18 @@ var violationWords = map[plan.Invariant]string{
 // Unchecked reports whether an invariant's count of 0 proves nothing. It does not rely on Invariant.Unchecked, which the
 // results of earlier releases lack.
 func (s *Scenario) Unchecked(v *Invariant) bool {
-	unacknowledged := v.Name == string(plan.NoLoss) && s.Totals.Unconfirmed > 0
+	unacknowledged := v.Name == string(plan.NoLoss) && s.Unaccounted() > 0
 	return v.Count == 0 && (!v.Pass || (!v.Judged && (len(s.Config.Verify) == 0 || unacknowledged)))
+}
+
+// Unaccounted returns how many of the records sent with acks=0 were not found in the log. Without their offsets, the run
+// cannot tell a loss from retention or compaction.
+func (s *Scenario) Unaccounted() int64 {
+	n := s.Totals.Unconfirmed
+	for i := range s.Ledger {
+		n -= s.Ledger[i].UnknownSeen
+	}
+	return max(n, 0)
 }
 
 // violationsCard counts the violations, whether or not they fail the run. It is green only if every count was checked.

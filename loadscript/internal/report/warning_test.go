@@ -16,7 +16,8 @@ func TestOnlyACheckedZeroIsGreen(t *testing.T) {
 		"checked but not required": {func(s *Scenario) { s.Invariants[0].Judged = false }, "0 good"},
 		"allowed loss":             {func(s *Scenario) { s.Invariants[0] = Invariant{Name: "no_loss", Count: 877} }, "877 warn"},
 		"not verified":             {func(s *Scenario) { s.Invariants[0].Pass = false }, "unknown bad"},
-		"acks=0":                   {func(s *Scenario) { s.Invariants[0].Judged, s.Totals.Unconfirmed = false, 5 }, "unknown warn"},
+		"acks=0":                   {func(s *Scenario) { s.Invariants[0].Judged, s.Totals.Unconfirmed = false, 500 }, "unknown warn"},
+		"acks=0, all found":        {func(s *Scenario) { s.Invariants[0].Judged, s.Totals.Unconfirmed, s.Ledger[0].UnknownSeen = false, 5, 5 }, "0 good"},
 		"empty verify":             {func(s *Scenario) { s.Invariants[0].Judged, s.Config.Verify = false, nil }, "unknown warn"},
 		"checkpoint":               {func(s *Scenario) { s.Invariants = nil }, "unknown warn"},
 	} {
