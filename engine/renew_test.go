@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -180,6 +181,10 @@ func TestRepairAfterAnInterruptedCompaction(t *testing.T) {
 			m.values = append(m.values, key+"-"+strings.Repeat("x", 300))
 			appendAll(t, l, w, keyed(key, m.values[i], 1))
 		}
+		// The restart recycles the frames, from which replay could fill a gap.
+		must(t, e.Close())
+		e = mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
+		l = mustLog(t, e, compacted, o)
 		m.acked, o.Compact = len(m.values), true
 		maintenance, _ := l.locks.lockMaintenance()
 		must(t, errors.Join(e.checkpoints.await(), l.SetOptions(o)))
@@ -195,6 +200,11 @@ func TestRepairAfterAnInterruptedCompaction(t *testing.T) {
 		_ = e.Close()
 		if n%2 == 1 {
 			must(t, after.Remove("/d/checkpoint.copy"))
+		}
+		if n%4 == 3 {
+			// Older releases seal no segment before the end of the round.
+			dir := logdir.In(after, "/d", compacted)
+			must(t, errors.Join(dir.Unseal(0), dir.Unseal(3), dir.Unseal(6)))
 		}
 		must(t, after.Remove("/d/checkpoint"))
 		if err := errors.Join(RebuildCheckpoint(after, "/d"), verify(after, map[string]*model{compacted: m})); err != nil {
