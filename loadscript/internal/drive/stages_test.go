@@ -22,7 +22,7 @@ func TestStageRatesCoverOnlyTheirStage(t *testing.T) {
 	t.Parallel()
 	aloneAndMerged(t, func() *plan.Plan {
 		return load(withGroup(2), func(sc *plan.Scenario) {
-			sc.Warmup = 300 * time.Millisecond
+			sc.Warmup, sc.Produce[0].Linger = 300*time.Millisecond, 0
 			sc.Stages = []plan.Stage{
 				{Kind: "hold", Name: "calm", Duration: 1500 * time.Millisecond, From: 100, To: 100},
 				{Kind: "hold", Name: "peak", Duration: 200 * time.Millisecond, From: 2000, To: 2000},
