@@ -21,7 +21,7 @@ const (
 	scrubName         = ".scrub"
 	socketName        = "broker.sock" // created by a running broker
 	memberName        = "member"      // a cluster member's identity
-	identityName      = "identity"    // tells a standalone broker's directory from a copy
+	identityName      = "identity"    // marks a standalone broker's directory as restored
 	setAsideName      = "set-aside"   // logs that the broker has replaced
 	bucketName        = "remote"      // tiered storage without a URL
 	checkpointName    = "checkpoint"

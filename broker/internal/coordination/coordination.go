@@ -87,7 +87,7 @@ func (c *Coordinators) Open(ctx context.Context) error {
 		return err
 	}
 	if err = c.openTransactions(ctx); err == nil && standalone {
-		c.settleIdentity(ctx)
+		c.finishRestore(ctx)
 	}
 	return err
 }

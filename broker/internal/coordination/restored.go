@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
@@ -13,53 +14,30 @@ import (
 )
 
 // A restored data directory lacks what the broker acknowledged after the backup, so a producer that kept running could commit
-// a part of its transaction. No request shows that: EndTxn does not say what it commits. So a standalone broker keeps a file
-// that holds its own creation time, which a copy of the file does not have. Each start creates it anew, which also reveals
-// a copy that was written over the original. A snapshot of the file system keeps that time, and needs MarkRestored.
+// a part of its transaction. No request shows that: EndTxn does not say what it commits. Nor do the files, because a
+// backup looks like a directory that has moved to another disk. So the operator marks a restored directory, with this file.
+// In format version 6, the file of an unmarked directory holds its own creation time.
 const identityFileName = "identity"
 
 // dropTimeout is how long a start waits for the transactional IDs of a restored directory to be dropped. It passes only if
 // a marker cannot be written, as to an offline partition.
 const dropTimeout = 10 * time.Second
 
-// identityLine returns what an identity file holds unless it is a copy.
-func identityLine(f disk.File) (line string, created time.Time) {
-	created, _, _ = disk.Times(f) // without times, only MarkRestored reveals a copy
-	return created.UTC().Format(time.RFC3339Nano) + "\n", created
-}
-
-// isRestored reports whether a data directory may be a copy. A new directory has no identity, nor has that of an older release.
+// isRestored reports whether a data directory is marked as restored. A mark that cannot be read counts.
 func isRestored(fsys disk.FS, dir string) bool {
-	name := path.Join(dir, identityFileName)
-	f, err := fsys.Open(name)
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
+	content, err := disk.ReadFile(fsys, path.Join(dir, identityFileName), disk.PageSize)
+	if err == nil {
+		_, err = time.Parse(time.RFC3339Nano, strings.TrimSpace(string(content)))
 	}
-	want, _ := identityLine(f)
-	_ = f.Close() // nothing was written
-	content, err := disk.ReadFile(fsys, name, disk.PageSize)
-	return err != nil || string(content) != want
+	return err != nil && !errors.Is(err, fs.ErrNotExist)
 }
 
-// renewIdentity replaces the identity file durably. A crash leaves the old or the new one.
-func renewIdentity(fsys disk.FS, dir string) error {
-	name := path.Join(dir, identityFileName)
-	tmp := name + disk.TmpSuffix
-	_ = fsys.Remove(tmp) // if a leftover remains, Create fails
-	f, err := fsys.Create(tmp)
-	if err != nil {
-		return err
-	}
-	line, created := identityLine(f)
-	err = f.WriteVec([][]byte{[]byte(line)}, 0)
-	if now, _ := identityLine(f); err == nil && now != line { // the file system has only modification times
-		err = disk.SetModified(f, created)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = fsys.Rename(tmp, name)
-	}
-	if err != nil {
-		_ = fsys.Remove(tmp) // or at the next start
+// unmarkRestored removes the mark durably, if there is one.
+func unmarkRestored(fsys disk.FS, dir string) error {
+	switch err := fsys.Remove(path.Join(dir, identityFileName)); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
 		return err
 	}
 	return fsys.SyncDir(dir)
@@ -72,9 +50,9 @@ func MarkRestored(dir string) error {
 	return errors.Join(disk.ReplaceFile(fsys, path.Join(dir, identityFileName), []byte("restored\n")), fsys.SyncDir(dir))
 }
 
-// settleIdentity renews a standalone broker's identity, unless it is the only durable evidence that some transactional IDs
+// finishRestore removes a standalone broker's mark, unless it is the only durable evidence that some transactional IDs
 // are still to be dropped. It must precede the first request.
-func (c *Coordinators) settleIdentity(ctx context.Context) {
+func (c *Coordinators) finishRestore(ctx context.Context) {
 	if c.restored.Swap(false) {
 		ctx, cancel := context.WithTimeout(ctx, dropTimeout)
 		defer cancel()
@@ -82,14 +60,14 @@ func (c *Coordinators) settleIdentity(ctx context.Context) {
 			select {
 			case <-time.After(5 * time.Millisecond):
 			case <-ctx.Done():
-				c.Logger.Warn("the data directory is restored or copied, and some of its transactions cannot end yet; their producers " +
+				c.Logger.Warn("the data directory is restored, and some of its transactions cannot end yet; their producers " +
 					"are fenced, and the next start fences all transactional producers again; check for offline partitions or a full disk")
 				return
 			}
 		}
-		c.Logger.Info("the data directory is restored or copied: aborted its open transactions and fenced its transactional producers")
+		c.Logger.Info("the data directory is restored: aborted its open transactions and fenced its transactional producers")
 	}
-	if err := renewIdentity(c.FS, c.Config.DataDir()); err != nil {
-		c.Logger.Warn("cannot renew the identity of the data directory; the next start tries again", "err", err)
+	if err := unmarkRestored(c.FS, c.Config.DataDir()); err != nil {
+		c.Logger.Warn("cannot remove the file that marks a restored data directory; the next start may fence all transactional producers", "err", err)
 	}
 }

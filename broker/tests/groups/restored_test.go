@@ -7,25 +7,30 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/streambus/streambus/broker/internal/coordination"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // A transactional producer keeps running while its broker returns to a backup. It must not commit the part of its
-// transaction that the broker has, and it commits the whole after an ordinary restart.
+// transaction that the broker has, and it commits the whole after a restart, also on another disk.
 func TestTransactionAcrossARestore(t *testing.T) {
 	t.Parallel()
+	move := func(t *testing.T, dir, _ string) string {
+		to := testenv.MemDir(t)
+		harness.Must(t, os.CopyFS(to, os.DirFS(dir)))
+		return to
+	}
 	for name, restore := range map[string]func(t *testing.T, dir, backup string) string{
 		"restart": func(_ *testing.T, dir, _ string) string { return dir },
-		"upgrade": func(t *testing.T, dir, _ string) string {
-			harness.Must(t, os.Remove(filepath.Join(dir, "identity")))
-			return dir
+		"moved":   move,
+		"moved and upgraded": func(t *testing.T, dir, backup string) string {
+			harness.Must(t, os.WriteFile(filepath.Join(dir, "identity"), []byte("2026-12-24T10:00:00.5Z\n"), 0o600))
+			return move(t, dir, backup)
 		},
-		"copy": func(_ *testing.T, _, backup string) string { return backup },
-		"marked": func(t *testing.T, _, backup string) string {
-			harness.Must(t, os.Remove(filepath.Join(backup, "identity"))) // as in a snapshot, nothing reveals the copy
+		"restored": func(t *testing.T, _, backup string) string {
 			harness.Must(t, coordination.MarkRestored(backup))
 			return backup
 		},
@@ -76,7 +81,7 @@ func TestTransactionAcrossARestore(t *testing.T) {
 				if err == nil {
 					err = commit(id)
 				}
-				if (err == nil) != (next == dir) {
+				if (err == nil) != (next != backup) {
 					t.Fatalf("producer %s: the commit returned %v", id, err)
 				}
 				if err == nil {
