@@ -3,7 +3,9 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"net"
 	"slices"
 	"time"
 
@@ -30,7 +32,9 @@ func metadata(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	if leaders, known := r.s.metadata.leadersOf(req.Topics); len(leaders) == 0 && known {
-		describeAll(r, &req, resp)
+		if err := describeAll(r, &req, resp); err != nil {
+			return nil, err
+		}
 		return r.respond(resp), nil
 	}
 	done := make(chan struct{})
@@ -48,7 +52,9 @@ func metadata(r *request) (listen.Pending, error) {
 	}
 	return r.respondLater(ready, func(context.Context) (wire.Message, error) {
 		<-done
-		describeAll(r, &req, resp)
+		if err := describeAll(r, &req, resp); err != nil {
+			return nil, err
+		}
 		if r.throttleTime > 0 { // from auto-creation, which ran after applyThrottle
 			r.session.mute(r.throttleTime)
 			resp.ThrottleTimeMs = throttleMs(r.throttleTime)
@@ -79,10 +85,17 @@ func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 	return n
 }
 
-// describeAll describes the brokers and the requested topics.
-func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) {
+// errNoBrokers closes the connection while all brokers are fenced, as after a restart of the cluster. An empty list would make
+// librdkafka forget every broker, and never connect again.
+var errNoBrokers = fmt.Errorf("no broker serves clients yet: %w", net.ErrClosed)
+
+// describeAll describes the brokers and the requested topics. Error: errNoBrokers.
+func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) error {
 	cluster := r.s.Store.Image().ClusterID.String()
 	brokers := r.s.metadata.brokers(r.id.Listener, false)
+	if len(brokers) == 0 && r.client != cliClientID {
+		return errNoBrokers
+	}
 	resp.ClusterID, resp.ControllerID = &cluster, advertisedController(r.s.metadata.controller(), r.s.metadata.node, brokers)
 	for _, n := range brokers {
 		resp.Brokers = append(resp.Brokers, wire.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
@@ -109,6 +122,7 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 			}
 		}
 	}
+	return nil
 }
 
 // refuseIDs rejects topic IDs in the versions that have the field but, as in Kafka, do not support it.

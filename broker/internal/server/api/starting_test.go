@@ -23,3 +23,19 @@ func TestStarting(t *testing.T) {
 		t.Errorf("%d requests count as malformed", n)
 	}
 }
+
+// allFenced is a cluster that has just restarted.
+type allFenced struct{ clusterState }
+
+func (allFenced) brokers(string, bool) []node { return nil }
+
+// librdkafka never recovers from an empty list of brokers, but it reconnects.
+func TestMetadataNeverListsNoBrokers(t *testing.T) {
+	f := newFixture(t)
+	f.metadata.clusterState = allFenced{f.metadata.clusterState}
+	for _, topics := range [][]wire.MetadataRequestTopic{nil, {{Name: new("unknown")}}} {
+		if out, open := f.do(t.Context(), frameOf(12, &wire.MetadataRequest{Topics: topics})); open {
+			t.Errorf("%d topics: the response is %x", len(topics), out)
+		}
+	}
+}
