@@ -111,7 +111,7 @@ func (r replicaControl) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Ow
 			ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
 	}
 	for {
-		switch _, err := (appendOp{r.l, r.l.via(), epoch, true}).run(b, own); {
+		switch _, err := (appendOp{l: r.l, via: r.l.via(), epoch: epoch, verbatim: true}).run(b, own); {
 		case err == errRerouted:
 		case errors.Is(err, errGap):
 			if err := r.skip(b.BaseOffset()); err != nil {

@@ -36,6 +36,7 @@
 //	features_test.go         the table of what a seed can have
 //	faults_test.go           the common faults: crashes, pauses, network partitions, disk faults and reassignments
 //	txn_clients_test.go      transactional producers: TestTransactions
+//	idempotent_test.go       producers that pipeline, around package inflight: TestIdempotentProducers
 //	corruption_test.go       batches are damaged, and logs do not open: TestCorruption
 //	verifier_test.go         batches have valid checksums and wrong contents: TestForgery
 //	rollback_test.go         disks come back shortened, rolled back or without metadata: TestLostTails
@@ -110,6 +111,7 @@
 //	V60  A reassignment completes only after its leader has had the replicas that stay verified.
 //	V61  A comparison finds no difference unless a batch was forged.
 //	V62  Within the limit of V40, no broker reports that the replicas lack the records of an old copy.
+//	V65  When a producer's batch is acknowledged, all its earlier batches are committed.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
@@ -131,6 +133,7 @@
 //	V59  Under load, a demoted broker leads nothing and is in no ISR that can spare it, but completes a reassignment, and
 //	     rejoins the ISR when another replica fails.
 //	V63  Every pending copy is settled, unless its broker has the only replica.
+//	V66  Every idempotent producer finishes, also in a log that has forgotten it.
 //
 // # Final comparison of the logs with the clients' responses
 //

@@ -24,11 +24,16 @@ var (
 	transactions, compaction, corruption, forgery, lostTails, wrongClocks, fullDisks, pipelining, oldReleases, bursts feature
 	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions                                                feature
 
+	// A seed has idempotence only if it is in focus, so that the regression seeds keep their steps.
+	idempotence feature
+
 	features = []*feature{&transactions, &compaction, &corruption, &forgery, &lostTails, &wrongClocks, &fullDisks, &pipelining,
 		&oldReleases, &bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions}
 )
 
 func init() {
+	idempotence = feature{name: "idempotence", inject: (*world).startIdempotentClients, finish: (*world).finishIdempotentClients,
+		rarely: 1, schedules: []schedule{overtakingRefused, forgottenResumes, impliedAck}}
 	transactions = feature{name: "transactions", schedules: []schedule{loadBelowMinISR}}
 	compaction = feature{name: "compaction", inject: oneIn(3, (*world).absence),
 		schedules: []schedule{deletesRemoved, removedOutOfSync, followerRemoves, producerForgotten, startedOver}}
@@ -91,6 +96,9 @@ func drawLimits(rng *rand.Rand, focus ...*feature) limits {
 		if rng.IntN(odds) == 0 || slices.Contains(focus, f) {
 			l.features = append(l.features, f)
 		}
+	}
+	if slices.Contains(focus, &idempotence) {
+		l.features = append(l.features, &idempotence)
 	}
 	if l.has(&oldReleases) && slices.ContainsFunc([]*feature{&lostTails, &compaction, &corruption, &forgery}, l.has) {
 		// Those releases have known ways to lose records with these features.

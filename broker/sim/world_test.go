@@ -44,9 +44,10 @@ type world struct {
 	operating bool                 // the operator is at work
 	unclean   bool                 // unclean.leader.election.enable
 
-	leaving *node        // the broker that the operator has cordoned, or nil
-	fleet   *fleet       // nil without the autopilot
-	txns    *txnWorkload // nil without transactions
+	leaving    *node        // the broker that the operator has cordoned, or nil
+	fleet      *fleet       // nil without the autopilot
+	txns       *txnWorkload // nil without transactions
+	idempotent []*idempotentClient
 
 	trace   []string // the trace, if tracing is set
 	tracing bool

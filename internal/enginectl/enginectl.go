@@ -3,6 +3,7 @@
 package enginectl
 
 import (
+	"errors"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -149,3 +150,6 @@ type ProducerPool struct {
 	Of          string // for messages
 	Used, Limit int64  // producers, once for each log
 }
+
+// ErrUnknownSequence means that a batch does not begin its producer's sequence, and that the log does not know its predecessor.
+var ErrUnknownSequence = errors.New("the partition does not know the producer's previous batch; retry from the oldest unacknowledged one")

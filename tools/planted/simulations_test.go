@@ -4,6 +4,7 @@ import "regexp"
 
 const (
 	core             = "broker/internal/replicas/partition/core.go"
+	inflightCore     = "broker/internal/replicas/inflight/inflight.go"
 	demotion         = "broker/internal/replicas/partition/demotion.go"
 	position         = "broker/internal/replicas/partition/position.go"
 	progress         = "broker/internal/replicas/partition/progress.go"
@@ -30,6 +31,14 @@ var restartKeepsEpoch = []edit{{brokers,
 	"b.Fenced, b.ShuttingDown = true, false\n\tc := r.on(i)\n\twasAlive := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && wasAlive(id) }",
 	"b.Fenced, b.ShuttingDown = old == nil, false\n\tc := r.on(i)",
 }}
+
+// plantedIdempotence let a producer's batch overtake its predecessor, or keep a forgotten producer out.
+var plantedIdempotence = []bug{
+	{"a log accepts any sequence from an unknown producer", []edit{{"engine/internal/producer/producer.go",
+		"return s != nil && s.epoch == b.ProducerEpoch() &&", "return s == nil || s.epoch == b.ProducerEpoch() &&"}}},
+	{"the batch behind a refused one passes for its retry", []edit{{inflightCore, " && r.unknown == b.Sequence {", " {"}}},
+	{"a forgotten producer never continues", []edit{{inflightCore, "return r.leaderEpoch", "return batch.NoEpoch"}}},
+}
 
 // plantedGeneral are general bugs. Most have occurred in another system or in this one.
 var plantedGeneral = []bug{
@@ -357,6 +366,7 @@ func simulation(pkg, names string) test {
 var simulations = []plan{
 	{simulation("broker/sim", "TestLosses|TestSeeds"), plantedGeneral},
 	{simulation("broker/sim", "TestTransactions"), plantedTxn},
+	{simulation("broker/sim", "TestIdempotentProducers"), plantedIdempotence},
 	{simulation("broker/sim", "TestCorruption"), plantedCorruption},
 	{simulation("broker/sim", "TestAdminOperations"), plantedAdmin},
 	{simulation("broker/sim", "TestForceQuorum"), plantedForceQuorum},

@@ -8,8 +8,8 @@
 // # Invariants
 //
 //	I1  An accepted batch continues its producer's last one, begins a newer epoch at sequence 0, or is that
-//	    producer's first known data batch (older state may have been evicted, as in Kafka). A marker may also
-//	    begin an epoch.
+//	    producer's first known data batch (older state may have been evicted, as in Kafka), which InSequence tells
+//	    apart. A marker may also begin an epoch.
 //	I2  A batch with the same epoch and sequences as one of the last Window batches is a duplicate, and gets that
 //	    batch's offsets.
 //	I3  At most MaxProducers are tracked. Update never refuses one: MakeRoom evicts all but the MaxKept latest
@@ -117,6 +117,16 @@ func (t *Table) Epoch(id batch.ProducerID) (e batch.ProducerEpoch, known bool) {
 func (t *Table) HasSequence(id batch.ProducerID) bool {
 	s := t.of[id]
 	return s != nil && s.newest.first != anySequence
+}
+
+// InSequence reports whether a batch has no predecessor, or its predecessor is the producer's newest tracked batch.
+func (t *Table) InSequence(b batch.Batch) bool {
+	first := b.BaseSequence()
+	if b.ProducerID() == batch.NoProducerID || first == batch.NoSequence || first == 0 {
+		return true
+	}
+	s := t.of[b.ProducerID()]
+	return s != nil && s.epoch == b.ProducerEpoch() && s.wrote() && s.newest.last.Add(1) == first
 }
 
 // IdleSince reports whether a producer is tracked, and its newest batch begins below an offset.

@@ -70,6 +70,12 @@ func Check(log []batch.Batch, gone erased.Offsets, next batch.Batch) (duplicate 
 	return duplicate, err
 }
 
+// InSequence reports whether a log can prove that a batch does not overtake its predecessor.
+func InSequence(log []batch.Batch, next batch.Batch) bool {
+	state, _ := replay(log)
+	return state.Producers.InSequence(next)
+}
+
 // Stable returns the last stable offset of a log with a high watermark.
 func Stable(log []batch.Batch, high batch.Offset) batch.Offset {
 	state, _ := replay(log)

@@ -70,6 +70,10 @@ type Log interface {
 	// EpochEnd is Log.EpochEnd of the log up to SendableEnd.
 	EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool)
 
+	// AppendInSequence is Log.Append, but a producer whose next sequence the log does not know must begin with 0. Errors: those
+	// of Append, and enginectl.ErrUnknownSequence.
+	AppendInSequence(b batch.Batch, epoch batch.Epoch, own engine.Owner) (engine.Appended, error)
+
 	// HasSequence reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
 	HasSequence(id batch.ProducerID) bool
 

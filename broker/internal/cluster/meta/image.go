@@ -48,6 +48,9 @@ type Image struct {
 	partitions  int                                  // of all topics; derived
 }
 
+// PartitionCount returns the number of partitions of all topics.
+func (i *Image) PartitionCount() int { return i.partitions }
+
 // ReplicaCount is the number of replicas assigned to a broker, and of those for which it is the preferred leader.
 type ReplicaCount struct{ Replicas, Preferred int }
 

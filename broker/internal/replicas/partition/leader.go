@@ -142,6 +142,25 @@ func (l Leader) Settled() bool {
 	return l.core.Settled()
 }
 
+// UnsettledSince reports whether this replica leads but is not Settled, and since when. It takes no lock.
+func (l Leader) UnsettledSince() (since time.Time, unsettled bool) {
+	if at := l.unsettledSince.Load(); at != nil {
+		return *at, true
+	}
+	return time.Time{}, false
+}
+
+// publishSettled updates UnsettledSince: after the high watermark is published, and before a new role is. The caller holds mu.
+func (p *Partition) publishSettled() {
+	unsettled := len(p.core.role.Replicas) > 1 && p.core.role.Leads() && !p.core.Settled()
+	switch published := p.unsettledSince.Load() != nil; {
+	case unsettled && !published:
+		p.unsettledSince.Store(new(time.Now()))
+	case !unsettled && published:
+		p.unsettledSince.Store(nil)
+	}
+}
+
 // Settle waits until Settled is true. Errors: ErrNotLeader, Err, the context's.
 func (l Leader) Settle(ctx context.Context) error { return l.waitUntil(ctx, l.Settled, (*Role).Leads) }
 

@@ -49,7 +49,7 @@ func (l Leadership) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Ap
 	if r.Epoch != l.epoch {
 		return engine.Appended{}, ErrNotLeader
 	}
-	return l.append(r, b, own, w, true)
+	return l.append(r, b, own, w, AppendOptions{All: true})
 }
 
 // Settle waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
@@ -21,7 +23,8 @@ type Partition struct {
 
 	remoteStart func() (batch.Offset, bool) // see SetRemoteStart; may be nil
 
-	unreadableIn atomic.Pointer[batch.Epoch] // see Follower.SetLeaderUnreadable
+	unsettledSince atomic.Pointer[time.Time]   // see Leader.UnsettledSince
+	unreadableIn   atomic.Pointer[batch.Epoch] // see Follower.SetLeaderUnreadable
 
 	Traffic       Traffic
 	verifications verifications
@@ -110,6 +113,7 @@ func (p *Partition) step(e Event, err error) {
 	fx := p.core.Step(e)
 	n := p.waiters.collect(fx)
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
+	p.publishSettled()
 	if fx.Committed != batch.NoOffset && p.peers != nil {
 		replicalog.Of(p.log).SetHighWatermark(fx.Committed)
 	}
@@ -144,17 +148,49 @@ func (p *Partition) step(e Event, err error) {
 // waits for the original. Validation, ownership of b and errors are as for engine.Log.Append, plus ErrNotLeader and
 // ErrNotEnoughReplicas. After an error w is not called.
 func (p *Partition) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
-	return p.append(p.role.Load(), b, own, w, true)
+	return p.AppendWith(b, own, w, AppendOptions{All: true})
 }
 
 // AppendLocal is Append with acks=1 semantics: w waits only for this broker's flush. The records are lost if this
 // broker is lost before they are replicated.
 func (p *Partition) AppendLocal(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
-	return p.append(p.role.Load(), b, own, w, false)
+	return p.AppendWith(b, own, w, AppendOptions{})
 }
 
-// append implements Append if all is set, otherwise AppendLocal.
-func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, all bool) (engine.Appended, error) {
+// AppendOptions say how a client's batch is appended.
+type AppendOptions struct {
+	All bool // acks=all
+	// InSequence makes the log refuse a batch that it cannot prove to follow its predecessor, except in the leader epoch
+	// OldestIn. Package inflight has the reasons.
+	InSequence bool
+	OldestIn   batch.Epoch
+}
+
+// Strict reports whether the leader of an epoch must refuse an unknown sequence.
+func (o AppendOptions) Strict(leaderEpoch batch.Epoch) bool {
+	return o.InSequence && o.OldestIn != leaderEpoch
+}
+
+// AppendWith is Append or AppendLocal. Errors: theirs, and UnknownSequenceError.
+func (p *Partition) AppendWith(b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (engine.Appended, error) {
+	return p.append(p.role.Load(), b, own, w, how)
+}
+
+// appendToLog passes a batch to the engine.
+func (p *Partition) appendToLog(b batch.Batch, epoch batch.Epoch, own engine.Owner, how AppendOptions) (engine.Appended, error) {
+	if !how.Strict(epoch) {
+		return p.log.Append(b, epoch, own)
+	}
+	a, err := replicalog.Of(p.log).AppendInSequence(b, epoch, own)
+	if errors.Is(err, enginectl.ErrUnknownSequence) {
+		err = UnknownSequenceError{epoch, err}
+	}
+	return a, err
+}
+
+// append is AppendWith in a given role.
+func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (engine.Appended, error) {
+	all := how.All
 	switch {
 	case !r.Leads():
 		return engine.Appended{}, ErrNotLeader
@@ -168,7 +204,7 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 		defer p.gate.exit()
 	}
 	size := len(b) // the append takes ownership of b
-	a, err := p.log.Append(b, r.Epoch, own)
+	a, err := p.appendToLog(b, r.Epoch, own, how)
 	if err != nil {
 		return a, fencedAsNotLeader(err)
 	}

@@ -66,14 +66,14 @@ func (g *VerificationGuard) Do(append func() error) error {
 	return append()
 }
 
-// Append is Partition.Append if all is set, otherwise AppendLocal. Errors: theirs, and ErrTxnEnded.
-func (g *VerificationGuard) Append(b batch.Batch, own engine.Owner, w Waiter, all bool) (at engine.Appended, err error) {
+// Append is Partition.AppendWith. Errors: its own, and ErrTxnEnded.
+func (g *VerificationGuard) Append(b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (at engine.Appended, err error) {
 	err = g.Do(func() (err error) {
 		r := g.p.Role()
 		if r.Leads() && r.Epoch != g.leaderEpoch {
 			return ErrTxnEnded
 		}
-		at, err = g.p.append(r, b, own, w, all)
+		at, err = g.p.append(r, b, own, w, how)
 		return err
 	})
 	return at, err

@@ -53,7 +53,7 @@ func TestNoAppendAfterMarker(t *testing.T) {
 			if c.open == c.epoch {
 				sequence = 1
 			}
-			_, err := l.Append(txnRecord(id, c.epoch, sequence), nil, nil, true)
+			_, err := l.Append(txnRecord(id, c.epoch, sequence), nil, nil, AppendOptions{All: true})
 			if !errors.Is(err, c.want) {
 				t.Errorf("%v, want %v", err, c.want)
 			}
@@ -75,7 +75,7 @@ func TestGuardEndsWithLeaderEpoch(t *testing.T) {
 			defer l.Release()
 			follows := Role{Leader: 1, Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
 			p.SetRole(follows)
-			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, all); !errors.Is(err, ErrNotLeader) {
+			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, AppendOptions{All: all}); !errors.Is(err, ErrNotLeader) {
 				t.Errorf("another broker leads: %v", err)
 			}
 			marker := batch.EndTxnMarker(batch.Abort, id, 3, 1, time.UnixMilli(1))
@@ -84,7 +84,7 @@ func TestGuardEndsWithLeaderEpoch(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.SetRole(Standalone(follows.Epoch + 1))
-			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, all); !errors.Is(err, ErrTxnEnded) {
+			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, AppendOptions{All: all}); !errors.Is(err, ErrTxnEnded) {
 				t.Errorf("this broker leads again: %v", err)
 			}
 			if _, open := p.Log().OpenTxn(id); open {

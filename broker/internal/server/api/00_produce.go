@@ -16,7 +16,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -229,6 +228,9 @@ func (r *request) refuseBatch(part *wire.ProduceResponsePartition, err error) {
 }
 
 func produceCode(s *Server, err error) wire.ErrorCode {
+	if code, ok := errors.AsType[predecessorError](err); ok {
+		return wire.ErrorCode(code)
+	}
 	switch {
 	case errors.Is(err, errNotOneBatch), errors.Is(err, errRecords), errors.Is(err, batch.ErrMagic):
 		return wire.CodeInvalidRecord
@@ -342,7 +344,6 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 	if len(p.acks) > 1 && req.Acks != 0 {
 		defer r.s.Topics.Plug().Unplug()
 	}
-	r.session.refused.muted = r.session.mutedSoFar()
 	n := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -354,9 +355,8 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 			err := denied
 			if err == nil {
 				err = appendBatch(r, req, t, &t.Partitions[j], a, admission.of(n-1))
-				err = r.session.refused.record(r.s, t, &t.Partitions[j], err)
 			}
-			if err != nil {
+			if err = r.session.recordResult(t, &t.Partitions[j], err); err != nil {
 				r.refuseBatch(a.part, err)
 				r.s.Console.batchRejected(r, t, a.part.ErrorCode, err)
 				failed = err
@@ -446,10 +446,6 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	case b.Transactional() && in.err != nil:
 		return in.err
 	}
-	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil &&
-		!replicalog.Of(to.Log()).HasSequence(b.ProducerID()) {
-		return reason
-	}
 	if err := admitProducer(r, to.Log(), b); err != nil {
 		return err
 	}
@@ -481,14 +477,13 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if a.to = to; req.Acks < 0 && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
+	// With acks=0 a producer sees no error, so it would never retry.
+	how := partition.AppendOptions{All: req.Acks < 0, InSequence: req.Acks != 0, OldestIn: r.session.oldestIn(t, part.PartitionIndex, b)}
 	appendNow := func() (engine.Appended, error) {
-		switch {
-		case in.guard != nil && b.Transactional():
-			return in.guard.Append(b, own, w, req.Acks < 0)
-		case req.Acks < 0:
-			return to.Append(b, own, w)
+		if in.guard != nil && b.Transactional() {
+			return in.guard.Append(b, own, w, how)
 		}
-		return to.AppendLocal(b, own, w)
+		return to.AppendWith(b, own, w, how)
 	}
 	at, err := appendNow()
 	if errors.Is(err, partition.ErrTransferring) { // the transfer completes or aborts shortly
@@ -505,7 +500,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	}
 	if at.Duplicate {
 		a.retry = &retry{b, &topic.Rules}
-		a.p.failed.Store(true) // it may, and the check reads the log
+		a.p.failed.Store(true) // checkRetry reads the log, so the engine must not write this response inline
 	}
 	a.part.BaseOffset = int64(at.Base)
 	return nil

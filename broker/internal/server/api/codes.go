@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -47,6 +48,7 @@ var codes = []struct {
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
+	{enginectl.ErrUnknownSequence, wire.CodeNotEnoughReplicas}, // retriable, without a metadata refresh
 	{engine.ErrFencedProducer, wire.CodeInvalidProducerEpoch},
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},

@@ -2,114 +2,65 @@ package api
 
 import (
 	"errors"
-	"maps"
-	"math"
-	"time"
+	"hash/maphash"
 
-	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/broker/internal/replicas/inflight"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
-// refusedBatches remembers, per idempotent producer and partition, the first batch that a connection refused with a
-// retriable error. The batches pipelined behind it are out of sequence, but saying so would fail the producer, or make
-// it reset its sequence and write duplicates. They get the first batch's error instead, and the producer retries them
-// all in order. Only the connection's reader uses it.
-type refusedBatches struct {
-	of       map[refusalKey]refusal
-	overflow refusal // the latest that did not fit
-	purged   time.Time
-	muted    time.Duration // how long the connection has been muted so far; the reader keeps it current
+// spareRefusals is how many refusals a connection keeps beyond one for each partition of the cluster. After a cutover, a
+// producer needs one for each partition that it writes to.
+const spareRefusals = 1000
+
+// predecessorError is for a batch behind a refused one. Its value is the code of that refusal.
+type predecessorError wire.ErrorCode
+
+func (predecessorError) Error() string {
+	return "an earlier batch of this producer was refused; retry in order"
 }
 
-// now reads a clock that stops while the connection is muted, because pipelined batches wait unread for that long.
-func (x *refusedBatches) now() time.Time { return time.Now().Add(-x.muted) }
+var refusalSeed = maphash.MakeSeed()
 
-type refusalKey struct {
-	name     string
-	id       wire.UUID
-	index    int32
-	producer batch.ProducerID
-}
-
-type refusal struct {
-	epoch    batch.ProducerEpoch
-	sequence batch.Sequence
-	err      error
-	at       time.Time
-}
-
-// refusalWindow is how long after a refusal the batches pipelined behind it may arrive.
-const refusalWindow = 2 * time.Second
-
-// maxRefusals bounds the entries per connection.
-const maxRefusals = 1000
-
-// predecessorError returns the error of a refused batch that precedes b, or nil. A log that does not know the producer
-// yet would accept b, and then never accept its predecessor.
-func (x *refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int32, b batch.Batch) error {
-	if len(x.of) == 0 && x.overflow.err == nil || b.ProducerID() == batch.NoProducerID {
-		return nil
+// identifyBatch identifies a batch. The key is a hash, so that a refusal takes 24 bytes whatever the topic's name.
+func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) inflight.Batch {
+	type key struct {
+		name     uint64
+		id       wire.UUID
+		producer batch.ProducerID
+		index    int32
 	}
-	old, known := x.of[refusalKey{string(t.Name), t.TopicID, index, b.ProducerID()}]
-	if !known && b.BaseSequence() != 0 && x.now().Sub(x.overflow.at) < refusalWindow { // its predecessor may be among those
-		return x.overflow.err
-	}
-	ahead := (b.BaseSequence() - old.sequence) & math.MaxInt32 // sequences wrap around
-	if !known || old.epoch != b.ProducerEpoch() || x.now().Sub(old.at) >= refusalWindow || ahead == 0 || ahead > math.MaxInt32/2 {
-		return nil
-	}
-	return old.err
+	k := key{maphash.Bytes(refusalSeed, t.Name), t.TopicID, b.ProducerID(), index}
+	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
 }
 
-// record notes a batch's append result, and returns the error for the client.
-func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, err error) error {
-	if err == nil && len(x.of) == 0 {
+// oldestIn is inflight.Refusals.Oldest for a batch of the connection.
+func (c *session) oldestIn(t *wire.ProduceRequestTopic, index int32, b batch.Batch) batch.Epoch {
+	if c.refused.Len() == 0 {
+		return batch.NoEpoch
+	}
+	return c.refused.Oldest(identifyBatch(t, index, b))
+}
+
+// recordResult notes the result of appending a batch, and returns the error for the client.
+func (c *session) recordResult(t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, err error) error {
+	if err == nil && c.refused.Len() == 0 {
 		return nil
 	}
 	b, bad := batch.First(part.Records)
 	if bad != nil || b.ProducerID() == batch.NoProducerID {
 		return err
 	}
-	at := refusalKey{string(t.Name), t.TopicID, part.PartitionIndex, b.ProducerID()}
-	old, known := x.of[at]
-	known = known && old.epoch == b.ProducerEpoch() && x.now().Sub(old.at) < refusalWindow
-	switch {
-	case err == nil:
-		delete(x.of, at)
-	case errors.Is(err, engine.ErrOutOfOrderSequence):
-		if known && old.sequence != b.BaseSequence() {
-			return old.err
-		}
-	case (!known || old.sequence == b.BaseSequence()) && retriable(produceCode(s, err)):
-		x.add(at, refusal{b.ProducerEpoch(), b.BaseSequence(), err, x.now()})
+	result := inflight.Result{Code: produceCode(c.s, err)}
+	if unknown, ok := errors.AsType[partition.UnknownSequenceError](err); ok {
+		result.UnknownSequence, result.LeaderEpoch = true, unknown.LeaderEpoch
+	}
+	if c.refused.Len() > spareRefusals+c.s.Store.Image().PartitionCount() {
+		c.refused.Forget()
+	}
+	if code := c.refused.Record(identifyBatch(t, part.PartitionIndex, b), result); code != result.Code {
+		return predecessorError(code)
 	}
 	return err
-}
-
-// add keeps a refusal, or notes that it could not. It never forgets one within its window.
-func (x *refusedBatches) add(at refusalKey, r refusal) {
-	if x.of == nil {
-		x.of = map[refusalKey]refusal{}
-	}
-	if len(x.of) >= maxRefusals && r.at.Sub(x.purged) >= refusalWindow/8 {
-		x.purged = r.at
-		maps.DeleteFunc(x.of, func(_ refusalKey, old refusal) bool { return r.at.Sub(old.at) >= refusalWindow })
-	}
-	if _, known := x.of[at]; known || len(x.of) < maxRefusals {
-		x.of[at] = r
-	} else {
-		x.overflow = r
-	}
-}
-
-// retriable reports whether a producer resends the same batch after this code.
-func retriable(code wire.ErrorCode) bool {
-	switch code {
-	case wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas, wire.CodeKafkaStorageError,
-		wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID,
-		wire.CodeConcurrentTransactions:
-		return true
-	}
-	return false
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -60,7 +59,7 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 	underMinISR(1)
 	expect(0, wire.CodeNotEnoughReplicas)
 	healthy(2)
-	expect(1, wire.CodeNotEnoughReplicas) // the log does not know the producer, and would accept any sequence
+	expect(1, wire.CodeNotEnoughReplicas) // the log does not know the producer
 	expect(0, wire.CodeNone)
 	underMinISR(3)
 	expect(1, wire.CodeNotEnoughReplicas)
@@ -73,78 +72,65 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 	expect(3, wire.CodeNone)
 }
 
-// A quota keeps the batch behind a refused one unread for longer than the window. It must not overtake then.
-func TestThrottlingExtendsRefusalWindow(t *testing.T) {
+// produceSequence sends a batch of producer 5 to the first partitions of topic t, and returns how many have accepted it.
+func (f *fixture) produceSequence(t *testing.T, partitions int32, sequence batch.Sequence) (accepted int32) {
+	t.Helper()
+	topic := wire.ProduceRequestTopic{Name: []byte("t")}
+	for i := range partitions {
+		b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
+		b.Add(time.UnixMilli(1), nil, nil)
+		topic.Partitions = append(topic.Partitions, wire.ProduceRequestPartition{PartitionIndex: i, Records: b.Batch()})
+	}
+	var resp wire.ProduceResponse
+	f.call(t, 9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{topic}}, &resp)
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode == wire.CodeNone {
+			accepted++
+		}
+	}
+	return accepted
+}
+
+// A log that does not know a producer accepts a later sequence only from a retry that begins with it.
+func TestUnknownSequence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		p := f.partition(t)
-		produce := func(sequence batch.Sequence) wire.ErrorCode {
-			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
-			b.Add(time.UnixMilli(1), nil, nil)
-			var resp wire.ProduceResponse
-			f.call(t, 9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
-				Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
-			return resp.Topics[0].Partitions[0].ErrorCode
+		expect := func(when string, sequence batch.Sequence, want int32) {
+			t.Helper()
+			if got := f.produceSequence(t, 1, sequence); got != want {
+				t.Fatalf("%s: sequence %d was accepted %d times, want %d", when, sequence, got, want)
+			}
 		}
-		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: 1, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2})
-		f.session.(*session).mute(3 * refusalWindow)
-		produce(0)
-		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: 2, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1})
-		time.Sleep(3 * refusalWindow)
-		if got := produce(1); got != wire.CodeNotEnoughReplicas {
-			t.Errorf("after the throttling: %v", got)
-		}
-		time.Sleep(refusalWindow)
-		if got := produce(1); got != wire.CodeNone {
-			t.Errorf("after the window: %v", got)
-		}
+		expect("its predecessor went to another broker", 8, 0)
+		time.Sleep(time.Minute)
+		expect("much later", 9, 0)
+		expect("the retry begins earlier", 7, 0)
+		expect("behind that", 8, 0)
+		p.SetRole(partition.Role{Epoch: p.Epoch() + 2, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1})
+		expect("after two leader changes", 7, 0)
+		f.session.(*session).refused.Forget()
+		expect("on another connection", 7, 0)
+		expect("behind that", 8, 0)
+		expect("the retry", 7, 1)
+		expect("behind the retry", 8, 1)
 	})
 }
 
-// The window starts at a batch's latest refusal.
-func TestRepeatedRefusalExtendsWindow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var refused refusedBatches
-		record := func(sequence batch.Sequence, err error) error {
-			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
-			b.Add(time.UnixMilli(1), nil, nil)
-			return refused.record(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")},
-				&wire.ProduceRequestPartition{Records: b.Batch()}, err)
-		}
-		for range 2 {
-			_ = record(1, partition.ErrNotEnoughReplicas)
-			time.Sleep(refusalWindow * 3 / 4)
-		}
-		if err := record(2, engine.ErrOutOfOrderSequence); err != partition.ErrNotEnoughReplicas {
-			t.Errorf("the next batch got %v", err)
-		}
-	})
-}
-
-// However many batches a connection has refused, the batch behind any of them is refused too.
-func TestNoRefusalIsForgottenWithinItsWindow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var refused refusedBatches
-		topic := &wire.ProduceRequestTopic{Name: []byte("t")}
-		batchAt := func(sequence batch.Sequence) batch.Batch {
-			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
-			b.Add(time.UnixMilli(1), nil, nil)
-			return b.Batch()
-		}
-		for round := range int32(2) {
-			for i := range int32(3 * maxRefusals) {
-				_ = refused.record(new(Server), topic, &wire.ProduceRequestPartition{PartitionIndex: i, Records: batchAt(0)},
-					engine.ErrTooManyProducers)
-			}
-			for i := range int32(3 * maxRefusals) {
-				if refused.predecessorError(topic, i, batchAt(1)) == nil || refused.predecessorError(topic, i, batchAt(0)) != nil {
-					t.Fatalf("round %d, partition %d: the next batch passes, or the retry does not", round, i)
-				}
-			}
-			time.Sleep(refusalWindow)
-			if err := refused.predecessorError(topic, 2*maxRefusals, batchAt(1)); err != nil || len(refused.of) > maxRefusals {
-				t.Errorf("after the window: %v, with %d entries", err, len(refused.of))
-			}
-		}
-	})
+// A connection's refusals are bounded, but suffice for a producer that continues in every partition at once.
+func TestRefusalsOfManyPartitions(t *testing.T) {
+	const partitions = spareRefusals + 10
+	f := newFixture(t)
+	f.produceSequence(t, 3*partitions, 7)
+	refused := &f.session.(*session).refused
+	if refused.Len() > partitions {
+		t.Errorf("%d refusals without a topic", refused.Len())
+	}
+	refused.Forget()
+	if _, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: partitions}); err != nil {
+		t.Fatal(err)
+	}
+	if first, retry := f.produceSequence(t, partitions, 7), f.produceSequence(t, partitions, 7); first != 0 || retry != partitions {
+		t.Errorf("%d partitions accepted the first attempt, and %d the retry", first, retry)
+	}
 }

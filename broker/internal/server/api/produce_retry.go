@@ -19,9 +19,9 @@ type retry struct {
 	rules *admit.Rules
 }
 
-// checkRetry returns an error if the log has other records than the retry. An ID that two producers are likely to share
-// (meta.Ambiguous) needs more: the log must still have the whole original, with the same timestamp. Other IDs do not,
-// because some clients set new timestamps when they retry.
+// checkRetry returns an error if the log has other records than the retry. Timestamps do not count, because KafkaJS sets new
+// ones when it retries. For an ID that two producers are likely to share (meta.Ambiguous), the log must still have the whole
+// original.
 //
 // The original must be flushed. Clients respond to the error with a new epoch, or report it.
 func (a *ack) checkRetry() error {
@@ -31,9 +31,9 @@ func (a *ack) checkRetry() error {
 	}
 	base := batch.Offset(a.part.BaseOffset)
 	original := r.original(a.to.Log(), base)
-	confirmed := original == nil || r.sameRecords(original)
-	if meta.Ambiguous(r.ProducerID()) {
-		confirmed = confirmed && original != nil && original.BaseTimestamp() == r.BaseTimestamp()
+	confirmed := !meta.Ambiguous(r.ProducerID())
+	if original != nil {
+		confirmed = r.sameRecords(original)
 	}
 	if confirmed {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/replicas/inflight"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -21,7 +22,6 @@ type session struct {
 	header      wire.RequestHeader // reused, so that the client ID is not allocated per request
 	order       requestOrder
 	muted       atomic.Int64 // end of throttling, in nanoseconds since Server.started
-	mutedTotal  atomic.Int64 // nanoseconds of all throttling, up to that end
 	waiter      fetchWaiter  // owned by the writer
 	work        *listen.Work // not yet charged to the request quota; nil without a connection
 	charged     bool         // a request has been charged to the quota
@@ -29,7 +29,7 @@ type session struct {
 	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
 
-	refused refusedBatches
+	refused inflight.Refusals
 	tracked *tracked // nil: the console does not list this connection
 
 	account      *memory.Account // nil: requests reserve nothing

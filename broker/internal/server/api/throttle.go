@@ -141,9 +141,8 @@ func (c *session) mute(d time.Duration) {
 	until := now + int64(d)
 	for old := c.muted.Load(); old < until; old = c.muted.Load() {
 		if c.muted.CompareAndSwap(old, until) {
-			added := until - max(old, now)
-			if c.mutedTotal.Add(added); c.tracked != nil {
-				c.tracked.Throttled.Add(added)
+			if c.tracked != nil {
+				c.tracked.Throttled.Add(until - max(old, now))
 			}
 			return
 		}
@@ -157,11 +156,6 @@ func (c *session) Muted() time.Duration {
 		return 0 // the common case avoids reading the clock
 	}
 	return time.Duration(until) - time.Since(c.s.started)
-}
-
-// mutedSoFar returns how much throttling has passed.
-func (c *session) mutedSoFar() time.Duration {
-	return time.Duration(c.mutedTotal.Load()) - max(c.Muted(), 0)
 }
 
 // throttleMs converts d to milliseconds, rounding up.
