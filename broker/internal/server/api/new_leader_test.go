@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -72,4 +73,49 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 		expect("follower one record behind", 7, ts, wire.CodeNone, -1)
 	}
 	expect("follower one record behind", 7, latestTimestamp, wire.CodeNone, 4)
+}
+
+// A consumer must not take a new leader's stale high watermark for the end of the partition.
+func TestFetchFromANewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		p := f.partition(t)
+		role := partition.Role{Epoch: p.Epoch(), Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
+		addAndElect := func() {
+			var b batch.Builder
+			b.Add(time.UnixMilli(1), nil, nil)
+			flushed := partition.NewFuture()
+			if _, err := p.AppendLocal(b.Batch(), nil, flushed); err != nil || flushed.Wait(t.Context()) != nil {
+				t.Fatal("cannot append:", err)
+			}
+			role.Epoch++
+			p.SetRole(role)
+		}
+		expect := func(when string, from int64, code wire.ErrorCode, high int64) {
+			t.Helper()
+			resp := f.fetchRecords(t, &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1 << 20,
+				Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(f.Topics.Topic("t").ID),
+					Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, FetchOffset: from, PartitionMaxBytes: 1 << 20}}}}})
+			if got := resp.Topics[0].Partitions[0]; got.ErrorCode != code || got.HighWatermark != high {
+				t.Errorf("%s, from %d: %v with high watermark %d; want %v, %d", when, from, got.ErrorCode, got.HighWatermark, code, high)
+			}
+		}
+		follow := func() {
+			at := partition.Position{Broker: 1, Epoch: role.Epoch, LastEpoch: role.Epoch - 1, End: p.Log().EndOffset()}
+			if _, err := (partition.Leader{Partition: p}).RecordFetch(at, func(int32, int64) bool { return true }); err != nil {
+				t.Error(err)
+			}
+		}
+		addAndElect()
+		addAndElect()
+		expect("a new leader", 0, wire.CodeNotLeaderOrFollower, -1)
+		time.Sleep(settleTime)
+		expect("the follower stays away", 0, wire.CodeNone, 1)
+		expect("the follower stays away", 1, wire.CodeNotLeaderOrFollower, -1)
+		follow()
+		expect("the follower has fetched", 2, wire.CodeNone, 2)
+		addAndElect()
+		time.AfterFunc(leaderWait/2, follow)
+		expect("the follower fetches meanwhile", 2, wire.CodeNone, 3)
+	})
 }
