@@ -33,11 +33,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-docs test-clients test-clients-once test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -85,7 +85,7 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,base/immutable cluster/decisions cluster/transport/rpc cluster/placement config console/content) \
 	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
 	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
-	$(addprefix broker/internal/,replicas/topics/admit security/acl security/aclclient security/certs) \
+	$(addprefix broker/internal/,replicas/inflight replicas/topics/admit security/acl security/aclclient security/certs) \
 	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format tier/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
@@ -387,9 +387,14 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./internal/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
-test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, and two switches between clusters; installs them
+test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, and two switches between clusters; installs them
 	sh broker/clients/install.sh
-	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches)$$' ./broker/clients
+	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches|TestDeliveryReports|TestForgottenProducersContinue)$$' ./broker/clients
+
+.PHONY: test-delivery
+test-delivery: build ## new Java, librdkafka and franz-go producers through FOR=20m of faults on three brokers; compares their delivery reports with the logs
+	sh broker/clients/install.sh
+	$(GO) test -v -count=1 -tags $(TAGS),e2e,clients -timeout 0 -run '^TestDeliveryReports$$' ./broker/clients -args -faults.for=$(or $(FOR),20m)
 
 .PHONY: test-integrations
 test-integrations: build ## OpenTofu with the Kafka provider, topicctl and Burrow against three brokers, through a restart; needs .ci/install integrations

@@ -138,6 +138,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
+      - if: matrix.peer == 'cluster'
+        run: sudo -E env "PATH=$PATH" make test-delivery
 
   # OpenTofu, topicctl and Burrow against three brokers.
   integrations:

@@ -27,6 +27,8 @@
 //	                       testdata/deviations.txt (make docs)
 //	edge_kafka_test.go      TestEdgeCasesOfKafka (build tag): Kafka's match edge_cases.txt; make test-clients RECORD=1 rewrites it
 //
+// TestDeliveryReports compares the delivery reports of new producers with the logs, under faults; -faults.for makes it longer.
+//
 // TestSwitches moves running producers between two clusters that mirror each other.
 //
 // TestIntegrations runs OpenTofu, topicctl and Burrow with the files in integrations (`make test-integrations`).

@@ -1,0 +1,250 @@
+//go:build clients
+
+package clients
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+var faultsFor = flag.Duration("faults.for", 0, "how long TestDeliveryReports injects random faults after its fixed ones")
+
+// deliveryRun is a cluster with producers whose delivery reports are compared with the logs.
+type deliveryRun struct {
+	*testCluster
+	ctx       context.Context
+	adm       *kadm.Client
+	producers *reporters
+}
+
+func startDeliveryRun(t *testing.T, limit time.Duration, set ...string) *deliveryRun {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	t.Cleanup(cancel)
+	c := startTestCluster(t, append(set, "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false")...)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.members.Clients()...), kgo.MetadataMinAge(50*time.Millisecond))
+	harness.Must(t, err)
+	t.Cleanup(cl.Close)
+	d := &deliveryRun{c, ctx, kadm.NewClient(cl), startReporters(t, c.members.Clients())}
+	c.awaitFullISR(ctx, d.adm)
+	return d
+}
+
+// Each burst has three records for each partition, so a producer has batches in flight behind its first.
+const (
+	deliveryPartitions = 12
+	burstRecords       = 3 * deliveryPartitions
+)
+
+func (d *deliveryRun) createTopic(name, minISR string) {
+	_, err := d.adm.CreateTopic(d.ctx, deliveryPartitions, 3, map[string]*string{"min.insync.replicas": &minISR}, name)
+	harness.Must(d.t, err)
+}
+
+// restart stops some brokers for a while.
+func (d *deliveryRun) restart(by syscall.Signal, downtime time.Duration, brokers ...int) {
+	for _, i := range brokers {
+		d.stop(i, by)
+	}
+	time.Sleep(downtime)
+	for _, i := range brokers {
+		d.start(i)
+	}
+}
+
+func (d *deliveryRun) pause(broker int, length time.Duration) {
+	d.procs[broker].Signal(syscall.SIGSTOP)
+	time.Sleep(length)
+	d.procs[broker].Signal(syscall.SIGCONT)
+}
+
+// rotateLeaders moves the leadership of all partitions several times, as fast as the cluster allows.
+func (d *deliveryRun) rotateLeaders(topics []string, times int32) {
+	for round := range times {
+		var order kadm.AlterPartitionAssignmentsReq
+		for _, topic := range topics {
+			for p := range int32(deliveryPartitions) {
+				order.Assign(topic, p, []int32{1 + (p+round)%3, 1 + (p+round+1)%3, 1 + (p+round+2)%3})
+			}
+		}
+		_, err := d.adm.AlterPartitionAssignments(d.ctx, order)
+		if err == nil {
+			_, err = d.adm.ElectLeaders(d.ctx, kadm.ElectPreferredReplica, nil)
+		}
+		if err != nil {
+			d.t.Logf("cannot move the leaders: %v", err)
+		}
+	}
+}
+
+// committed returns the numbers of each producer's committed records, in the order of their partitions' logs.
+func (d *deliveryRun) committed(topics ...string) map[string][]int {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(d.members.Clients()...), kgo.ConsumeTopics(topics...),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
+	harness.Must(d.t, err)
+	defer cl.Close()
+	var ends []*kgo.Record // a consumer gets them only after all earlier transactions have ended
+	for _, topic := range topics {
+		for p := range int32(deliveryPartitions) {
+			ends = append(ends, &kgo.Record{Topic: topic, Partition: p, Key: fmt.Append(nil, rand.Uint64())})
+		}
+	}
+	harness.Must(d.t, cl.ProduceSync(d.ctx, ends...).FirstErr())
+	stored := map[string][]int{}
+	for len(ends) > 0 {
+		for _, r := range cl.PollFetches(d.ctx).Records() {
+			if r.Key != nil {
+				ends = slices.DeleteFunc(ends, func(end *kgo.Record) bool { return slices.Equal(end.Key, r.Key) })
+				continue
+			}
+			name, n := "", 0
+			_, err := fmt.Sscan(string(r.Value), &name, &n)
+			harness.Must(d.t, err)
+			stored[name] = append(stored[name], n)
+		}
+		harness.Must(d.t, d.ctx.Err())
+	}
+	return stored
+}
+
+// compare waits for the producers, and compares their reports with the logs.
+func (d *deliveryRun) compare(topics ...string) {
+	d.t.Helper()
+	d.producers.await(d.ctx)
+	stored, producers, records := d.committed(topics...), map[string]int{}, 0
+	for name, acked := range d.producers.acked {
+		library, _, _ := strings.Cut(name, "-")
+		producers[library]++
+		records += len(acked)
+		if lost := slices.DeleteFunc(slices.Clone(acked), func(n int) bool { return slices.Contains(stored[name], n) }); len(lost) > 0 {
+			d.t.Errorf("%s reports the records %v as delivered, but the log lacks them", name, lost)
+		}
+	}
+	for name, numbers := range stored {
+		if isTransactional(name) && len(numbers)%burstRecords != 0 {
+			d.t.Errorf("a transaction of %s is split: %v", name, numbers)
+		}
+		var next [deliveryPartitions]int
+		for _, n := range numbers {
+			if n < next[n%deliveryPartitions] {
+				d.t.Errorf("record %d of %s is duplicated or reordered: %v", n, name, numbers)
+			}
+			next[n%deliveryPartitions] = n + 1
+		}
+	}
+	if len(producers) < len(d.producers.libraries) {
+		d.t.Errorf("a library has delivered nothing: %v", d.producers.errs)
+	}
+	d.t.Logf("%d delivered records; producers: %v; %d got an error: %v", records, producers, len(d.producers.errs), d.producers.errs)
+}
+
+// TestDeliveryReports starts new producers of three libraries throughout faults and rapid leader changes. Each record that
+// one reports as delivered is in the log, once and in order, and no transaction is split.
+func TestDeliveryReports(t *testing.T) {
+	t.Parallel()
+	d := startDeliveryRun(t, *faultsFor+2*rowLimit)
+	topics := []string{"min-isr-3", "min-isr-2"} // the first refuses writes whenever a broker is down
+	d.createTopic(topics[0], "3")
+	d.createTopic(topics[1], "2")
+	d.producers.send(burst{name: "first-txn", topic: topics[0], partitions: deliveryPartitions, count: burstRecords})
+	d.producers.await(d.ctx)
+
+	faulting, stop := context.WithCancel(d.ctx)
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer stop()
+	starting.Go(func() {
+		for n := 0; faulting.Err() == nil; n++ {
+			name := fmt.Sprint(n, []string{"", "", "-txn"}[n%3])
+			d.producers.send(burst{name: name, topic: topics[n%5/3], partitions: deliveryPartitions, count: burstRecords})
+			time.Sleep(500 * time.Millisecond)
+		}
+	})
+	seed := testenv.Seed(0)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	upTo := func(limit time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(limit))) }
+	faults := []func(broker int){
+		func(i int) { d.restart(syscall.SIGTERM, 4*time.Second, i); d.pause((i+1)%3, 2*time.Second) },
+		func(int) { d.rotateLeaders(topics, 12) },
+		func(i int) { d.restart(syscall.SIGKILL, upTo(2*time.Second), i) },
+		func(i int) { d.pause(i, upTo(5*time.Second)) },
+		func(int) { d.restart(syscall.SIGKILL, 0, 0, 1, 2) },
+	}
+	injected := 0
+	inject := func(fault func(int)) {
+		fault(rng.IntN(3))
+		injected++
+		d.awaitFullISR(d.ctx, d.adm)
+	}
+	for _, fault := range faults[:3] {
+		inject(fault)
+	}
+	for end := time.Now().Add(*faultsFor); time.Now().Before(end); time.Sleep(upTo(4 * time.Second)) {
+		inject(faults[rng.IntN(len(faults))])
+	}
+	stop()
+	starting.Wait()
+	t.Logf("%d faults with seed %d", injected, seed)
+	d.compare(topics...)
+	if *faultsFor == 0 && len(d.producers.errs) > 0 { // a series of random faults may outlast a client's timeout
+		t.Error("producers have got errors")
+	}
+}
+
+// TestForgottenProducersContinue keeps producers running while the partitions lose their sequences. None may get an error.
+func TestForgottenProducersContinue(t *testing.T) {
+	t.Parallel()
+	d := startDeliveryRun(t, rowLimit, "producer.id.expiration.ms=2000", "log.retention.check.interval.ms=200")
+	d.createTopic("t", "2")
+	sent := 0
+	produce := func(when string) {
+		t.Helper()
+		clear(d.producers.acked)
+		for _, name := range []string{"plain", "txn"} {
+			d.producers.send(burst{name: name, topic: "t", partitions: deliveryPartitions, first: sent, count: burstRecords, keep: true})
+		}
+		sent += burstRecords
+		d.compare("t")
+		if len(d.producers.errs) > 0 {
+			t.Fatalf("%s: %v", when, d.producers.errs)
+		}
+	}
+	expire := func() {
+		testenv.Eventually(t, "the producers expire", func() bool {
+			known, err := d.adm.DescribeProducers(d.ctx, kadm.TopicsSet{"t": nil})
+			return err == nil && len(known.SortedPartitions()) == deliveryPartitions && len(known.SortedProducers()) == 0
+		})
+	}
+	produce("at first")
+	expire()
+	produce("after their expiry")
+
+	ends, err := d.adm.ListEndOffsets(d.ctx, "t")
+	harness.Must(t, err)
+	deleted, err := d.adm.DeleteRecords(d.ctx, ends.Offsets())
+	harness.Must(t, err)
+	harness.Must(t, deleted.Error())
+	expire()
+	produce("after the deletion of their records")
+
+	_, err = d.adm.DeleteTopic(d.ctx, "t")
+	harness.Must(t, err)
+	d.createTopic("t", "2")
+	for _, c := range d.producers.franz.Range { // franz-go keeps a topic's old ID until then, with any broker
+		c.(*kgo.Client).PurgeTopicsFromClient("t")
+	}
+	produce("after the topic's re-creation")
+}
