@@ -131,6 +131,38 @@ func TestFailoverAfterADeletion(t *testing.T) {
 	b.want("deleted", "old new")
 }
 
+func TestDeletedCopyStaysUntilTheCutover(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroredSites(t, "deleted", "t")
+	a.delete("deleted")
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true})
+	b.must(err)
+	_, err = b.SwitchMirror(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true})
+	b.must(err)
+	_, err = b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Topics: []string{"deleted", "t", "typo"}})
+	wantError(t, err, "no topic was cut over")
+	done, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Force: true, OpenDeleted: true})
+	if err != nil || len(done) != 2 || b.offset("g", "deleted") != 1 {
+		t.Fatalf("cut over %v: %v; the group is at %d", done, err, b.offset("g", "deleted"))
+	}
+	b.want("deleted", "old")
+}
+
+func TestLongerKeepDeletedBindsOtherMirrors(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroredSites(t, "deleted", "t")
+	a.delete("deleted")
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true, KeepDeleted: time.Nanosecond})
+	b.must(err)
+	status, stop := b.followWith(a, admin.MirrorOptions{KeepDeleted: time.Hour})
+	testenv.Eventually(t, "the mirror is ready", func() bool { return current(status(), 1) })
+	stop()
+	b.must(b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, KeepDeleted: time.Nanosecond}))
+	if !b.has("deleted") {
+		t.Error("the copy has expired")
+	}
+}
+
 func TestDeletionIsTheDisaster(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroredSites(t, "t", "u")
@@ -166,7 +198,7 @@ func TestExclusionFromBucketsFollows(t *testing.T) {
 	a.delete("deleted")
 	_, err := a.AlterSettings(a.ctx, admin.Resource{Topic: "lifted"}, nil, []string{key}, false)
 	a.must(err)
-	_, err = b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true})
+	_, err = b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Topics: []string{"deleted", "lifted"}})
 	b.must(err)
 	for topic, want := range map[string]string{"cards": "false", b.oldCopy("deleted"): "false", "lifted": "true", "ordinary": "true"} {
 		b.wantSetting(topic, key, want)

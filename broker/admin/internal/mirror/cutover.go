@@ -26,6 +26,9 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 // cutOver is a planned cutover, or its rehearsal.
 func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	v, err := m.run(ctx, m)
+	if err == nil {
+		err = m.handover.check(ctx, v.snapshot)
+	}
 	switch {
 	case m.Rehearse:
 		return nil, err
@@ -43,6 +46,7 @@ func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	}
 
 	// From here on an interrupt would only leave the work half done.
+	interruptible := ctx
 	ctx = context.WithoutCancel(ctx)
 	mirrored := v.openable()
 	opened := m.open(ctx, v.snapshot, mirrored, v.matches(schemasTopic) && !schemasRestored(v.snapshot))
@@ -59,12 +63,17 @@ func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	errs = append(errs, m.checkSourceIdle(ctx, v.with(actionFollow)))
 	opened.topics = append(namesOf(v.unfinished()), opened.topics...)
 	if opened.err == nil {
-		errs = append(errs, m.finish(ctx, opened.topics))
+		errs = append(errs, m.finish(interruptible, v.snapshot, opened.topics))
 	}
+	m.show()
+	return opened.topics, errors.Join(errs...)
+}
+
+// show passes on the progress and the notes after the rounds have ended.
+func (m *mirror) show() {
 	if m.Show != nil {
 		m.Show(m.progress.rows(m.streams), m.progress.takeNotes())
 	}
-	return opened.topics, errors.Join(errs...)
 }
 
 // openable returns the topics that a planned cutover opens, including those whose failures are waived.
@@ -90,18 +99,21 @@ func (m *mirror) resume(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return names, err
 	}
-	return names, errors.Join(verdict(v.checks), m.finish(ctx, names))
+	return names, errors.Join(verdict(v.checks), m.finish(ctx, v.snapshot, names))
 }
 
-// finish records that the cutover of some topics is complete.
-func (m *mirror) finish(ctx context.Context, names []string) error {
+// finish frees the names of deleted topics, which an interrupt stops, and records that the cutover of some topics is complete.
+func (m *mirror) finish(ctx context.Context, s *snapshot, names []string) error {
+	if err := m.freeNames(ctx, s); err != nil {
+		return fmt.Errorf("the topics are cut over; run the command again to move the copies of deleted topics: %w", err)
+	}
 	var entries []entry
 	for _, name := range names {
 		r := m.store.topics[topicKey(name)]
 		r.Unfinished = false
 		entries = append(entries, entry{topicKey(name), r})
 	}
-	return m.store.write(ctx, entries)
+	return m.store.write(context.WithoutCancel(ctx), entries)
 }
 
 // checkOpening has the target validate the requests that open the topics, so that it accepts all of them or gets none.
@@ -175,6 +187,9 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		plans[t.name], o.adopted = plan, o.adopted || adopts
 	}
 	if err := m.store.write(ctx, records); err != nil {
+		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
+	}
+	if err := m.handover.commit(ctx, s); err != nil {
 		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
 	}
 	open, _ := m.target.orphans(ctx, names) // only for the report: endOrphans looks again, and returns the error
@@ -251,8 +266,14 @@ func (m *mirror) checkSourceIdle(ctx context.Context, verified []*topic) error {
 		grown = nil
 		for _, t := range verified {
 			for i, l := range cmp.Or(sides[t.name], &side{}).logs {
-				if err = cmp.Or(err, l.err); l.err == nil && i < len(t.source.logs) && l.end > t.source.logs[i].end {
-					grown = append(grown, fmt.Sprintf("%s from offset %d", l.partitionID, t.source.logs[i].end))
+				// The target has nothing of a new partition, or of a re-created topic.
+				var mirrored int64
+				if i < len(t.source.logs) && sides[t.name].id == t.source.id {
+					mirrored = t.source.logs[i].end
+				}
+				err = cmp.Or(err, l.err)
+				if l.err == nil && l.end > mirrored {
+					grown = append(grown, fmt.Sprintf("%s from offset %d", l.partitionID, mirrored))
 				}
 			}
 		}

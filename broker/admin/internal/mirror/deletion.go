@@ -30,6 +30,16 @@ func newDeletion(keep time.Duration, clocks ...time.Time) deletion {
 	return deletion{At: at, KeptUntil: at.Add(keep)}
 }
 
+// extend makes a recorded deletion keep its copy for at least keep, and reports whether that has changed it.
+func (d *deletion) extend(keep time.Duration) bool {
+	until := d.At.Add(keep)
+	if !d.recorded() || !until.After(d.KeptUntil) {
+		return false
+	}
+	d.KeptUntil = until
+	return true
+}
+
 // expired reports whether all clocks agree that the copy may be deleted. keep can extend the recorded time, but not shorten it.
 func (d deletion) expired(keep time.Duration, clocks ...time.Time) bool {
 	now := slices.MinFunc(clocks, time.Time.Compare)

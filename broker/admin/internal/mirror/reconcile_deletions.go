@@ -46,23 +46,42 @@ func (m *mirror) confirmDeletions(ctx context.Context, s *snapshot, brokers []in
 	}
 }
 
-// syncDeletions records which topics the source has deleted, and deletes the copies that have expired.
-func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
-	keep, clocks := cmp.Or(m.KeepDeleted, DefaultKeepDeleted), []time.Time{time.Now(), m.store.written}
+// recordDeletions records which topics the source has deleted, and until when the target keeps their copies.
+func (m *mirror) recordDeletions(ctx context.Context, s *snapshot) error {
+	if slices.ContainsFunc(s.deleted(), func(t *topic) bool { return !t.record.Deleted.recorded() }) {
+		// The last write may be days old, and would leave the date to the mirror's clock alone.
+		if err := m.store.touch(ctx); err != nil {
+			return err
+		}
+	}
+	// A running mirror records a longer time, so that a command without its flag does not expire the copy.
+	keep := cmp.Or(m.KeepDeleted, DefaultKeepDeleted)
+	extend := func(d *deletion) bool { return !m.Once && d.extend(keep) }
 	var entries []entry
 	for _, t := range s.deleted() {
-		if d, recreated := &t.record.Deleted, t.phase == phaseRecreated; !d.recorded() || d.Recreated != recreated {
+		if d, recreated := &t.record.Deleted, t.phase == phaseRecreated; extend(d) || !d.recorded() || d.Recreated != recreated {
 			if !d.recorded() {
-				*d = newDeletion(keep, clocks...)
+				*d = newDeletion(keep, time.Now(), m.store.written)
 			}
 			d.Recreated = recreated
 			entries = append(entries, entry{topicKey(t.name), *t.record})
 			t.decide(commandMirror)
 		}
 	}
+	for key, old := range m.store.oldCopies {
+		if old.SourceCluster == s.sourceCluster && m.includes(old.Topic) && extend(&old.Deleted) {
+			entries = append(entries, entry{key, old})
+		}
+	}
+	return m.store.write(ctx, entries)
+}
+
+// syncDeletions records deletions, and deletes the copies that have expired.
+func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
+	keep, clocks := cmp.Or(m.KeepDeleted, DefaultKeepDeleted), []time.Time{time.Now(), m.store.written}
 	m.progress.update(func(status *Status) { status.DeletedTopics = len(m.keptCopies(s)) })
 	// A source that has lost all its topics has had a disaster, so nothing expires.
-	if err := m.store.write(ctx, entries); err != nil || m.cutsOver() || len(s.with(actionFollow)) == 0 {
+	if err := m.recordDeletions(ctx, s); err != nil || m.cutsOver() || len(s.with(actionFollow)) == 0 {
 		return err
 	}
 	for _, t := range s.deleted() {
@@ -70,7 +89,7 @@ func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
 			m.expire(ctx, s, t.name, t.target)
 		}
 	}
-	entries = nil
+	var entries []entry
 	for key, old := range m.store.oldCopies {
 		if old.SourceCluster == s.sourceCluster && m.includes(old.Topic) && !m.store.replacing(old) && old.Deleted.expired(keep, clocks...) {
 			kept, err := m.target.describe(ctx, key.Name)
@@ -83,6 +102,33 @@ func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
 		}
 	}
 	return m.store.write(ctx, entries)
+}
+
+// freeNames moves the copies of deleted topics into siblings. A move drops the committed offsets, so it comes only after a
+// planned cutover has opened the other topics. A copy that cannot move stays a mirror topic.
+func (m *mirror) freeNames(ctx context.Context, s *snapshot) error {
+	if err := m.recordDeletions(ctx, s); err != nil {
+		return err
+	}
+	for _, t := range s.deleted() {
+		if t.phase != phaseDeleted {
+			continue
+		}
+		m.progress.note("the target accepts producers now; delete the copies of deleted topics when you no longer need them")
+		err := retry(ctx, m.target.Timeout, func() error {
+			run := m.startRebuild(ctx, t)
+			m.show()
+			<-run.done
+			return run.err
+		})
+		if permanent(err) {
+			m.progress.note(err.Error())
+			m.show()
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // protect restricts a sibling as its topic is restricted, before it gets the records of a deleted topic.
@@ -118,7 +164,11 @@ func (in *inspection) checkDeleted(context.Context) []Check { return in.keptCopi
 func (m *mirror) keptCopies(s *snapshot) (checks []Check) {
 	for _, t := range s.deleted() {
 		if t.action == actionSkip {
-			checks = append(checks, newCheck("topic", t.name, "-", partitionCount(t.target), Note, t.err.Error()))
+			detail := t.err.Error()
+			if m.purpose == forCutover || m.purpose == forSwitch {
+				detail = "it was deleted on the source; the cutover moves its copy aside, without the committed offsets"
+			}
+			checks = append(checks, newCheck("topic", t.name, "-", partitionCount(t.target), Note, detail))
 		}
 	}
 	for key, old := range m.store.oldCopies {

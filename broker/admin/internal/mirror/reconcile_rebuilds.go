@@ -77,8 +77,6 @@ func (m *mirror) syncRebuilds(ctx context.Context, s *snapshot) {
 			t.fail(permanentError{t.err})
 		case t.phase == phaseRecreated:
 			t.err = cmp.Or(m.rebuild(ctx, t, runs), t.err)
-		case m.cutsOver() && m.purpose != forForce && s.pending():
-			t.err = cmp.Or(m.rebuild(ctx, t, runs), fmt.Errorf("topic %s was deleted on the source", t.name))
 		}
 	}
 	m.rebuilds = runs

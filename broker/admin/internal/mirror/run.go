@@ -81,6 +81,8 @@ type mirror struct {
 	usersCompared   time.Time
 	// opening is set once this process may have opened a topic.
 	opening bool
+	// handover is set in the cutover of a switch.
+	handover *handover
 
 	alsoSelected map[string]bool // topics that the default selection includes although their names begin with _
 }

@@ -21,6 +21,8 @@ import (
 //	quota    cluster, name, quota       the value that was last mirrored; name is the entity
 //	reversal cluster, name              reversal
 //	handover cluster, name              the ID of a topic that Switch has fenced; here cluster is the target
+//	opening  cluster, name              the last switch that was about to open that topic on the target
+//	lifting  cluster, name              the last switch that was about to lift its fence
 //	acl      cluster, acl               aclStatus
 //	differs  cluster, name              []Check: the lasting differences; name is the mirror's selection
 //
@@ -37,6 +39,8 @@ const (
 	kindQuota    = "quota"
 	kindReversal = "reversal"
 	kindHandover = "handover"
+	kindOpening  = "opening"
+	kindLifting  = "lifting"
 	kindACL      = "acl"
 
 	kindDifferences = "differs"
@@ -122,6 +126,7 @@ type state struct {
 	differences map[stateKey][]Check
 	sources     map[string]bool // the clusters that topics have been mirrored from
 	handovers   map[stateKey]string
+	outcomes    map[stateKey]string
 
 	// written is the time of the last record, by the clock of its broker.
 	written time.Time
@@ -131,7 +136,7 @@ func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
 		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{}, map[stateKey]currency{},
-		map[stateKey][]Check{}, map[string]bool{}, map[stateKey]string{}, time.Time{},
+		map[stateKey][]Check{}, map[string]bool{}, map[stateKey]string{}, map[stateKey]string{}, time.Time{},
 	}
 }
 
@@ -145,6 +150,8 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	switch key.Kind {
 	case kindHandover:
 		return put(s.handovers, key, value)
+	case kindOpening, kindLifting:
+		return put(s.outcomes, key, value)
 	case kindTopic:
 		err := put(s.topics, key, value)
 		if r, ok := s.topics[key]; ok && !key.Failback {

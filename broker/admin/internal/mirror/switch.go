@@ -8,10 +8,6 @@ import (
 	"slices"
 )
 
-func handoverKey(cluster, topic string) stateKey {
-	return stateKey{Kind: kindHandover, Cluster: cluster, Name: topic}
-}
-
 // Switch exchanges the roles of a primary and its standby, and returns the topics that have switched. It
 //
 //	S1  rehearses, while the source still accepts producers,
@@ -41,6 +37,8 @@ func Switch(ctx context.Context, source, target *Cluster, o Options) (switched [
 func handOver(ctx context.Context, source, target *Cluster, o Options) error {
 	rehearsal, m := newMirror(source, target, o, forSwitch), newMirror(source, target, o, forSwitch)
 	rehearsal.Rehearse, rehearsal.Report = true, nil
+	m.handover = &handover{reverser: m.former()}
+	beginErr := m.handover.begin(ctx)
 	v, err := rehearsal.run(ctx, rehearsal)
 	if v != nil && o.Report != nil && (err != nil || o.Rehearse) {
 		o.Report(v.checks)
@@ -48,30 +46,49 @@ func handOver(ctx context.Context, source, target *Cluster, o Options) error {
 	if o.Rehearse || rehearsal.last == nil {
 		return err
 	}
-	s, former := rehearsal.last, m.former()
+	if beginErr != nil {
+		// The rehearsal explains a missing permission better.
+		return fmt.Errorf("%w\nnothing was switched", cmp.Or(err, beginErr))
+	}
+	s := rehearsal.last
 	m.progress.seen = rehearsal.progress.seen
 	if err == nil {
 		s = v.snapshot
-		err = former.fenceFor(ctx, s)
+		err = m.handover.fence(ctx, s)
 	}
 	if err == nil || errors.Is(err, errAllCutOver) {
 		_, err = m.cutOver(ctx)
 	}
-	switch {
-	case err == nil || errors.Is(err, errAllCutOver):
+	if err == nil || errors.Is(err, errAllCutOver) {
 		return nil
-	case m.opening || s.switchBegun() || (m.last != nil && m.last.switchBegun()):
-		return fmt.Errorf("%w\nthe target may accept producers, so the source stays fenced; run the command again to finish the switch", err)
 	}
-	if liftErr := former.liftFence(context.WithoutCancel(ctx), s); liftErr != nil {
-		return fmt.Errorf("%w\nthe source may still refuse producers; run the command again: %w", err, liftErr)
-	}
-	return fmt.Errorf("%w\nnothing was switched", err)
+	return m.abandon(context.WithoutCancel(ctx), s, err)
 }
 
-// switchBegun reports whether some process may have opened a topic whose source is fenced.
+// abandon lifts the fence of a switch that has failed, unless the target may accept producers. It adds the outcome to cause.
+func (m *mirror) abandon(ctx context.Context, s *snapshot, cause error) error {
+	begun := m.opening || errors.Is(cause, errOvertaken) || s.switchBegun() || m.last.switchBegun()
+	if !begun && len(m.handover.fenced) > 0 {
+		// A cutover announces nothing on the source, so only a new snapshot shows it. A lost target must not keep the fence.
+		now, _ := m.observe(ctx)
+		begun = now.switchBegun()
+	}
+	var err error
+	if !begun {
+		err = m.handover.lift(ctx, s)
+	}
+	switch {
+	case begun || errors.Is(err, errOvertaken):
+		return fmt.Errorf("%w\nthe target may accept producers, so the source stays fenced; run the command again to finish the switch", cause)
+	case err != nil:
+		return fmt.Errorf("%w\nthe source may still refuse producers; run the command again: %w", cause, err)
+	}
+	return fmt.Errorf("%w\nnothing was switched", cause)
+}
+
+// switchBegun reports whether some process may have opened a topic whose source is fenced. s may be nil.
 func (s *snapshot) switchBegun() bool {
-	return slices.ContainsFunc(s.topics, func(t *topic) bool {
+	return s != nil && slices.ContainsFunc(s.topics, func(t *topic) bool {
 		return t.handingOver() && (t.phase == phaseCutOver || t.phase == phaseUnknown || (t.record != nil && t.record.Unfinished))
 	})
 }
@@ -84,47 +101,6 @@ func (m *mirror) former() *reverser {
 // handedOver returns the topics that a switch fences.
 func (s *snapshot) handedOver() []*topic {
 	return slices.DeleteFunc(s.openable(), func(t *topic) bool { return t.source == nil })
-}
-
-// fenceFor is S2, for a snapshot whose source is the reverser's target.
-func (r *reverser) fenceFor(ctx context.Context, s *snapshot) error {
-	names := namesOf(s.handedOver())
-	if err := cmp.Or(r.store.refresh(ctx), r.checkNoMembers(ctx, names)); err != nil {
-		return err
-	}
-	var entries []entry
-	for _, t := range s.handedOver() {
-		t.handover = t.source.id.String()
-		entries = append(entries, entry{handoverKey(t.targetCluster, t.name), t.handover})
-	}
-	if err := r.store.write(ctx, entries); err != nil {
-		return err
-	}
-	// A request that an interrupt abandons could take effect after liftFence.
-	if err := r.target.fence(context.WithoutCancel(ctx), names); err != nil {
-		return err
-	}
-	r.progress.note("the source refuses producers now")
-	r.showNotes()
-	return r.awaitTransactions(ctx, names)
-}
-
-// liftFence undoes S2, whichever process took that step.
-func (r *reverser) liftFence(ctx context.Context, s *snapshot) error {
-	var entries []entry
-	plans := map[string]settingsPlan{}
-	for _, t := range s.topics {
-		if t.source != nil && t.handover != "" && t.handover == t.source.id.String() {
-			plans[t.name], _ = r.openingPlan(ctx, &topic{name: t.name, target: t.source}, true)
-			entries = append(entries, entry{key: handoverKey(t.targetCluster, t.name)})
-		}
-	}
-	if err := joined(r.target.alterState(ctx, plans, false)); err != nil || len(plans) == 0 {
-		return err
-	}
-	r.progress.note("the source accepts producers again")
-	r.showNotes()
-	return r.store.write(ctx, entries)
 }
 
 // checkHandover finds what would stop S2 or S4.
@@ -143,10 +119,9 @@ func (in *inspection) checkHandover(ctx context.Context) (checks []Check) {
 	if len(checks) > 0 || len(topics) == 0 {
 		return checks
 	}
-	// Deleting a key that does not exist proves that the source can keep a state.
 	err := former.store.refresh(ctx)
 	if err == nil {
-		err = former.store.write(ctx, []entry{{key: handoverKey("", probeName)}})
+		err = former.store.touch(ctx)
 	}
 	if err == nil {
 		_, err = in.source.openTransactions(ctx, names)
