@@ -449,6 +449,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if err := admitProducer(r, to.Log(), b); err != nil {
 		return err
 	}
+	// With acks=0 a producer sees no error, so it would never retry.
+	inSequence := req.Acks != 0 && !r.fromKafkaJS(b)
 	sent := b
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)
@@ -477,8 +479,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if a.to = to; req.Acks < 0 && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
-	// With acks=0 a producer sees no error, so it would never retry.
-	how := partition.AppendOptions{All: req.Acks < 0, InSequence: req.Acks != 0, OldestIn: r.session.oldestIn(t, part.PartitionIndex, b)}
+	how := partition.AppendOptions{All: req.Acks < 0, InSequence: inSequence, OldestIn: r.session.oldestIn(t, part.PartitionIndex, b)}
 	appendNow := func() (engine.Appended, error) {
 		if in.guard != nil && b.Transactional() {
 			return in.guard.Append(b, own, w, how)

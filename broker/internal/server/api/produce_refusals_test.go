@@ -134,3 +134,40 @@ func TestRefusalsOfManyPartitions(t *testing.T) {
 		t.Errorf("%d partitions accepted the first attempt, and %d the retry", first, retry)
 	}
 }
+
+// KafkaJS continues with an unknown sequence at once. The clients that pipeline must not pass for it.
+func TestOnlyKafkaJSSkipsTheRetry(t *testing.T) {
+	const notSent = -1
+	for _, c := range []struct {
+		client               string
+		apiVersions, produce int16
+		leaderEpoch          batch.Epoch
+		want                 wire.ErrorCode
+	}{
+		{"KafkaJS at its seed broker", 2, 7, 0, wire.CodeNone},
+		{"KafkaJS at another broker", notSent, 7, 0, wire.CodeNone},
+		{"librdkafka before KIP-511", 0, 7, 0, wire.CodeNotEnoughReplicas},
+		{"librdkafka", 3, 7, 0, wire.CodeNotEnoughReplicas},
+		{"librdkafka behind a proxy that answers ApiVersions", notSent, 10, 0, wire.CodeNotEnoughReplicas},
+		{"Java before KIP-511", 2, 7, batch.NoEpoch, wire.CodeNotEnoughReplicas},
+	} {
+		t.Run(c.client, func(t *testing.T) {
+			f := newFixture(t)
+			f.partition(t)
+			if c.apiVersions != notSent {
+				hello := wire.APIVersionsRequest{ClientSoftwareName: []byte("a"), ClientSoftwareVersion: []byte("1"), NodeID: -1}
+				f.call(t, c.apiVersions, &hello, new(wire.APIVersionsResponse))
+			}
+			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: 7}
+			b.Add(time.UnixMilli(1), nil, nil)
+			records := b.Batch()
+			records.Stamp(0, c.leaderEpoch)
+			var resp wire.ProduceResponse
+			f.call(t, c.produce, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+				Partitions: []wire.ProduceRequestPartition{{Records: records}}}}}, &resp)
+			if got := resp.Topics[0].Partitions[0].ErrorCode; got != c.want {
+				t.Errorf("got %v, want %v", got, c.want)
+			}
+		})
+	}
+}

@@ -29,6 +29,8 @@ type session struct {
 	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
 
+	notKafkaJS bool // its ApiVersions request rules that client out; see fromKafkaJS
+
 	refused inflight.Refusals
 	tracked *tracked // nil: the console does not list this connection
 
