@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/lock"
@@ -15,6 +16,9 @@ type times struct {
 
 	mu    lock.Mutex
 	clock *steady.Clock
+
+	// trustedMs is the last Unix millisecond in which the clock's stamp was the wall clock. It is written under mu.
+	trustedMs atomic.Int64
 }
 
 // Elapsed is the time since New by the monotonic clock, never 0.
@@ -56,11 +60,22 @@ func (t *times) read() steady.Times {
 	return t.clock.Read(t.reading())
 }
 
-// Stamp calls steady.Clock.Stamp.
+// Stamp calls steady.Clock.Stamp. Every produced batch needs a stamp, so while the wall clock is right, only the first call in each
+// millisecond takes the lock.
 func (t *times) Stamp() time.Time {
+	if now := t.now(); now.UnixMilli() == t.trustedMs.Load() {
+		return now
+	}
 	t.mu.Lock()
 	defer t.unlock()
-	return t.clock.Stamp(t.reading())
+	r := t.reading()
+	stamp := t.clock.Stamp(r)
+	if stamp.Equal(r.Wall) {
+		t.trustedMs.Store(stamp.UnixMilli())
+	} else {
+		t.trustedMs.Store(0)
+	}
+	return stamp
 }
 
 // Redate calls steady.Clock.Redate.
@@ -109,6 +124,7 @@ func (t *times) LimitTime(limit time.Time) {
 func (t *times) ObserveClocks(others []steady.Peer, brokers int) steady.Observation {
 	t.mu.Lock()
 	defer t.unlock()
+	t.trustedMs.Store(0)
 	return t.clock.Observe(t.reading(), others, brokers)
 }
 
