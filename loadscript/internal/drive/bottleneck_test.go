@@ -171,3 +171,15 @@ func TestSaturatedCluster(t *testing.T) {
 	expect(t, res, plan.ExitPass)
 	c.check(t, res)
 }
+
+func TestFailuresWithoutWaitingRecords(t *testing.T) {
+	t.Parallel()
+	const load = `rate = "100/s", duration = "3s", `
+	unmeasured := planted{scenario: load + `thresholds = ["recovery.time < 5s"]`}
+	unmeasured.check(t, runVirtual(t, unmeasured.plan(t, "orders")))
+
+	rejected := planted{"rejected", "MESSAGE_TOO_LARGE", `value = gen.bytes(sizes.mix({100: 98, 5000: 2}))`, "", load}
+	p := rejected.plan(t, "orders")
+	p.Scenarios[0].Produce[0].Topic.Config = []plan.Config{{Name: "max.message.bytes", Value: "3000"}}
+	rejected.check(t, runVirtual(t, p))
+}

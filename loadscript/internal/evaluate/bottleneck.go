@@ -22,6 +22,7 @@ var causes = []struct {
 	{"generator", (*diagnosis).saturatedGenerator},
 	{"quota", (*diagnosis).quota},
 	{"outage", (*diagnosis).outage},
+	{"rejected", (*diagnosis).rejectedRecords},
 	{"rebalance", (*diagnosis).rebalance},
 	{"hot_partition", (*diagnosis).hotPartition},
 	{"slow_broker", (*diagnosis).slowBroker},
@@ -59,7 +60,8 @@ type diagnosis struct {
 // bottleneck explains a failed threshold, a load that was not sustained, or a generator that invalidated the run. It
 // returns nil if there was none of these.
 func (ev *Evaluator) bottleneck(r *report.Scenario) *report.Bottleneck {
-	failed := slices.IndexFunc(r.Thresholds, func(t report.Threshold) bool { return t.Failed() })
+	// A threshold without a value states its own reason, and shows no bottleneck.
+	failed := slices.IndexFunc(r.Thresholds, func(t report.Threshold) bool { return t.Failed() && t.Shown != notMeasured })
 	if failed < 0 && !r.Warns(report.NotSustained) && !generatorFailed(r.Validity) {
 		return nil
 	}

@@ -96,6 +96,20 @@ func (d *diagnosis) outage() string {
 		worst.Fault, report.FormatLatency(worst.BeginNs), report.FormatLatency(worst.UnavailableNs))
 }
 
+// rejectedRecords names the most frequent error, if rejections are why the run missed its error limit or its rate.
+func (d *diagnosis) rejectedRecords() string {
+	n, metric := &d.result.Totals, d.symptom.Metric
+	tooMany := metric == "errors.rate" || (metric == "" && d.result.Fails("errors.rate"))
+	lowersRate := isThroughput(metric) && n.ErrorsRate > 1-maxrate.MinAchieved
+	texts, _ := d.ev.metrics.Errors()
+	if n.Failed <= n.Unknown || len(texts) == 0 || (!tooMany && !lowersRate) {
+		return ""
+	}
+	name, _, _ := strings.Cut(texts[0], ": ")
+	return fmt.Sprintf("rejected records: %s of %s failed, and the most frequent error was %s",
+		plan.FormatCount(n.Failed), plan.FormatCount(n.Handed), name)
+}
+
 // rebalance blames a rebalance that was long enough, if the end-to-end latency or the group's lag peaked at that time.
 func (d *diagnosis) rebalance() string {
 	if d.side != consumerSide || len(d.rows) == 0 {

@@ -155,7 +155,8 @@ func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
 	for i := range ev.plan.Produce {
 		if flow := &ev.plan.Produce[i]; flow.Encodes() {
 			notes = append(notes, fmt.Sprintf("loadscript checks each record of %s against its schema under load, which is slow "+
-				"for a large schema: the generator's argument pool, as in pool = 100, moves that work before the run", flow.Topic.Name))
+				"for a large schema: to move that work before the run, pass --pool 100, or in a script give the generator pool = 100",
+				flow.Topic.Name))
 		}
 	}
 	return notes

@@ -7,8 +7,8 @@ import (
 
 // Bottleneck explains why a scenario missed a threshold or did not sustain its load.
 type Bottleneck struct {
-	// Cause is "generator", "quota", "outage", "rebalance", "hot_partition", "slow_broker", "slow_consumer", "cluster" or
-	// "unclear".
+	// Cause is "generator", "quota", "outage", "rejected", "rebalance", "hot_partition", "slow_broker", "slow_consumer",
+	// "cluster" or "unclear".
 	Cause string `json:"cause"`
 	// Text is one sentence that names the bottleneck and gives the evidence.
 	Text string `json:"text"`
@@ -62,14 +62,14 @@ func failedFirst[T any](list []T, failed func(T) bool) []T {
 	return append(front, back...)
 }
 
-// fails reports whether a threshold failed on a metric whose name has the given prefix.
-func (s *Scenario) fails(metric string) bool {
+// Fails reports whether a threshold failed on a metric whose name has the given prefix.
+func (s *Scenario) Fails(metric string) bool {
 	return slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Failed() && strings.HasPrefix(t.Expr, metric) })
 }
 
 // latencyMetrics returns the rows of the latency table.
 func (s *Scenario) latencyMetrics() []Metric {
-	return failedFirst(s.Metrics, func(m Metric) bool { return s.fails(m.Name) })
+	return failedFirst(s.Metrics, func(m Metric) bool { return s.Fails(m.Name) })
 }
 
 // arrangePlots divides the plots over time between the overview and the details. The overview begins with the plots of
@@ -81,7 +81,7 @@ func (s *section) arrangePlots() {
 		// metrics holds prefixes of the thresholds that the plot explains.
 		metrics string
 	}
-	failed := func(p plot) bool { return slices.ContainsFunc(strings.Fields(p.metrics), s.fails) }
+	failed := func(p plot) bool { return slices.ContainsFunc(strings.Fields(p.metrics), s.Fails) }
 	for _, p := range failedFirst([]plot{
 		{"rate", s.Writes || s.Reads, true, "produce.rate consume.rate process.rate errors.rate dropped"},
 		{"reply", s.Replies != nil, true, "reply.latency"},

@@ -80,7 +80,7 @@ func (s *Scenario) aboutLag() bool {
 
 // classOf returns "bad" if a threshold on the metric failed, and otherwise class.
 func (s *Scenario) classOf(metric, class string) string {
-	if s.fails(metric) {
+	if s.Fails(metric) {
 		return "bad"
 	}
 	return class
