@@ -21,6 +21,9 @@ const settleTime = 2 * time.Second
 // checkSettled reports whether a partition's high watermark may be stale. It must precede reading that. Error:
 // errFetchUnsettled, if the fetch should wait.
 func (f *pendingFetch) checkSettled(p *partition.Partition) (stale bool, err error) {
+	if f.acceptsStale {
+		return false, nil
+	}
 	since, stale := partition.Leader{Partition: p}.UnsettledSince()
 	if !stale || time.Since(since) >= settleTime {
 		return stale, nil

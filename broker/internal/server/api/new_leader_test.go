@@ -112,6 +112,15 @@ func TestFetchFromANewLeader(t *testing.T) {
 		time.Sleep(settleTime)
 		expect("the follower stays away", 0, wire.CodeNone, 1)
 		expect("the follower stays away", 1, wire.CodeNotLeaderOrFollower, -1)
+		for hello, want := range map[int16]wire.ErrorCode{kafkaJSAPIVersions: wire.CodeNone, 0: wire.CodeNotLeaderOrFollower} {
+			f.call(t, hello, &wire.APIVersionsRequest{NodeID: -1}, new(wire.APIVersionsResponse))
+			var resp wire.FetchResponse
+			f.call(t, kafkaJSFetch, &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{{Name: []byte("t"),
+				Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, FetchOffset: 1}}}}}, &resp)
+			if got := resp.Topics[0].Partitions[0].ErrorCode; got != want {
+				t.Errorf("after ApiVersions v%d: %v, want %v", hello, got, want)
+			}
+		}
 		follow()
 		expect("the follower has fetched", 2, wire.CodeNone, 2)
 		addAndElect()

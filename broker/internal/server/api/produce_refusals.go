@@ -35,23 +35,6 @@ func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) infl
 	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
 }
 
-// These are the request versions that KafkaJS uses.
-const (
-	kafkaJSAPIVersions = 2
-	kafkaJSProduce     = 7
-)
-
-// fromKafkaJS reports whether a batch, as the client sent it, comes from KafkaJS, whose unknown sequences the log must accept.
-// That is safe, because KafkaJS has one request in flight and takes no response for another batch's. A refusal is not safe: KafkaJS
-// rewinds the sequences of the whole request, including its accepted batches, and partitions the records again. It then writes
-// duplicates, and stays out of sequence.
-//
-// KafkaJS does not send its name, and sends ApiVersions only to its seed broker. Java and franz-go set no leader epoch in a batch,
-// and librdkafka begins each connection with another version of ApiVersions.
-func (r *request) fromKafkaJS(b batch.Batch) bool {
-	return !r.session.notKafkaJS && r.version == kafkaJSProduce && b.LeaderEpoch() == 0
-}
-
 // oldestIn is inflight.Refusals.Oldest for a batch of the connection.
 func (c *session) oldestIn(t *wire.ProduceRequestTopic, index int32, b batch.Batch) batch.Epoch {
 	if c.refused.Len() == 0 {
