@@ -14,13 +14,6 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// SchemaVersion is a schema under a subject. Its fields are those of the REST API: Subject, Version, ID, GUID, Type,
-// References, Metadata, RuleSet, Schema and Deleted.
-type SchemaVersion registryclient.Version
-
-// SchemaReference names a version that a schema imports, by its fields Name, Subject and Version.
-type SchemaReference = registryclient.Reference
-
 // LatestVersion is the number of a subject's newest version.
 const LatestVersion = registryclient.Latest
 
@@ -73,7 +66,7 @@ func (r *Registry) Versions(ctx context.Context, subjects []string, deleted, lat
 
 // versionResult converts the result of a request for a version.
 func (r *Registry) versionResult(v registryclient.Version, err error) (SchemaVersion, error) {
-	return SchemaVersion(v), r.explain(err)
+	return versionFromClient(v), r.explain(err)
 }
 
 // Version returns the latest live version of a subject, or a numbered one even if it is soft-deleted.
@@ -88,7 +81,7 @@ func (r *Registry) SchemaByID(ctx context.Context, id, subject string) (SchemaVe
 
 // Register registers a schema under v.Subject, unless that has an equal one, and returns the registered version.
 func (r *Registry) Register(ctx context.Context, v SchemaVersion) (SchemaVersion, error) {
-	return r.versionResult(r.http.Register(ctx, registryclient.Version(v)))
+	return r.versionResult(r.http.Register(ctx, v.toClient()))
 }
 
 // Check returns why a schema is incompatible with the version v.Version of v.Subject. If that is 0, it checks as a
@@ -102,7 +95,7 @@ func (r *Registry) Check(ctx context.Context, v SchemaVersion) (reasons []string
 		Compatible bool `json:"is_compatible"`
 		Messages   []string
 	}
-	request := registryclient.Version(v).Request()
+	request := v.toClient().Request()
 	if err := r.call(ctx, http.MethodPost, "/compatibility"+path+"?verbose=true", request, &out); err != nil || out.Compatible {
 		return nil, err
 	}
@@ -192,14 +185,14 @@ type versionKey struct {
 
 // parseVersion parses v, whose references fetch returns.
 func parseVersion(v SchemaVersion, fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
-	imports, err := registryclient.Imports(registryclient.Version(v), func(subject string, version int) (registryclient.Version, error) {
+	imports, err := registryclient.Imports(v.toClient(), func(subject string, version int) (registryclient.Version, error) {
 		found, err := fetch(versionKey{subject, version})
-		return registryclient.Version(found), err
+		return found.toClient(), err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return registryclient.Parse(registryclient.Version(v), imports)
+	return registryclient.Parse(v.toClient(), imports)
 }
 
 // Decoder returns a decoder for the keys or values of a topic, whose subject under the default strategy is given.
