@@ -262,7 +262,7 @@ func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 	}
 	for try := 0; try < keyTries*count && len(probes) < count; try++ {
 		r := kgo.Record{Topic: sh.topic.plan.Name}
-		g.Begin()
+		g.Begin(now)
 		key, keyed := g.Keys.Append([]byte{}, now)
 		if g.Keys.OfValue() {
 			r.Value = g.value(now)

@@ -337,7 +337,7 @@ func (rec *record) markSent(now time.Duration) {
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
-	sh.generators.Begin()
+	sh.generators.Begin(now)
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:gen.StampSize], now)
 	keyAt, keyEnd := gen.StampSize, len(buf)
 	buf = sh.generators.Values.Append(buf, now)

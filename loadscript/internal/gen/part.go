@@ -39,6 +39,8 @@ type compiler struct {
 	backwards       bool        // see ProbeWorker
 	scope           *scope      // of the record
 	encoders        *[]*encoded // collects those of the key, value or header
+	// reseeded collects the random sources of a value that is a function of its record. It is nil for other values.
+	reseeded *reseeded
 }
 
 func newCompiler(seed uint64, worker, workers int, record *scope) compiler {
@@ -55,7 +57,11 @@ func (c compiler) values() *Values {
 	if c.backwards {
 		stream = ^stream
 	}
-	return &Values{scope: c.scope, rng: rand.New(rand.NewPCG(c.seed, 0xda3e39cb94b95bdb^stream))}
+	source := rand.NewPCG(c.seed, 0xda3e39cb94b95bdb^stream)
+	if c.reseeded != nil {
+		c.reseeded.sources = append(c.reseeded.sources, source)
+	}
+	return &Values{scope: c.scope, rng: rand.New(source)}
 }
 
 // isUse reports whether v reads a cell.

@@ -19,6 +19,7 @@ type Records struct {
 // NewRecords returns the generators of one worker of a scenario's nth produce flow.
 func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Records, error) {
 	r := &Records{scope: newScope()}
+	r.scope.seed = seed
 	valueSeed := seed ^ uint64(n)<<32
 	var err error
 	if r.Values, err = newValues(flow.Value, newCompiler(valueSeed, worker, workers, r.scope)); err != nil {
@@ -37,8 +38,16 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 	return r, nil
 }
 
-// Begin starts a record: each shared value is drawn again at its next use.
-func (r *Records) Begin() { r.scope.record++ }
+// Begin starts a record: each shared value is drawn again. nowNs is the Unix time for gen.now().
+func (r *Records) Begin(nowNs int64) {
+	r.scope.record++
+	// A linked value is drawn even if this record does not use it, so that its sequences keep up with the other flows.
+	for _, l := range r.scope.links {
+		l.random.to(l.next)
+		l.next += l.step
+		l.cell.get(r.scope, nowNs)
+	}
+}
 
 // Sample is a record for display. An encoded key or value appears as the JSON from which it was encoded, and nil is
 // null.
@@ -49,7 +58,7 @@ type Sample struct {
 
 // Sample returns the next record.
 func (r *Records) Sample(nowNs int64) Sample {
-	r.Begin()
+	r.Begin(nowNs)
 	shown := func(g *Values, data []byte) []byte {
 		if g.Null() {
 			return nil
@@ -77,6 +86,15 @@ type scope struct {
 	record uint64        // number of the current record
 	cells  map[int]*cell // by plan.Value.Shared
 	forks  uint64        // calls of compiler.fork
+	seed   uint64        // the same for all flows of the scenario
+	links  []*link       // each follows those inside it
+}
+
+// link is a cell that other flows have too. Its value depends on the number of the record within its flow.
+type link struct {
+	cell       *cell
+	random     *reseeded
+	next, step uint64
 }
 
 func newScope() *scope { return &scope{record: 1, cells: map[int]*cell{}} }
@@ -91,6 +109,9 @@ type cell struct {
 
 // fork returns a compiler for a generator with its own random numbers, independent of all others in the record.
 func (c compiler) fork() compiler {
+	if c.reseeded != nil {
+		return c
+	}
 	c.scope.forks++
 	c.seed ^= c.scope.forks * 0x9e3779b97f4a7c15
 	return c
@@ -104,6 +125,10 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 	}
 	v.Shared = 0
 	c = c.fork()
+	if v.Link != 0 {
+		c.seed = splitMix(c.scope.seed ^ splitMix(uint64(v.Link)))
+		c.reseeded = &reseeded{seed: c.seed}
+	}
 	made := &cell{source: c.values(), isJSON: !v.Is(plan.Textual)}
 	compile := c.plain
 	if made.isJSON {
@@ -114,12 +139,15 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 	if number != 0 {
 		c.scope.cells[number] = made
 	}
+	if v.Link != 0 {
+		c.scope.links = append(c.scope.links, &link{made, c.reseeded, c.worker, c.workers})
+	}
 	return made, err
 }
 
-func (c *cell) get(g *Values) []byte {
-	if c.record != g.scope.record {
-		c.record, c.data = g.scope.record, c.source.Append(c.data[:0], g.nowNs)
+func (c *cell) get(s *scope, nowNs int64) []byte {
+	if c.record != s.record {
+		c.record, c.data = s.record, c.source.Append(c.data[:0], nowNs)
 	}
 	return c.data
 }
@@ -158,7 +186,7 @@ func (c compiler) use(v plan.Value, as rendering) (part, error) {
 }
 
 func (p use) append(g *Values, dst []byte) []byte {
-	data, isJSON := p.cell.get(g), p.cell.isJSON
+	data, isJSON := p.cell.get(g.scope, g.nowNs), p.cell.isJSON
 	isNull := len(data) == 0
 	if p.branches != nil {
 		data = unionField(data, p.path, p.branches)

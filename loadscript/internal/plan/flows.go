@@ -138,9 +138,11 @@ func (v *Value) rows() int {
 }
 
 // SendsProbes reports whether produce flow i sends probe records before the load. A probe looks like the flow's
-// records, so it would repeat a row that the flow sends only once, or precede the earlier rows of its key.
+// records, so it would repeat a row that the flow sends only once, precede the earlier rows of its key, or have a
+// shared ID that the other flows lack.
 func (s *Scenario) SendsProbes(i int) bool {
-	return !s.Produce[i].NoProbes && !s.SendsRowsOnce(i) && !s.Produce[i].OrdersRows()
+	p := &s.Produce[i]
+	return !p.NoProbes && !s.SendsRowsOnce(i) && !p.OrdersRows() && !p.has(func(v *Value) bool { return v.Link != 0 })
 }
 
 // OrdersRows reports whether the flow sends the rows of a file or of gen.custom under keys that belong to those rows.

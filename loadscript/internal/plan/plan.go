@@ -201,6 +201,10 @@ type Value struct {
 	Shared    int       `json:"shared,omitempty"`    // values with the same positive number are drawn once per record
 	Origin    int       `json:"-"`                   // only while a script runs: identifies the call that made the value
 
+	// Link identifies a shared value that several flows use. The nth record of each gets the same value.
+	Link int `json:"link,omitempty"`
+	// PerScenario is the distance between the starts of a sequence in successive scenarios. The script adds it to Lo.
+	PerScenario int64 `json:"-"`
 	// Samples marks a pool of random values, whose order means nothing.
 	Samples bool `json:"samples,omitempty"`
 	// Letters restricts bytes to the letters A to Z.

@@ -144,6 +144,19 @@ func (p *Produce) Generators() []*Value {
 	return list
 }
 
+// Walk calls visit for each generator within the flow's value, key and headers.
+func (p *Produce) Walk(visit func(*Value)) {
+	for _, v := range p.Generators() {
+		v.Walk(visit)
+	}
+}
+
+// has reports whether a generator of the flow matches.
+func (p *Produce) has(match func(*Value) bool) (found bool) {
+	p.Walk(func(v *Value) { found = found || match(v) })
+	return found
+}
+
 // Clone returns a copy of the flow with generators of its own, which can get the schema IDs of another topic.
 func (p *Produce) Clone() Produce {
 	clone := *p

@@ -309,7 +309,8 @@ func buildInt(c *call) (any, error) {
 }
 
 func buildSeq(c *call) (any, error) {
-	return plan.Value{Kind: plan.ValueSeq, Lo: int64(arg[units.Count](c, "start"))}, nil
+	return plan.Value{Kind: plan.ValueSeq, Lo: int64(arg[units.Count](c, "start")),
+		PerScenario: int64(arg[units.Count](c, "per_scenario"))}, nil
 }
 
 func buildBool(c *call) (any, error) {

@@ -249,7 +249,7 @@ func nestedRecords(t testing.TB) func() int {
 	}
 	buf := make([]byte, 0, 1024)
 	return func() int {
-		r.Begin()
+		r.Begin(0)
 		buf, _ = r.Keys.Append(buf[:0], gen.SampleTime)
 		buf = r.Headers[0].Append(r.Values.Append(buf, gen.SampleTime), gen.SampleTime)
 		return len(buf)

@@ -43,6 +43,7 @@ func buildScenario(c *call) (any, error) {
 		}
 	}
 	s.Stream = c.stream(s.Seed)
+	separateSequences(&s)
 	c.s.excuseConversions(s.Name)
 	addReplies(c, &s)
 	addSchedule(c, &s)
@@ -66,6 +67,13 @@ func (c *call) stream(seed uint64) int {
 		c.s.streams[seed] = own
 	}
 	return c.s.streams[seed]
+}
+
+// separateSequences moves the start of each gen.seq to the scenario's own range.
+func separateSequences(s *plan.Scenario) {
+	for i := range s.Produce {
+		s.Produce[i].Walk(func(v *plan.Value) { v.Lo, v.PerScenario = v.Lo+int64(s.Stream)*v.PerScenario, 0 })
+	}
 }
 
 func addFlow(s *plan.Scenario, f flow) {

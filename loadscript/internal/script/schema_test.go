@@ -48,7 +48,7 @@ func records(t *testing.T, f *plan.Produce, n int) (keys, values []string) {
 	}
 	k, v := r.Keys, r.Values
 	for i := range int64(n) {
-		r.Begin()
+		r.Begin(0)
 		key, keyed := k.Append(nil, i*1e6)
 		value := v.Append(nil, i*1e6)
 		if k.OfValue() {

@@ -133,6 +133,7 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 		s.reportConversions()
 		s.noteUnusedFlows(src)
 	}
+	s.pruneLinks()
 	out := &Script{Doc: src.docstring(), Notes: s.notes, MissingSubjects: s.missingSubjects}
 	if runErr == nil { // a script that stopped may have declared more further down
 		out.Unused = s.params.unused()

@@ -21,7 +21,8 @@ type session struct {
 	params          params
 	topics          []plan.Topic // defined by topic(…), in order
 	scenarios       []plan.Scenario
-	streams         map[uint64]int // by the seeds that scenarios have named
+	streams         map[uint64]int   // by the seeds that scenarios have named
+	pooledLinks     map[int]plan.Pos // the flows that have put a gen.shared into a pool, by its plan.Value.Link
 	notes           []plan.Problem
 	missingSubjects []string
 	printed         int
@@ -34,7 +35,7 @@ type session struct {
 
 func newSession(opts Options, tables []*Builtin) *session {
 	s := &session{opts: opts, started: time.Now(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
-		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{},
+		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{}, pooledLinks: map[int]plan.Pos{},
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
 	s.dir.allowed = opts.AllowRead
 	s.diags.sources = &s.sources

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ func (c *call) link(p *plan.Produce) {
 	p.Headers = slices.Clone(p.Headers)
 	record := p.Generators()
 	c.s.share(record)
+	c.s.markLinks(p)
 	c.noteIndependentUses(record)
 	c.noteStrayPlaceholders(record)
 	all := sharedUses(record...)
@@ -41,8 +43,49 @@ func (c *call) link(p *plan.Produce) {
 			}
 		})
 	}
-	for _, v := range record {
-		v.Walk(func(v *plan.Value) { v.Origin = 0 })
+	p.Walk(func(v *plan.Value) { v.Origin = 0 })
+}
+
+// markLinks gives each gen.shared of a flow, and the shared values inside it, an identity that holds across flows.
+func (s *session) markLinks(p *plan.Produce) {
+	p.Walk(func(v *plan.Value) {
+		if v.Origin == 0 || !s.generators[v.Origin-1].shared {
+			return
+		}
+		v.Walk(func(v *plan.Value) {
+			if v.Shared != 0 {
+				v.Link = v.Origin
+			}
+		})
+	})
+}
+
+// pruneLinks keeps only the links that several produce flows have in common: within a scenario, or in scenarios that
+// name the same seed.
+func (s *session) pruneLinks() {
+	type link struct{ stream, id int }
+	first, common := map[link]*plan.Produce{}, map[link]bool{}
+	for _, sc := range s.scenarios {
+		for i := range sc.Produce {
+			flow := &sc.Produce[i]
+			flow.Walk(func(v *plan.Value) {
+				if pos, pooled := s.pooledLinks[v.Link]; pooled && v.Link != 0 {
+					s.note(pos, "values from a pool do not follow a gen.shared(…) that another flow uses: remove pool")
+				}
+				l := link{sc.Stream, v.Link}
+				first[l] = cmp.Or(first[l], flow)
+				common[l] = first[l] != flow
+			})
+		}
+	}
+	for _, sc := range s.scenarios {
+		for _, root := range sc.Generators() {
+			root.Walk(func(v *plan.Value) {
+				if !common[link{sc.Stream, v.Link}] {
+					v.Link = 0
+				}
+			})
+		}
 	}
 }
 
@@ -51,6 +94,12 @@ func (c *call) chooseEncoding(v *plan.Value, recordUses map[int]int, needsJSON b
 	e, alone := c.s.generators[v.Origin-1].encoding, true
 	for number, n := range sharedUses(v) {
 		alone = alone && n == recordUses[number]
+	}
+	if e.limit == 0 {
+		// Another flow may use a gen.shared too, which a pool of samples would not follow.
+		v.Walk(func(v *plan.Value) { alone = alone && v.Link == 0 })
+	} else if alone {
+		v.Walk(func(v *plan.Value) { c.s.pooledLinks[v.Link] = c.pos })
 	}
 	if alone {
 		*v = e.cheapest(*v, needsJSON)

@@ -145,7 +145,11 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.seq", Since: since, Max: 1, Returns: forValue, build: buildSeq,
 		Doc: "0, 1, 2, … over all producers of the flow. Each flow and each scenario counts on its own.", Example: "gen.seq()",
-		Params: []Param{{Name: "start", Type: typeCount, Default: starlark.MakeInt(0), Doc: "the first number", Example: "1000000"}},
+		Params: []Param{
+			{Name: "start", Type: typeCount, Default: starlark.MakeInt(0), Doc: "the first number", Example: "1000000"},
+			{Name: "per_scenario", Type: typeCount, Default: starlark.MakeInt(0), Example: "1000000",
+				Doc: "each later scenario starts this much higher, so that its IDs are new, unless it names an earlier one's seed"},
+		},
 	},
 	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed. Each scenario gets other ones.", "gen.uuid()"),
 	{
@@ -179,6 +183,7 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.shared", Since: since, Max: 1, Returns: forValue, build: buildShared,
 		Doc: "A value that is drawn once per record, and is the same wherever the key, value and headers use it. " +
+			"If several flows of a scenario use it, the nth record of each gets the same value. " +
 			`Other generators are drawn again at each use. Taking a field of a generator of JSON objects, as in row["name"], shares that generator too.`,
 		Example: `gen.shared(gen.uuid())`,
 		Params:  []Param{{Name: "value", Type: typeValue, Doc: "the generator", Example: "gen.uuid()"}},

@@ -3,7 +3,7 @@
 def order_event(size = None):
     """A shop order, as JSON: about 300B, or the given size."""
     return gen.json({
-        "id": gen.seq(),
+        "id": gen.seq(per_scenario = 1000000000000),
         "type": gen.pick(["order.created", "order.paid", "order.shipped", "order.cancelled"]),
         "at": gen.now(),
         "customer": gen.uuid(),
