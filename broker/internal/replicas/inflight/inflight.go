@@ -15,7 +15,7 @@
 //	predecessor lost          2 refused, 3 refused, 0 accepted, 1 accepted, 2 accepted, 3 accepted
 //	predecessor acknowledged  2 refused, 3 refused, 2 accepted, 3 accepted
 //
-// The caller exempts the producers that would not retry the same batch: those with acks=0, and KafkaJS.
+// The caller exempts the producers that would not retry in order: those with acks=0, KafkaJS and Sarama.
 //
 // Two designs were rejected. Remembering only the refused predecessor misses one that went to another broker, or that was
 // appended and then truncated. A final error, such as UNKNOWN_PRODUCER_ID, aborts an innocent producer's transaction, and

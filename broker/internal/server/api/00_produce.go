@@ -450,7 +450,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return err
 	}
 	// With acks=0 a producer sees no error, so it would never retry.
-	inSequence := req.Acks != 0 && !r.isKafkaJSProduce(b)
+	inSequence := req.Acks != 0 && !r.mayStartAtAnySequence(b)
 	sent := b
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)

@@ -135,8 +135,8 @@ func TestRefusalsOfManyPartitions(t *testing.T) {
 	}
 }
 
-// KafkaJS continues with an unknown sequence at once. The clients that pipeline must not pass for it.
-func TestOnlyKafkaJSSkipsTheRetry(t *testing.T) {
+// KafkaJS and Sarama continue with an unknown sequence at once. The clients that pipeline must not pass for them.
+func TestUnknownSequenceExemptions(t *testing.T) {
 	const notSent = -1
 	for _, c := range []struct {
 		client               string
@@ -146,6 +146,8 @@ func TestOnlyKafkaJSSkipsTheRetry(t *testing.T) {
 	}{
 		{"KafkaJS at its seed broker", 2, 7, 0, wire.CodeNone},
 		{"KafkaJS at another broker", notSent, 7, 0, wire.CodeNone},
+		{"sarama", 3, 8, 0, wire.CodeNone},
+		{"Sarama configured for Kafka 1.0", notSent, 3, 0, wire.CodeNone},
 		{"librdkafka before KIP-511", 0, 7, 0, wire.CodeNotEnoughReplicas},
 		{"librdkafka", 3, 7, 0, wire.CodeNotEnoughReplicas},
 		{"librdkafka behind a proxy that answers ApiVersions", notSent, 10, 0, wire.CodeNotEnoughReplicas},
@@ -155,7 +157,7 @@ func TestOnlyKafkaJSSkipsTheRetry(t *testing.T) {
 			f := newFixture(t)
 			f.partition(t)
 			if c.apiVersions != notSent {
-				hello := wire.APIVersionsRequest{ClientSoftwareName: []byte("a"), ClientSoftwareVersion: []byte("1"), NodeID: -1}
+				hello := wire.APIVersionsRequest{ClientSoftwareName: []byte(c.client), ClientSoftwareVersion: []byte("1"), NodeID: -1}
 				f.call(t, c.apiVersions, &hello, new(wire.APIVersionsResponse))
 			}
 			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: 7}

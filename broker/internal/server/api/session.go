@@ -29,8 +29,7 @@ type session struct {
 	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
 
-	notKafkaJS bool // its ApiVersions request rules that client out; see kafkajs.go
-
+	library library
 	refused inflight.Refusals
 	tracked *tracked // nil: the console does not list this connection
 
