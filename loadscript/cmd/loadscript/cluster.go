@@ -41,6 +41,7 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 	o.Cluster.add(flags)
 	flags.BoolVar(&o.NewTopics, "only-new-topics", false,
 		"exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
+	flags.BoolVar(&o.AllowCapturedTopic, "allow-captured-topic", false, "let replay() write to a topic from which its capture was taken")
 	flags.DurationVar(&o.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
 	o.RegistryFlags.add(flags)
 }

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 
 // newerFlags were added after scripts could already declare parameters with these names. Such a script keeps its
 // parameter and sets it with -p.
-var newerFlags = []string{"allow_read", "schema_registry_token_file",
+var newerFlags = []string{"allow_captured_topic", "allow_read", "schema_registry_token_file",
 	"omb_driver", "only_new_topics", "prepare_limit", "run_id", "sasl_token_file", "tls_allow_cn",
 	"schema_registry", "schema_registry_ca", "schema_registry_cert", "schema_registry_key",
 	"schema_registry_password_file", "schema_registry_user", "segment", "start_at", "hook", "hook_timeout", "while",

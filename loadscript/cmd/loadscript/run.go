@@ -47,8 +47,9 @@ type runOptions struct {
 	Stderr     io.Writer
 
 	RegistryFlags registryFlags
-	// Unreachable is as in drive.Options.
-	Unreachable error
+	// Unreachable and AllowCapturedTopic are as in drive.Options.
+	AllowCapturedTopic bool
+	Unreachable        error
 }
 
 // brokerLog is the embedded broker's log file in the results directory.
@@ -90,7 +91,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare,
-		Segment: opts.Segment, RunID: opts.RunID, Unreachable: opts.Unreachable,
+		Segment: opts.Segment, RunID: opts.RunID, Unreachable: opts.Unreachable, AllowCapturedTopic: opts.AllowCapturedTopic,
 		Cluster: report.Cluster{Shared: len(opts.Brokers) == 0 || local(opts.Brokers)},
 		Note:    func(format string, a ...any) { progress.Note(fmt.Sprintf(format, a...)) },
 	}

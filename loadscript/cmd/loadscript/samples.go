@@ -81,6 +81,11 @@ func printSample(out *strings.Builder, n int, flow *plan.Produce, s gen.Sample) 
 	if s.Key != nil {
 		line("key", displayed(s.Key))
 	}
+	for _, h := range s.Captured {
+		if gen.KeepsHeader(flow, h.Name) {
+			line("header", displayed(h.Name)+": "+displayed(h.Value))
+		}
+	}
 	for i, h := range s.Headers {
 		line("header", displayed([]byte(flow.Headers[i].Key))+": "+displayed(h))
 	}

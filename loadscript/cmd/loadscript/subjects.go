@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
@@ -34,6 +35,7 @@ func (f *scriptFlags) registry(brokers []string) (*schema.Registry, error) {
 // after they are fetched.
 func readWithSubjects(ctx context.Context, o script.Options, registry *schema.Registry) (*script.Script, error) {
 	stderr := o.WithDefaults().Print
+	o.Progress, o.Scans = stderr, map[string]datafile.Summary{}
 	for {
 		var printed bytes.Buffer
 		if registry != nil {

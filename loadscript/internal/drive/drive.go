@@ -89,6 +89,9 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		}
 		return opts.client().Explain(opts.Prepare, err)
 	}
+	if err := checkReplayTargets(p, opts, meta.Cluster); err != nil {
+		return err
+	}
 	res.Cluster.Nodes = len(meta.Brokers)
 	res.Cluster.Config = setup.BrokerConfig(connectCtx, admin, meta.Brokers.NodeIDs())
 	fixtures := setup.Open(ctx, admin, opts.setup(ctx), res.Cluster.Nodes)

@@ -3,6 +3,7 @@ package drive
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,6 +57,9 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 			Clock: clock, Schedule: pace.NewSchedule(&own, sh.stripe), Begin: begin, LateLimit: o.opts.LateLimit,
 			Deadline: end + o.plan.Drain, End: o.end,
 		}
+		if sh.replay != nil && sh.flow.Replay.Speed > 0 {
+			p.Schedule = &recordedSchedule{replayer: sh.replay, period: o.schedule.Script.Duration(), end: sc.Duration()}
+		}
 		return p.Run(ctx, sh)
 	})
 }
@@ -70,7 +74,10 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
 		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until,
 			Records: records[sh.index], Throttle: e.Throttle / float64(len(o.shards))}
-		if sh.concurrency == 0 || (e.Records > 0 && p.Records == 0) {
+		if sh.replay != nil && sh.flow.Replay.Once {
+			p.Clients, p.Records = max(p.Clients, 1), sh.flow.Value.File.Records
+		}
+		if p.Clients == 0 || (e.Records > 0 && p.Records == 0) {
 			return pace.Counts{} // there are more shards than clients or records
 		}
 		sh.responses = pace.NewResponses()
@@ -95,6 +102,8 @@ func (o *executor) runShards(ctx context.Context, end time.Duration, load func(c
 	counts := make([]pace.Counts, len(o.shards))
 	var wg sync.WaitGroup
 	for i, sh := range o.shards {
+		sh.stopLoad = cancel
+		sh.stopIfUnreadable()
 		wg.Go(func() { counts[i] = load(ctx, sh) })
 	}
 	wg.Wait()
@@ -147,7 +156,9 @@ func (o *executor) recordClosedStage(begin time.Duration) {
 
 // recordEarlyStop records the time at which the load stopped, if that was before the end of the stages.
 func (o *executor) recordEarlyStop(ctx context.Context) {
-	if now := o.clocks.Load.Now(); (ctx.Err() != nil || o.meter.monitor.IsAborted() || died(o.opts.Dead)) && now < o.plan.Duration() {
+	stopped := ctx.Err() != nil || o.meter.monitor.IsAborted() || died(o.opts.Dead) ||
+		slices.ContainsFunc(o.shards, func(sh *shard) bool { return sh.generators.Values.Err() != nil })
+	if now := o.clocks.Load.Now(); stopped && now < o.plan.Duration() {
 		o.schedule.StoppedAt = max(now.Round(time.Millisecond), time.Millisecond)
 	}
 }

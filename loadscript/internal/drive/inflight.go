@@ -18,7 +18,7 @@ type inFlight struct {
 func newInFlight(c *workload.Schedule) *inFlight {
 	f := &inFlight{limit: int64(c.Plan.MaxInFlight), byteLimit: math.MaxInt64, least: max(int64(c.Concurrency()), 1)}
 	if f.limit <= 0 {
-		f.limit, f.byteLimit = DefaultMaxInFlight, workload.MaxInFlightBytes
+		f.limit, f.byteLimit = DefaultMaxInFlight, c.InFlightBytes()
 	} else if c.Segment.Distributed() {
 		f.limit = int64(c.Segment.Count(int(f.limit)))
 	}

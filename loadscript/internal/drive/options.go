@@ -53,6 +53,9 @@ type Options struct {
 
 	Segment       workload.Segment // this generator's share of a distributed run
 	OnlyNewTopics bool             // refuse existing topics, unless loadscript runs created or filled them
+
+	// AllowCapturedTopic lets a replay write to a topic from which its capture was taken.
+	AllowCapturedTopic bool
 }
 
 // Defaults of Options.

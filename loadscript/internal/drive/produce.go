@@ -41,7 +41,7 @@ type shard struct {
 	clients     []*producer
 	turn        int
 	generators  *gen.Records
-	encodes     bool        // flow.Encodes()
+	encodes     bool        // it encodes records, or reads them from a file
 	pool        sync.Pool   // of *record
 	closed      atomic.Bool // errors are final from now on
 
@@ -50,6 +50,13 @@ type shard struct {
 	byKey bool
 	// shares is the shard's weight when a closed model divides its clients and records.
 	shares int
+	// replay is nil unless the records come from a capture.
+	replay *replayer
+	// keepBytes limits the buffers that return to the pool, unless it is 0. The rare large records of a file would
+	// otherwise enlarge them all in time.
+	keepBytes int
+	// stopLoad ends the current load of all shards.
+	stopLoad context.CancelFunc
 
 	delay, lag       *hist.Recorder // lag excludes delay caused by the in-flight limit
 	latency, service *hist.Recorder // used by the clients' callbacks
@@ -103,10 +110,15 @@ func (s *scenario) openProducers() error {
 			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
 				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
+		if err := checkReplayPartitions(flow, int(state.partitions)); err != nil {
+			return err
+		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards, shares, byKey := shardCount(n), 1, flow.OrdersRows()
-		if byKey {
+		if byKey || flow.Streams() {
 			shards, shares = 1, shards
+		}
+		if byKey {
 			s.noteSegmentedRows(flow)
 		}
 		first, of := 0, 1 // position among the flows that share the schedule
@@ -122,11 +134,14 @@ func (s *scenario) openProducers() error {
 				return err
 			}
 			sh := &shard{
-				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes(),
-				byKey: byKey, shares: shares,
+				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes() || flow.Streams(),
+				byKey: byKey, shares: shares, replay: newReplayer(flow, generators),
 				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
 				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
 				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
+			}
+			if flow.Streams() {
+				sh.keepBytes = 2*int(flow.Value.MeanSize()) + 1024
 			}
 			sh.pool.New = func() any { return sh.newRecord() }
 			s.shards = append(s.shards, sh)
@@ -200,6 +215,10 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
 	opts = append(opts, clientID(flow.ClientID)...)
+	if flow.SetsTimestamps() {
+		// franz-go counts the timeout from a record's timestamp, so old records would fail at once. They wait for the drain.
+		opts = append(opts, kgo.RecordDeliveryTimeout(0))
+	}
 	if flow.BatchBytes > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(flow.BatchBytes)))
 	}
@@ -283,6 +302,15 @@ func (p *producer) next(partitions int32) {
 // Drop implements pace.Sink.
 func (sh *shard) Drop(_ int64, intended time.Duration) {
 	sh.slot(sh.run.schedule.Slot(intended)).Dropped.Add(1)
+	sh.advance()
+}
+
+// advance moves a replay to its next record.
+func (sh *shard) advance() {
+	if sh.replay != nil {
+		sh.replay.cursor.Advance()
+	}
+	sh.stopIfUnreadable()
 }
 
 // slot returns the shard's counters for slot i.
@@ -292,6 +320,7 @@ func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(
 func (sh *shard) Send(h pace.Dispatch) {
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, sh.clients[sh.turn], h)
+	sh.advance()
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	p := rec.from
 	if sh.encodes { // which can take milliseconds: they are the generator's lag, and not the broker's service time
@@ -359,7 +388,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	partition := p.sticky
 	if keyed {
 		partition = gen.Partition(key, sh.topic.partitions)
-		if sh.byKey {
+		if sh.byKey && sh.replay == nil {
 			p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
 		}
 	} else {
@@ -372,6 +401,13 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		partition = int32(sh.flow.Partition)
 	}
 	rec.headers = rec.headers[:0]
+	var timestamp time.Time
+	if sh.replay != nil {
+		// One client writes each partition, so that all its records keep their order.
+		partition = sh.replay.partition(key, sh.topic.partitions)
+		p, timestamp = sh.clients[int(partition)%len(sh.clients)], sh.replay.timestamp(run.clocks.Load.Unix(0), now)
+		sh.replay.addHeaders(rec)
+	}
 	for i, end := range rec.ends {
 		header := kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: buf[headerAt:end:end]}
 		if sh.generators.Headers[i].Null() {
@@ -391,7 +427,8 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	gen.Encode(gen.Stamp{
 		RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
 	}, key, value, stamp)
-	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers}
+	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers,
+		Timestamp: timestamp}
 }
 
 // finish is the client's promise. It records the record's outcome.
@@ -512,7 +549,7 @@ func (rec *record) aborted(intended bool) {
 func (rec *record) release(reuse bool) {
 	sh, responses := rec.shard, rec.responses
 	sh.run.inFlight.bytes.Add(-rec.size)
-	if reuse {
+	if reuse && (sh.keepBytes == 0 || cap(rec.buf) <= sh.keepBytes) {
 		rec.kafka = kgo.Record{}
 		sh.pool.Put(rec)
 	}

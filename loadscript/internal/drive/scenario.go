@@ -138,6 +138,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	err := s.verify(ctx)
 	s.addNotes()
 	s.checkSchemas()
+	s.checkFiles()
 	s.outcome.VerifyErr = err
 	evaluator := s.collect(ctx)
 	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed

@@ -259,6 +259,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 	client, err := kgo.NewClient(append(a.reading.Opts("verify"),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.plan.Name: next}),
 		kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.FetchMaxBytes(8<<20), // the default of 50 MiB per broker would dominate the run's memory
 		kgo.KeepRetryableFetchErrors(),
 		kgo.FetchIsolationLevel(isolation),
 		kgo.KeepControlRecords(),

@@ -121,7 +121,7 @@ func valueText(v plan.Value) string {
 	switch v.Kind {
 	case "", "bytes":
 		return size
-	case "pool":
+	case "pool", "captured":
 		return "values from " + v.Path
 	case "encoded":
 		return "values encoded with " + v.Path
@@ -133,6 +133,8 @@ func keyText(k plan.Key) string {
 	switch k.Kind {
 	case "", "none":
 		return "none"
+	case "captured":
+		return "as captured"
 	case "zipf":
 		return fmt.Sprintf("zipf(%d, s=%v)", k.N, k.S)
 	case "file":

@@ -60,13 +60,6 @@ func unescaped(quoted []byte) (text string) {
 	return text
 }
 
-// IsDocument reports whether data is a JSON object or array.
-func IsDocument(data []byte) bool {
-	s := scanner{data}
-	s.skipSpace()
-	return len(s.rest) > 0 && (s.rest[0] == '{' || s.rest[0] == '[') && json.Valid(data)
-}
-
 // Quote returns text as a JSON string.
 func Quote(text []byte) []byte { return appendString(nil, text) }
 

@@ -163,6 +163,8 @@ func (c compiler) topLevel(v plan.Value) (part, error) {
 		return c.use(v, asTopLevel)
 	case v.Kind == plan.ValueEncoded:
 		return c.fork().encoded(v)
+	case v.Kind == plan.ValueCaptured:
+		return c.captured(v)
 	case v.Kind == plan.ValueBinary:
 		return c.binaryInt(v)
 	case v.Kind == plan.ValuePool:
@@ -271,6 +273,9 @@ func (c compiler) pick(v plan.Value, compile func(plan.Value) (part, error)) (pa
 }
 
 func (c compiler) pool(v plan.Value, as rendering) (part, error) {
+	if v.File != nil {
+		return c.streamed(v, as)
+	}
 	lines := v.Pool
 	if len(lines) == 0 {
 		return nil, fmt.Errorf("gen: %q contains no values", v.Path)

@@ -1,8 +1,11 @@
 package gen
 
 import (
+	"bytes"
 	"fmt"
 
+	"github.com/streambus/streambus/loadscript/internal/capture"
+	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -14,6 +17,8 @@ type Records struct {
 	Headers []*Values // in the plan's order
 
 	scope *scope
+	// pseudonyms is nil unless a generator replaces the keys of a replay.
+	pseudonyms *reseeded
 }
 
 // NewRecords returns the generators of one worker of a scenario's nth produce flow.
@@ -22,11 +27,22 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 	r.scope.seed = seed
 	valueSeed := seed ^ uint64(n)<<32
 	var err error
+	if flow.Replay != nil {
+		if r.scope.capture, err = datafile.Captured(flow.Value.File.Source[0]); err != nil {
+			return nil, err
+		}
+		// The key is compiled first, so that a value that it shares with a field follows the captured key too.
+		if r.Keys, err = r.replayKeys(flow.Key); err != nil {
+			return nil, err
+		}
+	}
 	if r.Values, err = newValues(flow.Value, newCompiler(valueSeed, worker, workers, r.scope)); err != nil {
 		return nil, err
 	}
-	if r.Keys, err = newKeys(flow.Key, seed+uint64(n), worker, workers, r.scope); err != nil {
-		return nil, err
+	if r.Keys == nil {
+		if r.Keys, err = newKeys(flow.Key, seed+uint64(n), worker, workers, r.scope); err != nil {
+			return nil, err
+		}
 	}
 	for i, h := range flow.Headers {
 		v, err := newValues(h.Value, newCompiler(valueSeed^uint64(i+1)<<48, worker, workers, r.scope))
@@ -41,6 +57,9 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 // Begin starts a record: each shared value is drawn again. nowNs is the Unix time for gen.now().
 func (r *Records) Begin(nowNs int64) {
 	r.scope.record++
+	if r.pseudonyms != nil {
+		r.seedPseudonym()
+	}
 	// A linked value is drawn even if this record does not use it, so that its sequences keep up with the other flows.
 	for _, l := range r.scope.links {
 		l.random.to(l.next)
@@ -54,6 +73,8 @@ func (r *Records) Begin(nowNs int64) {
 type Sample struct {
 	Key, Value []byte
 	Headers    [][]byte // in the plan's order
+	// Captured holds the headers that a replayed record had: see KeepsHeader.
+	Captured []capture.Header
 }
 
 // Sample returns the next record.
@@ -78,6 +99,12 @@ func (r *Records) Sample(nowNs int64) Sample {
 	for _, g := range r.Headers {
 		s.Headers = append(s.Headers, shown(g, g.Append(nil, nowNs)))
 	}
+	if cursor := r.Capture(); cursor != nil {
+		for _, h := range cursor.Record().Headers {
+			s.Captured = append(s.Captured, capture.Header{Name: bytes.Clone(h.Name), Value: bytes.Clone(h.Value)})
+		}
+		cursor.Advance()
+	}
 	return s
 }
 
@@ -88,6 +115,9 @@ type scope struct {
 	forks  uint64        // calls of compiler.fork
 	seed   uint64        // the same for all flows of the scenario
 	links  []*link       // each follows those inside it
+
+	capture *datafile.Cursor[capture.Record] // nil unless the flow is a replay
+	err     error                            // see Values.Err
 }
 
 // link is a cell that other flows have too. Its value depends on the number of the record within its flow.

@@ -108,7 +108,7 @@ func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Cou
 			responses.await(ctx, wait)
 			continue
 		}
-		for burst := min(free, maxBurst); burst > 0; burst-- {
+		for burst := min(free, maxBurst); burst > 0 && ctx.Err() == nil; burst-- {
 			if c.Records > 0 && counts.Sent == c.Records {
 				return counts
 			}

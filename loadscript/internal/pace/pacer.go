@@ -26,10 +26,17 @@ type Sink interface {
 	Drop(index int64, intended time.Duration)
 }
 
+// Timetable tells a Pacer when its records are due. Schedule documents the methods.
+type Timetable interface {
+	Peek() (due time.Duration, ok bool)
+	Index() int64
+	Pop()
+}
+
 // Pacer runs one Schedule against a clock. Zero limits select the defaults.
 type Pacer struct {
 	Clock     Clock
-	Schedule  *Schedule
+	Schedule  Timetable
 	Begin     time.Duration // the schedule's start on the clock
 	Slice     time.Duration // shortest sleep; default half a millisecond
 	LateLimit time.Duration // a record later than this is dropped; default 10 s

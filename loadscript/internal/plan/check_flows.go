@@ -123,7 +123,7 @@ func nextPowerOfTwo(n int) int {
 func (c *flowChecker) key(p *Produce) {
 	k := p.Key
 	switch k.Kind {
-	case "none":
+	case "none", "captured":
 		return
 	case "sequential":
 		if k.N >= 0 {

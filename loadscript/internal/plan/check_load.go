@@ -130,7 +130,7 @@ func (c *loadChecker) stages() {
 }
 
 func (c *loadChecker) settings() {
-	if c.s.Arrivals != Uniform && c.s.Arrivals != Poisson {
+	if c.s.Arrivals != Uniform && c.s.Arrivals != Poisson && c.s.Arrivals != Recorded {
 		c.add(c.s.Pos, "arrivals", fmt.Sprintf("unknown arrival process %q", c.s.Arrivals), `arrivals = "poisson"`)
 	}
 	if c.s.Count > 0 && (c.s.Arrivals == Poisson || c.s.Steady != nil || c.s.OwnRate() > 0) {

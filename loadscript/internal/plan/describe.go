@@ -111,7 +111,9 @@ func (p Produce) describe() string {
 	if p.Rate > 0 {
 		s += ", " + FormatRate(p.Rate) + " (own rate)"
 	}
-	if p.Weight > 0 {
+	if r := p.Replay; r != nil {
+		s += r.describe()
+	} else if p.Weight > 0 {
 		s += fmt.Sprintf(", weight %g", p.Weight)
 	}
 	s += fmt.Sprintf(", keys %s, acks=%s", p.Key.describe(), p.Acks)
@@ -138,8 +140,8 @@ func (p Produce) describe() string {
 
 func (k Key) describe() string {
 	switch k.Kind {
-	case "none":
-		return "none"
+	case "none", "captured":
+		return k.Kind
 	case "sequential":
 		if k.N == 0 {
 			return "sequential()"

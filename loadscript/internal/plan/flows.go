@@ -127,7 +127,7 @@ func (s *Scenario) SendsRowsOnce(i int) bool {
 
 // rows returns the length of the longest list of values in the tree.
 func (v *Value) rows() int {
-	n := len(v.Pool)
+	n := v.Rows()
 	for i := range v.Fields {
 		n = max(n, v.Fields[i].Value.rows())
 	}
@@ -139,15 +139,19 @@ func (v *Value) rows() int {
 
 // SendsProbes reports whether produce flow i sends probe records before the load. A probe looks like the flow's
 // records, so it would repeat a row that the flow sends only once, precede the earlier rows of its key, or have a
-// shared ID that the other flows lack.
+// shared ID that the other flows lack. A streamed file has no rows to spare, because it is read only forwards.
 func (s *Scenario) SendsProbes(i int) bool {
 	p := &s.Produce[i]
-	return !p.NoProbes && !s.SendsRowsOnce(i) && !p.OrdersRows() && !p.has(func(v *Value) bool { return v.Link != 0 })
+	return !p.NoProbes && !s.SendsRowsOnce(i) && !p.OrdersRows() && !p.Streams() &&
+		!p.has(func(v *Value) bool { return v.Link != 0 })
 }
 
 // OrdersRows reports whether the flow sends the rows of a file or of gen.custom under keys that belong to those rows.
 // The rows of one key must then arrive in their order.
 func (p *Produce) OrdersRows() bool {
+	if p.Replay != nil {
+		return true
+	}
 	if !p.Value.hasRows() && !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Value.hasRows() }) {
 		return false
 	}
@@ -167,7 +171,7 @@ func (p *Produce) OrdersRows() bool {
 
 // hasRows reports whether the tree has a list of values whose order the user chose.
 func (v *Value) hasRows() (found bool) {
-	v.Walk(func(v *Value) { found = found || (len(v.Pool) > 1 && !v.Samples) })
+	v.Walk(func(v *Value) { found = found || (v.Rows() > 1 && !v.Samples) })
 	return found
 }
 

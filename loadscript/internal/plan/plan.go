@@ -114,6 +114,9 @@ type Produce struct {
 	InFlight        int           `json:"in_flight,omitempty"`           // requests per broker without idempotence; 0: five
 	DeliveryTimeout time.Duration `json:"delivery_timeout_ns,omitempty"` // 0: 30 s after Linger, or 2 min in a drill
 
+	// Replay is nil unless the records come from a capture.
+	Replay *Replay `json:"replay,omitempty"`
+
 	// NoProbes keeps the flow from sending probe records, so that the topic gets exactly the load.
 	NoProbes bool `json:"no_probes,omitempty"`
 }
@@ -201,6 +204,8 @@ type Value struct {
 	Shared    int       `json:"shared,omitempty"`    // values with the same positive number are drawn once per record
 	Origin    int       `json:"-"`                   // only while a script runs: identifies the call that made the value
 
+	// File holds the values of a capture, or of a pool that is too large for Pool. Largest is then their greatest size.
+	File *File `json:"file,omitempty"`
 	// Link identifies a shared value that several flows use. The nth record of each gets the same value.
 	Link int `json:"link,omitempty"`
 	// PerScenario is the distance between the starts of a sequence in successive scenarios. The script adds it to Lo.
@@ -262,7 +267,7 @@ type Sizes struct {
 
 // Key says how record keys are chosen.
 type Key struct {
-	Kind  string   `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "file", "field", "generated"
+	Kind  string   `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "file", "field", "generated", "captured"
 	N     int      `json:"n,omitempty"`
 	S     float64  `json:"s,omitempty"`     // zipf exponent, > 0
 	Hot   float64  `json:"hot,omitempty"`   // hot: fraction of the keys that is hot, (0, 1)
@@ -299,6 +304,8 @@ type Arrivals string
 const (
 	Uniform Arrivals = "uniform"
 	Poisson Arrivals = "poisson"
+	// Recorded means that replays follow the timestamps of their captures. The stages only describe that load.
+	Recorded Arrivals = "recorded"
 )
 
 // Invariant is a correctness property of the records, independent of performance.

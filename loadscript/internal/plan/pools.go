@@ -1,11 +1,13 @@
 package plan
 
-// Pools returns the data that the plan's JSON omits: samples, keys and descriptor sets. The order is the same for equal
-// plans.
+// Pools returns the data that the plan's JSON omits: samples, keys, descriptor sets and the sources of streamed files. The
+// order is the same for equal plans.
 func (p *Plan) Pools() []*[][]byte {
 	var found []*[][]byte
 	visit := func(v *Value) {
-		if v.Kind == ValuePool {
+		if v.File != nil {
+			found = append(found, &v.File.Source)
+		} else if v.Kind == ValuePool {
 			found = append(found, &v.Pool)
 		}
 		if v.Schema != nil && v.Schema.Kind == "protobuf" {

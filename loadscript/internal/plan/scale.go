@@ -10,6 +10,9 @@ import (
 
 // ScaleRate scales all rates and rate thresholds so that the plan's peak rate is perSecond.
 func (p *Plan) ScaleRate(perSecond float64) error {
+	if err := p.checkScalable(); err != nil {
+		return err
+	}
 	peak := 0.0
 	for i := range p.Scenarios {
 		peak = max(peak, p.Scenarios[i].PeakRate())
@@ -47,6 +50,9 @@ func (p *Plan) ScaleRate(perSecond float64) error {
 
 // ScaleDuration scales stages, warm-ups and faults so that the whole plan's load lasts d.
 func (p *Plan) ScaleDuration(d time.Duration) error {
+	if err := p.checkScalable(); err != nil {
+		return err
+	}
 	for i := range p.Scenarios {
 		if _, known := p.Scenarios[i].Length(); !known || p.Scenarios[i].Count > 0 {
 			return fmt.Errorf("cannot scale the duration of %s: scenario %q has no fixed duration", p.Script, p.Scenarios[i].Name)

@@ -79,13 +79,13 @@ func (v Value) LargestSize() int {
 		return v.Sizes.Max
 	}
 	if v.Kind == ValuePool {
-		largest := v.Size
+		largest := max(v.Size, v.Largest)
 		for _, p := range v.Pool {
 			largest = max(largest, len(p))
 		}
 		return largest
 	}
-	if v.Kind != ValueEncoded && v.Contains(ValueList) {
+	if v.Kind != ValueEncoded && v.Kind != ValueCaptured && v.Contains(ValueList) {
 		return max(v.Size, int(min(math.Ceil(v.withLongestLists().MeanSize()), math.MaxInt32)))
 	}
 	return max(v.Size, v.Largest, int(math.Ceil(v.MeanSize())))
@@ -203,13 +203,13 @@ func (v Value) describe() string {
 		size = v.Sizes.describe()
 	case v.Size == 0:
 		size = "about " + size
-	case v.Kind == ValuePool:
+	case v.Kind == ValuePool, v.Kind == ValueCaptured:
 		size = size + " on average"
 	}
 	switch v.Kind {
 	case ValueBytes:
 		return size
-	case ValuePool:
+	case ValuePool, ValueCaptured:
 		return fmt.Sprintf("%s (%s)", v.Path, size)
 	case ValueEncoded:
 		return fmt.Sprintf("%s (about %s, encoded per record)", v.Path, size)

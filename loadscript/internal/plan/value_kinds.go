@@ -36,6 +36,7 @@ const (
 	ValueEncoded  = "encoded"
 	ValueField    = "field"
 	ValueSampled  = "sampled"
+	ValueCaptured = "captured"
 )
 
 // Trait is a set of properties of a generator.
@@ -110,6 +111,8 @@ func init() {
 		ValueField: {traits: Scalar},
 		// Random documents of Schema, in which Fields replace the members at their paths.
 		ValueSampled: {traits: Fresh},
+		// The values of the capture in File, in which Fields replace the members at their paths.
+		ValueCaptured: {traits: Fresh | Structured},
 	}
 }
 
@@ -208,7 +211,7 @@ func checkText(v Value) string {
 	return unless(v.Size > 0 || v.Sizes != nil, "text size must be at least 1B")
 }
 
-func checkPool(v Value) string { return unless(len(v.Pool) > 0, "there are no values in %s", v.Path) }
+func checkPool(v Value) string { return unless(v.Rows() > 0, "there are no values in %s", v.Path) }
 
 func checkPick(v Value) string { return unless(len(v.List) > 0, "there is nothing to pick") }
 

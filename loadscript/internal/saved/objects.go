@@ -22,10 +22,11 @@ const (
 // ColumnTypes lists the types that Table.Objects accepts.
 var ColumnTypes = []string{stringColumn, numberColumn, boolColumn, omitColumn}
 
-// jsonNumber matches a number as JSON writes it, which excludes IDs and postcodes with a leading zero.
-var jsonNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
-
-func isNumber(cell string) bool { return jsonNumber.MatchString(strings.TrimSpace(cell)) }
+// isNumber reports whether a cell is a number as JSON writes it, which excludes IDs and postcodes with a leading zero.
+func isNumber(cell string) bool {
+	cell = strings.TrimSpace(cell)
+	return cell != "" && strings.TrimLeft(cell, "0123456789+-.eE") == "" && json.Valid([]byte(cell))
+}
 
 // typeOf returns the narrowest type of a cell, or "" if it is empty.
 func typeOf(cell string) string {
@@ -44,9 +45,17 @@ func typeOf(cell string) string {
 // A column has the type that chosen gives it. Otherwise it is a number or a bool if all its non-empty cells are, and
 // else a string. An empty number or bool is null. A column of strings that looks numeric gets a note.
 func (t *Table) Objects(chosen map[string]string, limit int) (list [][]byte, err error) {
-	header, types, err := t.columns(chosen)
-	if err != nil {
+	if err := t.infer(chosen); err != nil {
 		return nil, err
+	}
+	return t.objects(t.types(chosen), limit)
+}
+
+// objects is Objects for a table whose names and types are known.
+func (t *Table) objects(byName map[string]string, limit int) (list [][]byte, err error) {
+	header, types := t.names, make([]string, len(t.names))
+	for i, name := range header {
+		types[i] = byName[name]
 	}
 	var object bytes.Buffer
 	encoder := json.NewEncoder(&object)
@@ -81,7 +90,7 @@ func (t *Table) Objects(chosen map[string]string, limit int) (list [][]byte, err
 		}
 		object.WriteByte('}')
 		if size += object.Len(); size > limit {
-			return fmt.Errorf("is larger than %dMiB as JSON", limit>>20)
+			return fmt.Errorf("%w %dMiB as JSON", ErrTooLarge, limit>>20)
 		}
 		list = append(list, bytes.Clone(object.Bytes()))
 		return nil
@@ -89,39 +98,47 @@ func (t *Table) Objects(chosen map[string]string, limit int) (list [][]byte, err
 	return list, err
 }
 
-// columns returns the name and the type of each column.
-func (t *Table) columns(chosen map[string]string) (header, types []string, err error) {
-	if header, err = t.header(); err != nil {
-		return nil, nil, err
+// infer reads the names of the columns, and adds the cells of the text to what is known about their types.
+func (t *Table) infer(chosen map[string]string) error {
+	header, err := t.header()
+	if err != nil {
+		return err
 	}
 	seen := map[string]bool{}
 	for _, name := range header {
 		if seen[name] {
-			return nil, nil, fmt.Errorf("has two columns named %.60q: rename one", name)
+			return fmt.Errorf("has two columns named %.60q: rename one", name)
 		}
 		seen[name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		if !seen[name] {
-			return nil, nil, errNoColumn(name, header)
+			return errNoColumn(name, header)
 		}
 	}
-	found := make([]inference, len(header))
-	err = t.eachBelow(header, func(line int, cells []string) error {
+	if !t.continued {
+		t.names, t.found = header, make([]inference, len(header))
+	}
+	return t.eachBelow(header, func(line int, cells []string) error {
 		for i, text := range cells[:width(cells)] {
-			found[i].add(line, text)
+			t.found[i].add(line, text)
 		}
 		return nil
 	})
-	for i, name := range header {
-		f := found[i]
+}
+
+// types returns the type of each column by its name, after infer.
+func (t *Table) types(chosen map[string]string) map[string]string {
+	types := map[string]string{}
+	for i, name := range t.names {
+		f := t.found[i]
 		if chosen[name] == "" && f.amounts && f.oddLine > 0 {
 			t.Notes = append(t.Notes, fmt.Sprintf(`column %.60q is sent as strings, because %.40q in line %d is not a number `+
 				`as JSON writes it; types = {%.60[1]q: "string"} confirms that`, name, f.odd, f.oddLine))
 		}
-		types = append(types, cmp.Or(chosen[name], f.kind, stringColumn))
+		types[name] = cmp.Or(chosen[name], f.kind, stringColumn)
 	}
-	return header, types, err
+	return types
 }
 
 // inference is what a column's cells say about its type.

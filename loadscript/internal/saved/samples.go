@@ -31,7 +31,7 @@ func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 	if IsTable(name) {
 		return NewTable(src, 0).Rows()
 	}
-	lines := lines(src)
+	lines := appendLines(nil, src)
 	documents, err := documents(src, lines, extension(name) == ".json")
 	if documents != nil || err != nil {
 		return documents, err
@@ -39,7 +39,7 @@ func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 	return lines, nil
 }
 
-func lines(text []byte) (list [][]byte) {
+func appendLines(list [][]byte, text []byte) [][]byte {
 	for line := range bytes.Lines(text) {
 		if len(bytes.TrimSpace(line)) > 0 {
 			list = append(list, bytes.TrimRight(line, "\r\n"))
@@ -56,24 +56,48 @@ func rows(text []byte, above int) (list [][]byte, err error) {
 			list = append(list, bytes.TrimRight(row, "\r"))
 		}
 	}
-	begin, quoted, mayOpen := 0, false, true
-	for i := begin; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '"' && (quoted || mayOpen):
-			quoted, mayOpen = !quoted, true
-		case quoted, c == ' ':
-		case c == '\n':
-			add(text[begin:i])
-			begin, mayOpen = i+1, true
-		default:
-			mayOpen = strings.IndexByte(",;|\t", c) >= 0
-		}
-	}
+	begin, quoted := eachRow(text, add)
 	if quoted {
 		return nil, fmt.Errorf("has a quote in the row at line %d that is never closed", above+lineAt(text, begin))
 	}
 	add(text[begin:])
 	return list, nil
+}
+
+// eachRow visits the rows that end in a newline. It returns where the rest begins, and whether that ends inside quotes.
+func eachRow(text []byte, visit func(row []byte)) (begin int, quoted bool) {
+	end := 0
+	for line := range bytes.Lines(text) {
+		quoted, end = endsQuoted(line, quoted), end+len(line)
+		if !quoted && text[end-1] == '\n' {
+			visit(text[begin : end-1])
+			begin = end
+		}
+	}
+	return begin, quoted
+}
+
+// endsQuoted reports whether a line ends inside quotes, given whether it starts there.
+func endsQuoted(line []byte, quoted bool) bool {
+	for mayOpen := true; ; {
+		before, after, found := bytes.Cut(line, []byte(`"`))
+		if !found {
+			return quoted
+		}
+		if before = bytes.TrimRight(before, " "); len(before) > 0 {
+			mayOpen = strings.IndexByte(",;|\t", before[len(before)-1]) >= 0
+		}
+		if quoted || mayOpen {
+			quoted, mayOpen = !quoted, true
+		}
+		line = after
+	}
+}
+
+// IsDocument reports whether data is a JSON object or array.
+func IsDocument(data []byte) bool {
+	start := bytes.TrimLeft(data, " \t\r\n")
+	return len(start) > 0 && (start[0] == '{' || start[0] == '[') && json.Valid(data)
 }
 
 func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }

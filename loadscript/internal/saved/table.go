@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 )
 
 // Table is the text of a CSV or TSV file, without the titles above its first row.
@@ -17,6 +16,12 @@ type Table struct {
 	text      []byte
 	above     int // lines of the file above text
 	delimiter rune
+
+	// A Stream passes a table through text in chunks. It keeps the header's names, and sets continued after the first chunk.
+	names     []string
+	continued bool
+	// found is what the cells so far say about each column.
+	found []inference
 }
 
 // FindHeader makes NewTable look for the header below title rows.
@@ -88,14 +93,23 @@ func cutCell(text string, delimiter rune) (cell, rest string, more bool) {
 	}
 	quoted := quotedPrefix(text)
 	cell = text
-	if i := strings.IndexFunc(text[quoted:], func(c rune) bool { return c == delimiter || c == '\n' }); i >= 0 {
-		_, size := utf8.DecodeRuneInString(text[quoted+i:])
-		cell, rest, more = text[:quoted+i], text[quoted+i+size:], text[quoted+i] != '\n'
+	if i := cellEnd(text[quoted:], byte(delimiter)); i >= 0 {
+		cell, rest, more = text[:quoted+i], text[quoted+i+1:], text[quoted+i] != '\n'
 	}
 	if quoted > 0 && strings.TrimSpace(cell[quoted:]) == "" {
 		return unquote.Replace(cell[1 : quoted-1]), rest, more
 	}
 	return strings.TrimRight(cell, "\r"), rest, more
+}
+
+// cellEnd returns the index of the first delimiter or newline, or -1.
+func cellEnd(text string, delimiter byte) int {
+	for i := range len(text) {
+		if text[i] == delimiter || text[i] == '\n' {
+			return i
+		}
+	}
+	return -1
 }
 
 var unquote = strings.NewReplacer(`""`, `"`, "\r\n", "\n")
@@ -188,6 +202,9 @@ func (t *Table) headerLine() int {
 
 // header returns the names of the columns. A column without a name is called "column" and its number.
 func (t *Table) header() (names []string, err error) {
+	if t.names != nil || t.continued {
+		return t.names, nil
+	}
 	if _, err := t.Rows(); err != nil { // a quote is never closed
 		return nil, err
 	}
@@ -209,7 +226,7 @@ func (t *Table) header() (names []string, err error) {
 // eachBelow is like each, without the first row. A row with a cell beyond the header's is an error, because a delimiter
 // in an unquoted cell has then shifted the columns.
 func (t *Table) eachBelow(header []string, visit func(line int, cells []string) error) error {
-	first := true
+	first := !t.continued
 	return t.each(func(line int, cells []string) error {
 		if first {
 			first = false

@@ -40,11 +40,13 @@ func CutSeparatorLine(src []byte) (rest []byte, delimiter rune) {
 
 // CheckUTF8 reports the first line that is not UTF-8. A file in a legacy code page would otherwise lose characters
 // silently.
-func CheckUTF8(text []byte) error {
+func CheckUTF8(text []byte) error { return checkUTF8(text, 1) }
+
+// checkUTF8 is CheckUTF8 for text that starts in the given line.
+func checkUTF8(text []byte, line int) error {
 	if utf8.Valid(text) {
 		return nil
 	}
-	line := 1
 	for rest := text; ; {
 		r, n := utf8.DecodeRune(rest)
 		if r == utf8.RuneError && n <= 1 {
@@ -65,12 +67,10 @@ var unsupportedFormats = []struct{ magic, name string }{
 
 // unpack decompresses gzip, up to limit bytes, and rejects other container formats by name.
 func unpack(raw []byte, limit int) ([]byte, error) {
-	for _, p := range unsupportedFormats {
-		if bytes.HasPrefix(raw, []byte(p.magic)) {
-			return nil, fmt.Errorf("is %s: extract it first, or save it as text with one record per line", p.name)
-		}
+	if err := checkSupported(raw); err != nil {
+		return nil, err
 	}
-	if !bytes.HasPrefix(raw, []byte("\x1f\x8b")) {
+	if !isGzip(raw) {
 		return raw, nil
 	}
 	z, err := gzip.NewReader(bytes.NewReader(raw))
@@ -82,11 +82,21 @@ func unpack(raw []byte, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("is a corrupt gzip file: %w", err)
 	}
 	if len(text) > limit {
-		return nil, errTooLarge(limit)
+		return nil, fmt.Errorf("%w %dMiB when decompressed", ErrTooLarge, limit>>20)
 	}
 	return text, nil
 }
 
-func errTooLarge(limit int) error {
-	return errors.New("is larger than " + fmt.Sprint(limit>>20) + "MiB when decompressed")
+// ErrTooLarge starts the error of a file that exceeds a limit on its size, and that a Stream can still read.
+var ErrTooLarge = errors.New("is larger than")
+
+func isGzip(head []byte) bool { return bytes.HasPrefix(head, []byte("\x1f\x8b")) }
+
+func checkSupported(head []byte) error {
+	for _, p := range unsupportedFormats {
+		if bytes.HasPrefix(head, []byte(p.magic)) {
+			return fmt.Errorf("is %s: extract it first, or save it as text with one record per line", p.name)
+		}
+	}
+	return nil
 }

@@ -59,6 +59,8 @@ type flow struct {
 	topic   topicUse
 	// others holds the rest of a list of topics. The scenario gets a copy of the flow for each.
 	others []topicUse
+	// replays holds the flows of a replay(…), which has none of the other fields.
+	replays []replayed
 }
 
 // onTopics completes a flow with the call's topic, or list of topics. The topics divide the flow's rate and weight.
@@ -83,8 +85,9 @@ func (c *call) onTopics(f flow) flow {
 	return f
 }
 
-func buildProduce(c *call) (any, error) {
-	p := &plan.Produce{
+// producer returns a flow with the arguments that produce and replay have in common.
+func (c *call) producer() *plan.Produce {
+	return &plan.Produce{
 		Pos:         c.pos,
 		Producers:   arg[int](c, "producers"),
 		Weight:      arg[float64](c, "weight"),
@@ -97,17 +100,23 @@ func buildProduce(c *call) (any, error) {
 		Headers:     arg[[]plan.Header](c, "headers"),
 		Transaction: arg[*plan.Txn](c, "transaction"),
 		ClientID:    arg[string](c, "client_id"),
-		Pinned:      c.has("partition"),
-		Partition:   arg[int](c, "partition"),
 	}
+}
+
+// completeProducer links a flow's generators, and applies the defaults of its client.
+func (c *call) completeProducer(p *plan.Produce) {
+	c.link(p)
+	p.Walk(func(v *plan.Value) { *v = clamped(*v, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes)) })
+	c.producerDefaults(p)
+}
+
+func buildProduce(c *call) (any, error) {
+	p := c.producer()
+	p.Pinned, p.Partition = c.has("partition"), arg[int](c, "partition")
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
 	}
-	c.link(p)
-	for _, v := range p.Generators() {
-		v.Walk(func(v *plan.Value) { *v = clamped(*v, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes)) })
-	}
-	c.producerDefaults(p)
+	c.completeProducer(p)
 	if p.Key.Kind == "field" && c.has("value") {
 		checkKeyInValue(c, p)
 	}

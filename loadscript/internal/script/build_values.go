@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
@@ -147,32 +148,27 @@ func rejectPlaceholder(c *call, name string, values []plan.Field) {
 }
 
 // samplesOf reads the file that path names. It completes how with the arguments that gen.file and keys.file share.
-func samplesOf(c *call, how layout) [][]byte {
+func samplesOf(c *call, how saved.Layout) (plan.Value, error) {
 	name := arg[string](c, "path")
 	if c.has("header") {
-		how.header = new(arg[bool](c, "header"))
+		how.Header = new(arg[bool](c, "header"))
 	}
 	if c.has("skip") {
-		how.skip = new(arg[int](c, "skip"))
+		how.Skip = new(arg[int](c, "skip"))
 	}
-	pool, notes, err := c.s.dir.samples(name, how)
-	if err != nil {
-		c.reject("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", c.table.Example)
-	}
+	v, notes, err := c.s.fileValue(name, how, c.table.Name == "gen.file")
 	for _, note := range notes {
 		c.s.note(c.pos, name+": "+note)
 	}
-	return pool
+	return v, c.rejectPath(err)
 }
 
 func buildFile(c *call) (any, error) {
-	how := layout{records: arg[string](c, "records"), allowDir: true, json: arg[bool](c, "json"), types: arg[map[string]string](c, "types")}
-	if c.has("types") && !how.json {
+	how := saved.Layout{Records: arg[string](c, "records"), JSON: arg[bool](c, "json"), Types: arg[map[string]string](c, "types")}
+	if c.has("types") && !how.JSON {
 		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
 	}
-	pool := samplesOf(c, how)
-	return plan.Value{Kind: plan.ValuePool, Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool),
-		Documents: !slices.ContainsFunc(pool, func(record []byte) bool { return !gen.IsDocument(record) })}, nil
+	return samplesOf(c, how)
 }
 
 func buildCustom(c *call) (any, error) {
@@ -408,8 +404,11 @@ func buildKeys(c *call) (any, error) {
 		k.Path = arg[string](c, "path")
 	case "file":
 		k.Path = arg[string](c, "path")
-		k.Pool = samplesOf(c, layout{records: "lines", column: arg[string](c, "column")})
-		k.N = len(k.Pool)
+		v, err := samplesOf(c, saved.Layout{Records: "lines", Column: arg[string](c, "column")})
+		if err != nil || v.File != nil {
+			return plan.Key{Kind: "generated", Value: &v}, err
+		}
+		k.Pool, k.N = v.Pool, len(v.Pool)
 	case "zipf":
 		k.N, k.S = arg[int](c, "n"), arg[float64](c, "s")
 	case "hot":

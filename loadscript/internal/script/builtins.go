@@ -18,7 +18,7 @@ const since = "0.1"
 const smokeExample = `scenario("smoke", produce("orders"), rate = "1k/s", duration = "30s")`
 
 // builtins lists every function that a script can call, in documentation order.
-var builtins = slices.Concat(scenarioTables, stageTables, executorTables, valueTables, faultTables, checkTables, settingTables)
+var builtins = slices.Concat(scenarioTables, replayTables, stageTables, executorTables, valueTables, faultTables, checkTables, settingTables)
 
 var clientIDParam = Param{Name: "client_id", Type: optional(typeString), Default: starlark.None, Example: `"checkout"`,
 	Doc: "client.id of the flow's clients, which selects their quota; None: a name that starts with loadscript-"}
@@ -30,7 +30,7 @@ var scenarioTables = []*Builtin{
 		Doc: "Declares a load test: its flows and their rate over time. Scenarios run sequentially in declaration order, " +
 			"unless beside is set. Define the load with stages, with rate and duration, or with an executor.",
 		Rest: &Param{Name: "flows", Type: typeFlow,
-			Doc: "produce(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate, evenly or by weight"},
+			Doc: "produce(…), replay(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate, evenly or by weight"},
 		Params: []Param{
 			{Name: "name", Type: typeName, Doc: "unique name, shown in the report", Example: `"spike"`},
 			{Name: "stages", Type: optional(typeStages), Default: starlark.None,
@@ -62,7 +62,7 @@ var scenarioTables = []*Builtin{
 				Doc: "seed for keys, values and Poisson arrivals; each scenario gets its own random values, unless two name the same seed; --seed overrides it"},
 			{Name: "max_in_flight", Type: typeFlight, Default: starlark.String("auto"), Unit: "records",
 				Doc: "limit on unacknowledged records in the scenario; records that it delays count as late and are eventually dropped; " +
-					"auto allows 50,000 records and 256 MiB"},
+					"auto allows 50,000 records and 256 MiB, or 32 MiB with a streamed file"},
 			{Name: "drain", Type: typeDuration, Default: starlark.String("60s"),
 				Doc: "how long consumers may take to catch up after the last stage, and how long verification may make no progress"},
 		},

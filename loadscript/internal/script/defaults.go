@@ -32,6 +32,9 @@ func (c *call) producerDefaults(p *plan.Produce) {
 		fallBack(c, "batch", &p.BatchBytes, max(d.BatchBytes, p.SmallestBatch()))
 	}
 	p.InFlight, p.DeliveryTimeout = d.InFlight, d.DeliveryTimeout
+	if p.DeliveryTimeout > 0 && p.SetsTimestamps() {
+		c.s.note(c.pos, "delivery.timeout.ms does not apply to a replay that sets timestamps: its records wait until the drain ends")
+	}
 }
 
 // consumerDefaults completes a flow from Options.Defaults.

@@ -92,8 +92,16 @@ func (g *generator) fields() []string {
 
 // longestPool returns the number of values in the longest pool within v.
 func longestPool(v plan.Value) (n int) {
-	v.Walk(func(v *plan.Value) { n = max(n, len(v.Pool)) })
+	v.Walk(func(v *plan.Value) { n = max(n, sampledRows(v)) })
 	return n
+}
+
+// sampledRows returns how many values of a pool a script checks: all in memory, but only the first of a streamed file.
+func sampledRows(v *plan.Value) int {
+	if v.File == nil {
+		return len(v.Pool)
+	}
+	return min(v.Rows(), defaultSamples, max(maxPoolBytes/v.Size, 1))
 }
 
 // Get returns a generator of one field of the values.

@@ -1,5 +1,7 @@
 package script
 
+import "slices"
+
 // Reference describes the language, for documentation. The caller must not modify it.
 type Reference struct {
 	Builtins []*Builtin // every built-in of scripts, in documentation order
@@ -19,7 +21,7 @@ type Module struct{ Name, Doc string }
 func Language() Reference {
 	return Reference{
 		Builtins:  builtins,
-		Scenarios: scenarioTables, Stages: stageTables, Executors: executorTables, Values: valueTables,
+		Scenarios: slices.Concat(scenarioTables, replayTables), Stages: stageTables, Executors: executorTables, Values: valueTables,
 		Faults: faultTables, Checks: checkTables, Settings: settingTables,
 		Tests: testTables, Modules: moduleDocs, Example: smokeExample,
 	}

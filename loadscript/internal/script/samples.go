@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -20,49 +21,41 @@ const (
 // recordChoices are the ways in which a file can delimit records.
 var recordChoices = []string{"lines", "length", "whole"}
 
-// layout describes how a file stores its records.
-type layout struct {
-	records  string // one of recordChoices
-	header   *bool  // skip the first record; nil: only for a table
-	allowDir bool   // also accept a directory, with one record per file
-
-	// For a table: a .csv or .tsv file, or any file whose cells are used.
-	skip   *int              // lines above the table; nil: look for the header
-	json   bool              // convert each row to an object
-	types  map[string]string // with json: by column name
-	column string            // take only this column
-}
-
-// usesCells reports whether rows are split into cells.
-func (l *layout) usesCells() bool { return l.json || l.column != "" }
+var errLargeFile = fmt.Errorf("%w 64MiB", saved.ErrTooLarge)
 
 // errNotTable rejects arguments that would have no effect.
 var errNotTable = errors.New("json, column and skip apply only to the rows of a table, such as a .csv or .tsv file")
 
 // samples reads records from a file or directory. notes are its guesses about a table.
-func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []string, err error) {
-	f, err := h.openData(name)
+func (h scriptDir) samples(how saved.Layout, allowDir bool) (pool [][]byte, notes []string, err error) {
+	f, err := h.openData(how.Name)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
-	isDir := err == nil && st.IsDir() && how.allowDir
-	isTable := !isDir && how.records == "lines" && (saved.IsTable(name) || how.usesCells())
+	isDir := err == nil && st.IsDir() && allowDir
+	isTable := !isDir && how.IsTable()
 	switch {
-	case !isTable && (how.usesCells() || how.skip != nil):
+	case !isTable && (how.UsesCells() || how.Skip != nil):
 		return nil, nil, errNotTable
 	case isDir:
-		pool, err = h.readDir(name)
+		pool, err = h.readDir(how.Name)
 		return pool, nil, err
 	case err == nil && !st.Mode().IsRegular():
 		return nil, nil, errors.New("is not a file")
+	case how.JSON && how.Header != nil && !*how.Header:
+		return nil, nil, errors.New("json = True needs a header, which names the fields")
+	case err == nil && st.Size() > maxPoolBytes:
+		return nil, nil, errLargeFile
 	}
 	text, err := readBounded(f)
-	if err == nil && isTable {
-		pool, notes, err = how.splitTable(text)
-	} else if err == nil {
-		pool, err = how.split(name, text)
+	if how.Records == "lines" && bytes.Count(text, []byte("\n")) > 2*maxPool {
+		// The list of that many records could exceed the sandbox's memory.
+		err = errLargeFile
+	}
+	if err == nil {
+		pool, notes, err = how.Split(text, maxPoolBytes)
 	}
 	switch {
 	case err != nil:
@@ -70,59 +63,9 @@ func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []stri
 	case len(pool) == 0:
 		return nil, nil, errors.New("is empty")
 	case len(pool) > maxPool:
-		return nil, nil, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
+		return nil, nil, fmt.Errorf("%w %s lines", saved.ErrTooLarge, plan.FormatCount(maxPool))
 	}
 	return pool, notes, nil
-}
-
-// split divides the content of a file that is not a table into records.
-func (l *layout) split(name string, text []byte) (pool [][]byte, err error) {
-	switch l.records {
-	case "whole":
-		pool = [][]byte{text}
-	case "length":
-		pool, err = saved.Framed(text, maxPoolBytes)
-	default:
-		pool, err = saved.Samples(name, text, maxPoolBytes)
-	}
-	if l.header != nil && *l.header {
-		pool = pool[min(1, len(pool)):]
-	}
-	return pool, err
-}
-
-// splitTable returns a record for each row of a table, and the guesses that it made.
-func (l *layout) splitTable(raw []byte) (pool [][]byte, notes []string, err error) {
-	text, err := saved.Text(raw, maxPoolBytes)
-	if err != nil {
-		return nil, nil, err
-	}
-	header, skip := l.header == nil || *l.header, 0
-	if l.skip != nil {
-		skip = *l.skip
-	} else if header {
-		skip = saved.FindHeader
-	}
-	table := saved.NewTable(text, skip)
-	if header {
-		table.DropTotal()
-	}
-	switch {
-	case l.json && !header:
-		err = errors.New("json = True needs a header, which names the fields")
-	case l.json:
-		if err = saved.CheckUTF8(text); err == nil {
-			pool, err = table.Objects(l.types, maxPoolBytes)
-		}
-	case l.column != "":
-		pool, err = table.Column(l.column, header)
-	default:
-		pool, err = table.Rows()
-		if header && len(pool) > 0 && (len(pool) > 1 || l.header != nil) { // by default, an only row is data
-			pool = pool[1:]
-		}
-	}
-	return pool, table.Notes, err
 }
 
 // readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.
@@ -169,7 +112,7 @@ func readBounded(f io.Reader) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("cannot read it: %s", reason(err))
 	case len(text) > maxPoolBytes:
-		return nil, errors.New("is larger than 64MiB")
+		return nil, errLargeFile
 	}
 	return text, nil
 }

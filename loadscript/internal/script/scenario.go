@@ -43,10 +43,10 @@ func buildScenario(c *call) (any, error) {
 		}
 	}
 	s.Stream = c.stream(s.Seed)
-	separateSequences(&s)
 	c.s.excuseConversions(s.Name)
+	addLoad(c, &s)
+	separateSequences(&s)
 	addReplies(c, &s)
-	addSchedule(c, &s)
 	addInvariants(c, &s)
 	addThresholds(c, &s)
 	addFaults(c, &s)
@@ -77,8 +77,8 @@ func separateSequences(s *plan.Scenario) {
 }
 
 func addFlow(s *plan.Scenario, f flow) {
-	if f.replies != nil {
-		return // see addReplies
+	if f.replies != nil || f.replays != nil {
+		return // see addReplies and addLoad
 	}
 	if f.watch != nil {
 		s.Watch = append(s.Watch, *f.watch)
@@ -282,12 +282,17 @@ func thresholdOf(c *call, s *plan.Scenario, l limit, param string) (plan.Thresho
 // describeTopics applies each topic(…) definition to the flows that refer to the topic by name, wherever it is
 // declared.
 func describeTopics(scenarios []plan.Scenario, topics []plan.Topic) {
-	describe := func(t *plan.Topic) {
+	eachTopic(scenarios, func(t *plan.Topic) {
 		described := slices.ContainsFunc(topics, func(d plan.Topic) bool { return d.Name == t.Name && d.Pos == t.Pos })
 		if i := slices.IndexFunc(topics, func(d plan.Topic) bool { return d.Name == t.Name }); i >= 0 && !described {
 			*t = topics[i]
 		}
-	}
+	})
+	inheritPartitions(scenarios)
+}
+
+// eachTopic lets describe change the topic of each flow.
+func eachTopic(scenarios []plan.Scenario, describe func(*plan.Topic)) {
 	for i := range scenarios {
 		for j := range scenarios[i].Produce {
 			describe(&scenarios[i].Produce[j].Topic)

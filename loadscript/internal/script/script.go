@@ -15,6 +15,7 @@ import (
 	"go.starlark.net/syntax"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -39,6 +40,13 @@ type Options struct {
 	// AllowRead lists the files and directories outside the script's own from which it may read data.
 	AllowRead []string
 
+	// Scans holds the summaries of streamed files, by their encoded source. A scan can outlast the script's time limit.
+	// With DeferScans, the script therefore stops at a file that Scans lacks, and names it in Script.Unscanned.
+	Scans      map[string]datafile.Summary
+	DeferScans bool
+	// Progress receives the progress of the scans that package sandbox makes. If it is nil, Print does.
+	Progress io.Writer
+
 	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
 
 	// OnStep, if set, is called with the current position before each interpreter step.
@@ -53,6 +61,9 @@ type Script struct {
 	Notes           []plan.Problem // what the user should know about how the input was read
 	MissingSubjects []string       // that the script reads, and Options.Subjects lacks; each is also an error
 	Unused          []Setting      `json:"-"` // settings that no param() declares; nil if the script stopped early
+
+	// Unscanned is the file at which the script stopped: see Options.DeferScans.
+	Unscanned *datafile.Source
 }
 
 // ErrTimeout is the cancellation cause of a script that exceeds its time limit.
@@ -134,7 +145,7 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 		s.noteUnusedFlows(src)
 	}
 	s.pruneLinks()
-	out := &Script{Doc: src.docstring(), Notes: s.notes, MissingSubjects: s.missingSubjects}
+	out := &Script{Doc: src.docstring(), Notes: s.notes, MissingSubjects: s.missingSubjects, Unscanned: s.unscanned}
 	if runErr == nil { // a script that stopped may have declared more further down
 		out.Unused = s.params.unused()
 	}

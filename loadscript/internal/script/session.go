@@ -1,9 +1,11 @@
 package script
 
 import (
-	"go.starlark.net/starlark"
 	"time"
 
+	"go.starlark.net/starlark"
+
+	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -25,6 +27,7 @@ type session struct {
 	pooledLinks     map[int]plan.Pos // the flows that have put a gen.shared into a pool, by its plan.Value.Link
 	notes           []plan.Problem
 	missingSubjects []string
+	unscanned       *datafile.Source
 	printed         int
 	flows           []*built         // all that the script has made
 	generators      []*generator     // by plan.Value.Origin, from 1

@@ -54,7 +54,7 @@ var valueTables = []*Builtin{
 		Name: "gen.file", Since: since, Max: 1, Returns: forValue, build: buildFile,
 		Doc: `Cycles through the records of a file. Inside JSON, they are strings unless all are JSON objects or arrays; rows["name"] is a field of the current one. ` +
 			"Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
-			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read, and at most 64MiB.",
+			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read. Above 64MiB or a million records, it is streamed.",
 		Example: `gen.file("lib/orders.ndjson")`,
 		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
 			Example: `"lib/orders.ndjson"`}, fileHeader,
@@ -256,7 +256,7 @@ var valueTables = []*Builtin{
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
 			Doc: "fraction of the records that use hot keys", Example: "0.8"}, keyFormat),
-	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read, and at most 64MiB.",
+	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read. Above 64MiB or a million records, it is streamed.",
 		`keys.file("lib/customers.txt")`, 1,
 		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader, fileSkip,
 		Param{Name: "column", Type: optional(typeString), Default: starlark.None,

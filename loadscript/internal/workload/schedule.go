@@ -86,7 +86,7 @@ func (c *Schedule) totalConcurrency() int {
 	case c.Plan.MaxInFlight > 0:
 		return c.Plan.MaxInFlight
 	default:
-		return int(max(min(defaultConcurrency, MaxInFlightBytes/max(c.Plan.MeanValueSize(), 1)), 1))
+		return int(max(min(defaultConcurrency, float64(c.InFlightBytes())/max(c.Plan.MeanValueSize(), 1)), 1))
 	}
 }
 
@@ -181,3 +181,11 @@ const defaultConcurrency = 20_000
 
 // MaxInFlightBytes limits the memory of the records in flight, if the script does not limit their number.
 const MaxInFlightBytes = 256 << 20
+
+// InFlightBytes returns MaxInFlightBytes, or less for a scenario that streams files, which promises to need little memory.
+func (c *Schedule) InFlightBytes() int64 {
+	if c.Plan.Streams() {
+		return 32 << 20
+	}
+	return MaxInFlightBytes
+}

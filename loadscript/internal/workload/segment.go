@@ -42,6 +42,8 @@ func (g Segment) Validate(p *plan.Plan) error {
 		switch {
 		case s.Searches():
 			return refuse(s, "find_max_rate(…) chooses each rate from the result of the previous one")
+		case slices.ContainsFunc(s.Produce, func(p plan.Produce) bool { return p.Replay != nil }):
+			return refuse(s, "replay(…) keeps the order of a capture only within one process")
 		case s.Steady != nil:
 			return refuse(s, "steady(…) would end the warm-up at a different time in each segment")
 		case !onlyNetworkFaults(s.Faults):

@@ -17,6 +17,7 @@ package sandbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/gob"
@@ -27,12 +28,14 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -69,12 +72,47 @@ type fileError struct{ Op, Path, Text, Kind string }
 
 // Read runs Load in a child process with bounded memory. A script that exceeds the memory or time limit yields an
 // ordinary diagnostic. The calling program must call Init at the start of main.
+//
+// If the script stops at a file to stream, Read scans that without a time limit, adds the result to opts.Scans, and
+// evaluates the script again.
 func Read(ctx context.Context, opts script.Options) (*script.Script, error) {
-	a, err := runChild(ctx, opts, testMode{})
-	if err != nil {
-		return &script.Script{}, err
+	output := &resumedWriter{out: opts.WithDefaults().Print}
+	opts.Print, opts.DeferScans = output, true
+	if opts.Scans == nil {
+		opts.Scans = map[string]datafile.Summary{}
 	}
-	return a.unpack()
+	files := map[string]datafile.File{}
+	for {
+		output.skip = output.written
+		a, err := runChild(ctx, opts, testMode{})
+		if err != nil {
+			return &script.Script{}, err
+		}
+		s, err := a.unpack()
+		if s.Unscanned == nil {
+			return s, err
+		}
+		file := s.Unscanned.File
+		if earlier, ok := files[file.Path]; ok && earlier != file {
+			return s, &fs.PathError{Op: "read", Path: file.Path, Err: errors.New("is still being written")}
+		}
+		files[file.Path] = file
+		progress := datafile.Progress(cmp.Or(opts.Progress, output.out), "checking "+filepath.Base(file.Path))
+		opts.Scans[string(s.Unscanned.Encode())] = datafile.Scan(ctx, *s.Unscanned, progress)
+	}
+}
+
+// resumedWriter omits what a script has already printed in an earlier evaluation.
+type resumedWriter struct {
+	out           io.Writer
+	written, skip int
+}
+
+func (w *resumedWriter) Write(p []byte) (int, error) {
+	skipped := min(w.skip, len(p))
+	n, err := w.out.Write(p[skipped:])
+	w.skip, w.written = w.skip-skipped, w.written+n
+	return skipped + n, err
 }
 
 func runChild(ctx context.Context, opts script.Options, tests testMode) (*response, error) {
@@ -113,7 +151,7 @@ type child struct {
 func (r *child) start(ctx context.Context) error {
 	var in bytes.Buffer
 	sent := r.opts
-	sent.Print = nil
+	sent.Print, sent.Progress = nil, nil
 	if sent.Source != nil && len(sent.Source) == 0 {
 		sent.Source = []byte("\n") // gob does not distinguish empty from nil
 	}

@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// File is a data file that the run streams.
+type File struct {
+	Records int64 `json:"records"`
+	// Source has one entry, which tells package datafile where the file is on this machine, and how to read it.
+	Source [][]byte `json:"-"`
+}
+
+// Replay marks a produce flow that sends one topic of a capture. The flow's value has the kind ValueCaptured.
+type Replay struct {
+	// Topic is the captured topic.
+	Topic string `json:"topic"`
+	// ClusterID identifies the captured cluster. It is empty if the file does not say.
+	ClusterID string `json:"cluster_id,omitempty"`
+	// IntoCaptured says that the flow's topic has the name of a topic in the capture.
+	IntoCaptured bool `json:"into_captured,omitempty"`
+	// Partitions is the partition count of the captured topic, or a lower bound of it if AtLeast is set.
+	Partitions int  `json:"partitions"`
+	AtLeast    bool `json:"at_least,omitempty"`
+	// ByKey says that a record's key chooses its partition. Otherwise the record keeps its partition.
+	ByKey bool `json:"by_key,omitempty"`
+	// Speed is the multiple of the recorded pace, or 0 if the scenario's load sets the pace.
+	Speed float64 `json:"speed,omitempty"`
+	// Once says that the flow sends each record once in a closed model.
+	Once bool `json:"once,omitempty"`
+	// FirstMs and LastMs are the Unix times of the whole capture's first and last record.
+	FirstMs int64 `json:"first_ms"`
+	LastMs  int64 `json:"last_ms"`
+	// Timestamps is one of TimestampChoices. Shift is added to the timestamps that it gives.
+	Timestamps string        `json:"timestamps"`
+	Shift      time.Duration `json:"shift_ns,omitempty"`
+}
+
+// TimestampChoices are the timestamps that a replayed record can get: its send time, its recorded one, or the recorded one
+// moved so that the capture begins with the load.
+var TimestampChoices = []string{"now", "recorded", "shifted"}
+
+// Due returns how long after the start a record of the given Unix time is due at the replay's speed.
+func (r *Replay) Due(ms int64) time.Duration {
+	return time.Duration(min(float64(max(ms-r.FirstMs, 0))*float64(time.Millisecond)/r.Speed, 2*float64(MaxDuration)))
+}
+
+// SetsTimestamps reports whether the flow's records have other timestamps than their send time.
+func (p *Produce) SetsTimestamps() bool {
+	return p.Replay != nil && (p.Replay.Timestamps != "now" || p.Replay.Shift != 0)
+}
+
+// Streams reports whether the flow reads a file during the run.
+func (p *Produce) Streams() bool { return p.has(func(v *Value) bool { return v.File != nil }) }
+
+// Streams reports whether a produce flow reads a file during the run.
+func (s *Scenario) Streams() bool {
+	return slices.ContainsFunc(s.Produce, func(p Produce) bool { return p.Streams() })
+}
+
+// Rows returns the number of values that a pool or a capture cycles through.
+func (v *Value) Rows() int {
+	if v.File != nil {
+		return int(v.File.Records)
+	}
+	return len(v.Pool)
+}
+
+// checkScalable refuses to scale a plan whose stages only describe the pace of a capture.
+func (p *Plan) checkScalable() error {
+	for i := range p.Scenarios {
+		if s := &p.Scenarios[i]; s.Arrivals == Recorded {
+			return fmt.Errorf("scenario %q has the pace of its capture: set speed in replay(…), or give the scenario a rate and a duration", s.Name)
+		}
+	}
+	return nil
+}
+
+func (r *Replay) describe() string {
+	s := ", captured topic " + r.Topic
+	if r.Speed > 0 {
+		s += fmt.Sprintf(" at %gx", r.Speed)
+	}
+	return s + ", timestamps " + r.Timestamps
+}
