@@ -152,13 +152,13 @@ func (s *scenario) checkFiles() {
 		}
 		for i, field := range sh.flow.Value.Fields {
 			if n := sh.generators.Unreplaced(i); n > 0 {
-				s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("%s for topic %s had no JSON field %q to replace",
+				s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("%s for topic %s had no field %q to replace, or another format or schema",
 					text.Plural(int(n), "value"), sh.flow.Topic.Name, field.Name))
 			}
 		}
 	}
 	if unreadable != nil {
 		s.outcome.Findings = append(s.outcome.Findings,
-			report.Finding{Name: "data files are readable", Required: "throughout the load", Measured: unreadable.Error()})
+			report.Finding{Name: "data files can be sent", Required: "throughout the load", Measured: unreadable.Error()})
 	}
 }

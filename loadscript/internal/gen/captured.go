@@ -2,6 +2,7 @@ package gen
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"hash/fnv"
 
@@ -54,6 +55,8 @@ func (capturedKey) append(g *Values, dst []byte) []byte {
 type capturedValue struct {
 	replacements []replacement
 	scratch      []byte
+	// codec is nil unless the values are Avro or Protobuf.
+	codec *codec
 }
 
 type replacement struct {
@@ -68,6 +71,12 @@ func (c compiler) captured(v plan.Value) (part, error) {
 		return nil, errors.New("gen: only a replay has captured values")
 	}
 	p := &capturedValue{}
+	if v.Schema != nil && v.Schema.Kind != "json" {
+		var err error
+		if p.codec, err = newCodec(v); err != nil {
+			return nil, err
+		}
+	}
 	for _, f := range v.Fields {
 		with, err := c.json(f.Value)
 		if err != nil {
@@ -80,16 +89,34 @@ func (c compiler) captured(v plan.Value) (part, error) {
 
 func (p *capturedValue) append(g *Values, dst []byte) []byte {
 	value := g.scope.capture.Record().Value
-	start := len(dst) + len(value) - len(Unframed(value))
-	dst = append(dst, value...)
-	for i := 0; i < len(p.replacements) && value != nil; i++ {
+	g.null = value == nil
+	switch {
+	case g.null || len(p.replacements) == 0:
+		return append(dst, value...)
+	case p.codec == nil:
+		return p.replace(g, append(dst, value...), len(dst)+len(value)-len(Unframed(value)))
+	}
+	c := p.codec
+	c.decode(value)
+	// This also counts the fields as missed in a value that could not be decoded.
+	c.document = p.replace(g, c.document, 0)
+	if !c.encode() {
+		g.scope.err = cmp.Or(g.scope.err, c.err)
+		return append(dst, value...)
+	}
+	g.document = c.document
+	return append(append(dst, c.header...), c.body...)
+}
+
+// replace applies the replacements to the JSON that begins at dst[start].
+func (p *capturedValue) replace(g *Values, dst []byte, start int) []byte {
+	for i := range p.replacements {
 		r, found := &p.replacements[i], false
 		p.scratch = append(p.scratch[:0], dst[start:]...)
 		if dst, found = r.apply(g, dst[:start], p.scratch, r.path, 0); !found {
 			r.missed++
 		}
 	}
-	g.null = value == nil
 	return dst
 }
 

@@ -40,6 +40,9 @@ var leaves = []plan.Value{
 // A kind that has a row in the plan's table, but no case in the compiler, would pass `check` and fail the run.
 func TestEveryKindCompiles(t *testing.T) {
 	for _, kind := range plan.ValueKinds(0) {
+		if kind == plan.ValueCaptured {
+			continue // it needs a capture, and package drive tests it with one
+		}
 		v := plan.Value{Kind: kind, Size: 8, List: []plan.Value{{Kind: "seq"}}, Pool: [][]byte{{'1'}},
 			Schema: &plan.Schema{Kind: "avro", Text: `"long"`}}
 		if _, err := NewValues(v, 1, 0, 1); err != nil {

@@ -40,6 +40,8 @@ var replayTables = []*Builtin{{
 			Doc: `keep each record's partition, or hash its key as the Java client does; None: "recorded", unless key is set`},
 		{Name: "fields", Type: optional(typeNamedValues), Default: starlark.None,
 			Doc: `generators or constants that replace fields of JSON values, by paths such as "customer.email"`},
+		{Name: "schema", Type: optional(typeValue), Default: starlark.None, Example: "None",
+			Doc: `gen.schema(subject = "orders-value"), with which fields applies to the Avro or Protobuf values that have that schema's ID`},
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
 			Doc: "replaces the keys; a random generator gives equal captured keys the same new key; None: the captured keys"},
 		{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "headers to add, which replace captured ones of the same name"},
@@ -58,6 +60,8 @@ func produceParams(names ...string) (list []Param) {
 const (
 	wantReplayTo = `a topic, or a dict such as {"orders": "orders-test"}`
 	wantSpeed    = `a number above 0 such as 2 or 0.5, or "max"`
+
+	replaySchemaExample = `schema = gen.schema(subject = "orders-value"), fields = {"email": gen.email()}`
 )
 
 // unpackReplayTo returns a topicUse, or a map of them by captured topic.
@@ -111,6 +115,10 @@ func buildReplay(c *call) (any, error) {
 		c.s.note(c.pos, fmt.Sprintf("%s is far from time order, so some records are sent up to %d ms late", path, index.Slack))
 	}
 	targets := replayTargets(c, index)
+	fields, schema := overrides("", arg[[]plan.Field](c, "fields")), arg[plan.Value](c, "schema")
+	if c.has("schema") && (schema.Header == nil || len(fields) == 0) {
+		c.reject("schema", "must be a subject of the schema registry, and needs fields", "", replaySchemaExample)
+	}
 	var f flow
 	var total int64
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
@@ -122,7 +130,8 @@ func buildReplay(c *call) (any, error) {
 			p.Topic.Pos = c.pos
 		}
 		p.Value = plan.Value{Kind: plan.ValueCaptured, Path: path, Size: meanSize(t.ValueBytes, t.Records), Largest: t.Largest,
-			Fields: arg[[]plan.Field](c, "fields"), File: &plan.File{Records: t.Records, Source: [][]byte{source.Encode()}}}
+			Fields: fields, Schema: schema.Schema, Header: schema.Header,
+			File: &plan.File{Records: t.Records, Source: [][]byte{source.Encode()}}}
 		if !c.has("key") {
 			p.Key = plan.Key{Kind: "captured"}
 		}
@@ -136,7 +145,7 @@ func buildReplay(c *call) (any, error) {
 	for i := range f.replays {
 		f.replays[i].share = float64(f.replays[i].Value.Rows()) / float64(total)
 	}
-	checkReplacedFields(c, f.replays)
+	checkReplacedFields(c, fields, f.replays)
 	return f, nil
 }
 
@@ -186,8 +195,7 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 
 // checkReplacedFields tries the replacements on the first records. It refuses a topic that is not JSON. A field that no
 // value has is refused if those were all the records, and otherwise noted.
-func checkReplacedFields(c *call, flows []replayed) {
-	fields := arg[[]plan.Field](c, "fields")
+func checkReplacedFields(c *call, fields []plan.Field, flows []replayed) {
 	if len(fields) == 0 || len(c.problems) > 0 {
 		return
 	}
@@ -204,8 +212,13 @@ func checkReplacedFields(c *call, flows []replayed) {
 				values, isJSON = values+1, isJSON || saved.IsDocument(gen.Unframed(value))
 			}
 		}
+		if err := records.Values.Err(); err != nil {
+			c.reject("fields", err.Error(), "", "")
+			return
+		}
 		if values > 0 && !isJSON {
-			c.reject("fields", fmt.Sprintf("the values of topic %s are not JSON, so their fields cannot be replaced", f.Replay.Topic), "", "")
+			c.reject("fields", fmt.Sprintf("the values of topic %s are not JSON, and schema does not name their schema", f.Replay.Topic),
+				"", replaySchemaExample)
 			return
 		}
 		sawAll = sawAll && n == f.Value.Rows()

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 func TestReplayIsRefusedWithAdvice(t *testing.T) {
@@ -31,6 +34,43 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 		_, err := Load(t.Context(), Options{Path: filepath.Join(dir, "x.star"), Source: []byte(`scenario("s", ` + args + ")")})
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)
+		}
+	}
+}
+
+func TestReplayReplacesFieldsWithASchema(t *testing.T) {
+	const id = "\x00\x00\x00\x00\x07"
+	for kind, c := range map[string]struct{ schema, before, after string }{
+		"avro": {`{"type":"record","name":"R","fields":[{"name":"user","type":["null","string"]},{"name":"n","type":"int"}]}`,
+			"\x02\x06ada\x04", "\x02\x02x\x04"},
+		"protobuf": {`syntax = "proto3"; message R { string user = 1; }`, "\x00\x0a\x03ada", "\x00\x0a\x01x"},
+		"json":     {`{"type":"object"}`, `{"user":"ada"}`, `{"user":"x"}`},
+	} {
+		other, path := "\x00\x00\x00\x00\x08\x02\x06ada\x04", filepath.Join(t.TempDir(), "c")
+		const line = `{"topic":"a","partition":0,"ts":1,"payload":%s}` + "\n"
+		if err := os.WriteFile(path, fmt.Appendf(nil, line+line, gen.Quote([]byte(id+c.before)), gen.Quote([]byte(other))), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		load := func(user string) (*Script, error) {
+			return Load(t.Context(), Options{Path: path + ".star", Subjects: []plan.Subject{{Name: "v", ID: 7, Kind: kind, Text: c.schema}},
+				Source: []byte(`scenario("s", replay("c", schema = gen.schema(subject = "v"), fields = {"user": ` + user + `}))`)})
+		}
+		if _, err := load("[1]"); kind != "json" && !strings.Contains(fmt.Sprint(err), "does not match the schema") {
+			t.Errorf("%s: a list for a string: %v", kind, err)
+		}
+		s, err := load(`"x"`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		records, err := gen.NewRecords(&s.Plan.Scenarios[0].Produce[0], 1, 0, 0, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for missed, want := range []string{id + c.after, other} {
+			if got := records.Values.Append(nil, 0); string(got) != want || records.Unreplaced(0) != int64(missed) {
+				t.Errorf("%s: got %q, want %q", kind, got, want)
+			}
+			records.Capture().Advance()
 		}
 	}
 }
