@@ -85,7 +85,7 @@ func TestMergeKeepsRecordsAndPartitionOrder(t *testing.T) {
 	for seed := range uint64(20) {
 		n := 500
 		if seed == 0 {
-			n = 3 * exactRuns / 2
+			n = 5 * exactRuns / 2
 		}
 		records, last := randomRecords(seed, n, int(seed)+1), map[[2]int32]Record{}
 		err := merged(t, written(t, records), func(x *Index, r *Record) {
