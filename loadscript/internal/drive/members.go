@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
@@ -197,7 +198,7 @@ func (m *member) poll(ctx context.Context) {
 					f.reader.Skip(r.Partition, r.Offset+m.base)
 					continue
 				}
-				if waited, err := m.pause(ctx, &owed); err != nil {
+				if waited, err := m.pause(ctx, r, &owed); err != nil {
 					ended = true
 					return
 				} else if waited {
@@ -227,11 +228,14 @@ func (m *member) poll(ctx context.Context) {
 }
 
 // pause applies one record's think time and the flow's rate limit. It reports whether it slept.
-func (m *member) pause(ctx context.Context, owed *time.Duration) (waited bool, err error) {
+func (m *member) pause(ctx context.Context, r *kgo.Record, owed *time.Duration) (waited bool, err error) {
 	f := m.flow
-	// Think time for the probes would make the member begin the load with a backlog of them.
-	if f.run.clocks.ZeroNs.Load() != 0 {
-		*owed += f.plan.ThinkTime
+	// Think time for the probes would make the member begin the load with a backlog of them. Some arrive after the
+	// load has begun, because the run waits for only one in each partition.
+	if f.plan.ThinkTime > 0 && f.run.clocks.ZeroNs.Load() != 0 {
+		if stamp, _ := gen.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.probeID {
+			*owed += f.plan.ThinkTime
+		}
 	}
 	wait := *owed
 	if f.limiter != nil {

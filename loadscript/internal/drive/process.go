@@ -122,7 +122,7 @@ func (x *processor) run(ctx context.Context) {
 			}
 			f.reader.Resumed(m.number, p.Partition, p.Records[0].Offset+m.base)
 			for _, r := range p.Records {
-				if _, err := m.pause(ctx, &owed); err != nil {
+				if _, err := m.pause(ctx, r, &owed); err != nil {
 					x.incomplete = true
 					return
 				}

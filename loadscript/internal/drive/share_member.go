@@ -77,7 +77,7 @@ func (m *member) pollShare(ctx context.Context) {
 		for _, r := range records {
 			ack := shareAck{record: r}
 			if r.Partition < f.topic.partitions { // the run writes nothing to partitions that were added later
-				if _, err := m.pause(ctx, &owed); err != nil {
+				if _, err := m.pause(ctx, r, &owed); err != nil {
 					return
 				}
 				stamp := f.deliver(r, 0, f.run.clocks.NowNs(), m.e2e)
