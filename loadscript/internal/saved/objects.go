@@ -61,6 +61,10 @@ func (t *Table) objects(byName map[string]string, limit int) (list [][]byte, err
 	encoder := json.NewEncoder(&object)
 	encoder.SetEscapeHTML(false)
 	quote := func(s string) {
+		if !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
+			object.Write(append(append(append(object.AvailableBuffer(), '"'), s...), '"'))
+			return
+		}
 		_ = encoder.Encode(s)             // cannot fail: a string, written to memory
 		object.Truncate(object.Len() - 1) // the encoder's newline
 	}
@@ -80,7 +84,7 @@ func (t *Table) objects(byName map[string]string, limit int) (list [][]byte, err
 			switch text := cell(cells, i); {
 			case types[i] == stringColumn:
 				quote(text)
-			case typeOf(text) == "":
+			case strings.TrimSpace(text) == "":
 				object.WriteString("null")
 			case typeOf(text) == types[i]:
 				object.WriteString(strings.ToLower(strings.TrimSpace(text)))
@@ -162,7 +166,7 @@ func (f *inference) add(line int, cell string) {
 	if f.kind = cmp.Or(f.kind, kind); f.kind != kind {
 		f.kind = stringColumn
 	}
-	f.amounts = f.amounts || kind == numberColumn || amount.MatchString(cell)
+	f.amounts = f.amounts || kind == numberColumn || (cell[0] <= '9' && amount.MatchString(cell))
 	if f.oddLine == 0 && kind != numberColumn && !digits.MatchString(cell) {
 		f.odd, f.oddLine = cell, line
 	}

@@ -97,7 +97,10 @@ func cutCell(text string, delimiter rune) (cell, rest string, more bool) {
 		cell, rest, more = text[:quoted+i], text[quoted+i+1:], text[quoted+i] != '\n'
 	}
 	if quoted > 0 && strings.TrimSpace(cell[quoted:]) == "" {
-		return unquote.Replace(cell[1 : quoted-1]), rest, more
+		if cell = cell[1 : quoted-1]; strings.ContainsAny(cell, "\"\r") {
+			cell = unquote.Replace(cell)
+		}
+		return cell, rest, more
 	}
 	return strings.TrimRight(cell, "\r"), rest, more
 }

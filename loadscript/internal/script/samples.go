@@ -50,8 +50,8 @@ func (h scriptDir) samples(how saved.Layout, allowDir bool) (pool [][]byte, note
 		return nil, nil, errLargeFile
 	}
 	text, err := readBounded(f)
-	if how.Records == "lines" && bytes.Count(text, []byte("\n")) > 2*maxPool {
-		// The list of that many records could exceed the sandbox's memory.
+	if how.Records == "lines" && bytes.Count(text, []byte("\n")) > maxPool+1 {
+		// Splitting that many records could exceed the sandbox's time or memory.
 		err = errLargeFile
 	}
 	if err == nil {
