@@ -43,11 +43,14 @@ func startDeliveryRun(t *testing.T, limit time.Duration, set ...string) *deliver
 	return d
 }
 
-// Each burst has three records for each partition, so a producer has batches in flight behind its first.
+// Each burst has at least three records for each partition, so a producer has batches in flight behind its first.
 const (
 	deliveryPartitions = 12
 	burstRecords       = 3 * deliveryPartitions
 )
+
+// maxBursts bounds the producers that wait for a fault to end. Their retries would otherwise starve the brokers of CPU time.
+const maxBursts = 48
 
 func (d *deliveryRun) createTopic(name, minISR string) {
 	_, err := d.adm.CreateTopic(d.ctx, deliveryPartitions, 3, map[string]*string{"min.insync.replicas": &minISR}, name)
@@ -90,7 +93,7 @@ func (d *deliveryRun) rotateLeaders(topics []string, times int32) {
 	}
 }
 
-// committed returns the numbers of each producer's committed records, in the order of their partitions' logs.
+// committed returns the numbers of each producer's committed records, and checks their order in each partition.
 func (d *deliveryRun) committed(topics ...string) map[string][]int {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(d.members.Clients()...), kgo.ConsumeTopics(topics...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
@@ -103,7 +106,7 @@ func (d *deliveryRun) committed(topics ...string) map[string][]int {
 		}
 	}
 	harness.Must(d.t, cl.ProduceSync(d.ctx, ends...).FirstErr())
-	stored := map[string][]int{}
+	stored, next := map[string][]int{}, map[string]int{}
 	for len(ends) > 0 {
 		for _, r := range cl.PollFetches(d.ctx).Records() {
 			if r.Key != nil {
@@ -113,7 +116,11 @@ func (d *deliveryRun) committed(topics ...string) map[string][]int {
 			name, n := "", 0
 			_, err := fmt.Sscan(string(r.Value), &name, &n)
 			harness.Must(d.t, err)
-			stored[name] = append(stored[name], n)
+			where := fmt.Sprintf("%s in partition %d", name, r.Partition)
+			if n < next[where] {
+				d.t.Errorf("record %d of %s is duplicated or reordered", n, where)
+			}
+			stored[name], next[where] = append(stored[name], n), n+1
 		}
 		harness.Must(d.t, d.ctx.Err())
 	}
@@ -136,13 +143,6 @@ func (d *deliveryRun) compare(topics ...string) {
 	for name, numbers := range stored {
 		if isTransactional(name) && len(numbers)%burstRecords != 0 {
 			d.t.Errorf("a transaction of %s is split: %v", name, numbers)
-		}
-		var next [deliveryPartitions]int
-		for _, n := range numbers {
-			if n < next[n%deliveryPartitions] {
-				d.t.Errorf("record %d of %s is duplicated or reordered: %v", n, name, numbers)
-			}
-			next[n%deliveryPartitions] = n + 1
 		}
 	}
 	if len(producers) < len(d.producers.libraries) {
@@ -169,8 +169,13 @@ func TestDeliveryReports(t *testing.T) {
 	starting.Go(func() {
 		for n := 0; faulting.Err() == nil; n++ {
 			name := fmt.Sprint(n, []string{"", "", "-txn"}[n%3])
-			d.producers.send(burst{name: name, topic: topics[n%5/3], partitions: deliveryPartitions, count: burstRecords})
+			// librdkafka has five requests in flight to a broker, each for one partition, so it pipelines only with few of those.
+			partitions := []int{3, 6, 4, deliveryPartitions}[n%4]
+			d.producers.send(burst{name: name, topic: topics[n%5/4], partitions: partitions, count: burstRecords})
 			time.Sleep(500 * time.Millisecond)
+			for d.producers.busy() >= maxBursts && faulting.Err() == nil {
+				time.Sleep(100 * time.Millisecond)
+			}
 		}
 	})
 	seed := testenv.Seed(0)

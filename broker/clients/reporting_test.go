@@ -122,6 +122,13 @@ func (r *reporters) send(b burst) {
 	}
 }
 
+// busy returns the number of bursts that have not ended.
+func (r *reporters) busy() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.running)
+}
+
 // await waits until all bursts have ended. The caller may then read the reports without the lock.
 func (r *reporters) await(ctx context.Context) {
 	r.t.Helper()
