@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"slices"
 	"time"
 
@@ -31,7 +30,9 @@ func metadata(r *request) (listen.Pending, error) {
 	if err := r.reserve(metadataBytes(r, &req)); err != nil {
 		return nil, err
 	}
-	if leaders, known := r.s.metadata.leadersOf(req.Topics); len(leaders) == 0 && known {
+	// Without brokers there is no leader to wait for, and only the connection's reader can reset it.
+	leaders, known := r.s.metadata.leadersOf(req.Topics)
+	if (len(leaders) == 0 && known) || len(r.s.metadata.brokers(r.id.Listener, false)) == 0 {
 		if err := describeAll(r, &req, resp); err != nil {
 			return nil, err
 		}
@@ -85,9 +86,9 @@ func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 	return n
 }
 
-// errNoBrokers closes the connection while all brokers are fenced, as after a restart of the cluster. An empty list would make
+// errNoBrokers resets the connection while all brokers are fenced, as after a restart of the cluster. An empty list would make
 // librdkafka forget every broker, and never connect again.
-var errNoBrokers = fmt.Errorf("no broker serves clients yet: %w", net.ErrClosed)
+var errNoBrokers = fmt.Errorf("no broker serves clients yet: %w", listen.ErrReset)
 
 // describeAll describes the brokers and the requested topics. Error: errNoBrokers.
 func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) error {

@@ -29,13 +29,15 @@ type allFenced struct{ clusterState }
 
 func (allFenced) brokers(string, bool) []node { return nil }
 
-// librdkafka never recovers from an empty list of brokers, but it reconnects.
+// librdkafka never recovers from an empty list of brokers, and franz-go fails its records after an orderly close.
 func TestMetadataNeverListsNoBrokers(t *testing.T) {
 	f := newFixture(t)
 	f.metadata.clusterState = allFenced{f.metadata.clusterState}
 	for _, topics := range [][]wire.MetadataRequestTopic{nil, {{Name: new("unknown")}}} {
-		if out, open := f.do(t.Context(), frameOf(12, &wire.MetadataRequest{Topics: topics})); open {
-			t.Errorf("%d topics: the response is %x", len(topics), out)
+		frame := listen.NewFrame(frameOf(12, &wire.MetadataRequest{Topics: topics}))
+		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, listen.ErrReset) {
+			t.Errorf("%d topics: %v", len(topics), err)
 		}
+		frame.Release()
 	}
 }
