@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,12 +23,11 @@ import (
 
 var fileMB = flag.Int("file-mb", 200, "size of the files of BenchmarkFiles")
 
-// BenchmarkFiles sends records of 1,000 bytes at full speed to a local broker, and verifies them: first generated ones, and
-// then as many from each kind of file. It runs the programs from `make build`.
+// BenchmarkFiles sends records of 1,000 bytes at full speed to a local broker, and verifies them. Each iteration sends
+// generated ones, and then as many from a file. It runs the programs from `make build`.
 //
-//	records/s      the acknowledged rate
-//	of-generated   that rate, divided by that of the generated records
-//	peak-MB        the greatest resident memory of loadscript
+//	of-generated   the median ratio of the file's acknowledged rate to that of the generated records
+//	peak-MB        the greatest resident memory of loadscript in the last run
 //	cpu-us/record  its CPU time, including the check of the file and the verification
 func BenchmarkFiles(b *testing.B) {
 	dir, records := b.TempDir(), *fileMB*1000
@@ -50,31 +50,39 @@ func BenchmarkFiles(b *testing.B) {
 		b.ReportMetric(float64((state.UserTime()+state.SystemTime()).Microseconds())/float64(records), "cpu-us/record")
 		return out
 	}
-	var generated float64
-	send := func(b *testing.B, flow string) {
+	send := func(b *testing.B, flow string) (rate float64) {
 		script := fmt.Sprintf("t = topic('copy', partitions = 6)\nscenario('s', %s, executor = records(%d))", flow, records)
 		var res report.Results
 		err := json.Unmarshal(loadscript(b, script, "run", "-", "--format", "json"), &res)
 		if err != nil || res.Scenarios[0].Totals.Acked != int64(records) {
 			b.Fatal(err, res.Verdict)
 		}
-		rate := res.Scenarios[0].Totals.AckedRate
-		generated = cmp.Or(generated, rate)
-		b.ReportMetric(rate, "records/s")
-		b.ReportMetric(rate/generated, "of-generated")
+		return res.Scenarios[0].Totals.AckedRate
 	}
-	b.Run("generated", func(b *testing.B) {
-		send(b, `produce(topic("source", partitions = 6, keep = True), value = gen.text(1000))`)
+	compare := func(b *testing.B, flow string) {
+		var ratios []float64
+		for b.Loop() {
+			generated := send(b, "produce(t, value = gen.text(1000))")
+			ratios = append(ratios, send(b, flow)/generated)
+		}
+		slices.Sort(ratios)
+		b.ReportMetric(ratios[len(ratios)/2], "of-generated")
+		b.Logf("ratios: %.2f", ratios)
+	}
+	send(b, `produce(topic("source", partitions = 6, keep = True), value = gen.text(1000))`)
+	b.Run("capture", func(b *testing.B) {
+		for b.Loop() {
+			loadscript(b, "", "capture", "source", "--out", "data", "--force")
+		}
 	})
-	b.Run("capture", func(b *testing.B) { loadscript(b, "", "capture", "source", "--out", "data", "--force") })
-	b.Run("replay", func(b *testing.B) { send(b, `replay("data", to = t)`) })
+	b.Run("replay", func(b *testing.B) { compare(b, `replay("data", to = t)`) })
 	b.Run("gen.file", func(b *testing.B) {
 		writeLines(b, filepath.Join(dir, "data"), records, `{"id":%8[1]d,"text":"%.975[3]s"}`)
-		send(b, `produce(t, value = gen.file("data"))`)
+		compare(b, `produce(t, value = gen.file("data"))`)
 	})
 	b.Run("kcat", func(b *testing.B) {
 		writeLines(b, filepath.Join(dir, "data"), records, `{"topic":"source","ts":%d,"partition":%d,"key":null,"payload":"%s"}`)
-		send(b, `replay("data", to = t)`)
+		compare(b, `replay("data", to = t)`)
 	})
 }
 
