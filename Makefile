@@ -396,6 +396,10 @@ test-delivery: build ## new Java, librdkafka and franz-go producers through FOR=
 	sh broker/clients/install.sh
 	$(GO) test -v -count=1 -tags $(TAGS),e2e,clients -timeout 0 -run '^TestDeliveryReports$$' ./broker/clients -args -faults.for=$(or $(FOR),20m)
 
+.PHONY: test-applications
+test-applications: build ## loadscript tests a Kafka Streams application and a librdkafka service, on StreamBus and Apache Kafka; needs .ci/install clients
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 -run '^TestRealApplications$$' ./loadscript/cmd/loadscript
+
 .PHONY: test-integrations
 test-integrations: build ## OpenTofu with the Kafka provider, topicctl and Burrow against three brokers, through a restart; needs .ci/install integrations
 	$(GO) test -v -tags $(TAGS),e2e,clients $(TEST) -run '^TestIntegrations$$' ./broker/clients -args -integrations=$(CURDIR)/bin/integrations

@@ -33,12 +33,15 @@ type drillFlags struct {
 	rolls    bool        // the hooks restart every broker, rather than apply the script's faults
 	restarts int         // the brokers that the command of --while must restart, as in drive.Operation
 	topics   []string    // of the plan
+
+	// application is the command of the hook that restarts the user's application, which is not among hooks.
+	application string
 }
 
 func (f *drillFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.args, "hook", nil,
 		"shell command that controls one of your brokers, as `name=command`: restart, or stop or kill with start; "+
-			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK")
+			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK; the hook application applies fault.restart_application")
 	flags.StringVar(&f.while, "while", "", "hold the load while this shell `command` runs, such as your rolling upgrade")
 	flags.DurationVar(&f.timeout, "hook-timeout", drill.DefaultTimeout, "give up if a hook, or the return to full ISRs, takes this `time`")
 	flags.StringSliceVar(&f.waived, "waive", nil,
@@ -52,6 +55,11 @@ func (f *drillFlags) add(flags *pflag.FlagSet) {
 func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string) (err error) {
 	if f.hooks, err = drill.ParseHooks(f.args); err != nil {
 		return usagef("--hook: %v", err)
+	}
+	f.application = f.hooks[drill.Application]
+	delete(f.hooks, drill.Application)
+	if f.application != "" && !slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return s.Injects(plan.OnApplication) }) {
+		return usagef(`--hook application would never run: add faults = [fault.restart_application(at = "30s")] to the scenario`)
 	}
 	if err := f.checkWaivers(); err != nil {
 		return err
@@ -68,12 +76,14 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	switch {
 	case flags.Changed("while") && strings.TrimSpace(f.while) == "":
 		return usagef("--while needs a command")
-	case f.while == "" && len(f.hooks) == 0 && flags.Changed("hook-timeout"):
+	case f.while == "" && len(f.args) == 0 && flags.Changed("hook-timeout"):
 		return usagef("--hook-timeout needs --hook or --while")
-	case f.while == "" && len(f.hooks) == 0:
+	case f.while == "" && len(f.args) == 0:
 		return nil
 	case f.timeout <= 0:
 		return usagef("--hook-timeout %s: must be above 0s", f.timeout)
+	case f.while == "" && len(f.hooks) == 0 && !flags.Changed("segment"):
+		return nil
 	case f.while != "" && len(f.hooks) > 0:
 		return usagef("--hook and --while are mutually exclusive: either loadscript restarts the brokers, or your command does")
 	case f.while != "":
@@ -128,6 +138,9 @@ func (f *drillFlags) extend(a plan.Capabilities) plan.Capabilities {
 		a.Name, a.Faults = "the brokers of --brokers with these hooks", slices.Concat(a.Faults, f.hooks.Faults())
 		a.Hint = "fault.kill needs --hook kill=… --hook start=…, and fault.restart needs --hook restart=…, or stop and start"
 	}
+	if f.application != "" {
+		a.Faults = slices.Concat(a.Faults, plan.FaultKinds(plan.OnApplication))
+	}
 	return a
 }
 
@@ -153,11 +166,14 @@ func (f *drillFlags) describe(w io.Writer) {
 			fmt.Fprintf(w, "  %-8s %s\n", name, command)
 		}
 	}
+	if f.application != "" {
+		fmt.Fprintf(w, "\nthis command restarts the application\n  %s\n", f.application)
+	}
 }
 
 // use gives the engine the commands. Their output goes to a file in dir, which done closes.
 func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (done func(), err error) {
-	if f.while == "" && len(f.hooks) == 0 {
+	if f.while == "" && len(f.hooks) == 0 && f.application == "" {
 		return func() {}, nil
 	}
 	operator := &drill.Operator{
@@ -175,7 +191,10 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 	}
 	operator.Log = log
 	process := processOf(ctx)
-	if o.Control == nil { // otherwise the brokers end with the run
+	if f.application != "" {
+		o.RestartApplication = func(group string) error { return operator.RestartApplication(f.application, group) }
+	}
+	if o.Control == nil && (f.while != "" || len(f.hooks) > 0) { // otherwise the brokers end with the run
 		process.exitWarning.Store(new(operator.Aftermath))
 	}
 	switch {
@@ -194,7 +213,7 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 				}
 				return result, err
 			}}
-	default:
+	case len(f.hooks) > 0:
 		o.Hooks = operator
 	}
 	return func() { _ = log.Close() }, nil

@@ -95,6 +95,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		Cluster: report.Cluster{Shared: len(opts.Brokers) == 0 || local(opts.Brokers)},
 		Note:    func(format string, a ...any) { progress.Note(fmt.Sprintf(format, a...)) },
 	}
+	if opts.Registry != nil {
+		options.Decode = opts.Registry.Decoder(context.WithoutCancel(ctx))
+	}
 	if !opts.Quiet {
 		options.Progress = progress.Show
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 )
 
 // schemaVersion changes when an older Merge could not read the format.
@@ -68,6 +69,8 @@ type endLine struct {
 	Topics   []topicResult       `json:"topics"`
 	Probes   int64               `json:"probe_records,omitempty"`
 	Watched  map[string][2]int64 `json:"watched,omitempty"` // last and maximum lag of each watched group
+	// Groups has all figures of the watched groups. Earlier releases wrote only Watched.
+	Groups map[string]watch.Result `json:"watched_groups,omitempty"`
 
 	Wire      report.Wire       `json:"wire,omitzero"`
 	Breakdown measure.Breakdown `json:"breakdown,omitzero"`

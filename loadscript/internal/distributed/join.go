@@ -9,13 +9,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // result joins the segments' final lines and evaluates the scenario.
 func (g *merger) result() (report.Scenario, error) {
 	o := &evaluate.Outcome{
-		Drain: report.Drain{Converged: true}, Watched: map[string]evaluate.GroupLag{}, End: time.Duration(g.monitor.Last().TNs),
+		Drain: report.Drain{Converged: true}, Watched: map[string]watch.Result{}, End: time.Duration(g.monitor.Last().TNs),
 	}
 	g.monitor.CPU = evaluate.CPULoad{} // each generator has compared its CPU time with its own cores
 	duration := time.Millisecond
@@ -85,8 +86,12 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 		g.schedule.StoppedAt = at
 	}
 	for group, lag := range e.Watched {
-		have := o.Watched[group]
-		o.Watched[group] = evaluate.GroupLag{Last: max(have.Last, lag[0]), Max: max(have.Max, lag[1])}
+		got := e.Groups[group]
+		got.Group, got.LastLag, got.MaxLag = group, lag[0], lag[1]
+		// Each segment sees the whole group. The one that waited longest has seen the most.
+		if have, ok := o.Watched[group]; !ok || got.DrainNs > have.DrainNs {
+			o.Watched[group] = got
+		}
 	}
 	return nil
 }

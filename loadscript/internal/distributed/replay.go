@@ -115,6 +115,9 @@ func (g *merger) replay(seconds []secondLine) error {
 		if len(row.Brokers) == 0 { // all segments that can see the brokers see the same values
 			row.Brokers, row.BrokerCPU = a.Brokers, a.BrokerCPU
 		}
+		if len(row.Watched) == 0 { // Each segment sees the whole of a watched group.
+			row.Watched = a.Watched
+		}
 		for group, n := range a.Lags {
 			if row.Lags == nil {
 				row.Lags = map[string]int64{}

@@ -110,8 +110,9 @@ func (w *Writer) End(scenario int, f Final) {
 		}
 		e.Topics = append(e.Topics, topic)
 	}
+	e.Groups = o.Watched
 	for group, lag := range o.Watched {
-		e.Watched[group] = [2]int64{lag.Last, lag.Max}
+		e.Watched[group] = [2]int64{lag.LastLag, lag.MaxLag}
 	}
 	w.put(line{End: e})
 }

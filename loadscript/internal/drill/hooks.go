@@ -9,20 +9,24 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Names lists the hooks.
+// Application is the name of the hook that restarts the user's application.
+const Application = "application"
+
+// Names lists the hooks for brokers.
 var Names = []string{"restart", "stop", "kill", "start"}
 
 // Hooks maps the name of a hook to its shell command.
 type Hooks map[string]string
 
-// ParseHooks parses arguments of the form name=command.
+// ParseHooks parses arguments of the form name=command. The result may include the Application hook.
 func ParseHooks(args []string) (Hooks, error) {
 	h := Hooks{}
 	for _, arg := range args {
 		name, command, _ := strings.Cut(arg, "=")
 		switch {
-		case !slices.Contains(Names, name):
-			return nil, fmt.Errorf("unknown hook %q: write restart=COMMAND, or stop=COMMAND or kill=COMMAND together with start=COMMAND", name)
+		case !slices.Contains(Names, name) && name != Application:
+			return nil, fmt.Errorf("unknown hook %q: write restart=COMMAND, or stop=COMMAND or kill=COMMAND together with start=COMMAND, "+
+				"or application=COMMAND", name)
 		case strings.TrimSpace(command) == "":
 			return nil, fmt.Errorf("hook %s has no command: write %[1]s='COMMAND'", name)
 		case h[name] != "":
@@ -33,7 +37,7 @@ func ParseHooks(args []string) (Hooks, error) {
 	switch {
 	case h["start"] == "" && h["stop"]+h["kill"] != "":
 		return nil, errors.New("a broker that is stopped must be started again: add --hook start=COMMAND")
-	case h["start"] != "" && len(h) == 1:
+	case h["start"] != "" && h["restart"]+h["stop"]+h["kill"] == "":
 		return nil, errors.New("hook start needs a hook that stops the broker: add --hook stop=COMMAND or --hook kill=COMMAND")
 	}
 	return h, nil

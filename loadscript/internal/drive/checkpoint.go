@@ -73,9 +73,7 @@ func (s *scenario) checkpoint(final bool) {
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
 	}
-	if s.replies != nil {
-		o.Replies = s.replies.matcher.Result()
-	}
+	s.collectApplication(o)
 	r := evaluate.Checkpoint(s.meter.monitor, s.metrics, o, violations)
 	r.Started = s.checkpointer.started
 	s.checkpoints.update(s.position.index, r)

@@ -76,9 +76,8 @@ func (fs consumers) pollEndOffsets(ctx context.Context, admin *kadm.Client) {
 	}
 }
 
-// lags returns the lag of each group or direct reader, summed over a group's topics, and the maximum. watched holds the
-// lags of watched groups, which count toward the maximum only if the scenario has no consumers.
-func (fs consumers) lags(watched map[string]int64) (by map[string]int64, worst int64) {
+// lags returns the lag of each group or direct reader, summed over a group's topics, and the maximum.
+func (fs consumers) lags() (by map[string]int64, worst int64) {
 	for _, f := range fs {
 		if by == nil {
 			by = map[string]int64{}
@@ -92,15 +91,6 @@ func (fs consumers) lags(watched map[string]int64) (by map[string]int64, worst i
 	}
 	for _, lag := range by {
 		worst = max(worst, lag)
-	}
-	for group, lag := range watched {
-		if by == nil {
-			by = map[string]int64{}
-		}
-		by[group] = lag
-		if len(fs) == 0 {
-			worst = max(worst, lag)
-		}
 	}
 	return by, worst
 }

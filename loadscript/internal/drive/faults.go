@@ -34,7 +34,7 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	}
 	engine := fault.Engine{
 		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control,
-		Members: s.consumers.changeMembers, Seeds: s.opts.Brokers, Hooks: s.opts.Hooks,
+		Members: s.consumers.changeMembers, Seeds: s.opts.Brokers, Hooks: s.opts.Hooks, Application: s.restartApplication,
 		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
 			return faultView(ctx, client, groups, f)
 		},

@@ -15,7 +15,7 @@ import (
 type meter struct {
 	run        *execution
 	consumers  *consumers // grows while the scenario is prepared
-	lagWatcher *lagWatcher
+	watched    watchedGroups
 	violations *violationWatcher
 	sampler    *measure.Sampler
 	monitor    *evaluate.Monitor
@@ -31,7 +31,7 @@ type meter struct {
 func newMeter(s *scenario) *meter {
 	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction, FreeSpace: s.opts.FreeSpace}
 	m := &meter{
-		run: s.execution, consumers: &s.consumers, lagWatcher: s.lagWatcher, violations: newViolationWatcher(s),
+		run: s.execution, consumers: &s.consumers, watched: s.watched, violations: newViolationWatcher(s),
 		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
 		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
 		show:       func(phase string) { s.opts.Progress(s.snapshot(phase)) },
@@ -40,6 +40,7 @@ func newMeter(s *scenario) *meter {
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
 		s.updateLeaders()
+		s.watched.sample(&sample.Second, s.topics)
 		s.metrics.SamplePartitions(sample.Second)
 		if s.replies != nil {
 			s.replies.sample(&sample.Second)
@@ -71,8 +72,8 @@ func (m *meter) start(ctx context.Context) (stop func()) {
 	if m.run.metrics.Process != nil {
 		wg.Go(func() { m.consumers.resolveInDoubt(ctx) })
 	}
-	if len(m.lagWatcher.plan) > 0 {
-		wg.Go(func() { m.lagWatcher.run(ctx, m.run.admin) })
+	for _, w := range m.watched {
+		wg.Go(func() { w.follow(ctx) })
 	}
 	stopSampler := m.sampler.Start(ctx, m.emit)
 	return func() {
@@ -110,4 +111,4 @@ func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, proc
 func (m *meter) InFlight() int64 { return m.run.inFlight.records.Load() }
 
 // Lags implements measure.Clients.
-func (m *meter) Lags() (map[string]int64, int64) { return m.consumers.lags(m.lagWatcher.lags()) }
+func (m *meter) Lags() (map[string]int64, int64) { return m.consumers.lags() }

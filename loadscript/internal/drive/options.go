@@ -56,6 +56,11 @@ type Options struct {
 
 	// AllowCapturedTopic lets a replay write to a topic from which its capture was taken.
 	AllowCapturedTopic bool
+
+	// Decode lets replies(…) read records that have a registered schema. It is nil without a registry.
+	Decode Decode
+	// RestartApplication runs the hook of fault.restart_application. It may be nil.
+	RestartApplication func(group string) error
 }
 
 // Defaults of Options.

@@ -43,18 +43,23 @@ func (f *consumeFlow) outcome() evaluate.Consumer {
 // collect copies the clients' current state into the outcome and returns an evaluator of it. The meter must be stopped.
 func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 	o := s.outcome
-	o.Topics, o.Watched, o.Consumers, o.ShareGroups = s.topicOutcomes(), s.lagWatcher.results(), nil, nil
+	o.Topics, o.Consumers, o.ShareGroups = s.topicOutcomes(), nil, nil
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
 		if f.share != nil {
 			o.ShareGroups = append(o.ShareGroups, f.shareVerdict())
 		}
 	}
+	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
+	return evaluate.New(s.meter.monitor, s.metrics, o)
+}
+
+// collectApplication copies the current results of the watched groups and the replies into an outcome.
+func (s *scenario) collectApplication(o *evaluate.Outcome) {
+	o.Watched = s.watched.results()
 	if s.replies != nil {
 		o.Replies = s.replies.matcher.Result()
 	}
-	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
-	return evaluate.New(s.meter.monitor, s.metrics, o)
 }
 
 // writePartial writes a segment's final state, after collect.

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -26,44 +25,27 @@ type replyReader struct {
 	run       *execution
 	plan      *plan.Replies
 	matcher   *reply.Matcher
-	requestID func(*kgo.Record) []byte
 	client    *kgo.Client
 	reading   sync.WaitGroup
 	probes    atomic.Int64          // probe requests sent
 	denied    atomic.Pointer[error] // an authorization error, which waiting does not resolve
 	sampled   reply.Counts          // totals at the last sample; used only by the sampler
+	lastReply atomic.Int64          // when the latest record arrived, in Unix nanoseconds
+
+	expect, when, replyWhen reply.Conditions
 }
 
 // replyPollInterval is how often a waiting phase checks the matcher.
 const replyPollInterval = 10 * time.Millisecond
-
-// locate returns a function that extracts a record's correlation ID, which is empty if the record has none.
-func locate(l plan.Locator) func(*kgo.Record) []byte {
-	switch l.Kind {
-	case "header":
-		return func(r *kgo.Record) (id []byte) {
-			for _, h := range r.Headers {
-				if h.Key == l.Name {
-					id = h.Value // the last one counts, as in Kafka's lastHeader
-				}
-			}
-			return id
-		}
-	case "field":
-		path := gen.FieldPath(l.Name)
-		return func(r *kgo.Record) []byte {
-			id, _ := gen.Field(r.Value, path)
-			return id
-		}
-	}
-	return func(r *kgo.Record) []byte { return r.Key }
-}
 
 // openReplies starts reading the reply topic at its current end, and attaches the reader to the request topic's shards.
 func (s *scenario) openReplies(ctx context.Context) error {
 	flow := s.plan.Replies
 	if flow == nil {
 		return nil
+	}
+	if s.plan.NeedsRegistry() && s.opts.Decode == nil {
+		return fmt.Errorf("%w: replies(…) can read the fields of the requests in %s only with --schema-registry", setup.ErrMismatch, flow.To)
 	}
 	topics, err := s.admin.ListTopics(ctx, flow.Topic)
 	if err = cmp.Or(err, topics[flow.Topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -93,7 +75,8 @@ func (s *scenario) openReplies(ctx context.Context) error {
 		return err
 	}
 	s.replies = &replyReader{
-		run: s.execution, plan: flow, client: client, requestID: locate(flow.Request),
+		run: s.execution, plan: flow, client: client,
+		expect: reply.Compile(flow.Expect), when: reply.Compile(flow.When), replyWhen: reply.Compile(flow.ReplyWhen),
 		matcher: reply.NewMatcher(s.metrics.SlotCount(), flow.Timeout, reply.MaxTracked),
 	}
 	for _, sh := range s.shards {
@@ -108,7 +91,6 @@ func (s *scenario) openReplies(ctx context.Context) error {
 
 // read passes replies to the matcher until the client is closed.
 func (r *replyReader) read(ctx context.Context, record func(slot int, latency time.Duration)) {
-	replyID := locate(r.plan.Reply)
 	for {
 		fetches := r.client.PollFetches(ctx)
 		if fetches.IsClientClosed() {
@@ -123,18 +105,40 @@ func (r *replyReader) read(ctx context.Context, record func(slot int, latency ti
 		})
 		kclient.BackOff(r.client, fetches)
 		fetches.EachRecord(func(rec *kgo.Record) {
-			if slot, latency, first := r.matcher.Reply(replyID(rec), now); first {
+			parts := r.parts(r.plan.Topic, rec)
+			defer r.checkDecoded(parts)
+			if !r.replyWhen.Hold(parts) {
+				return
+			}
+			r.lastReply.Store(now)
+			got := reply.Reply{ID: parts.id(r.plan.Reply, r.plan.Request), Partition: rec.Partition, Offset: rec.Offset,
+				Check: func(saved []byte) string { return r.expect.Violation(parts, saved) }}
+			if slot, latency, first := r.matcher.Reply(got, now); first {
 				record(slot, latency)
 			}
 		})
 	}
 }
 
+func (r *replyReader) parts(topic string, rec *kgo.Record) *recordParts {
+	return &recordParts{Record: rec, topic: topic, decode: r.run.opts.Decode}
+}
+
+// checkDecoded counts a record if one of its fields was needed and could not be read.
+func (r *replyReader) checkDecoded(parts *recordParts) {
+	if parts.err != nil {
+		r.matcher.Undecodable(parts.topic, parts.err)
+	}
+}
+
 // probe tracks a probe record and returns it. It does nothing on a nil reader.
 func (r *replyReader) probe(rec *kgo.Record) *kgo.Record {
-	if r != nil {
+	if r == nil {
+		return rec
+	}
+	if parts := r.parts(r.plan.To, rec); r.when.Hold(parts) {
 		r.probes.Add(1)
-		r.matcher.Probe(r.requestID(rec))
+		r.matcher.Probe(parts.id(r.plan.Request, r.plan.Reply))
 	}
 	return rec
 }
@@ -161,7 +165,12 @@ func (r *replyReader) awaitProbes(ctx context.Context) (notes []string, err erro
 // request tracks a record that is about to be sent.
 func (r *replyReader) request(rec *record, now time.Duration) {
 	clock := r.run.clocks.Load
-	rec.request = r.matcher.Request(r.requestID(&rec.kafka), rec.slot, clock.Unix(rec.intended), clock.Unix(now))
+	parts := r.parts(r.plan.To, &rec.kafka)
+	rec.request = r.matcher.Request(reply.Request{
+		ID: parts.id(r.plan.Request, r.plan.Reply), Slot: rec.slot, Intended: clock.Unix(rec.intended),
+		Filtered: !r.when.Hold(parts), Saved: r.expect.Save(parts),
+	}, clock.Unix(now))
+	r.checkDecoded(parts)
 }
 
 // cancelRequest records that the record is not in the log for the application to answer.
@@ -177,16 +186,37 @@ func (r *replyReader) sample(row *report.Second) {
 	now := reply.Sum(r.matcher.Result().Slots)
 	row.Replies.Answered, row.Replies.Missing, row.Replies.Repeated = now.Answered-r.sampled.Answered,
 		now.Missing-r.sampled.Missing, now.Repeated-r.sampled.Repeated
+	row.Replies.Wrong = now.Wrong - r.sampled.Wrong
 	r.sampled = now
 }
 
 // drain waits out the timeout of the last request, because its reply may still be repeated. It returns at once after an
-// interrupt, and the unanswered requests then stay pending.
+// interrupt, and the unanswered requests then stay pending. A search goes on once all requests are answered, because its
+// next trial sees the repeats.
 func (r *replyReader) drain(ctx context.Context) {
 	for r.matcher.Expire(r.run.clocks.NowNs()) > 0 && !died(r.run.opts.Dead) {
-		if pace.Sleep(ctx, replyPollInterval) != nil {
+		if pace.Sleep(ctx, replyPollInterval) != nil || (r.run.plan.Searches() && r.matcher.Result().Pending == 0) {
 			return
 		}
+	}
+}
+
+// awaitIdle waits until the application has sent the replies that were too late for a trial, or has sent none for the
+// timeout. It does nothing on a nil reader.
+func (r *replyReader) awaitIdle(ctx context.Context) {
+	for r != nil && time.Duration(r.run.clocks.NowNs()-r.lastReply.Load()) < r.plan.Timeout {
+		got := r.matcher.Result()
+		if got.Unmatched+got.Anonymous >= reply.Sum(got.Slots).Missing || pace.Sleep(ctx, replyPollInterval) != nil {
+			return
+		}
+	}
+}
+
+// reset discards the counts while the sampler is stopped. It does nothing on a nil reader.
+func (r *replyReader) reset() {
+	if r != nil {
+		r.matcher.Reset()
+		r.sampled = reply.Counts{}
 	}
 }
 

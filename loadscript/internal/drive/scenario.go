@@ -29,12 +29,12 @@ type scenario struct {
 	position position
 	fixtures *setup.Fixtures
 
-	topics     map[string]*topicState
-	shards     []*shard
-	consumers  consumers
-	lagWatcher *lagWatcher
-	incidents  incidents
-	replies    *replyReader // nil without replies(…)
+	topics    map[string]*topicState
+	shards    []*shard
+	consumers consumers
+	watched   watchedGroups
+	incidents incidents
+	replies   *replyReader // nil without replies(…)
 
 	meter   *meter
 	partial *distributed.Writer
@@ -97,9 +97,9 @@ func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures
 			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
 		position: position{index: index, count: len(p.Scenarios)}, fixtures: fx, topics: map[string]*topicState{},
-		lagWatcher: newLagWatcher(c.Plan),
-		partial:    partial, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
+		partial: partial, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
 	}
+	s.watched = newWatchedGroups(s.execution)
 	s.meter = newMeter(s)
 	s.sampler = s.meter.sampler
 	return s
@@ -140,6 +140,9 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	s.checkSchemas()
 	s.checkFiles()
 	s.outcome.VerifyErr = err
+	if !s.plan.Searches() { // A search has kept the results of one trial.
+		s.collectApplication(s.outcome)
+	}
 	evaluator := s.collect(ctx)
 	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed
 	result.Config, result.Stages, result.WarmupNs = final.Config, final.Stages, final.WarmupNs
@@ -319,6 +322,7 @@ func (x *execution) countError(err error) {
 // start.
 func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	work := context.WithoutCancel(ctx)
+	s.watched.reset(ctx)
 	s.clocks.Start(s.plan.Start)
 	close(s.clocks.Started)
 	for _, sh := range s.shards {
@@ -369,14 +373,13 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		heal()
 	}
 	drain.settle(ctx)
+	waitForApplication := s.awaitApplication(ctx)
 	if s.opts.Segment.Distributed() {
 		drain.convergeSegments(ctx)
 	} else {
 		drain.converge(ctx)
 	}
-	if s.replies != nil {
-		s.replies.drain(ctx)
-	}
+	waitForApplication()
 	unwatch() // first, so that the last sample has all incidents
 	stop()
 	return nil

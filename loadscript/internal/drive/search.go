@@ -12,7 +12,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -32,6 +34,11 @@ type search struct {
 	collect    func(context.Context) *evaluate.Evaluator
 	metrics    *measure.Metrics
 	firstEvent int // index of the current trial's first event
+
+	watched            watchedGroups
+	replies            *replyReader
+	awaitApplication   func(context.Context) (wait func())
+	collectApplication func(*evaluate.Outcome)
 }
 
 // newSearch requires that the scenario's clients are open.
@@ -40,6 +47,7 @@ func newSearch(s *scenario) *search {
 		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight,
 		meter: s.meter, timeline: s.timeline,
 		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
+		watched: s.watched, replies: s.replies, awaitApplication: s.awaitApplication, collectApplication: s.collectApplication,
 	}
 }
 
@@ -50,6 +58,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
+	x.collectApplication(x.outcome) // An interrupt may come before the first trial.
 	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
@@ -60,7 +69,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 			break
 		}
 		before := changes.Load()
-		probe, throttle := x.try(ctx, rate)
+		probe, throttle, defective := x.try(ctx, rate)
 		m := x.save()
 		if ctx.Err() != nil || died(x.opts.Dead) {
 			if len(b.Trials) == 0 {
@@ -80,6 +89,14 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
 				plan.FormatRate(rate), plan.FormatDuration(x.plan.Drain)))
 			break
+		}
+		if (defective || !x.awaitIdle(ctx)) && ctx.Err() == nil {
+			// A lower rate would only hide the defect, so the run fails with this trial's results.
+			x.outcome.Notes = append(x.outcome.Notes,
+				fmt.Sprintf("the search ended at %s without a result: the application failed for another reason than its speed", plan.FormatRate(rate)))
+			result.Probes = b.Trials
+			x.restore(m)
+			return
 		}
 	}
 	result.Probes = b.Trials
@@ -105,25 +122,42 @@ func (x *search) warmUp(ctx context.Context) {
 	x.schedule.SetStages(stages, workload.EndlessWarmup)
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, stages, 0)
-	x.drain.settle(ctx)
-	x.drain.converge(ctx)
+	x.awaitDrain(ctx)
 	stop()
+	x.awaitIdle(ctx)
 }
 
-// try offers one rate for the hold time, drains, and evaluates the SLO.
-func (x *search) try(ctx context.Context, rate float64) (report.Probe, maxrate.Throttle) {
+// awaitDrain waits for the responses, the consumers and the application.
+func (x *search) awaitDrain(ctx context.Context) {
+	x.drain.settle(ctx)
+	wait := x.awaitApplication(ctx)
+	x.drain.converge(ctx)
+	wait()
+}
+
+// awaitIdle lets the application finish what the drain has left. It returns false if a watched group stops committing.
+func (x *search) awaitIdle(ctx context.Context) bool {
+	x.replies.awaitIdle(ctx)
+	return x.watched.awaitIdle(ctx)
+}
+
+// try offers one rate for the hold time, drains, and evaluates the SLO. defective is set if replies failed for another
+// reason than overload.
+func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxrate.Throttle, defective bool) {
 	e := x.plan.Executor
 	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
 	x.schedule.SetStages(stages, 0)
+	x.watched.reset(ctx)
+	x.replies.reset()
 	x.clocks.Start(x.plan.Start)
 	x.reset()
 	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, plan.FormatRate(rate)), time.Now())
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, stages, 0)
-	x.drain.settle(ctx)
-	x.drain.converge(ctx)
+	x.awaitDrain(ctx)
 	stop()
 
+	x.collectApplication(x.outcome)
 	evaluator := x.collect(ctx)
 	r := evaluate.Describe(x.schedule, x.outcome.Topics)
 	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
@@ -145,11 +179,15 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, maxrate.T
 	for _, text := range maxrate.Overload(&r, e.Hold) {
 		fail(text)
 	}
+	failures, defective := evaluator.ReplyFailures(&r)
+	for _, text := range failures {
+		fail(text)
+	}
 	if limit := evaluator.GeneratorLimit(&r); limit != "" && !probe.Pass {
 		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
 	}
 	probe.Detail = strings.Join(details, "; ")
-	return probe, maxrate.ThrottleOf(&r)
+	return probe, maxrate.ThrottleOf(&r), defective
 }
 
 // measurement holds everything measured in one trial.
@@ -160,6 +198,8 @@ type measurement struct {
 	stalls       map[*topicState][]measure.StallTracker
 	counts       pace.Counts
 	drain        report.Drain
+	watched      map[string]watch.Result
+	replies      reply.Result
 	first, end   int // range of its events in the timeline
 }
 
@@ -168,7 +208,7 @@ func (x *search) save() measurement {
 	out := measurement{
 		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
 		stalls: map[*topicState][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
-		first: x.firstEvent, end: x.timeline.Len(),
+		first: x.firstEvent, end: x.timeline.Len(), watched: x.outcome.Watched, replies: x.outcome.Replies,
 	}
 	for _, f := range x.topics {
 		out.stalls[f] = f.stalls
@@ -199,6 +239,7 @@ func (x *search) restore(from measurement) {
 		f.stalls = stalls
 	}
 	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
+	x.outcome.Watched, x.outcome.Replies = from.watched, from.replies
 	x.schedule.SetStages(from.stages, 0)
 	x.timeline.Keep(from.first, from.end)
 }

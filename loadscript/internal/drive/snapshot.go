@@ -13,7 +13,7 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 	snap := report.Snapshot{
 		Scenario: s.plan.Name, Index: s.position.index, Count: s.position.count, Round: s.position.round, Phase: phase,
 		Total:    s.plan.Duration(),
-		InFlight: s.inFlight.records.Load(), Reads: len(s.plan.Consume) > 0, Alone: s.schedule.ConsumeOnly(),
+		InFlight: s.inFlight.records.Load(), Reads: len(s.plan.Consume)+len(s.plan.Watch) > 0, Alone: s.schedule.ConsumeOnly(),
 	}
 	if snap.Total >= workload.OpenEnded {
 		snap.Total = 0
@@ -36,6 +36,11 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 		snap.Consumed = float64(last.Delivered) / width
 		snap.P50, snap.P99 = time.Duration(last.Produce.P50Ns), time.Duration(last.Produce.P99Ns)
 		snap.Lag = last.Lag
+		for _, group := range last.Watched {
+			if len(s.plan.Consume) == 0 {
+				snap.Consumed += float64(group.Committed) / width
+			}
+		}
 	}
 	return snap
 }

@@ -1,115 +1,216 @@
 package drive
 
 import (
+	"cmp"
 	"context"
-	"maps"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/streambus/streambus/internal/lag"
-	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 )
 
-// lagWatcher polls the lag of other applications' groups without joining them. It sees only committed offsets, so
-// records that are consumed but uncommitted count as lag.
-type lagWatcher struct {
-	plan   []plan.Watch
-	loaded []string // the topics that the scenario writes
-
-	mu   sync.Mutex
-	seen map[string]evaluate.GroupLag // guarded by mu; only groups that could be measured
-	at   map[string]time.Time         // guarded by mu; when each of them was last measured
-}
-
 // maxLagAge is how long a watched group's lag stays valid while polls fail. After that the samples have no value, so
-// that a stale lag cannot pass a threshold.
+// that a stale lag cannot pass a threshold. It is also the timeout of a poll.
 const maxLagAge = 5 * time.Second
 
-func newLagWatcher(sc *plan.Scenario) *lagWatcher {
-	return &lagWatcher{plan: sc.Watch, loaded: sc.WrittenTopics(), seen: map[string]evaluate.GroupLag{}, at: map[string]time.Time{}}
+// watchedGroup polls the offsets of another application's group. It never joins the group or commits for it.
+type watchedGroup struct {
+	run  *execution
+	plan plan.Watch
+	// inputs are the topics in one of which the group must have an offset. If there are none, any topic will do.
+	inputs []string
+	// polling is a semaphore that keeps polls in order.
+	polling chan struct{}
+
+	mu       sync.Mutex // Guards the fields below.
+	group    *watch.Group
+	topics   []string  // Those of the last poll.
+	measured time.Time // The last poll that found an offset in an input, or zero.
+	drain    report.WatchedDrain
 }
 
-// run polls the groups once a second until ctx ends.
-func (w *lagWatcher) run(ctx context.Context, admin *kadm.Client) {
+// watchedGroups holds a scenario's watched groups in script order.
+type watchedGroups []*watchedGroup
+
+func newWatchedGroups(run *execution) (groups watchedGroups) {
+	for _, w := range run.plan.Watch {
+		inputs := run.plan.WrittenTopics()
+		if w.Topic != "" {
+			inputs = []string{w.Topic}
+		}
+		groups = append(groups, &watchedGroup{run: run, plan: w, inputs: inputs, polling: make(chan struct{}, 1), group: watch.NewGroup(w.Group)})
+	}
+	return groups
+}
+
+// each calls do for all groups concurrently.
+func (ws watchedGroups) each(do func(*watchedGroup)) {
+	var wg sync.WaitGroup
+	for _, w := range ws {
+		wg.Go(func() { do(w) })
+	}
+	wg.Wait()
+}
+
+// reset starts a measurement from the groups' current offsets. Call it just before the load clock starts.
+func (ws watchedGroups) reset(ctx context.Context) {
+	ws.each(func(w *watchedGroup) {
+		w.mu.Lock()
+		w.group, w.measured, w.drain = watch.NewGroup(w.plan.Group), time.Time{}, report.WatchedDrain{}
+		w.mu.Unlock()
+		w.pollAt(ctx, func() time.Duration { return 0 })
+	})
+}
+
+// follow polls the group, and looks for transaction markers in its topics, until ctx ends.
+func (w *watchedGroup) follow(ctx context.Context) {
+	var scanners sync.WaitGroup
+	defer scanners.Wait()
+	scanned := map[string]bool{}
 	for ctx.Err() == nil {
-		for _, g := range w.plan {
-			w.poll(ctx, admin, g)
+		began := time.Now()
+		w.poll(ctx)
+		w.mu.Lock()
+		for _, topic := range w.topics {
+			if !scanned[topic] && (w.group.Reads(topic) || len(w.topics) == 1) {
+				scanned[topic] = true
+				scanners.Go(func() { w.findMarkers(ctx, topic) })
+			}
 		}
-		_ = pace.Sleep(ctx, time.Second)
+		w.mu.Unlock()
+		// A slow cluster, or one with many partitions, is polled less often.
+		took := time.Since(began)
+		_ = pace.Sleep(ctx, min(max(watch.PollInterval-took, 2*took), time.Second))
 	}
 }
 
-// poll updates one group's lag. On error it changes nothing.
-func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch) {
-	committed, err := admin.FetchOffsets(ctx, g.Group)
+// poll updates the group, and reports whether it could. On error it changes nothing.
+func (w *watchedGroup) poll(ctx context.Context) bool { return w.pollAt(ctx, w.run.clocks.Load.Now) }
+
+func (w *watchedGroup) pollAt(ctx context.Context, now func() time.Duration) bool {
+	w.polling <- struct{}{}
+	defer func() { <-w.polling }()
+	ctx, cancel := context.WithTimeout(ctx, maxLagAge)
+	defer cancel()
+	topics, offsets, err := w.fetch(ctx)
 	if err != nil {
-		return
-	}
-	var topics []string
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.Err == nil && o.At >= 0 && (g.Topic == "" || g.Topic == o.Topic) && !slices.Contains(topics, o.Topic) {
-			topics = append(topics, o.Topic)
+		if kclient.IsDenied(err) {
+			w.run.countError(fmt.Errorf("watching group %s: %w", w.plan.Group, err))
 		}
-	})
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.topics = topics
+	w.group.Observe(now(), offsets)
+	if slices.ContainsFunc(topics, func(topic string) bool { return w.isInput(topic) && w.group.Reads(topic) }) {
+		w.measured = time.Now()
+	}
+	return true
+}
+
+func (w *watchedGroup) isInput(topic string) bool {
+	return len(w.inputs) == 0 || slices.Contains(w.inputs, topic)
+}
+
+// fetch returns the offsets of the group's topics, and of the inputs in which it may yet commit.
+func (w *watchedGroup) fetch(ctx context.Context) (topics []string, offsets map[watch.Key]watch.Offsets, err error) {
+	admin := w.run.admin
+	committed, err := admin.FetchOffsets(ctx, w.plan.Group)
+	if err = cmp.Or(err, committed.Error()); err != nil && !kclient.IsGroupNotFound(err) {
+		return nil, nil, err
+	}
+	topics = slices.Clone(w.inputs)
+	for topic := range committed {
+		if w.plan.Topic == "" && !slices.Contains(topics, topic) {
+			topics = append(topics, topic)
+		}
+	}
 	if len(topics) == 0 {
-		return
+		return nil, nil, nil
 	}
-	if g.Topic == "" && len(w.loaded) > 0 && !slices.ContainsFunc(topics, func(t string) bool { return slices.Contains(w.loaded, t) }) {
-		return // its lag in other topics says nothing about the load
-	}
-	starts, err := admin.ListStartOffsets(ctx, topics...)
-	if err != nil {
-		return
-	}
-	ends, err := admin.ListEndOffsets(ctx, topics...)
-	if err != nil || starts.Error() != nil || ends.Error() != nil { // a partition without offsets would count as no lag
-		return
-	}
-	last := committedLag(committed, starts, ends)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.seen[g.Group] = evaluate.GroupLag{Last: last, Max: max(w.seen[g.Group].Max, last)}
-	w.at[g.Group] = time.Now()
-}
-
-// committedLag sums the offsets between the commits and the log ends. A partition counts in full if it has no commit,
-// or one below its log start: deleted records do not count.
-func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (sum int64) {
+	ends, endErr := admin.ListEndOffsets(ctx, topics...)
+	starts, startErr := admin.ListStartOffsets(ctx, topics...)
+	// A partition without offsets would count as no lag, so it fails the poll.
+	err = errors.Join(endErr, startErr, ends.Error(), starts.Error())
+	offsets = map[watch.Key]watch.Offsets{}
 	ends.Each(func(end kadm.ListedOffset) {
-		start, ok := starts.Lookup(end.Topic, end.Partition)
-		if end.Err != nil || !ok || start.Err != nil {
-			return
+		start, listed := starts.Lookup(end.Topic, end.Partition)
+		if !listed {
+			err = cmp.Or(err, error(kerr.UnknownTopicOrPartition))
 		}
-		p := lag.Position{Committed: -1, Reset: start.Offset, End: end.Offset}
-		if o, ok := committed.Lookup(end.Topic, end.Partition); ok && o.Err == nil && o.At >= start.Offset {
-			p.Committed = o.At
+		o := watch.Offsets{Start: start.Offset, Committed: -1, End: end.Offset}
+		if commit, ok := committed.Lookup(end.Topic, end.Partition); ok {
+			o.Committed = commit.At
 		}
-		sum += p.Offsets()
+		offsets[watch.Key{Topic: end.Topic, Partition: end.Partition}] = o
 	})
-	return sum
+	return topics, offsets, err
 }
 
-// lags returns the latest lag of each group that was measured recently.
-func (w *lagWatcher) lags() map[string]int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	by := map[string]int64{}
-	for group, s := range w.seen {
-		if time.Since(w.at[group]) <= maxLagAge {
-			by[group] = s.Last
+// sample adds the groups to a row, and their lag to the partitions' counters. They count toward the row's own lag only if
+// the scenario has no consumers.
+func (ws watchedGroups) sample(row *report.Second, topics map[string]*topicState) {
+	for _, w := range ws {
+		lag, second, ok := w.sample(topics)
+		if !ok {
+			continue
+		}
+		if row.Lags == nil {
+			row.Lags = map[string]int64{}
+		}
+		if row.Watched == nil {
+			row.Watched = map[string]report.WatchedSecond{}
+		}
+		row.Lags[w.plan.Group], row.Watched[w.plan.Group] = lag, second
+		if len(w.run.plan.Consume) == 0 {
+			row.Lag = max(row.Lag, lag)
 		}
 	}
-	return by
 }
 
-// results returns the last and the maximum lag of each group.
-func (w *lagWatcher) results() map[string]evaluate.GroupLag {
+func (w *watchedGroup) sample(topics map[string]*topicState) (lag int64, second report.WatchedSecond, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return maps.Clone(w.seen)
+	if time.Since(w.measured) > maxLagAge {
+		return 0, second, false
+	}
+	lag, second = w.group.Sample(func(key watch.Key, lag int64) {
+		if t := topics[key.Topic]; t != nil && key.Partition < t.partitions {
+			t.recordLag(key.Partition, lag)
+		}
+	})
+	return lag, second, true
+}
+
+// state returns the group's figures so far. ok is false if it has no offset in any input.
+func (w *watchedGroup) state() (_ report.WatchedGroup, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.group.Result().WatchedGroup, !w.measured.IsZero()
+}
+
+// results returns the result of each group that could be measured.
+func (ws watchedGroups) results() map[string]watch.Result {
+	results := map[string]watch.Result{}
+	for _, w := range ws {
+		w.mu.Lock()
+		if !w.measured.IsZero() {
+			r := w.group.Result()
+			r.Progress, r.WatchedDrain = slices.Clone(r.Progress), w.drain
+			results[w.plan.Group] = r
+		}
+		w.mu.Unlock()
+	}
+	return results
 }

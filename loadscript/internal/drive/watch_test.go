@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,10 +16,10 @@ import (
 // The lag of a watched group is measured from its commits, without changing the group.
 func TestWatchedGroup(t *testing.T) {
 	t.Parallel()
-	virtual(t, mock.Options{}, watchedGroup)
+	virtual(t, mock.Options{}, watchIdleGroup)
 }
 
-func watchedGroup(t *testing.T, c *mock.Broker, opts Options) {
+func watchIdleGroup(t *testing.T, c *mock.Broker, opts Options) {
 	for _, topic := range []string{"orders", "other"} {
 		if err := c.CreateTopic(topic, 2, nil); err != nil {
 			t.Fatal(err)
@@ -46,6 +47,7 @@ func watchedGroup(t *testing.T, c *mock.Broker, opts Options) {
 	}
 	watch := func(group, topic string, limit float64) *plan.Plan {
 		return load(func(sc *plan.Scenario) {
+			sc.Drain = time.Second
 			sc.Watch = []plan.Watch{{Group: group, Topic: topic}}
 			sc.Thresholds = []plan.Threshold{{Expr: "lag", Metric: "consume.lag", Stat: "max", Op: "<", Value: limit, Group: group}}
 		})
@@ -58,7 +60,11 @@ func watchedGroup(t *testing.T, c *mock.Broker, opts Options) {
 	if !noted(res, "watched group billing was at most 130 records behind, and 130 at the end") {
 		t.Errorf("notes %q", res.Scenarios[0].Notes)
 	}
-	expect(t, Run(t.Context(), watch("billing", "", 131), opts), plan.ExitThreshold) // the run's own records count, too
+	res = Run(t.Context(), watch("billing", "", 131), opts)
+	expect(t, res, plan.ExitThreshold)
+	if res.Scenarios[0].Thresholds[0].Pass {
+		t.Error("the run's own records do not count as lag")
+	}
 
 	res = Run(t.Context(), watch("nobody", "", 1e9), opts)
 	expect(t, res, plan.ExitInvalid)

@@ -101,10 +101,13 @@ func mostlyNextStage(t *measure.Sample, w workload.Window) bool {
 	return slices.ContainsFunc(t.Boundaries, func(b measure.Boundary) bool { return b.At == w.To && 2*b.Traffic[0].Sent < t.Handed })
 }
 
-// addOverdue accumulates the latencies in a sample that follows a period, of the records that were due before the
+// addOverdue accumulates the latencies or the lag time in a sample that follows a period, of the records due before the
 // period's end. Those are the ones that waited longer than the time since then, or all if no later record was due.
 func (g *aggregate) addOverdue(t measure.Sample, end time.Duration, all bool) {
 	since := time.Duration(t.TNs) - end
+	if age, ok := t.Watched[g.group]; ok && g.metric == "consume.lag_time" && since > 0 && (all || time.Duration(age.LagNs) > since) {
+		g.n, g.max = g.n+1, max(g.max, float64(age.LagNs))
+	}
 	if !isLatency(g.metric) || 2*since <= time.Duration(t.WidthNs) { // otherwise add has counted the sample
 		return
 	}

@@ -31,6 +31,10 @@ type baseline struct {
 	p99       p99s             // limits; 0 for a latency that had no samples
 	lags      map[string]int64 // the highest, by consumer
 	unknown   string           // why there is no baseline
+
+	// replies is set if an application answered, and watched holds the highest backlog of each group that committed.
+	replies bool
+	watched map[string]int64
 }
 
 // p99s holds the p99 of produce.latency, e2e.latency, process.latency and reply.latency, in nanoseconds.
@@ -53,7 +57,7 @@ func laggingConsumers(s *plan.Scenario) (names []string) {
 // newBaseline computes the baseline of undisturbed rows. It leaves out the lags of the given consumers.
 func newBaseline(rows []report.Second, ignored []string) baseline {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(row report.Second) bool { return row.Offered <= 0 || row.WidthNs <= 0 })
-	b := baseline{low: math.Inf(1), lags: map[string]int64{}}
+	b := baseline{low: math.Inf(1), lags: map[string]int64{}, watched: map[string]int64{}}
 	var acked, offered, seconds float64
 	for _, row := range rows {
 		fraction := float64(row.Acked) / row.Offered
@@ -66,6 +70,12 @@ func newBaseline(rows []report.Second, ignored []string) baseline {
 		for name, lag := range row.Lags {
 			if !slices.Contains(ignored, name) {
 				b.lags[name] = max(b.lags[name], lag)
+			}
+		}
+		b.replies = b.replies || row.Reply.N > 0
+		for group, second := range row.Watched {
+			if second.Committed > 0 {
+				b.watched[group] = max(b.watched[group], second.Backlog)
 			}
 		}
 		acked, offered, seconds = acked+float64(row.Acked), offered+row.Offered, seconds+float64(row.WidthNs)/1e9
@@ -96,8 +106,16 @@ func (b baseline) fallsBehind(rows []report.Second, name string) bool {
 // contains reports whether the row is within the baseline. Without load, nothing may be in flight.
 func (b baseline) contains(row report.Second) bool {
 	rate := max(b.rate, row.Offered/(float64(max(row.WidthNs, 1))/1e9))
+	exceeds := func(lag, normal int64) bool {
+		return float64(lag) > float64(normal)*slack*rate/b.rate+max(rate*lagFloor.Seconds(), minLagFloor)
+	}
+	for group, backlog := range b.watched {
+		if exceeds(row.Watched[group].Backlog, backlog) {
+			return false
+		}
+	}
 	for name, lag := range b.lags {
-		if float64(row.Lags[name]) > float64(lag)*slack*rate/b.rate+max(rate*lagFloor.Seconds(), minLagFloor) {
+		if exceeds(row.Lags[name], lag) {
 			return false
 		}
 	}
@@ -111,6 +129,20 @@ func (b baseline) contains(row report.Second) bool {
 	}
 	fraction := float64(row.Acked) / row.Offered
 	return fraction >= b.low && fraction <= b.high
+}
+
+// active returns the parts of the user's application that show in the row that they work: its watched groups, and "" for
+// its replies. A stopped application has no latency, and its lag looks normal for up to a commit interval.
+func (b baseline) active(row report.Second) (parts []string) {
+	if !b.replies || row.Reply.N > 0 {
+		parts = append(parts, "")
+	}
+	for group := range b.watched {
+		if second, ok := row.Watched[group]; ok && (second.Committed > 0 || row.Lags[group] == 0) {
+			parts = append(parts, group)
+		}
+	}
+	return parts
 }
 
 func (b baseline) String() string {

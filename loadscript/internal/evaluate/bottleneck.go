@@ -23,10 +23,12 @@ var causes = []struct {
 	{"quota", (*diagnosis).quota},
 	{"outage", (*diagnosis).outage},
 	{"rejected", (*diagnosis).rejectedRecords},
+	{"application", (*diagnosis).faultyApplication},
 	{"rebalance", (*diagnosis).rebalance},
 	{"hot_partition", (*diagnosis).hotPartition},
 	{"slow_broker", (*diagnosis).slowBroker},
 	{"slow_consumer", (*diagnosis).slowConsumer},
+	{"slow_consumer", (*diagnosis).slowApplication},
 	{"generator", (*diagnosis).inFlightLimit},
 	{"cluster", (*diagnosis).saturatedCluster},
 }
@@ -109,10 +111,15 @@ func (d *diagnosis) overlaps(fromNs, toNs int64) bool {
 func (d *diagnosis) locate() {
 	metric := d.symptom.Metric
 	produce, endToEnd := d.latency("produce.latency"), d.latency("e2e.latency")
+	if d.aboutApplication() {
+		endToEnd = max(endToEnd, d.applicationDelay())
+	}
 	switch {
 	case aboutProducers(metric):
 		d.side, endToEnd = producerSide, 0
 	case slices.Contains([]string{"consume.lag", "consume.catch_up", "consume.throttle_time", "rebalance.duration", "process.latency"}, metric):
+		d.side = consumerSide
+	case metric == "consume.lag_time" || metric == "consume.drain_time" || strings.HasPrefix(metric, "reply.missing"):
 		d.side = consumerSide
 	case metric == "e2e.latency" || metric == "reply.latency":
 		d.side = consumerSide

@@ -20,10 +20,8 @@ const (
 	outlierFactor = 3
 	// minRecords is how many records make a partition's or a broker's mean worth comparing.
 	minRecords = 20
-	// A group's lag must grow for this long to show that it is too slow. The lag of a watched group also grows between
-	// its commits, which are 5 s apart by default.
-	minLagGrowth        = 2 * time.Second
-	minWatchedLagGrowth = 12 * time.Second
+	// A group's lag must grow for this long to show that it is too slow.
+	minLagGrowth = 2 * time.Second
 	// A shorter wait than this can cause the shortfall of a short run without showing that the cluster is saturated.
 	minSaturatedWait = 500 * time.Millisecond
 )
@@ -251,7 +249,7 @@ func (d *diagnosis) slowConsumer() (evidence string) {
 		return ""
 	}
 	var most int64
-	consider := func(key, name string, watched bool) {
+	consider := func(key, name string) {
 		rows := d.lagGrowth(key)
 		first, last := &rows[0], &rows[len(rows)-1]
 		growth, took := last.Lags[key]-first.Lags[key], time.Duration(last.TNs-first.TNs).Round(time.Second)
@@ -265,9 +263,6 @@ func (d *diagnosis) slowConsumer() (evidence string) {
 		}
 		// A consumer that received nothing may have been starved by the cluster.
 		steady := took >= minLagGrowth && 3*idle < len(rows)
-		if watched {
-			steady = took >= minWatchedLagGrowth
-		}
 		if steady && growth > max(most, minRecords, written/100, first.Lags[key]/2) {
 			most = growth
 			evidence = fmt.Sprintf("a slow consumer: the lag of %s grew by %s for %s, to %s records, while the cluster acknowledged %s",
@@ -277,12 +272,7 @@ func (d *diagnosis) slowConsumer() (evidence string) {
 	}
 	for _, f := range d.consumers() {
 		if !f.Plan.Late {
-			consider(cmp.Or(f.Plan.Group, f.Plan.Topic.Name), workload.ConsumerName(f.Plan), false)
-		}
-	}
-	for _, w := range d.ev.plan.Watch {
-		if d.symptom.Group == w.Group || d.symptom.Metric == "reply.latency" {
-			consider(w.Group, "group "+w.Group, true)
+			consider(cmp.Or(f.Plan.Group, f.Plan.Topic.Name), workload.ConsumerName(f.Plan))
 		}
 	}
 	return evidence

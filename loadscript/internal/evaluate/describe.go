@@ -78,11 +78,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		at += st.Duration
 	}
 	for _, w := range c.Plan.Watch {
-		line := "watch group " + w.Group
-		if w.Topic != "" {
-			line += " in topic " + w.Topic
-		}
-		r.Flows = append(r.Flows, line)
+		r.Flows = append(r.Flows, "watch "+w.Describe(c.Plan.Drain))
 	}
 	return r
 }

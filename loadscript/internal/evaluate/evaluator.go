@@ -62,9 +62,10 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
 		}
 		ev.addImplied(r, ev.outcome.Interrupted)
+		ev.impliedDrain(r)
 		ev.replies(r)
 	}
-	notes, findings := ev.watchedGroups(r.Series)
+	notes, findings := ev.watchedGroups(r)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
 	r.Notes = append(r.Notes, ev.encodingNotes(r.Validity)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -26,8 +27,8 @@ type Outcome struct {
 
 	Topics    []Topic // in script order
 	Consumers Consumers
-	Watched   map[string]GroupLag // only groups that could be measured
-	Replies   reply.Result        // for a scenario with replies(…)
+	Watched   map[string]watch.Result // only groups that could be measured
+	Replies   reply.Result            // for a scenario with replies(…)
 
 	ShareGroups []ledger.ShareVerdict // in script order
 
@@ -65,12 +66,13 @@ type Consumers []Consumer
 // Rebalance is one rebalance of a group. Took is -1 while it is in progress.
 type Rebalance struct{ At, Took time.Duration }
 
-// GroupLag is the last and the maximum lag of a watched group.
-type GroupLag struct{ Last, Max int64 }
-
-// catchUpTimes returns how long each flow took to read its backlog. known is false if one has not finished.
-func (fs Consumers) catchUpTimes() (list []time.Duration, known bool) {
+// catchUpTimes returns how long each flow of a group, or of all if group is empty, took to read its backlog.
+// known is false if one has not finished.
+func (fs Consumers) catchUpTimes(group string) (list []time.Duration, known bool) {
 	for _, f := range fs {
+		if group != "" && f.Plan.Group != group {
+			continue
+		}
 		took := f.CatchUp
 		if took == 0 {
 			return nil, false
@@ -120,35 +122,4 @@ func (fs Consumers) rebalanceTimes(group string, w workload.Window) (list []time
 		}
 	}
 	return list
-}
-
-// watchedGroups returns a note on each watched group's lag, and a finding for each group that could not be measured.
-func (ev *Evaluator) watchedGroups(rows []report.Second) (notes []string, findings []report.Finding) {
-	for _, g := range ev.plan.Watch {
-		if s, ok := ev.outcome.Watched[g.Group]; ok {
-			// use the samples that a threshold uses, so that both give the same maximum
-			lag := newAggregate("consume.lag", "max", "", g.Group)
-			for _, row := range rows {
-				lag.add(measure.Sample{Second: row}, ev.schedule.Measured())
-			}
-			if !lag.empty() {
-				s.Max = int64(lag.max)
-			}
-			notes = append(notes, fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end",
-				g.Group, plan.FormatCount(s.Max), plan.FormatCount(s.Last)))
-			continue
-		}
-		f := report.Finding{Name: "group " + g.Group + " is watched", Required: "committed offsets on this cluster", Measured: "none"}
-		if loaded := ev.plan.WrittenTopics(); g.Topic != "" {
-			f.Required = "committed offsets for topic " + g.Topic
-		} else if len(loaded) > 0 {
-			f.Required = "committed offsets for topic " + loaded[0]
-			if len(loaded) > 1 {
-				f.Required += " or another loaded topic"
-			}
-			f.Measured = "none; check that its consumers are running, or name the topic that it reads with watch(…, topic = …)"
-		}
-		findings = append(findings, f)
-	}
-	return notes, findings
 }

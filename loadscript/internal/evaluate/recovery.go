@@ -43,6 +43,8 @@ type faultTracker struct {
 	recovered bool
 	loaded    bool          // load was offered after the fault
 	next      *report.Event // the fault that began before recovery, if any
+	// active holds the parts of the user's application that have worked since the fault: see baseline.active.
+	active map[string]bool
 }
 
 // observe checks a row against the baseline once the fault has ended.
@@ -52,6 +54,14 @@ func (r *faultTracker) observe(row report.Second) {
 		return
 	}
 	r.loaded = r.loaded || row.Offered > 0
+	if r.active == nil {
+		r.active = map[string]bool{}
+	}
+	if begin >= r.event.EndNs { // An earlier row may show the application's last work before it stopped.
+		for _, part := range r.baseline.active(row) {
+			r.active[part] = true
+		}
+	}
 	if r.baseline.unknown != "" || !r.baseline.contains(row) {
 		r.inside = 0
 		return
@@ -59,7 +69,13 @@ func (r *faultTracker) observe(row report.Second) {
 	if r.inside++; r.inside == 1 {
 		r.since = max(begin, r.event.EndNs)
 	}
-	r.recovered = r.inside >= steadyRows
+	r.recovered = r.inside >= steadyRows && r.applicationWorks()
+}
+
+// applicationWorks reports whether all parts of the user's application, if there is one, have worked since the fault.
+func (r *faultTracker) applicationWorks() bool {
+	b := &r.baseline
+	return (!b.replies && len(b.watched) == 0) || len(r.active) > len(b.watched)
 }
 
 // endedWithLoad is the reason for an unknown recovery that does not invalidate a run.
@@ -78,7 +94,7 @@ func (r *faultTracker) result(others []report.Event, stalls []report.Silence) re
 		out.Unknown = r.baseline.unknown
 	case r.inside > 0 && !r.loaded && r.since == r.event.EndNs:
 		out.Unknown = endedWithLoad
-	case r.inside > 0:
+	case r.inside > 0 && r.applicationWorks():
 		from, since := r.event.EndNs, r.since
 		for _, q := range stalls { // a partition with little traffic does not show in the rate or the p99
 			if q.BeginNs >= r.event.TNs && q.BeginNs < r.since {

@@ -1,11 +1,13 @@
 package evaluate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -19,59 +21,112 @@ func (ev *Evaluator) replyStat(metric string, lo, hi int) float64 {
 		return float64(c.Missing)
 	case "reply.repeated":
 		return float64(c.Repeated)
+	case "reply.wrong":
+		return float64(c.Wrong)
+	case "reply.wrong_rate":
+		return float64(c.Wrong) / float64(max(c.Answered, 1))
 	}
 	return float64(c.Missing) / float64(max(c.Answered+c.Missing, 1))
 }
 
-// replies adds the totals, implied thresholds, validity finding and notes of a scenario with replies(…).
+// replyExamples returns the first failures that a metric counts, if it is a counter of replies.
+func (ev *Evaluator) replyExamples(metric string) []string {
+	e := &ev.outcome.Replies.Examples
+	return map[string][]string{"reply.missing": e.Missing, "reply.repeated": e.Repeated, "reply.wrong": e.Wrong}[strings.TrimSuffix(metric, "_rate")]
+}
+
+// addCount adds a sentence about n things to a list, unless n is 0.
+func addCount(list *[]string, n int64, noun, format string, a ...any) {
+	if n > 0 {
+		*list = append(*list, text.Plural(int(n), noun)+" "+fmt.Sprintf(format, a...))
+	}
+}
+
+// replies adds the totals, implied thresholds, validity findings and notes of a scenario with replies(…).
 func (ev *Evaluator) replies(r *report.Scenario) {
 	flow, got := ev.plan.Replies, &ev.outcome.Replies
 	if flow == nil {
 		return
 	}
 	all := reply.Sum(got.Slots)
-	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated,
-		Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending}
-	ev.impliedReplies(r, "reply.missing", func(c reply.Counts) int64 { return c.Missing })
-	ev.impliedReplies(r, "reply.repeated", func(c reply.Counts) int64 { return c.Repeated })
+	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated, Wrong: all.Wrong,
+		Filtered: got.Filtered, Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending}
+	r.Thresholds = append(r.Thresholds, ev.impliedReplies()...)
+	ev.outcome.Findings = append(ev.outcome.Findings, ev.replyFindings()...)
 
-	var untracked []string
-	add := func(list *[]string, n int64, noun, format string, a ...any) {
-		if n > 0 {
-			*list = append(*list, text.Plural(int(n), noun)+" "+fmt.Sprintf(format, a...))
-		}
-	}
-	add(&untracked, got.NoID, "request", "had no %s", flow.Request)
-	add(&untracked, got.ReusedID, "request", "reused the %s of another within the timeout", flow.Request)
-	add(&untracked, got.Overflow, "request", "exceeded the limit of %s awaiting a reply; lower the timeout",
-		plan.FormatCount(reply.MaxTracked))
-	f := report.Finding{Name: "requests tracked", Required: "all, each by a unique ID", Measured: "all", Pass: len(untracked) == 0}
-	if !f.Pass {
-		f.Measured = strings.Join(untracked, "; ")
-	}
-	ev.outcome.Findings = append(ev.outcome.Findings, f)
-
-	add(&r.Notes, got.Anonymous, "record", "in %s had no %s: check match and reply_match", flow.Topic, flow.Reply)
-	add(&r.Notes, got.Unmatched, "record",
+	addCount(&r.Notes, got.Anonymous, "record", "in %s had no %s: check match and reply_match", flow.Topic, flow.Reply)
+	addCount(&r.Notes, got.Unmatched, "record",
 		"in %s matched no request of the last %s: late replies, or replies to other clients", flow.Topic, plan.FormatDuration(flow.Timeout))
-	add(&r.Notes, got.Skipped, "request", "had the ID of an unanswered probe: not counted as answered or missing")
-	add(&r.Notes, got.Pending, "request", "still awaited a reply when the run stopped")
+	addCount(&r.Notes, got.Skipped, "request", "had the ID of an unanswered probe: not counted as answered or missing")
+	addCount(&r.Notes, got.Pending, "request", "still awaited a reply when the run stopped")
+	addCount(&r.Notes, got.Undecodable, "record", "could not be decoded: %s", got.DecodeError)
 }
 
-// impliedReplies adds a failed threshold if the count is above zero in a stage for which the script sets no limit.
-func (ev *Evaluator) impliedReplies(r *report.Scenario, metric string, count func(reply.Counts) int64) {
-	var n int64
-	for i, st := range ev.plan.Stages {
-		if !slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool {
-			return strings.HasPrefix(t.Metric, metric) && (t.During == "" || t.During == st.Name)
-		}) {
-			n += count(ev.outcome.Replies.Slots[i+1])
+// replyFindings checks that the counts of replies describe the application.
+func (ev *Evaluator) replyFindings() []report.Finding {
+	flow, got := ev.plan.Replies, &ev.outcome.Replies
+	var untracked []string
+	addCount(&untracked, got.NoID, "request", "had no %s", flow.Request)
+	addCount(&untracked, got.ReusedID, "request", "reused the %s of another within the timeout", flow.Request)
+	addCount(&untracked, got.Overflow, "request", "exceeded the limit of %s or %s awaiting a reply; lower the timeout",
+		plan.FormatCount(reply.MaxTracked), plan.FormatSize(reply.MaxSaved))
+	list := []report.Finding{{Name: "requests tracked", Required: "all, each by a unique ID",
+		Measured: cmp.Or(strings.Join(untracked, "; "), "all"), Pass: len(untracked) == 0}}
+	all := reply.Sum(got.Slots)
+	if got.Filtered > 0 && all.Answered+all.Missing+got.Pending == 0 {
+		list = append(list, report.Finding{Name: "requests that meet when", Required: "> 0", Measured: "0 of " + plan.FormatCount(got.Filtered)})
+	}
+	// A few undecodable replies are the application's fault, and count as missing or wrong.
+	if got.Undecodable > 0 && got.Undecodable >= all.Answered {
+		list = append(list, report.Finding{Name: "records decoded", Required: "most",
+			Measured: plan.FormatCount(got.Undecodable) + " failures: " + got.DecodeError})
+	}
+	return list
+}
+
+// impliedReplies returns a failed threshold for each counter that is above zero where the script sets no limit. A cold
+// application may be late in the warm-up, but not wrong.
+func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
+	for _, metric := range []string{"reply.missing", "reply.repeated", "reply.wrong"} {
+		limited := func(stage string) bool {
+			return slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool {
+				return strings.HasPrefix(t.Metric, metric) && (t.During == "" || t.During == stage)
+			})
+		}
+		var n float64
+		if metric == "reply.wrong" && !limited("") {
+			n = ev.replyStat(metric, 0, 1)
+		}
+		for i, st := range ev.plan.Stages {
+			if !limited(st.Name) {
+				n += ev.replyStat(metric, i+1, i+2)
+			}
+		}
+		if n > 0 {
+			list = append(list, report.Threshold{
+				Expr: metric + " <= 0", Value: n, Shown: plan.FormatCount(int64(n)), Examples: ev.replyExamples(metric),
+				Detail: "implied: every request gets exactly one correct reply unless the script sets a limit",
+			})
 		}
 	}
-	if n > 0 {
-		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: metric + " <= 0", Value: float64(n), Shown: plan.FormatCount(n),
-			Detail: "implied: every request gets exactly one reply unless the script sets a limit",
-		})
+	return list
+}
+
+// ReplyFailures lists why the replies fail a trial of a search, apart from its SLO. defective is set if overload does not
+// explain that.
+func (ev *Evaluator) ReplyFailures(r *report.Scenario) (failures []string, defective bool) {
+	if ev.plan.Replies == nil {
+		return nil, false
 	}
+	overloaded := len(maxrate.Overload(r, ev.plan.Duration())) > 0 || ev.outcome.Replies.Unmatched > 0
+	for _, t := range ev.impliedReplies() {
+		failures = append(failures, fmt.Sprintf("%s does not hold: %s", t.Expr, t.Shown))
+		defective = defective || !overloaded || !strings.HasPrefix(t.Expr, "reply.missing")
+	}
+	for _, f := range ev.replyFindings() {
+		if !f.Pass {
+			failures, defective = append(failures, f.Name+": "+f.Measured), true
+		}
+	}
+	return failures, defective
 }

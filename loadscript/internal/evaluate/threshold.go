@@ -36,7 +36,9 @@ func formatValue(unit plan.Unit, v float64) string {
 // Threshold evaluates one threshold. One that the monitor did not track is evaluated from r.Series.
 func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Threshold {
 	w := ev.monitor.tracker(t)
-	if w == nil {
+	if t.Metric == "consume.rate" && ev.plan.Watches(t.Group) {
+		w = ev.watchedRate(t)
+	} else if w == nil {
 		w = newTracker(ev.schedule, t)
 		for _, row := range r.Series {
 			w.observe(measure.Sample{Second: row})
@@ -83,9 +85,11 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 	case t.Metric == "recovery.time":
 		why = recoveryTimes(r, &out, t)
 		known = why == ""
+	case ev.plan.Watches(t.Group) && (t.Metric == "consume.catch_up" || t.Metric == "consume.drain_time"):
+		why = ev.watchedTime(&out, t)
 	case t.Metric == "consume.catch_up":
 		var times []time.Duration
-		if times, known = ev.withBacklog().catchUpTimes(); known {
+		if times, known = ev.withBacklog().catchUpTimes(t.Group); known {
 			longest(&out, t.Stat, times)
 		} else {
 			why = "the backlog was not fully read when the run ended"
@@ -98,6 +102,9 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		g := w.whole
 		if known = g.value(&out); known && tooSparse(g.missing, g.missing+g.width) {
 			why = fmt.Sprintf("it had no value for %.0f of %.0f s", g.missing, g.missing+g.width)
+		}
+		if t.Metric == "consume.lag" && w.final && !t.OutsideFaults { // A burst can end between two polls of a watched group.
+			out.Value = max(out.Value, float64(ev.outcome.Watched[t.Group].LoadEndLag))
 		}
 	case t.Metric == "errors.rate" && ev.allDropped(t.Topic, lo, hi):
 		why = "every record was dropped"
@@ -124,6 +131,9 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 	if out.Weak {
 		out.Detail = fmt.Sprintf("only %d samples: %s means little", out.Samples, t.Stat)
 	}
+	if !out.Pass {
+		out.Examples = ev.replyExamples(t.Metric)
+	}
 	if math.IsInf(out.Value, 0) {
 		out.Value = -1 // JSON has no infinity
 	}
@@ -149,7 +159,7 @@ func unmeasured(metric string) string {
 	if len(metric) > 7 && metric[:7] == "broker." {
 		return "no local broker process or /metrics endpoint reports it: let loadscript start the cluster, without --brokers"
 	}
-	if metric == "consume.lag" {
+	if m, _ := plan.LookupMetric(metric); m.Watched {
 		return "the group has no committed offsets to measure it from"
 	}
 	return "this engine does not measure it"
@@ -294,7 +304,7 @@ func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, kno
 		return float64(c.Dropped), true
 	case "late":
 		return float64(c.Late), true
-	case "reply.missing", "reply.missing_rate", "reply.repeated":
+	case "reply.missing", "reply.missing_rate", "reply.repeated", "reply.wrong", "reply.wrong_rate":
 		return ev.replyStat(metric, lo, hi), true
 	}
 	return 0, false

@@ -147,6 +147,7 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, w, acked)
 		st.ConsumeRate = ev.rate(r, w, delivered)
 	}
+	ev.watchedTotals(r)
 	r.Peaks = map[string]float64{}
 	for _, row := range r.Series {
 		r.Peaks["in_flight"] = max(r.Peaks["in_flight"], float64(row.InFlight))

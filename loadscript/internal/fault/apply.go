@@ -58,6 +58,20 @@ func (s *activeFault) changeMembers(ctx context.Context) error {
 	return s.engine.Members(ctx, s.fault.Group, s.fault.Join, s.fault.Leave)
 }
 
+func (s *activeFault) restartApplication(ctx context.Context) error {
+	if s.engine.Application == nil {
+		return errors.New("this run does not control the application")
+	}
+	evidence, err := s.engine.Application(ctx, s.fault.Group)
+	if err == nil && ctx.Err() != nil {
+		err = fmt.Errorf("waiting for the hook: %w; lengthen the run", context.Cause(ctx))
+	}
+	if err == nil {
+		s.evidence = evidence
+	}
+	return err
+}
+
 // end heals the fault and describes its observed effect.
 func (s *activeFault) end(ctx context.Context) (detail string, err error) {
 	for _, undo := range s.undo {

@@ -57,6 +57,8 @@ type Engine struct {
 	Members func(ctx context.Context, group string, join, leave int) error // adds and removes consumers; may be nil
 	// bootstrap addresses, which may be aliases of the brokers' own
 	Seeds []string
+	// Application restarts the user's application and says how it confirmed that. It may be nil.
+	Application func(ctx context.Context, group string) (evidence string, err error)
 
 	mu      sync.Mutex
 	stopped map[string]bool // guarded by mu; brokers that an injection has stopped and not yet restarted
@@ -96,7 +98,8 @@ func (e *Engine) Run(ctx context.Context, faults []plan.Fault, end time.Duration
 
 // overdue reports whether slow hooks have delayed an injection beyond the end of the load, which inject must report (F3).
 func (e *Engine) overdue(ctx context.Context, b Injection) bool {
-	return e.Hooks != nil && b.Fault.Exits() && errors.Is(context.Cause(ctx), ErrEnd) && b.At < e.Clock.Now()
+	hooked := (e.Hooks != nil && b.Fault.Exits()) || b.Fault.Scope() == plan.OnApplication
+	return hooked && errors.Is(context.Cause(ctx), ErrEnd) && b.At < e.Clock.Now()
 }
 
 // inject runs one injection from start to healing. It returns the broker that target.rolling() selected last.
@@ -133,7 +136,7 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 	}
 	until := b.Until + max(e.Clock.Now()-b.At, 0) // waiting for the target does not shorten the fault
 	event.Target = targets.String()
-	if b.Fault.Scope() == plan.OnGroup {
+	if b.Fault.Group != "" {
 		event.Target = "group " + b.Fault.Group
 	}
 	s := &activeFault{engine: e, fault: b.Fault, targets: targets}
@@ -157,8 +160,9 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 		detail += effect
 	}
 	over(detail)
+	hooked := len(s.starts) > 0 || (b.Fault.Scope() == plan.OnApplication && errors.Is(context.Cause(ctx), ErrEnd))
 	switch {
-	case err != nil && (ctx.Err() == nil || len(s.starts) > 0): // the end of the load does not interrupt a hook
+	case err != nil && (ctx.Err() == nil || hooked): // the end of the load does not interrupt a hook
 		fail("it could not be applied", errors.Join(err, healErr))
 	case errors.Is(healErr, errNoEffect):
 		fail("it had no effect", healErr)

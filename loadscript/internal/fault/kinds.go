@@ -19,6 +19,8 @@ var mechanisms = map[string]func(*activeFault, context.Context) error{
 	plan.FaultCorruptDisk:  (*activeFault).corruptDisks,
 	plan.FaultRollbackDisk: (*activeFault).snapshotDisks,
 	plan.FaultRebalance:    (*activeFault).changeMembers,
+
+	plan.FaultRestartApplication: (*activeFault).restartApplication,
 	plan.FaultSlowDisk: failpoint{
 		set: func(ctx context.Context, c Control, addr string, f *plan.Fault) (heal, error) {
 			return c.Disk(ctx, addr, f.Delay, false)

@@ -46,8 +46,8 @@ func Schedule(faults []plan.Fault, seed uint64, end time.Duration) [][]Injection
 
 // Name returns a short name of a fault in the script's terms: "kill leader(payments/0)".
 func Name(f *plan.Fault) string {
-	if f.Scope() == plan.OnGroup {
-		return f.Kind + " " + f.Group
+	if f.Scope() == plan.OnGroup || f.Scope() == plan.OnApplication {
+		return strings.TrimSpace(f.Kind + " " + f.Group)
 	}
 	name := f.Kind + " " + targetNames(f.Targets)
 	if len(f.To) > 0 {

@@ -28,7 +28,7 @@ func Overload(r *report.Scenario, hold time.Duration) (signs []string) {
 	if n := r.Totals.Dropped; n > 0 {
 		signs = append(signs, plan.FormatCount(n)+" records could not be sent in time")
 	}
-	limit := max(time.Duration(float64(hold)*catchUpFraction), minCatchUp)
+	limit := catchUpLimit(hold)
 	if took := catchUpTime(r, hold); took > limit {
 		signs = append(signs, fmt.Sprintf("took %s to catch up after the load ended, more than %s",
 			plan.FormatDuration(took.Round(10*time.Millisecond)), plan.FormatDuration(limit)))
@@ -39,7 +39,11 @@ func Overload(r *report.Scenario, hold time.Duration) (signs []string) {
 	if !r.Drain.Converged {
 		signs = append(signs, "the cluster did not converge: "+r.Drain.Detail)
 	}
-	return signs
+	return append(signs, ApplicationOverload(r, hold)...)
+}
+
+func catchUpLimit(hold time.Duration) time.Duration {
+	return max(time.Duration(float64(hold)*catchUpFraction), minCatchUp)
 }
 
 // Shortfall says how far the acknowledged rate stayed below the load, over the whole run or else in the first stage

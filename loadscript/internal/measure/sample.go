@@ -119,6 +119,9 @@ func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 		}
 		lag, ok := row.Lags[group]
 		return float64(lag), ok
+	case "consume.lag_time":
+		watched, ok := row.Watched[group]
+		return float64(watched.LagNs), ok
 	case "produce.throttle_time":
 		return float64(row.ProduceThrottleNs), true
 	case "consume.throttle_time":

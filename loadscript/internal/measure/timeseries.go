@@ -87,6 +87,7 @@ func mergeRows(a, b report.Second) report.Second {
 	m.Processed, m.Process = a.Processed+b.Processed, worse(a.Process, b.Process)
 	m.Replies, m.Reply = a.Replies.Plus(b.Replies), worse(a.Reply, b.Reply)
 	m.Topics, m.Groups = report.AddParts(a.Topics, b.Topics), report.AddParts(a.Groups, b.Groups)
+	m.Watched = report.AddWatched(a.Watched, b.Watched)
 	m.Brokers = nil
 	for _, y := range b.Brokers {
 		for _, x := range a.Brokers {

@@ -68,6 +68,9 @@ func checkSupported(found *problems, f *Fault, a Capabilities) {
 		if why := faultKinds[f.Kind].needs; why != "" {
 			msg, hint = msg+": it needs a StreamBus broker that the run starts itself, because "+why, "loadscript run --cluster local:1 …"
 		}
+		if f.Scope() == OnApplication {
+			msg, hint = "fault."+f.Kind+" needs a command that restarts your application", "loadscript run --hook application='docker restart billing' …"
+		}
 		found.add(f.Pos, "", msg, hint)
 		return
 	}

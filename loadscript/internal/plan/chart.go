@@ -292,7 +292,7 @@ func (s *Scenario) chartTotals(out *chartWriter) {
 		row(name, "%s", f.describe())
 	}
 	for _, w := range s.Watch {
-		row("watch", "%s", w.describe())
+		row("watch", "%s", w.Describe(s.Drain))
 	}
 	if s.Replies != nil {
 		row("replies", "%s", s.Replies.Describe())

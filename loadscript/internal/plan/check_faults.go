@@ -150,6 +150,8 @@ func (c *faultChecker) fault(f *Fault) {
 	case OnGroup:
 		c.rebalance(f)
 		return
+	case OnApplication:
+		return
 	case 0:
 		c.add(f.Pos, "", fmt.Sprintf("unknown fault %q", f.Kind), "fault.kill(target.random(), at = \"30s\")")
 		return

@@ -227,6 +227,8 @@ func (c *flowChecker) watch(s *Scenario) {
 			c.add(w.Pos, "group", fmt.Sprintf("group %q belongs to a consume(…) of this run: its lag is already measured", w.Group), "")
 		case slices.ContainsFunc(s.Watch[:i], func(b Watch) bool { return b.Group == w.Group }):
 			c.add(w.Pos, "group", fmt.Sprintf("group %q is already watched", w.Group), "")
+		case w.NoDrain && s.Searches():
+			c.add(w.Pos, "drain", "find_max_rate(…) must wait for the group between its rates", fmt.Sprintf("watch(%q)", w.Group))
 		}
 	}
 }

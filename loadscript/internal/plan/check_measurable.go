@@ -26,8 +26,12 @@ func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
 	case len(s.Produce) == 0 && s.PeakRate() == 0 && (latency || (throughput && !m.Reads)):
 		return fmt.Sprintf("it covers only the scenario's own records, and %q has no producer", s.Name),
 			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`
-	case m.Groups && m.Name != "consume.lag" && s.Watches(t.Group) && len(readers) == 0:
-		return fmt.Sprintf("watch(%q) measures only the group's lag", t.Group), fmt.Sprintf(`"consume.lag.max{group=%s} < 50k"`, t.Group)
+	case m.Groups && s.Watches(t.Group):
+		return s.unmeasurableFromCommits(t, m)
+	case m.Watched && !m.Reads:
+		return "it needs the label of a watched group", `watch("billing") and "consume.lag_time.max{group=billing} < 10s"`
+	case m.Backlog && t.Group != "" && noReader(func(f Consume) bool { return s.CatchesUp(&f) }):
+		return fmt.Sprintf("group %q starts without a backlog", t.Group), `consume("orders", group = "g", start_after = "30s")`
 	case m.Writes && len(s.Processes()) > 0 && noReader(func(f Consume) bool { return f.Process != nil }):
 		return fmt.Sprintf("group %q has no process(…)", t.Group), `"e2e.latency.p99 < 1s"`
 	case m.Name == "e2e.latency" && noReader(s.measuresEndToEnd):
@@ -36,6 +40,23 @@ func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
 		return fmt.Sprintf("a record counts in the stage in which it was due, and stage %q sends none", t.During), ""
 	case t.Window > 0 && slices.Equal(m.Stats, longestStats):
 		return "it has no value per second, which window needs", fmt.Sprintf("%q", t.Expr)
+	}
+	return "", ""
+}
+
+// unmeasurableFromCommits is unmeasurable for a threshold on a watched group.
+func (s *Scenario) unmeasurableFromCommits(t *Threshold, m Metric) (why, example string) {
+	once := m.Name == "consume.catch_up" || m.Name == "consume.drain_time"
+	switch {
+	case !m.Watched || t.Topic != "":
+		return fmt.Sprintf("watch(%q) sees only the group's commits; replies(…) measures the latency through an application", t.Group),
+			fmt.Sprintf(`"consume.lag_time.max{group=%s} < 10s"`, t.Group)
+	case once && (t.Window > 0 || t.During != "" || t.OutsideFaults || t.Abort):
+		return "it has one value for the run, so window, during, outside_faults and abort do not apply", fmt.Sprintf("%q", t.Expr)
+	case m.Name == "consume.rate" && (t.OutsideFaults || t.Abort):
+		return "a watched group's rate is known only after its next commit, too late for outside_faults and abort", fmt.Sprintf("%q", t.Expr)
+	case m.Name == "consume.drain_time" && slices.ContainsFunc(s.Watch, func(w Watch) bool { return w.Group == t.Group && w.NoDrain }):
+		return "the run does not wait for a group with drain = False", fmt.Sprintf("watch(%q)", t.Group)
 	}
 	return "", ""
 }

@@ -54,6 +54,10 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		return
 	}
 	watched := m.Groups && c.s.Watches(t.Group)
+	if m.Watched && len(c.s.Consume) == 0 && len(c.s.Watch) > 0 && !watched {
+		c.add(t.Pos, "", t.Metric+" needs the label of a watched group", fmt.Sprintf(`"consume.lag.max{group=%s} < 50k"`, c.s.Watch[0].Group))
+		return
+	}
 	if m.Reads && len(c.s.Consume) == 0 && !watched {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer, and scenario %q has none", t.Metric, c.s.Name),
 			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
@@ -61,7 +65,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	if m.Writes && len(c.s.Consume) > 0 && len(c.s.Processes()) == 0 {
 		c.needsProcess(t.Pos, "", m)
 	}
-	if m.Backlog && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Late }) {
+	if m.Backlog && !watched && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Late }) {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a backlog, but the consumers of scenario %q start before its producers", t.Metric,
 			c.s.Name), `consume("orders", group = "g", start_after = "30s")`)
 	}

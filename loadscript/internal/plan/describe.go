@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/streambus/streambus/internal/text"
 )
@@ -37,7 +38,7 @@ func (f *Fault) describe() string {
 	if params := faultKinds[f.Kind].params; params != nil {
 		words = append(words, params(f)...)
 	}
-	return f.Kind + " " + strings.Join(words, ", ")
+	return strings.TrimSpace(f.Kind + " " + strings.Join(words, ", "))
 }
 
 func (t Target) describe() string {
@@ -162,11 +163,10 @@ func (k Key) describe() string {
 	}
 }
 
-func (w Watch) describe() string {
-	if w.Topic == "" {
-		return "group " + w.Group
-	}
-	return "group " + w.Group + ", topic " + w.Topic
+// Describe returns a line about the flow, for the plan and the report. drain is the scenario's.
+func (w Watch) Describe(drain time.Duration) string {
+	words := append([]string{"group " + w.Group}, wordIf(w.Topic != "", "topic "+w.Topic)...)
+	return strings.Join(append(words, wordIf(!w.NoDrain, "up to "+FormatDuration(drain)+" to drain")...), ", ")
 }
 
 func (c Consume) describe() string {

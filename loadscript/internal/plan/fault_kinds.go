@@ -25,6 +25,8 @@ const (
 	FaultRollbackDisk = "rollback_disk"
 	FaultRebalance    = "rebalance"
 	FaultRandom       = "random"
+
+	FaultRestartApplication = "restart_application"
 )
 
 // Scope is what a kind of fault acts on, and so what a run must control to apply it.
@@ -32,12 +34,13 @@ type Scope int
 
 // The scopes.
 const (
-	OnProcess   Scope = iota + 1 // a broker's process
-	OnLink                       // the proxied connections of a broker or a client
-	OnFailpoint                  // a broker's disk or clock, through StreamBus's failpoints
-	OnData                       // the files in a StreamBus data directory
-	OnGroup                      // the members of one of the script's groups
-	OnChoices                    // nothing itself: each occurrence is one of Fault.Choices
+	OnProcess     Scope = iota + 1 // a broker's process
+	OnLink                         // the proxied connections of a broker or a client
+	OnFailpoint                    // a broker's disk or clock, through StreamBus's failpoints
+	OnData                         // the files in a StreamBus data directory
+	OnGroup                        // the members of one of the script's groups
+	OnChoices                      // nothing itself: each occurrence is one of Fault.Choices
+	OnApplication                  // the user's application, through a hook
 )
 
 // faultKind defines a kind of fault. Package script has its arguments, and package fault its mechanism.
@@ -177,6 +180,10 @@ var faultKinds = map[string]faultKind{
 		detail: func(f *Fault) string {
 			return strings.Join(slices.Concat(wordIf(f.Leave > 0, fmt.Sprint(f.Leave, " leave")), wordIf(f.Join > 0, fmt.Sprint(f.Join, " join"))), ", ")
 		},
+	},
+	FaultRestartApplication: {
+		scope: OnApplication, instant: true,
+		params: func(f *Fault) []string { return wordIf(f.Group != "", "group "+f.Group) },
 	},
 	FaultRandom: {scope: OnChoices, instant: true},
 }

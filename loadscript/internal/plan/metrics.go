@@ -26,6 +26,7 @@ type Metric struct {
 	Backlog   bool     // needs consumers that begin with a backlog
 	Writes    bool     // needs a process(…) flow
 	Replies   bool     // needs a replies(…) flow
+	Watched   bool     // is measured for a watched group
 	Shares    bool     // needs a share_consume(…) flow
 	PerSecond bool     // has a per-second series, as trend() and steady() require
 	Doc       string
@@ -50,16 +51,20 @@ var metrics = []Metric{
 		Doc: "from the intended send time to delivery at a consumer"},
 	{Name: "produce.rate", Unit: UnitRate, Stats: rateStats, Bare: true, PerSecond: true, Topics: true,
 		Doc: "acknowledged records per second; min is the slowest whole second"},
-	{Name: "consume.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, PerSecond: true, Topics: true, Groups: true,
-		Doc: "delivered records per second; min is the slowest whole second"},
+	{Name: "consume.rate", Watched: true, Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, PerSecond: true, Topics: true, Groups: true,
+		Doc: "delivered records per second, or those that a watched group committed; min is the slowest whole second"},
 	{Name: "produce.bytes", Unit: UnitBytesRate, Stats: rateStats, Bare: true, Topics: true,
 		Doc: "bytes of acknowledged values per second"},
 	{Name: "consume.bytes", Unit: UnitBytesRate, Stats: rateStats, Bare: true, Reads: true, Topics: true, Groups: true,
 		Doc: "bytes of delivered values per second"},
-	{Name: "consume.lag", Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, PerSecond: true,
+	{Name: "consume.lag", Watched: true, Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, PerSecond: true,
 		Doc: "records between a consumer's position and the log end offset, including records from other producers and from before the run"},
-	{Name: "consume.catch_up", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, Backlog: true,
-		Doc: "time that consumers with start_after, or without producers, need to read their backlog and reach the log end; without a statistic, the slowest group's"},
+	{Name: "consume.lag_time", Watched: true, Unit: UnitDuration, Stats: []string{"max"}, Groups: true,
+		Doc: "watch(…): how long the group's oldest uncommitted record has been in the log"},
+	{Name: "consume.drain_time", Watched: true, Unit: UnitDuration, Bare: true, Groups: true,
+		Doc: "watch(…): from the end of the load until the group has committed all of it"},
+	{Name: "consume.catch_up", Watched: true, Groups: true, Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, Backlog: true,
+		Doc: "time that consumers with start_after, or without producers, need to read their backlog and reach the log end; without a statistic, the slowest group's; for a watched group, the longest time that it was behind"},
 	{Name: "process.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, Writes: true, PerSecond: true, Groups: true,
 		Doc: "process(…): from a record's first delivery to the commit of the transaction that processed it"},
 	{Name: "process.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, Writes: true, PerSecond: true,
@@ -76,6 +81,10 @@ var metrics = []Metric{
 		Doc: "replies(…): reply.missing as a fraction of the requests"},
 	{Name: "reply.repeated", Unit: UnitCount, Bare: true, Replies: true,
 		Doc: "replies(…): further replies to a request within the timeout; the default threshold is \"reply.repeated <= 0\""},
+	{Name: "reply.wrong", Unit: UnitCount, Bare: true, Replies: true,
+		Doc: "replies(…): replies that fail expect, or answer a request that when excludes; the default threshold is \"reply.wrong <= 0\""},
+	{Name: "reply.wrong_rate", Unit: UnitPercent, Bare: true, Replies: true,
+		Doc: "replies(…): reply.wrong as a fraction of the answered requests"},
 	{Name: "share.redeliveries", Unit: UnitCount, Bare: true, Shares: true, Groups: true,
 		Doc: "share_consume(…): deliveries after a record's first, warm-up included"},
 	{Name: "share.redelivery_rate", Unit: UnitPercent, Bare: true, Shares: true, Groups: true,

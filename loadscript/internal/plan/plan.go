@@ -162,11 +162,14 @@ type Consume struct {
 	Fetch      Fetch         `json:"fetch,omitzero"`
 }
 
-// Watch is an external consumer group. The run measures its lag and never modifies it.
+// Watch is an external consumer group. The run measures it from its commits and never modifies it.
 type Watch struct {
 	Pos   Pos    `json:"pos"`
 	Group string `json:"group"`
 	Topic string `json:"topic,omitempty"` // empty: every topic for which the group has committed offsets
+
+	// NoDrain keeps the run from waiting for the group after the load.
+	NoDrain bool `json:"no_drain,omitempty"`
 }
 
 // Commit is a group's offset commit policy.
@@ -425,7 +428,7 @@ type Fault struct {
 	Bandwidth   float64       `json:"bandwidth,omitempty"`       // bandwidth: bytes per second and direction
 	Skew        time.Duration `json:"skew_ns,omitempty"`         // clock_skew
 	Metadata    bool          `json:"metadata,omitempty"`        // corrupt_disk: also the metadata log
-	Group       string        `json:"group,omitempty"`           // rebalance
+	Group       string        `json:"group,omitempty"`           // rebalance, restart_application
 	Join        int           `json:"join,omitempty"`            // rebalance: members to add
 	Leave       int           `json:"leave,omitempty"`           // rebalance: members to remove
 	RejoinAfter time.Duration `json:"rejoin_after_ns,omitempty"` // rebalance: 0 = never rejoin

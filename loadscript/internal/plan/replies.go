@@ -17,14 +17,20 @@ type Replies struct {
 	Reply     Locator       `json:"reply"`   // of the same ID in a reply
 	Timeout   time.Duration `json:"timeout_ns"`
 	Isolation string        `json:"isolation"`
+
+	// Expect is what each reply must meet. Only the requests that meet When may be answered, and only the records of Topic
+	// that meet ReplyWhen are replies.
+	Expect    []Condition `json:"expect,omitempty"`
+	When      []Condition `json:"when,omitempty"`
+	ReplyWhen []Condition `json:"reply_when,omitempty"`
 }
 
 // MaxReplyTimeout is the highest latency that the histograms resolve.
 const MaxReplyTimeout = time.Minute
 
-// Locator says where a record carries a correlation ID.
+// Locator says where a record carries a correlation ID, or the part that a Condition tests.
 type Locator struct {
-	Kind string `json:"kind"`           // "key", "header", "field"
+	Kind string `json:"kind"`           // "key", "header", "field"; in a Condition also "value"
 	Name string `json:"name,omitempty"` // the header's name, or the field's path in a JSON value
 }
 
@@ -42,7 +48,33 @@ func (r *Replies) Describe() string {
 	if r.Reply != r.Request {
 		by += " in the request and " + r.Reply.String() + " in the reply"
 	}
-	return fmt.Sprintf("%s: requests in %s, matched by %s, timeout %s", r.Topic, r.To, by, FormatDuration(r.Timeout))
+	return fmt.Sprintf("%s: requests in %s, matched by %s, timeout %s", r.Topic, r.To, by, FormatDuration(r.Timeout)) +
+		describeConditions("only for requests with", r.When) + describeConditions("only records with", r.ReplyWhen) +
+		describeConditions("expecting", r.Expect)
+}
+
+func describeConditions(label string, list []Condition) (text string) {
+	separator := ", " + label + " "
+	for _, c := range list {
+		text, separator = text+separator+c.Expr, " and "
+	}
+	return text
+}
+
+// ChecksContent reports whether a reply can be wrong.
+func (r *Replies) ChecksContent() bool { return len(r.Expect)+len(r.When) > 0 }
+
+// NeedsRegistry reports whether the scenario reads a field of requests that only a schema registry lets it decode.
+func (s *Scenario) NeedsRegistry() bool {
+	r := s.Replies
+	if r == nil {
+		return false
+	}
+	readsField := r.Request.Kind == "field" || slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part.Kind == "field" }) ||
+		slices.ContainsFunc(r.Expect, func(c Condition) bool { return c.Request.Kind == "field" })
+	return readsField && slices.ContainsFunc(s.Produce, func(p Produce) bool {
+		return p.Topic.Name == r.To && p.Value.Schema != nil && p.Value.Schema.Kind != "json"
+	})
 }
 
 const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header:id")`
@@ -78,10 +110,6 @@ func (c *flowChecker) replies(s *Scenario) {
 		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout),
 			FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
 	}
-	if s.Searches() {
-		c.add(r.Pos, "", "find_max_rate(…) does not wait for replies between its rates: raise the rate with steps(…) and read reply.latency by stage",
-			`stages = steps("1k/s", "10k/s", step = "1k/s", each = "30s")`)
-	}
 }
 
 // requestID rejects a flow whose records cannot carry a unique ID. The run detects the cases that depend on the values.
@@ -99,8 +127,8 @@ func (c *flowChecker) requestID(r *Replies, p *Produce) {
 				fmt.Sprintf("produce(%q, headers = {%q: gen.uuid()})", r.To, r.Request.Name))
 		}
 	case "field":
-		if p.Value.Kind == ValueBytes || p.Value.Schema != nil {
-			c.add(r.Pos, "match", fmt.Sprintf("matching by field needs JSON values in %q; for other formats, match by key or header", r.To),
+		if p.Value.Kind == ValueBytes {
+			c.add(r.Pos, "match", fmt.Sprintf("matching by field needs JSON values, or values with a schema, in %q; for other formats, match by key or header", r.To),
 				fmt.Sprintf(`produce(%q, value = gen.json({"id": gen.uuid()}))`, r.To))
 		}
 	}
@@ -112,6 +140,8 @@ func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
 	case !m.Replies:
 	case c.s.Replies == nil:
 		c.add(pos, "", fmt.Sprintf("%s needs a replies(…), and scenario %q has none", m.Name, c.s.Name), repliesExample)
+	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.Replies.ChecksContent():
+		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["field:status == 'OK'"])`)
 	case sampled && !m.PerSecond:
 		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window, outside_faults or abort",
 			fmt.Sprintf(`threshold("%s <= 0", during = "peak")`, m.Name))

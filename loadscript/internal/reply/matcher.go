@@ -10,14 +10,21 @@
 package reply
 
 import (
+	"fmt"
 	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
 )
 
-// MaxTracked is the limit on tracked requests in a run. They take about 65 bytes each.
+// MaxTracked is the limit on tracked requests in a run.
 const MaxTracked = 2_000_000
+
+// MaxSaved is the limit on the bytes that unanswered requests keep for checks and examples.
+const MaxSaved = 256 << 20
+
+// maxExamples is how many examples each kind of failure gets.
+const maxExamples = 5
 
 // ID is the hash of a correlation ID. At MaxTracked requests, one lookup in 10^13 collides.
 type ID uint64
@@ -26,12 +33,13 @@ type ID uint64
 type Counts struct {
 	Answered, Missing int64 // requests
 	Repeated          int64 // replies after the first
+	Wrong             int64 // the part of Answered whose first reply failed a check
 }
 
 // Sum adds up the counts of several slots.
 func Sum(slots []Counts) (sum Counts) {
 	for _, c := range slots {
-		sum = Counts{sum.Answered + c.Answered, sum.Missing + c.Missing, sum.Repeated + c.Repeated}
+		sum = Counts{sum.Answered + c.Answered, sum.Missing + c.Missing, sum.Repeated + c.Repeated, sum.Wrong + c.Wrong}
 	}
 	return sum
 }
@@ -43,9 +51,43 @@ type Result struct {
 	Unmatched int64 // replies that came after the timeout or answer another client's request
 	Anonymous int64 // replies without an ID
 	Skipped   int64 // requests with the ID of an unanswered probe: a reply could belong to either
+	Filtered  int64 // requests that must not get a reply
+
+	// Undecodable counts the records whose fields could not be read, and DecodeError says why for the first.
+	Undecodable int64
+	DecodeError string
+
+	Examples Examples
 
 	// Requests that could not be tracked. Any of them makes the other figures unreliable.
 	NoID, ReusedID, Overflow int64
+}
+
+// Examples describes the first failures of each kind.
+type Examples struct{ Missing, Repeated, Wrong []string }
+
+// Request is a record that the run is about to send.
+type Request struct {
+	ID       []byte
+	Slot     int
+	Intended int64
+	// Filtered is set if the application must not answer.
+	Filtered bool
+	// Saved is passed to the check of the reply.
+	Saved []byte
+}
+
+// Reply is a record that the application wrote.
+type Reply struct {
+	ID        []byte
+	Partition int32
+	Offset    int64
+	// Check returns what is wrong with the reply, or "". It may be nil.
+	Check func(saved []byte) string
+}
+
+func (r *Reply) String() string {
+	return fmt.Sprintf("the reply to %s at partition %d, offset %d", quote(r.ID), r.Partition, r.Offset)
 }
 
 type state uint8
@@ -54,12 +96,16 @@ const (
 	pending state = iota
 	answered
 	cancelled
+	filtered
 )
 
 type request struct {
 	intended int64 // Unix nanoseconds
 	slot     int32
 	state    state
+	// While the request is pending, saved holds idLength bytes of its ID, and then Request.Saved.
+	idLength uint8
+	saved    string
 }
 
 // Matcher tracks requests and classifies replies. It is safe for concurrent use. Times are Unix nanoseconds.
@@ -72,6 +118,7 @@ type Matcher struct {
 	requests map[ID]request // guarded by mu, as below
 	order    []ID           // the keys of requests, oldest first
 	probes   map[ID]int     // unanswered probes
+	saved    int            // bytes in all requests
 	started  bool
 	result   Result
 }
@@ -112,9 +159,9 @@ func (m *Matcher) Start() {
 }
 
 // Request tracks a request. Call it before the send, because a reply may overtake the acknowledgement. It returns the
-// ID for Cancel, or 0 if the request cannot be tracked.
-func (m *Matcher) Request(id []byte, slot int, intended, now int64) ID {
-	key := m.hash(id)
+// ID for Cancel, or 0 if no reply is expected.
+func (m *Matcher) Request(r Request, now int64) ID {
+	key, id := m.hash(r.ID), r.ID[:min(len(r.ID), maxQuoted+1)]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.expire(now)
@@ -125,14 +172,22 @@ func (m *Matcher) Request(id []byte, slot int, intended, now int64) ID {
 	case len(id) == 0:
 		m.result.NoID++
 	case m.probes[key] > 0:
-		m.probes[key]++
+		if !r.Filtered {
+			m.probes[key]++
+		}
 		m.result.Skipped++
 	case reused:
 		m.result.ReusedID++
-	case len(m.order) >= m.limit:
+	case len(m.order) >= m.limit || m.saved > MaxSaved:
 		m.result.Overflow++
+	case r.Filtered:
+		m.requests[key], m.order = request{intended: r.Intended, slot: int32(r.Slot), state: filtered}, append(m.order, key)
+		m.result.Filtered++
 	default:
-		m.requests[key], m.order = request{intended: intended, slot: int32(slot)}, append(m.order, key)
+		saved := string(id) + string(r.Saved)
+		m.requests[key] = request{intended: r.Intended, slot: int32(r.Slot), idLength: uint8(len(id)), saved: saved}
+		m.order = append(m.order, key)
+		m.saved += len(saved)
 		m.result.Pending++
 		return key
 	}
@@ -144,19 +199,61 @@ func (m *Matcher) Cancel(key ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r, ok := m.requests[key]; ok && r.state == pending {
-		r.state = cancelled
-		m.requests[key] = r
+		m.settle(key, r, cancelled)
+	}
+}
+
+// settle gives a request its final state.
+func (m *Matcher) settle(key ID, r request, final state) {
+	if r.state == pending {
 		m.result.Pending--
+	}
+	m.saved -= len(r.saved)
+	r.state, r.saved = final, ""
+	m.requests[key] = r
+}
+
+// Undecodable counts a record whose fields could not be read.
+func (m *Matcher) Undecodable(topic string, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.result.Undecodable++
+	if m.result.DecodeError == "" {
+		m.result.DecodeError = fmt.Sprintf("in %s, %v", topic, err)
 	}
 }
 
 // Reply classifies a reply. If it is the first for a request, Reply returns that request's slot and the latency.
-func (m *Matcher) Reply(id []byte, now int64) (slot int, latency time.Duration, first bool) {
-	key := m.hash(id)
+func (m *Matcher) Reply(reply Reply, now int64) (slot int, latency time.Duration, first bool) {
+	r, first := m.match(&reply, now)
+	if !first {
+		return 0, 0, false
+	}
+	// The check may wait for a schema registry, so it runs without the lock that producers need.
+	var wrong string
+	if r.state == filtered {
+		wrong = "expected no reply, because the request does not meet when"
+	} else if reply.Check != nil {
+		wrong = reply.Check([]byte(r.saved[r.idLength:]))
+	}
+	if wrong != "" {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.result.Slots[r.slot].Wrong++
+		if list := &m.result.Examples.Wrong; len(*list) < maxExamples {
+			*list = append(*list, reply.String()+": "+wrong)
+		}
+	}
+	return int(r.slot), time.Duration(now - r.intended), true
+}
+
+// match counts a reply. If it is the first for a request, match returns that request as it was before.
+func (m *Matcher) match(reply *Reply, now int64) (_ request, first bool) {
+	key := m.hash(reply.ID)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch r, tracked := m.requests[key]; {
-	case len(id) == 0:
+	case len(reply.ID) == 0:
 		m.result.Anonymous++
 	case m.probes[key] > 0:
 		m.probes[key]--
@@ -165,14 +262,15 @@ func (m *Matcher) Reply(id []byte, now int64) (slot int, latency time.Duration, 
 		m.result.Unmatched++
 	case r.state == answered:
 		m.result.Slots[r.slot].Repeated++
+		if list := &m.result.Examples.Repeated; r.slot > 0 && len(*list) < maxExamples {
+			*list = append(*list, reply.String()+" is a duplicate")
+		}
 	default:
-		r.state = answered
-		m.requests[key] = r
+		m.settle(key, r, answered)
 		m.result.Slots[r.slot].Answered++
-		m.result.Pending--
-		return int(r.slot), time.Duration(now - r.intended), true
+		return r, true
 	}
-	return 0, 0, false
+	return request{}, false
 }
 
 // Expire stops tracking the requests whose timeout has passed, and returns how many are still tracked.
@@ -194,10 +292,21 @@ func (m *Matcher) removeOldest() {
 	key := m.order[0]
 	if r := m.requests[key]; r.state == pending {
 		m.result.Slots[r.slot].Missing++
-		m.result.Pending--
+		if list := &m.result.Examples.Missing; r.slot > 0 && len(*list) < maxExamples {
+			*list = append(*list, fmt.Sprintf("the request %s, due at %s, got no reply within %s", quote([]byte(r.saved[:r.idLength])),
+				time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST"), time.Duration(m.timeout)))
+		}
+		m.settle(key, r, cancelled)
 	}
 	delete(m.requests, key)
 	m.order = m.order[1:]
+}
+
+// Reset discards the counts, for the next trial of a search. It keeps tracking the requests, whose replies may yet repeat.
+func (m *Matcher) Reset() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.result = Result{Slots: make([]Counts, len(m.result.Slots)), Pending: m.result.Pending}
 }
 
 // Result returns the counts so far.

@@ -11,20 +11,20 @@ func TestOutcomes(t *testing.T) {
 	m := NewMatcher(2, 100, 10)
 	m.Probe([]byte("answered")) // both have the ID of a later request
 	m.Probe([]byte("slow probe"))
-	if m.Reply([]byte("answered"), 0); m.PendingProbes() != 1 {
+	if m.Reply(Reply{ID: []byte("answered")}, 0); m.PendingProbes() != 1 {
 		t.Errorf("%d pending probes, want 1", m.PendingProbes())
 	}
 	m.Start()
 	for _, id := range []string{"answered", "dropped", "late", "answered", "", "slow probe"} {
-		m.Request([]byte(id), 1, 10, 15)
+		m.Request(Request{ID: []byte(id), Slot: 1, Intended: 10}, 15)
 	}
-	m.Cancel(m.Request([]byte("rejected"), 1, 10, 15))
-	m.Request([]byte("warm-up"), 0, 50, 50)
-	if slot, latency, first := m.Reply([]byte("answered"), 110); slot != 1 || latency != 100 || !first {
+	m.Cancel(m.Request(Request{ID: []byte("rejected"), Slot: 1, Intended: 10}, 15))
+	m.Request(Request{ID: []byte("warm-up"), Slot: 0, Intended: 50}, 50)
+	if slot, latency, first := m.Reply(Reply{ID: []byte("answered")}, 110); slot != 1 || latency != 100 || !first {
 		t.Errorf("slot %d, latency %d, first %t; want the time since the intended send", slot, latency, first)
 	}
 	for id, now := range map[string]int64{"answered": 110, "late": 111, "foreign": 20, "slow probe": 20, "": 20} {
-		if _, _, first := m.Reply([]byte(id), now); first {
+		if _, _, first := m.Reply(Reply{ID: []byte(id)}, now); first {
 			t.Errorf("reply %q was measured", id)
 		}
 	}
@@ -32,7 +32,11 @@ func TestOutcomes(t *testing.T) {
 		t.Errorf("%d requests are tracked, want 1", tracked)
 	}
 	want := Result{Slots: []Counts{{}, {Answered: 1, Missing: 2, Repeated: 1}}, Pending: 1, Unmatched: 2, Anonymous: 1,
-		Skipped: 1, NoID: 1, ReusedID: 1}
+		Skipped: 1, NoID: 1, ReusedID: 1, Examples: Examples{
+			Missing: []string{`the request "dropped", due at 00:00:00.000 UTC, got no reply within 100ns`,
+				`the request "late", due at 00:00:00.000 UTC, got no reply within 100ns`},
+			Repeated: []string{`the reply to "answered" at partition 0, offset 0 is a duplicate`},
+		}}
 	if diff := cmp.Diff(want, m.Result()); diff != "" {
 		t.Error(diff)
 	}
@@ -54,10 +58,10 @@ func TestMemoryIsBounded(t *testing.T) {
 		m.Start()
 		for i := range int64(n) {
 			id := strconv.AppendInt(nil, i, 10)
-			if m.Request(id, 0, i, i); c.answer {
-				m.Reply(id, i)
+			if m.Request(Request{ID: id, Slot: 0, Intended: i}, i); c.answer {
+				m.Reply(Reply{ID: id}, i)
 			}
-			if len(m.requests) > limit || cap(m.order) > 4*limit {
+			if len(m.requests) > limit || cap(m.order) > 4*limit || m.saved > 5*limit {
 				t.Fatalf("%s: %d requests, queue capacity %d", name, len(m.requests), cap(m.order))
 			}
 		}

@@ -7,8 +7,8 @@ import (
 
 // Bottleneck explains why a scenario missed a threshold or did not sustain its load.
 type Bottleneck struct {
-	// Cause is "generator", "quota", "outage", "rejected", "rebalance", "hot_partition", "slow_broker", "slow_consumer",
-	// "cluster" or "unclear".
+	// Cause is "generator", "quota", "outage", "rejected", "application", "rebalance", "hot_partition", "slow_broker",
+	// "slow_consumer", "cluster" or "unclear".
 	Cause string `json:"cause"`
 	// Text is one sentence that names the bottleneck and gives the evidence.
 	Text string `json:"text"`
@@ -83,10 +83,10 @@ func (s *section) arrangePlots() {
 	}
 	failed := func(p plot) bool { return slices.ContainsFunc(strings.Fields(p.metrics), s.Fails) }
 	for _, p := range failedFirst([]plot{
-		{"rate", s.Writes || s.Reads, true, "produce.rate consume.rate process.rate errors.rate dropped"},
+		{"rate", s.Writes || s.Reads || len(s.Watched) > 0, true, "produce.rate consume.rate process.rate errors.rate dropped"},
 		{"reply", s.Replies != nil, true, "reply.latency"},
 		{"produce", s.Writes, true, "produce.latency produce.service_time produce.delay"},
-		{"replies", s.Replies != nil, true, "reply.missing reply.repeated"},
+		{"replies", s.Replies != nil, true, "reply.missing reply.repeated reply.wrong"},
 		{"bytes", s.Bytes, false, "produce.bytes consume.bytes"},
 		{"parts", s.PartSeries, false, ""},
 		{"partlatency", s.PartSeries, false, ""},
@@ -95,7 +95,8 @@ func (s *section) arrangePlots() {
 		{"process", s.Processes, false, "process.latency"},
 		{"throttle", s.Throttled, false, "produce.throttle_time consume.throttle_time"},
 		{"silences", len(s.Silences) > 0, false, "produce.unavailable"},
-		{"lag", s.Reads || s.Lagged, s.LagFirst, "consume.lag consume.catch_up rebalance converged"},
+		{"lag", s.Reads || s.Lagged, s.LagFirst, "consume.lag. consume.catch_up consume.drain_time rebalance converged group"},
+		{"lagtime", len(s.Watched) > 0, true, "consume.lag_time"},
 		{"inflight", s.Writes, false, ""},
 		{"cpu", true, false, "broker.cpu generator.cpu"},
 		{"memory", s.Memory, false, "broker.memory generator.memory"},

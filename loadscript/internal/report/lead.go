@@ -26,6 +26,7 @@ func leadCards(s *Scenario) (list []card) {
 	if s.Replies != nil {
 		list = append(list, replyCards(s)...)
 	}
+	list = append(list, watchedCards(s)...)
 	list = append(list, shareCards(s)...)
 	if c, ok := catchUpCard(s); ok {
 		list = append(list, c)
@@ -102,11 +103,15 @@ func replyCards(s *Scenario) (list []card) {
 		list = append(list, c)
 	}
 	r := s.Replies
+	wrong := card{"Wrong replies", "not checked", "replies(…) has no expect", "weak"}
+	if s.checksReplies() {
+		wrong = card{"Wrong replies", formatCount(r.Wrong), "of " + formatCount(r.Answered) + " replies", s.classOf("reply.wrong", "")}
+	}
 	return append(list,
 		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests",
 			s.classOf("reply.missing", "")},
 		card{"Repeated replies", formatCount(r.Repeated), "and " + formatCount(r.Unmatched) + " late or unmatched",
-			s.classOf("reply.repeated", "")})
+			s.classOf("reply.repeated", "")}, wrong)
 }
 
 // catchUpCard shows the flow that finished its backlog last, or one that did not finish.
@@ -151,9 +156,15 @@ func lagCard(s *Scenario) card {
 			}
 		}
 	}
+	for _, g := range s.Watched { // Their rows hold the peak of each second.
+		last[g.Group] = g.LastLag
+		if g.MaxLag > most {
+			worst, most = g.Group, g.MaxLag
+		}
+	}
 	if most < 0 {
 		return card{"Peak lag", "–", "not measured", s.classOf("consume.lag", "weak")}
 	}
 	return card{"Peak lag", formatCount(most), "records, in " + worst + "; " + formatCount(last[worst]) + " at the end",
-		s.classOf("consume.lag", "")}
+		s.classOf("consume.lag.", "")}
 }

@@ -136,6 +136,7 @@ type Scenario struct {
 	Error       string                `json:"error,omitempty"`
 	Totals      Totals                `json:"totals"`
 	Replies     *Replies              `json:"replies,omitempty"`   // with replies(…)
+	Watched     []WatchedGroup        `json:"watched,omitempty"`   // with watch(…)
 	CatchUps    []CatchUp             `json:"catch_ups,omitempty"` // consumers that began with a backlog
 	Metrics     []Metric              `json:"metrics"`
 	Drain       Drain                 `json:"drain"`
@@ -307,6 +308,9 @@ type Threshold struct {
 	Detail  string  `json:"detail,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"` // Value is only a lower bound, which passes no upper limit
 	Skipped bool    `json:"skipped,omitempty"`  // the run could not evaluate it, as Detail explains; Pass is false
+
+	// Examples describes the first replies that failed the threshold.
+	Examples []string `json:"examples,omitempty"`
 }
 
 // Failed reports whether the threshold was evaluated and did not pass.
@@ -485,6 +489,8 @@ type Second struct {
 
 	Topics map[string]PartSecond `json:"topics,omitempty"` // acknowledged, for some of the topics in Scenario.Parts
 	Groups map[string]PartSecond `json:"groups,omitempty"` // delivered, likewise
+
+	Watched map[string]WatchedSecond `json:"watched,omitempty"` // by group
 }
 
 // PartSecond is one topic's or group's share of a Second.

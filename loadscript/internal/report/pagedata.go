@@ -36,6 +36,8 @@ type plotData struct {
 	Heat     *heatData    `json:"heat"`
 	HeatMaps []heatMap    `json:"heatMaps"`
 	Bucket   float64      `json:"bucket"` // seconds per point if downsampled, otherwise 0
+
+	Watched []watchedData `json:"watched"`
 }
 
 type span struct {
@@ -110,6 +112,7 @@ func newPlotData(s *Scenario, points int) plotData {
 			d.Series = append(d.Series, namedData{c.key, column(rows, c.digits, c.of)})
 		}
 	}
+	d.Watched = newWatchedData(s, rows)
 	d.lags(rows)
 	d.parts(rows)
 	d.brokers(rows)
@@ -293,6 +296,7 @@ var replyColumns = []plotColumn{
 	{"answered", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Answered)) }},
 	{"missing", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Missing)) }},
 	{"repeated", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Repeated)) }},
+	{"wrong", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Wrong)) }},
 	{"rn", 3, func(r *Second) float64 { return float64(r.Reply.N) }},
 	{"r50", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.P50Ns) }},
 	{"r99", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.P99Ns) }},
@@ -413,6 +417,7 @@ func (r *Second) add(next *Second) {
 		max(r.ConsumeThrottleNs, next.ConsumeThrottleNs)
 	r.Replies, r.Reply = r.Replies.Plus(next.Replies), worst(r.Reply, next.Reply)
 	r.Topics, r.Groups = AddParts(r.Topics, next.Topics), AddParts(r.Groups, next.Groups)
+	r.Watched = AddWatched(r.Watched, next.Watched)
 	for g, n := range next.Lags {
 		if r.Lags == nil {
 			r.Lags = map[string]int64{}

@@ -236,7 +236,7 @@ func checks(s *Scenario) (list []check) {
 		}
 	}
 	for i, t := range s.Thresholds {
-		c := check{"threshold", s.ThresholdName(i), t.Shown, t.Detail, class(t.Pass), nil}
+		c := check{"threshold", s.ThresholdName(i), t.Shown, t.Detail, class(t.Pass), t.Examples}
 		if t.Skipped {
 			c.Class = "info"
 		}

@@ -110,6 +110,7 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	t.recoveries(s)
 	t.probes(s)
 	t.totals(s)
+	t.watched(s)
 	if !s.consumerOnly() {
 		t.latencies(s)
 		t.stages(s)
@@ -164,7 +165,7 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	list.Rows = append(list.Rows, shareRows(s)...)
 	if r := s.Replies; r != nil {
-		list.Add("answered", formatCount(r.Answered), r.summary())
+		list.Add("answered", formatCount(r.Answered), r.summary(s.checksReplies()))
 	}
 	if !s.consumerOnly() {
 		list.Add("errors", plan.FormatPercent(n.ErrorsRate), n.errorKinds())

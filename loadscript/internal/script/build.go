@@ -224,7 +224,20 @@ func buildProcess(c *call) (any, error) {
 }
 
 func buildWatch(c *call) (any, error) {
-	return flow{watch: &plan.Watch{Pos: c.pos, Group: arg[string](c, "group"), Topic: arg[string](c, "topic")}}, nil
+	return flow{watch: &plan.Watch{Pos: c.pos, Group: arg[string](c, "group"), Topic: arg[string](c, "topic"),
+		NoDrain: !arg[bool](c, "drain")}}, nil
+}
+
+// labelWatchedGroup lets thresholds omit the label of a watched group, if they can mean no other consumer.
+func labelWatchedGroup(s *plan.Scenario) {
+	for _, list := range [][]plan.Threshold{s.Thresholds, s.SLO()} {
+		for i, t := range list {
+			m, _ := plan.LookupMetric(t.Metric)
+			if m.Watched && t.Group == "" && len(s.Watch) == 1 && (len(s.Consume) == 0 || !m.Reads) {
+				list[i].Group = s.Watch[0].Group
+			}
+		}
+	}
 }
 
 func buildTxn(c *call) (any, error) {

@@ -162,6 +162,12 @@ func buildRebalance(c *call) (any, error) {
 	return f, nil
 }
 
+func buildRestartApplication(c *call) (any, error) {
+	f := faultValue{Fault: plan.Fault{Kind: plan.FaultRestartApplication, Pos: c.pos, Group: arg[string](c, "group")}}
+	addTimes(c, &f)
+	return f, nil
+}
+
 func buildRandomFault(c *call) (any, error) {
 	f := faultValue{Fault: plan.Fault{Kind: plan.FaultRandom, Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))},
 		choices: arg[[]faultValue](c, "choices")}

@@ -183,14 +183,17 @@ var scenarioTables = []*Builtin{
 	},
 	{
 		Name: "watch", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildWatch,
-		Doc: "Measures the lag of an external consumer group. The run never joins the group, so lag is based on its " +
-			"committed offsets. A threshold selects it by label: consume.lag.max{group=billing} < 50k. The run is invalid " +
+		Doc: "Measures your application's consumer group from its committed offsets, without joining it. Thresholds use consume.rate, " +
+			"consume.lag, consume.lag_time, consume.catch_up and consume.drain_time. They select the group by label, as in " +
+			"consume.lag.max{group=billing} < 50k, unless it is the only consumer. The run is invalid " +
 			"if the group has no committed offset in a topic that the scenario writes, or in topic if that is given.",
 		Example: `watch("billing")`,
 		Params: []Param{
 			{Name: "group", Type: typeName, Doc: "consumer group"},
 			{Name: "topic", Type: optional(typeName), Default: starlark.None,
 				Doc: "measure lag only on this topic; None: on every topic with committed offsets", Example: `"orders"`},
+			{Name: "drain", Type: typeBool, Default: starlark.True, Example: "False",
+				Doc: "wait until the group has committed the load, and fail if that takes longer than the scenario's drain"},
 		},
 	},
 	shareConsumeTable,

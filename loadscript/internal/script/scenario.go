@@ -49,6 +49,7 @@ func buildScenario(c *call) (any, error) {
 	addReplies(c, &s)
 	addInvariants(c, &s)
 	addThresholds(c, &s)
+	labelWatchedGroup(&s)
 	addFaults(c, &s)
 	if len(c.problems) == 0 && !c.broken {
 		c.s.scenarios = append(c.s.scenarios, s)

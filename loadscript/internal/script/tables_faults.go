@@ -78,6 +78,16 @@ var faultTables = []*Builtin{
 		},
 	},
 	{
+		Name: "fault.restart_application", Since: since, Max: 1, Returns: "a fault, for scenario(faults = …)", build: buildRestartApplication,
+		Doc:     "Restarts your own application with the command of --hook application=COMMAND.",
+		Example: `fault.restart_application("billing", at = "30s")`,
+		Params: []Param{
+			{Name: "group", Type: optional(typeName), Default: starlark.None, Example: `"billing"`,
+				Doc: "its consumer group, which the hook finds in $GROUP; the fault lasts until a new member joins it; None: until the hook exits"},
+			faultAt, faultEvery,
+		},
+	},
+	{
 		Name: "fault.random", Since: since, Max: 1, Returns: "a fault, for scenario(faults = …)", build: buildRandomFault,
 		Doc:     "Repeatedly injects a fault chosen at random from a list. The listed faults must not set at or every.",
 		Example: `fault.random([fault.kill(target.random(), restart_after = "10s"), fault.pause(target.random(), duration = "5s")], every = "1m")`,

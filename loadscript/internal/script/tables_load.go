@@ -149,6 +149,7 @@ var executorTables = []*Builtin{
 		Doc: "Searches for the highest rate that passes the thresholds. It doubles the rate from start until a threshold fails, then bisects " +
 			"to within the tolerance. The highest passing and the lowest failing rate are probed twice, and a third probe decides if they " +
 			"disagree. A probe with an incident is repeated, up to twice. A throttled probe fails, as does any rate above what the quota allowed. " +
+			"With watch(…) or replies(…), a probe also fails if your application falls behind. " +
 			"Consumers catch up between probes. If loadscript reaches its own limit first, the result is a lower bound.",
 		Example: `find_max_rate("produce.latency.p99 < 20ms", start = "10k/s", hold = "30s")`,
 		Params: []Param{

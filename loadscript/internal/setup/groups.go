@@ -108,7 +108,8 @@ func (g *Groups) resolve(ctx context.Context, sc *plan.Scenario) (notes []string
 }
 
 func (g *Groups) substituteNote(group, why string) string {
-	return fmt.Sprintf("group %s %s: this run does not join it and reads as group %s, starting from its committed offsets",
+	return fmt.Sprintf("group %s %s: this run does not join it and reads as group %s, starting from its committed offsets; "+
+		"to measure your own application, write watch(%[1]q) instead of consume(…)",
 		group, why, g.substitute(group))
 }
 

@@ -231,6 +231,7 @@
       if (!d.writes) series.length = values.length = 0;
       if (d.reads) { series.push(line("consumed", "b", v => v == null ? "–" : number(v) + "/s")); values.push(column(d, "delivered")); }
       if (present(column(d, "answered"))) { series.push(line("answered", d.reads ? "k7" : "b", rate)); values.push(column(d, "answered")); }
+      d.watched.forEach((g, i) => { series.push(line("group " + g.name, "k" + ((i + 3) % 8 + 1), rate)); values.push(g.rate); });
       [["errors", "errors", "d"], ["dropped", "dropped", "k5"]].forEach(([key, name, c]) => {
         const v = column(d, key);
         if (!v.some(v => v > 0)) return;
@@ -243,6 +244,7 @@
     replies(d, el) {
       /** @type {[string, string, number[]?][]} */
       const lines = [["missing", "d"], ["repeated", "k7", [5, 3]]];
+      if (column(d, "wrong").some(v => v > 0)) lines.push(["wrong", "k5"]);
       return resource(d, el, lines.map(([key, c, dash]) => line(key, c, rate, {width: 1.8, dash})), lines.map(([key]) => column(d, key)), number);
     },
     produce: (d, el) => percentiles(d, el, "p", "n"),
@@ -270,6 +272,7 @@
       if (!series.length) { series.push(line("lag", "k2", number, {width: 2})); values.push(column(d, "lag")); }
       return resource(d, el, series, values, number);
     },
+    lagtime: (d, el) => resource(d, el, d.watched.map((g, i) => line(g.name, "k" + (i % 8 + 1), latency, {width: 1.8})), d.watched.map(g => g.lagTime), latency),
     throttle(d, el) {
       const sides = [["producethrottle", "producers", "k1"], ["consumethrottle", "consumers", "k2"]].filter(([key]) => column(d, key).some(v => v > 0));
       return resource(d, el, sides.map(([, name, c]) => line(name, c, latency, {width: 1.8})), sides.map(([key]) => column(d, key)), latency);

@@ -24,6 +24,7 @@ interface PlotData {
   t: number[];
   series: Named[];
   lags: Named[];
+  watched: { name: string; rate: Values; lagTime: Values }[];
   parts: Part[];
   brokers: { name: string; series: Named[] }[];
   curves: { metric: string; stage: string; x: number[]; y: Values }[];

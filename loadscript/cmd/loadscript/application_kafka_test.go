@@ -1,0 +1,171 @@
+//go:build clients && e2e
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+var applicationRestarts = flag.Int("application.restarts", 10, "how many runs with a restart the correct applications must pass")
+
+// application is a program in testdata/applications. Its arguments are the brokers, a name, a version, and its capacity in
+// records per second. It reads NAME-in as group NAME, and writes NAME-out.
+type application struct {
+	brokers string
+	command []string
+	// name and dir are set by start.
+	name, dir string
+}
+
+// start runs a version until the test ends, and waits until it has joined its group.
+func (a application) start(t *testing.T, version string, capacity int) application {
+	a.name, a.dir = strings.Join(strings.Split(t.Name(), "/")[2:], "-"), t.TempDir()
+	client, err := kgo.NewClient(kgo.SeedBrokers(a.brokers))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	if created, err := admin.CreateTopics(t.Context(), 3, 1, nil, a.name+"-in", a.name+"-out"); err != nil || created.Error() != nil {
+		t.Fatal(err, created.Error())
+	}
+	args := slices.Concat(a.command[1:], []string{a.brokers, a.name, version, fmt.Sprint(capacity)})
+	process := supervise(t, a.dir, 0, exec.Command(a.command[0], args...))
+	for {
+		if g, _ := kclient.DescribeGroup(t.Context(), admin, a.name, ""); g.State == "Stable" {
+			return a
+		}
+		if !process.Running() {
+			t.Fatal("the application has exited")
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// run runs a scenario with the given arguments, and requires that it fails for the given reason alone, or for none.
+func (a application) run(t *testing.T, arguments, reason string) *report.Scenario {
+	t.Helper()
+	path := filepath.Join(a.dir, "test.star")
+	source := fmt.Sprintf(`name = %q
+crash = [fault.restart_application(at = "3s")]
+def invoices(timeout):
+    return replies(name + "-out", match = "field:id", reply_match = "field:order", timeout = timeout,
+        expect = ["field:total == request.field:amount"])
+scenario("billing", produce(name + "-in", key = gen.uuid(), value = {"id": gen.uuid(), "amount": gen.int(1, 500)}, linger = "100ms"), %s)`,
+		a.name, arguments)
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"run", path, "--brokers", a.brokers, "--quiet", "--format", "json", "--out", t.TempDir()}
+	if strings.Contains(arguments, "crash") {
+		args = append(args, "--hook", fmt.Sprintf(`application=kill -KILL "$(cat '%s/0.pid')"`, a.dir))
+	}
+	var stdout, stderr bytes.Buffer
+	code := execute(t.Context(), args, &stdout, &stderr)
+	var res report.Results
+	if err := json.Unmarshal(stdout.Bytes(), &res); err != nil || len(res.Scenarios) != 1 {
+		t.Fatalf("exit code %d, and no results: %v\n%s", code, err, &stderr)
+	}
+	t.Logf("%s: exit code %d %q %q", t.Name(), code, res.Verdict.Reasons, res.Bottlenecks())
+	// A busy machine can delay the generator, which says nothing about the application.
+	reasons := slices.DeleteFunc(slices.Clone(res.Verdict.Reasons), func(r string) bool { return strings.Contains(r, "invalid: generator") })
+	if len(reasons) != min(len(reason), 1) || !strings.Contains(strings.Join(reasons, ""), reason) {
+		_ = report.WriteVerdict(&stderr, &res, nil, false)
+		t.Errorf("want the reason %q:\n%s", reason, &stderr)
+	}
+	return &res.Scenarios[0]
+}
+
+const (
+	steadyLoad    = `watch(name), invoices("20s"), rate = "200/s", duration = "10s", drain = "20s"`
+	loadWithCrash = `watch(name), invoices("1m"), rate = "100/s", duration = "5s", faults = crash`
+	knownCapacity = 100
+)
+
+func (a application) test(t *testing.T) {
+	t.Parallel()
+	t.Run("at-least-once", a.testVersions)
+	t.Run("exactly-once", a.testRestarts)
+}
+
+func (a application) testVersions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ version, arguments, reason string }{
+		{"drops", steadyLoad, "reply.missing <= 0: 2"},
+		{"wrong", steadyLoad, "reply.wrong <= 0: 2"},
+		{"stops-committing", steadyLoad, "it made no commit in the last"},
+		{"duplicates", loadWithCrash, "reply.repeated <= 0"},
+	} {
+		t.Run(c.version, func(t *testing.T) { a.start(t, c.version, 5000).run(t, c.arguments, c.reason) })
+	}
+	t.Run("capacity", func(t *testing.T) {
+		a := a.start(t, "correct", knownCapacity)
+		for flow, slo := range map[string]string{"watch(name)": "consume.lag_time.max < 20s", `invoices("20s")`: "reply.latency.p99 < 20s"} {
+			s := a.run(t, fmt.Sprintf(`%s, executor = find_max_rate(%q, start = "63/s", hold = "12s")`, flow, slo), "")
+			t.Logf("%s: %.0f/s after %d trials", flow, s.MaxRate, len(s.Probes))
+			if math.Abs(s.MaxRate/knownCapacity-1) > 0.1 {
+				t.Errorf("want %d/s within 10 %%: %+v", knownCapacity, s.Probes)
+			}
+		}
+	})
+}
+
+func (a application) testRestarts(t *testing.T) {
+	t.Parallel()
+	a = a.start(t, "exactly-once", 5000)
+	for seed := range *applicationRestarts {
+		if s := a.run(t, fmt.Sprint(loadWithCrash, ", seed = ", seed+1), ""); s.Replies == nil || s.Replies.Answered != 500 {
+			t.Errorf("replies: %+v", s.Replies)
+		}
+	}
+}
+
+// A Kafka Streams application and a librdkafka service are tested on both kinds of broker. It takes about 12 minutes with
+// -parallel 8.
+func TestRealApplications(t *testing.T) {
+	const jars, python = "../../../bin/clients/kafka-4", "../../../bin/clients/python/bin/python3"
+	if _, err := os.Stat(jars); err != nil {
+		t.Skipf("%v: `make test-clients` fetches it", err)
+	}
+	classes := t.TempDir()
+	if out, err := exec.Command("javac", "-proc:none", "-cp", jars+"/*", "-d", classes, "testdata/applications/Billing.java").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	java := append(strings.Fields("java -Xmx200m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+launch.QuickJVM), "-cp", jars+"/*:"+classes, "Billing")
+	for _, o := range []cluster.Options{
+		{Kind: cluster.StreamBus, Binary: testenv.Program(t, "streambus")},
+		{Kind: cluster.Kafka, KafkaHome: jars, Config: []string{"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000"}},
+	} {
+		t.Run(o.Kind, func(t *testing.T) {
+			t.Parallel()
+			o.Nodes, o.Dir, o.Log = 1, testenv.MemDir(t), filepath.Join(t.TempDir(), "broker.log")
+			c, err := cluster.Start(t.Context(), o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { c.Stop() })
+			t.Run("streams", application{brokers: c.Addrs()[0], command: java}.test)
+			t.Run("librdkafka", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/billing.py"}}.test)
+		})
+	}
+}
