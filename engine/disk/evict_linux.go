@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -95,11 +96,40 @@ func residentPages(fd int, from, size int64) []byte {
 		return pages
 	}
 	defer func() { _ = unix.Munmap(mapped) }() // unmapping a mapping does not fail
-	_, _, _ = unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
+	if errno != 0 {
+		clearUncached(fd, from, pages)
+	}
 	for i := range pages {
 		pages[i] &= 1 // the other bits are reserved
 	}
 	return pages
+}
+
+// clearUncached replaces mincore(2), which systemd's @system-service filter refuses. It clears the bytes of pages for
+// each range in which cachestat(2) finds nothing.
+func clearUncached(fd int, from int64, pages []byte) {
+	if !ownsPageCache(fd) {
+		return
+	}
+	for step := range slices.Chunk(pages, int(evictStep/osPage)) {
+		r, stat := unix.CachestatRange{Off: uint64(from), Len: evictStep}, unix.Cachestat_t{}
+		if unix.Cachestat(uint(fd), &r, &stat, 0) != nil {
+			return
+		}
+		if stat.Cache == 0 {
+			clear(step)
+		}
+		from += evictStep
+	}
+}
+
+// ownsPageCache reports whether a file's cached pages are known to belong to its own inode. On a stacked file system,
+// such as overlayfs, they belong to the underlying file, and cachestat(2) may count none.
+func ownsPageCache(fd int) bool {
+	var stat unix.Statfs_t
+	return unix.Fstatfs(fd, &stat) == nil &&
+		slices.Contains([]uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC}, uint32(stat.Type))
 }
 
 // readAtLeast reads into p with one system call, because a direct read cannot continue at an unaligned end of the file.

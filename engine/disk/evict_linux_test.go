@@ -7,7 +7,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -47,4 +49,35 @@ func TestEvictComparesThePagesThatStay(t *testing.T) {
 	if _, err := Evict(stale, name, 10); err != nil {
 		t.Errorf("pages that can be evicted: error %v", err)
 	}
+}
+
+// Under a filter that refuses mincore, evicted ranges are not read again, and pinned pages are still compared.
+func TestResidentPagesWithoutMincore(t *testing.T) {
+	f := must[*os.File](t)(os.Create(filepath.Join(t.TempDir(), "f")))
+	defer func() { _ = f.Close() }()
+	fd := int(f.Fd())
+	if !ownsPageCache(fd) || unix.Cachestat(uint(fd), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0) != nil {
+		t.Skip("cachestat is not usable here")
+	}
+	runtime.LockOSThread() // The thread and its filter end with the test.
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_MINCORE, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	_, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)))
+	if errno != 0 {
+		t.Skip("no seccomp filter:", errno)
+	}
+	must[int](t)(f.WriteAt([]byte{1}, 2*evictStep))
+	pages := residentPages(fd, 0, 2*evictStep+1)
+	if first := bytes.IndexByte(pages, 1); first != len(pages)-1 {
+		t.Errorf("page %d of %d is the first that counts as cached, want the last", first, len(pages))
+	}
+	TestEvictComparesThePagesThatStay(t)
 }
