@@ -36,6 +36,7 @@ type Autopilot struct {
 	// A trigger starts an episode, which lasts beyond it until the plan is empty.
 	relieving, filling map[int32]bool
 	filled             map[int32]int64 // the broker epoch of each broker's last episode of filling
+	pinned             []meta.UUID     // the pinned topics of the last Observation
 
 	moves map[Partition]*progress // the reassignments in progress
 
@@ -105,6 +106,7 @@ func (a *Autopilot) Observe(r Policy, o Observation) (planDue bool) {
 	_, a.agenda.disabled = r.MayAct(o.Image)
 	a.trackMoves(o)
 	a.trackOutage(o, s, brokers)
+	a.trackReleases(o.Image)
 	a.trackReplicas(r, o, s)
 	a.trackTriggers(o, s, brokers)
 	if restoreAwaitsBalance(o.Image, brokers) {
@@ -173,6 +175,25 @@ func (a *Autopilot) trackOutage(o Observation, s AutopilotSettings, brokers []pl
 	}
 	if lasted(a.outage, s.Delay, o.Now) {
 		a.agenda.hold.State = Blocked
+	}
+}
+
+// trackReleases allows another episode of filling after a topic or an emptied broker is released, because the last
+// episode could not use it.
+func (a *Autopilot) trackReleases(i *meta.Image) {
+	for _, id := range a.pinned {
+		if t := i.ByID.Get(id); t != nil && !Pinned(t) {
+			clear(a.filled)
+		}
+	}
+	a.pinned = a.pinned[:0]
+	for t := range i.Topics.Values() {
+		if Pinned(t) {
+			a.pinned = append(a.pinned, t.ID)
+		}
+	}
+	for _, id := range i.EmptiedBrokers() {
+		delete(a.filled, id)
 	}
 }
 

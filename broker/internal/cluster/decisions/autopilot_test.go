@@ -683,3 +683,14 @@ func TestRecordRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestReleasedTopicIsBalanced(t *testing.T) {
+	c := newPiloted(t, "aaaa").topic("t", 12, 1, 2, 3)
+	c.apply([]meta.Change{meta.SetTopicSettings(meta.UUID{'t'}, map[string]string{BalanceKey: "false"})})
+	c.wantNoMoves(3 * testDelay)
+	c.apply([]meta.Change{meta.SetTopicSettings(meta.UUID{'t'}, nil)})
+	c.wantNoMoves(testDelay / 2)
+	c.run(2 * testDelay)
+	c.wantReplicas(4, 9, 9)
+	c.wantNoMoves(3 * testDelay)
+}
