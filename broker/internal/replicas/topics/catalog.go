@@ -33,12 +33,29 @@ type view struct {
 	byName   immutable.Map[string, *Topic]
 	byID     immutable.Map[meta.UUID, *Topic]
 	byMetric immutable.Map[string, string] // topic names that contain '.' or '_', by their names in metrics
+	byStem   immutable.Map[string, int]    // the number of topics with each stem; see HasStem
+}
+
+// countStem returns byStem after a topic is added (1) or removed (-1).
+func (v view) countStem(name string, delta int) immutable.Map[string, int] {
+	dot := strings.LastIndexByte(name, '.')
+	if dot < 0 || !strings.HasPrefix(name, "__") {
+		return v.byStem
+	}
+	stem := name[:dot]
+	if n := v.byStem.Get(stem) + delta; n > 0 {
+		return v.byStem.With(stem, n)
+	}
+	return v.byStem.Without(stem)
 }
 
 // with adds a topic, or replaces the one of that name.
 func (v view) with(t *Topic) view {
 	if old := v.byName.Get(t.Name); old != nil && old.ID != t.ID {
 		v = v.without(old)
+	}
+	if v.byName.Get(t.Name) == nil {
+		v.byStem = v.countStem(t.Name, 1)
 	}
 	v.byName, v.byID = v.byName.With(t.Name, t), v.byID.With(t.ID, t)
 	if strings.ContainsAny(t.Name, "._") {
@@ -48,7 +65,10 @@ func (v view) with(t *Topic) view {
 }
 
 func (v view) without(t *Topic) view {
-	return view{v.byName.Without(t.Name), v.byID.Without(t.ID), v.byMetric.Without(metricName(t.Name))}
+	if v.byName.Get(t.Name) != nil {
+		v.byStem = v.countStem(t.Name, -1)
+	}
+	return view{v.byName.Without(t.Name), v.byID.Without(t.ID), v.byMetric.Without(metricName(t.Name)), v.byStem}
 }
 
 func newCatalog(clustered bool) *Catalog {
@@ -124,15 +144,9 @@ func (c *Catalog) All() []*Topic {
 	return all
 }
 
-// ContainsFunc reports whether any topic satisfies f.
-func (c *Catalog) ContainsFunc(f func(*Topic) bool) bool {
-	for t := range c.view.Load().byName.Values() {
-		if f(t) {
-			return true
-		}
-	}
-	return false
-}
+// HasStem reports whether stem is what precedes the last period in some topic's name. Only names that begin with two
+// underscores are indexed, so that ordinary topics take no memory for it.
+func (c *Catalog) HasStem(stem string) bool { return c.view.Load().byStem.Get(stem) > 0 }
 
 // Offline counts the offline partitions. It takes no lock.
 func (c *Catalog) Offline() (n int) {
