@@ -84,15 +84,31 @@ func (l *Log) admitProducer(b batch.Batch) error {
 	return nil
 }
 
+// writeTime returns the time at which the producer of the next batch counts as having written. That is now, unless the
+// replica is catching up and the batch's timestamp is older too. Clients choose their timestamps, so even then the
+// producer is dated back only until it is no longer recent: its state stays unless new producers need the room. The
+// caller holds mu.
+func (l *Log) writeTime(b batch.Batch, now time.Time) time.Time {
+	if !l.replica.follows.Load() || !l.replica.catchingUp.Load() || b.MaxTimestamp() < 0 {
+		return now
+	}
+	// A short producer expiration must still leave the time for a retry.
+	spare := time.Duration(l.e.housekeeper.expiration.Load()) - MinProducerExpiration
+	earliest := now.Add(-min(spare, MinProducerExpiration)).UnixMilli()
+	return time.UnixMilli(min(max(b.MaxTimestamp(), earliest, l.state.Producers.LastWrite(b.ProducerID())), now.UnixMilli()))
+}
+
 // apply applies the next batch to the log's state, and counts its producer. The caller holds mu.
 func (l *Log) apply(b batch.Batch) (a txn.Aborted, aborted bool) {
 	if b.ProducerID() == batch.NoProducerID {
 		return l.state.Apply(b)
 	}
 	producers := &l.state.Producers
-	producers.SetTime(l.e.producers.now()) // the housekeeper's interval may exceed MinProducerExpiration
+	now := l.e.producers.now() // the housekeeper's interval may exceed MinProducerExpiration
+	producers.SetTime(l.writeTime(b, now))
 	before := producers.Len()
 	a, aborted = l.state.Apply(b)
+	producers.SetTime(now)
 	if added := producers.Len() - before; added != 0 {
 		l.e.producers.known.Add(int64(added))
 		if before == producer.MaxProducers && added < -1 {

@@ -99,3 +99,41 @@ func TestNewProducerWakesTheHousekeeper(t *testing.T) {
 		}
 	})
 }
+
+// A follower that becomes the leader knows every producer that it has copied. They give way to new ones only if both
+// the replica's lag and their timestamps show that they are old.
+func TestCopiedProducersGiveWayOnlyIfOld(t *testing.T) {
+	for name, x := range map[string]struct {
+		catchingUp      bool
+		age, expiration time.Duration
+		giveWay         bool
+	}{
+		"old batches":                 {true, 72 * time.Hour, 24 * time.Hour, true},
+		"recent batches":              {true, time.Minute, 24 * time.Hour, false},
+		"old timestamps in the ISR":   {false, 72 * time.Hour, 24 * time.Hour, false},
+		"a short producer expiration": {true, 72 * time.Hour, 3 * time.Minute, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := smallOptions(disk.NewMem(), "/d")
+				o.MaxProducers, o.ProducerExpiration, o.TidyInterval = 8, x.expiration, time.Second
+				l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{})
+				replicaOf(l).SetCatchingUp(x.catchingUp)
+				for id := range batch.ProducerID(8) {
+					builder := batch.Builder{ProducerID: id, Sequenced: true}
+					builder.Add(time.Now().Add(-x.age), nil, []byte("v"))
+					b := builder.Batch()
+					b.Stamp(batch.Offset(id), 3)
+					must(t, replicaOf(l).Receive(b, nil))
+				}
+				time.Sleep(2 * time.Minute)
+				wantDuplicate(t, l, producedBy(0, 0, false))
+				next, _ := flood(t, l, 8, 2)
+				time.Sleep(2 * time.Second)
+				if _, refused := flood(t, l, next, 6); refused == x.giveWay {
+					t.Errorf("new producers are refused: %t", refused)
+				}
+			})
+		})
+	}
+}

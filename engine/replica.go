@@ -49,6 +49,7 @@ type replicaState struct {
 	fence      atomic.Int32 // a batch.Epoch: older leaders may not append; stored under the log's lock
 	leads      atomic.Bool  // retention applies here
 	follows    atomic.Bool  // the last batch came from a leader
+	catchingUp atomic.Bool  // see SetCatchingUp
 	everywhere atomic.Int64 // see SetReplicatedEnd
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
@@ -71,6 +72,9 @@ func (x *replicaState) ceiling(ends *core.State) batch.Offset {
 
 // SetHighWatermark implements replicalog.Log.
 func (r replicaControl) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
+
+// SetCatchingUp implements replicalog.Log.
+func (r replicaControl) SetCatchingUp(on bool) { r.l.replica.catchingUp.Store(on) }
 
 // SetLeader implements replicalog.Log.
 func (r replicaControl) SetLeader(on bool) { r.l.replica.leads.Store(on) }

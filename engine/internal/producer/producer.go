@@ -113,6 +113,14 @@ func (t *Table) Epoch(id batch.ProducerID) (e batch.ProducerEpoch, known bool) {
 	return s.epoch, true
 }
 
+// LastWrite returns when a producer has last written, in Unix milliseconds, or 0 if that is unknown.
+func (t *Table) LastWrite(id batch.ProducerID) int64 {
+	if s := t.of[id]; s != nil {
+		return int64(s.seen) * 1000
+	}
+	return 0
+}
+
 // HasSequence reports whether a producer's next sequence is known. Otherwise any is accepted (I1).
 func (t *Table) HasSequence(id batch.ProducerID) bool {
 	s := t.of[id]

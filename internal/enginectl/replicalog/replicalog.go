@@ -26,6 +26,10 @@ type Log interface {
 	// and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
 	SetLeader(on bool)
 
+	// SetCatchingUp sets whether this replica is outside the ISR, so that the batches that it receives may be old. If their
+	// timestamps agree, their producers do not count as recent. It only stores a flag.
+	SetCatchingUp(on bool)
+
 	// Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
 	Cleaned() batch.Offset
 

@@ -64,6 +64,8 @@ func (p *Partition) LeaderUnreadable() bool {
 // for each batch. If buf is nil, the caller must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	defer f.reportEnd()
+	r := f.Role()
+	replicalog.Of(f.log).SetCatchingUp(!r.inSync(r.Self))
 	return Receive(f, epoch, batches, buf)
 }
 
