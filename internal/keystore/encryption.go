@@ -165,7 +165,7 @@ func (p *Bundle) decrypt(a pkix.AlgorithmIdentifier, data []byte, password passw
 	cipher.NewCBCDecrypter(block, iv).CryptBlocks(plain, data)
 	// The padding alone would pass a wrong password once in 256 times.
 	var value asn1.RawValue
-	pad, err := asn1.Unmarshal(plain, &value)
+	pad, err := unmarshalBER(plain, &value)
 	if err != nil || len(pad) == 0 || len(pad) > block.BlockSize() || bytes.Count(pad, []byte{byte(len(pad))}) != len(pad) {
 		return nil, errDecryption
 	}

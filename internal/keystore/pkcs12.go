@@ -38,7 +38,7 @@ type (
 		Content struct {
 			Type      asn1.ObjectIdentifier
 			Algorithm pkix.AlgorithmIdentifier
-			Data      []byte `asn1:"tag:0"`
+			Data      asn1.RawValue `asn1:"tag:0"`
 		}
 	}
 	bag struct {
@@ -75,7 +75,7 @@ func (b bag) attribute(oid string) []byte {
 	return nil
 }
 
-// isPKCS12 reports whether DER data begins like a PFX, with version 3.
+// isPKCS12 reports whether BER data begins like a PFX, with version 3.
 func isPKCS12(b []byte) bool {
 	at := 2
 	if len(b) > 1 && b[1] > 0x80 {
@@ -205,10 +205,10 @@ func (p *Bundle) openPKCS12(b []byte, password *password) (bags []bag, err error
 	var contents []contentInfo
 	// A MAC that does not parse would pass for an absent one, so the elements are counted.
 	var elements []asn1.RawValue
-	if _, err := asn1.Unmarshal(b, &elements); err != nil {
+	if _, err := unmarshalBER(b, &elements); err != nil {
 		return nil, err
 	}
-	if _, err := asn1.Unmarshal(b, &file); err != nil {
+	if _, err := unmarshalBER(b, &file); err != nil {
 		return nil, err
 	}
 	if _, err := asn1.Unmarshal(file.Safe.Content.Bytes, &safe); err != nil {
@@ -226,7 +226,7 @@ func (p *Bundle) openPKCS12(b []byte, password *password) (bags []bag, err error
 			return nil, err
 		}
 	}
-	if _, err := asn1.Unmarshal(safe, &contents); err != nil {
+	if _, err := unmarshalBER(safe, &contents); err != nil {
 		return nil, err
 	}
 	for _, c := range contents {
@@ -235,16 +235,13 @@ func (p *Bundle) openPKCS12(b []byte, password *password) (bags []bag, err error
 		case oidData:
 			_, err = asn1.Unmarshal(c.Content.Bytes, &plain)
 		case oidEncryptedData:
-			var e encryptedData
-			if _, err = asn1.Unmarshal(c.Content.Bytes, &e); err == nil {
-				plain, err = p.decrypt(e.Content.Algorithm, e.Content.Data, *password, true)
-			}
+			plain, err = p.decryptContent(c, *password)
 		default:
 			err = errAlgorithm
 		}
 		var more []bag
 		if err == nil {
-			_, err = asn1.Unmarshal(plain, &more)
+			_, err = unmarshalBER(plain, &more)
 		}
 		if err != nil {
 			return nil, err
@@ -252,6 +249,18 @@ func (p *Bundle) openPKCS12(b []byte, password *password) (bags []bag, err error
 		bags = append(bags, more...)
 	}
 	return bags, nil
+}
+
+func (p *Bundle) decryptContent(c contentInfo, password password) ([]byte, error) {
+	var e encryptedData
+	if _, err := asn1.Unmarshal(c.Content.Bytes, &e); err != nil {
+		return nil, err
+	}
+	data, err := implicitOctets(e.Content.Data)
+	if err != nil {
+		return nil, err
+	}
+	return p.decrypt(e.Content.Algorithm, data, password, true)
 }
 
 func (p *Bundle) checkMAC(m macData, content []byte, password password) error {
