@@ -164,7 +164,7 @@ func (c *Client) checkSeesAllTopics(ctx context.Context, from kmsg.Requestor) er
 		"or check only the topics that you can see with --waive topics", ErrUnsafeToStop, hidden)
 }
 
-// checkSeesProblems returns an error that wraps ErrUnsafeToStop if ACLs hide the brokers' problems from the caller.
+// checkSeesProblems returns an error that wraps ErrUnsafeToStop if ACLs may hide a relevant problem from the caller.
 func (c *Client) checkSeesProblems(ctx context.Context, nodes []Node) error {
 	id := nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.Controller })].ID
 	query, name := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeBroker, Keys: []string{problem.Key}}, brokerResource(id).Broker
@@ -172,9 +172,21 @@ func (c *Client) checkSeesProblems(ctx context.Context, nodes []Node) error {
 	if err != nil {
 		return c.explain("describe the brokers' problems", err)
 	}
-	if errors.Is(all[name].Err, kerr.ClusterAuthorizationFailed) {
-		return fmt.Errorf("%w: the state of the brokers' certificates and signing keys is unknown; get DESCRIBE_CONFIGS on the cluster, "+
-			"or skip that check with --waive health", ErrUnsafeToStop)
+	if !errors.Is(all[name].Err, kerr.ClusterAuthorizationFailed) {
+		return nil
+	}
+	for _, n := range nodes {
+		if n.State != "here" {
+			continue
+		}
+		values, err := brokerValues(ctx, retrying{c.kgo.Broker(int(n.ID))}, n.ID, problem.AffectsStopKey)
+		if err != nil {
+			return c.explain("describe the brokers' problems", err)
+		}
+		if deref(values[problem.AffectsStopKey].Value, "") != "false" { // An older release denies this request too.
+			return fmt.Errorf("%w: the state of the brokers' certificates and signing keys is unknown; get DESCRIBE_CONFIGS on the cluster, "+
+				"or skip that check with --waive health", ErrUnsafeToStop)
+		}
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func getCommand() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		settings, err := a.Settings(ctx, of, all, keys...)
+		settings, err := effectiveSettings(ctx, a, of, all, keys)
 		if !r.format.json { // show the bare name, so that the cell is one word
 			for i := range settings {
 				settings[i].Resource = cmp.Or(r.topic, r.group, r.broker)

@@ -125,7 +125,7 @@ A topic whose replication factor is not above min.insync.replicas rejects writes
 it, so it only causes a warning.
 
 The check fails if ACLs hide anything from it. It needs DESCRIBE and DESCRIBE_CONFIGS on the cluster and on every topic, or
---data-dir.
+--data-dir. DESCRIBE is enough on the cluster while every broker reports that it has no problem that affects the check.
 
 The answer reserves nothing, so stop one broker at a time. With --wait, the command gives up early if the cluster has no
 controller or does not respond for --timeout.`,

@@ -37,12 +37,15 @@ func versionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "version",
 		Short:   "Print the version, the commit and the supported Kafka API versions",
-		Long:    "Print the version and the commit. With --apis or in JSON, also print the supported Kafka API versions.",
+		Long:    "Print the version and the commit. With --apis, in a pipe or in JSON, also print the supported Kafka API versions.",
 		Example: "  streambus version\n  streambus version --apis\n  streambus version --json | jq -r .commit",
 		Args:    cobra.NoArgs,
 		RunE: asFailure(func(c *cobra.Command) error {
 			a := buildVersion()
 			if !asJSON && !f.json {
+				if !c.Flags().Changed("apis") {
+					apis = columns.Of(c.OutOrStdout()) == 0
+				}
 				return a.print(c.OutOrStdout(), apis)
 			}
 			return printJSON(c.OutOrStdout(), a)
@@ -90,10 +93,11 @@ func (a versionInfo) String() string {
 }
 
 func (a versionInfo) print(w io.Writer, apis bool) error {
-	fmt.Fprintf(columns.Fit(w), "%s\ndisk I/O by %s\n", a, a.IO)
-	if !apis {
-		return nil
+	text := fmt.Sprintf("%s\ndisk I/O by %s\n", a, a.IO)
+	if apis {
+		text += "\n" + renderRows(a.APIs, columns.Of(w))
 	}
-	_, err := io.WriteString(w, "\n"+renderRows(a.APIs, columns.Of(w)))
+	// A second write could fail once `head -1` has exited.
+	_, err := io.WriteString(columns.Fit(w), text)
 	return err
 }

@@ -116,9 +116,20 @@ func TestCanStopNeedsTheBrokersProblems(t *testing.T) {
 	if err := operator.CanStop(t.Context(), 1, admin.StopOptions{Wait: harness.Timeout}); err != nil {
 		t.Fatalf("without ACLs: %v", err)
 	}
-	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction).
+	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationAlter, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationClusterAction).
 		ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:*").AllowHosts()
 	if _, err := c.Brokers[0].Admin().CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	rule = kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribeConfigs).
+		ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:*").DenyHosts()
+	if _, err := c.Brokers[0].Admin().CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	if err := operator.CanStop(t.Context(), 1, admin.StopOptions{Wait: harness.Timeout}); err != nil {
+		t.Fatalf("without DESCRIBE_CONFIGS, on a healthy cluster: %v", err)
+	}
+	if _, err := operator.Demote(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the check names the missing ACL and the waiver", func() bool {

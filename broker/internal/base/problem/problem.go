@@ -7,6 +7,13 @@ package problem
 // Key names the entry.
 const Key = "streambus.problems"
 
+// AffectsStopKey names an entry that is "true" if any of the broker's problems AffectsStop, and otherwise "false". It shows
+// no setting, so a request for this key alone needs only DESCRIBE on the cluster.
+const AffectsStopKey = "streambus.problems.affect.stop"
+
+// AffectsStop reports whether the check before a broker is stopped must know of the problem.
+func (p Problem) AffectsStop() bool { return p.Rejects != "" || p.WorseAfterRestart || p.CaughtUp }
+
 // Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
 type Problem struct {
 	Code     string `json:"code"`    // one of Codes

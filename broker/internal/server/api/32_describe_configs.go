@@ -34,10 +34,19 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		out := wire.DescribeConfigsResponseResult{ResourceType: in.ResourceType, ResourceName: in.ResourceName}
 		var entries []config.Entry
 		of := resourceOf(in.ResourceType, in.ResourceName)
-		err := r.authorizeConfig(acl.DescribeConfigs, of)
+		operation := acl.DescribeConfigs
+		stopCheck := slices.Equal(in.ConfigurationKeys, []string{problem.AffectsStopKey}) &&
+			of.Kind == topics.BrokerResource && of.Name == strconv.Itoa(int(r.s.NodeID))
+		if stopCheck {
+			operation = acl.Describe
+		}
+		err := r.authorizeConfig(operation, of)
 		described := 0
 		if id, other := otherBroker(r.s, of); err == nil && other {
 			others[len(resp.Results)], described = id, len(config.Defs)
+		} else if err == nil && stopCheck {
+			entries = describeJSON(problem.AffectsStopKey, r.s.problemsAffectStop, in.ConfigurationKeys)
+			described = len(entries)
 		} else if err == nil && in.ResourceType == status.ResourceType {
 			entries = describeBucket(r.s.Bucket)
 			described = len(entries)
@@ -83,6 +92,10 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		}
 		return resp, nil
 	}), nil
+}
+
+func (s *Server) problemsAffectStop() bool {
+	return s.Problems != nil && slices.ContainsFunc(s.Problems(), problem.Problem.AffectsStop)
 }
 
 // describeCapacity returns the entry that the commands' planner needs, if it is among the keys.
