@@ -42,8 +42,17 @@ groups:
           summary: "uploads from {{ $labels.instance }} to tiered storage are late; backups lack the newest records, and the local disk fills"
           do: "Run streambus bucket. The broker's log gives the store's error; also check remote.log.manager.copy.max.bytes.per.second."
 
+      - alert: StreamBusRetentionWaits
+        expr: streambus_clock_jump_seconds > 86400 <= 432000
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} was down for {{ $value | humanizeDuration }}, or its clock has jumped; within a day, retention will count that time"
+          do: "Correct the clock today if it is wrong. Otherwise the wait ends by itself, or with streambus cluster confirm-time."
+
+      # Five days exceed a long weekend, and are most of the default retention.
       - alert: StreamBusClockJump
-        expr: streambus_clock_jump_seconds > 86400
+        expr: streambus_clock_jump_seconds > 432000
         for: 5m
         labels: {severity: page}
         annotations:

@@ -63,7 +63,11 @@ tests:
     input_series:
       - {series: 'streambus_clock_jump_seconds{namespace="shop",pod="streambus-0"}', values: 3600+0x10}
       - {series: 'streambus_clock_jump_seconds{namespace="shop",pod="streambus-1"}', values: 31536000+0x10}
+      - {series: 'streambus_clock_jump_seconds{namespace="shop",pod="streambus-2"}', values: 223200+0x10}
     promql_expr_test:
+      - expr: count by (pod, severity) (ALERTS{alertname="StreamBusRetentionWaits",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{pod="streambus-2",severity="ticket"}', value: 1}]
       - expr: count by (pod) (ALERTS{alertname="StreamBusClockJump",alertstate="firing"})
         eval_time: 6m
         exp_samples: [{labels: '{pod="streambus-1"}', value: 1}]

@@ -23,13 +23,17 @@ func skewProblems(wall, majority time.Time) []problem.Problem {
 		Message: fmt.Sprintf("the clock is %v %s those of the other brokers; synchronize it with NTP", ahead.Abs().Round(time.Second), way)}}
 }
 
-// retentionProblems says how to end the wait after a jump, if the disk is full meanwhile.
+// retentionProblems says how to end the wait after a jump, if that exceeds a day or the disk is full meanwhile.
 func retentionProblems(jump time.Duration, shortages []engine.Shortage) []problem.Problem {
 	for _, s := range shortages {
 		if jump >= time.Minute && errors.Is(s.Err, engine.ErrFull) {
 			return []problem.Problem{{Code: problem.RetentionWaits, Message: fmt.Sprintf("the disk is full, and retention does not count %v "+
 				"of downtime or clock jumps yet; if the clock is right, run `streambus cluster confirm-time`", jump.Round(time.Minute))}}
 		}
+	}
+	if jump > 24*time.Hour {
+		return []problem.Problem{{Code: problem.RetentionWaits, Message: fmt.Sprintf("retention waits up to a day before it counts %.0f hours "+
+			"of downtime or clock jumps; correct the clock now if it is wrong, or end the wait with `streambus cluster confirm-time`", jump.Hours())}}
 	}
 	return nil
 }

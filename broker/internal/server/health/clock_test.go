@@ -13,8 +13,8 @@ func TestFullDiskNamesConfirmTime(t *testing.T) {
 	if got := retentionProblems(48*time.Hour, full); len(got) != 1 || !strings.Contains(got[0].Message, "streambus cluster confirm-time") {
 		t.Errorf("on a full disk: %v", got)
 	}
-	if got := append(retentionProblems(0, full), retentionProblems(48*time.Hour, files)...); len(got) > 0 {
-		t.Errorf("without a jump, or without a full disk: %v", got)
+	if got := append(retentionProblems(0, full), retentionProblems(14*time.Hour, files)...); len(got) > 0 {
+		t.Errorf("without a jump, or after a night without a full disk: %v", got)
 	}
 }
 
@@ -25,5 +25,11 @@ func TestSkewedClockIsNamed(t *testing.T) {
 	}
 	if got := append(skewProblems(now.Add(time.Second), now), skewProblems(now, time.Time{})...); len(got) > 0 {
 		t.Errorf("a second ahead, or without a majority: %v", got)
+	}
+}
+
+func TestWaitAfterAWeekendIsNamed(t *testing.T) {
+	if got := retentionProblems(62*time.Hour, nil); len(got) != 1 || got[0].Unready() || !strings.Contains(got[0].Message, "62 hours") {
+		t.Errorf("after a weekend: %v", got)
 	}
 }
