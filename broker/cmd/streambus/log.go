@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/coordination"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -358,6 +359,13 @@ func markRestored(c *cobra.Command, dir string, f format) error {
 	return printRows(c, f, []repair.Step{{File: dir, To: "restored", Why: "the next start fences the transactional producers"}})
 }
 
+// namesInternalLog reports whether a step of a checkpoint rebuild is about a partition of an internal topic. Its advice
+// to repeat a trim does not apply, because those topics refuse `topic trim`.
+func namesInternalLog(s repair.Step) bool {
+	topic := strings.TrimSuffix(strings.TrimRight(filepath.Base(s.File), "0123456789"), "-")
+	return topics.Internal(topic) || topic == topics.MetadataTopic
+}
+
 // repairDataDir implements log repair.
 func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []string) error {
 	dir, err := absDataDir(dir)
@@ -368,6 +376,7 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	if err != nil {
 		return err
 	}
+	given = slices.DeleteFunc(given, namesInternalLog)
 	more, err := repairLogs(c, dir, dry, giveUp)
 	if given = append(given, more...); err != nil {
 		if len(given) > 0 {
