@@ -175,6 +175,15 @@ func TestApplicationVerdicts(t *testing.T) {
 	}
 }
 
+func TestReusedIDsDoNotBlameTheApplication(t *testing.T) {
+	t.Parallel()
+	res := service{}.run(t, "", `replies("invoices", match = "field:amount"), rate = "20/s", duration = "2s"`)
+	expect(t, res, plan.ExitInvalid)
+	if s := &res.Scenarios[0]; s.Fails("reply.repeated") || s.Bottleneck != nil {
+		t.Errorf("thresholds %+v, bottleneck %+v", s.Thresholds, s.Bottleneck)
+	}
+}
+
 func TestApplicationCapacity(t *testing.T) {
 	t.Parallel()
 	const capacity = 30

@@ -45,7 +45,7 @@ func (d *diagnosis) faultyApplication() string {
 		if r.Fails("reply.wrong") {
 			addCount(&found, n.Wrong, "request", "got a wrong reply")
 		}
-		if r.Fails("reply.repeated") {
+		if r.Fails("reply.repeated") && d.ev.outcome.Replies.ReusedID == 0 {
 			addCount(&found, n.Repeated, "duplicate", "followed a first reply")
 		}
 		if r.Fails("reply.missing") && n.Unmatched+r.Totals.Unknown == 0 && !r.Warns(report.NotSustained) {

@@ -68,6 +68,10 @@ func (ev *Evaluator) replyFindings() []report.Finding {
 	var untracked []string
 	addCount(&untracked, got.NoID, "request", "had no %s", flow.Request)
 	addCount(&untracked, got.ReusedID, "request", "reused the %s of another within the timeout", flow.Request)
+	replays := slices.ContainsFunc(ev.plan.Produce, func(p plan.Produce) bool { return p.Replay != nil && p.Topic.Name == flow.To })
+	if replays && len(untracked) > 0 {
+		untracked = append(untracked, "match by a field or header that replay(…) sets to gen.uuid(), or exclude such records with when")
+	}
 	addCount(&untracked, got.Overflow, "request", "exceeded the limit of %s or %s awaiting a reply; lower the timeout",
 		plan.FormatCount(reply.MaxTracked), plan.FormatSize(reply.MaxSaved))
 	list := []report.Finding{{Name: "requests tracked", Required: "all, each by a unique ID",
@@ -88,6 +92,10 @@ func (ev *Evaluator) replyFindings() []report.Finding {
 // application may be late in the warm-up, but not wrong.
 func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 	for _, metric := range []string{"reply.missing", "reply.repeated", "reply.wrong"} {
+		if metric == "reply.repeated" && ev.outcome.Replies.ReusedID > 0 {
+			// The run is invalid: a correct application answers each of the requests that share an ID.
+			continue
+		}
 		limited := func(stage string) bool {
 			return slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool {
 				return strings.HasPrefix(t.Metric, metric) && (t.During == "" || t.During == stage)

@@ -122,7 +122,8 @@ func (c *flowChecker) requestID(r *Replies, p *Produce) {
 				fmt.Sprintf("produce(%q, key = keys.sequential())", r.To))
 		}
 	case "header":
-		if !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Key == r.Request.Name }) {
+		// A replay also sends the captured headers, which the plan does not list.
+		if p.Replay == nil && !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Key == r.Request.Name }) {
 			c.add(r.Pos, "match", fmt.Sprintf("the requests in %q have no header %q", r.To, r.Request.Name),
 				fmt.Sprintf("produce(%q, headers = {%q: gen.uuid()})", r.To, r.Request.Name))
 		}

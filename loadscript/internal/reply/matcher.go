@@ -168,7 +168,10 @@ func (m *Matcher) Request(r Request, now int64) ID {
 	if len(m.order) >= m.limit && m.requests[m.order[0]].state != pending {
 		m.removeOldest() // a repeat of its reply would now count as unmatched
 	}
-	switch _, reused := m.requests[key]; {
+	switch earlier, reused := m.requests[key]; {
+	case r.Filtered && (len(id) == 0 || reused):
+		// A tombstone or a further event of one entity needs no ID of its own. A reply with that ID counts as repeated.
+		m.result.Filtered++
 	case len(id) == 0:
 		m.result.NoID++
 	case m.probes[key] > 0:
@@ -176,7 +179,7 @@ func (m *Matcher) Request(r Request, now int64) ID {
 			m.probes[key]++
 		}
 		m.result.Skipped++
-	case reused:
+	case reused && earlier.state != filtered:
 		m.result.ReusedID++
 	case len(m.order) >= m.limit || m.saved > MaxSaved:
 		m.result.Overflow++
@@ -186,7 +189,9 @@ func (m *Matcher) Request(r Request, now int64) ID {
 	default:
 		saved := string(id) + string(r.Saved)
 		m.requests[key] = request{intended: r.Intended, slot: int32(r.Slot), idLength: uint8(len(id)), saved: saved}
-		m.order = append(m.order, key)
+		if !reused {
+			m.order = append(m.order, key)
+		}
 		m.saved += len(saved)
 		m.result.Pending++
 		return key

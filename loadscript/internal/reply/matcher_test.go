@@ -42,6 +42,28 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
+func TestFilteredRequestsNeedNoUniqueID(t *testing.T) {
+	for replies, counts := range []Counts{{Missing: 1}, {Answered: 1}, {Answered: 1, Repeated: 1}} {
+		m, id := NewMatcher(1, 100, 10), []byte("order")
+		m.Start()
+		for _, r := range []Request{
+			{Filtered: true}, {ID: id, Filtered: true}, {ID: id, Intended: 50}, {ID: id, Intended: 60, Filtered: true},
+		} {
+			m.Request(r, r.Intended)
+		}
+		m.Expire(120)
+		for range replies {
+			m.Reply(Reply{ID: id}, 120)
+		}
+		if tracked := m.Expire(200); tracked != 0 {
+			t.Errorf("%d requests are still tracked", tracked)
+		}
+		if diff := cmp.Diff(Result{Slots: []Counts{counts}, Filtered: 3}, m.Result()); diff != "" {
+			t.Errorf("%d replies: %s", replies, diff)
+		}
+	}
+}
+
 func TestMemoryIsBounded(t *testing.T) {
 	const n, limit = 100_000, 50
 	for name, c := range map[string]struct {

@@ -38,6 +38,17 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 	}
 }
 
+func TestRepliesMatchByACapturedHeader(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "c")
+	if err := os.WriteFile(path, []byte(`{"topic":"a","partition":0,"ts":1,"headers":["id","7"],"payload":"x"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	source := `scenario("s", replay("c"), replies("b", match = "header:id"))`
+	if _, err := Load(t.Context(), Options{Path: path + ".star", Source: []byte(source)}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestReplayReplacesFieldsWithASchema(t *testing.T) {
 	const id = "\x00\x00\x00\x00\x07"
 	for kind, c := range map[string]struct{ schema, before, after string }{
