@@ -25,7 +25,7 @@ func (r *Replies) summary(checked bool) string {
 	}
 	text += ", " + formatCount(r.Wrong) + " wrong"
 	if r.Filtered > 0 {
-		text += "; " + formatCount(r.Filtered) + " requests needed no reply"
+		text += "; " + formatCount(r.Filtered) + " needed no reply"
 	}
 	return text
 }
