@@ -170,3 +170,26 @@ func TestChangedFileEndsTheLoad(t *testing.T) {
 		}
 	})
 }
+
+func TestCaptureRetriesIfTheBrokerIsDownWhenItsRangeEnds(t *testing.T) {
+	t.Parallel()
+	for downtime, want := range map[time.Duration]error{30 * time.Second: nil, time.Hour: kclient.ErrUnreachable} {
+		bubble(t, func(t *testing.T) {
+			r, end := newRecording(t), time.Now().Add(time.Minute)
+			r.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+				if since := time.Since(end); since < 0 || since > downtime {
+					return nil, nil, false
+				}
+				r.KeepControl()
+				return nil, errors.New("the broker is down"), true
+			})
+			got, err := recorder.Record(t.Context(), new(bytes.Buffer), recorder.Options{
+				Client: kclient.Config{Brokers: r.ListenAddrs(), Dial: r.dial},
+				Topics: []string{"source"}, To: end, Timeout: time.Minute, Progress: func(float64) {},
+			})
+			if !errors.Is(err, want) || (err == nil && got.Records != 66) {
+				t.Errorf("down for %s: %d records, error %v, want %v", downtime, got.Records, err, want)
+			}
+		})
+	}
+}

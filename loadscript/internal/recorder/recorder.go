@@ -46,6 +46,8 @@ type Result struct {
 // ErrNoTopic means that a topic to capture does not exist.
 var ErrNoTopic = errors.New("does not exist")
 
+const retryInterval = 200 * time.Millisecond
+
 // span is the range of a partition's offsets that is still to be read.
 type span struct {
 	topic     string
@@ -75,7 +77,7 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	source, err := r.describe(ctx)
 	if wait := time.Until(opts.To); err == nil && wait > 0 {
 		if err = pace.Sleep(ctx, wait); err == nil {
-			source, err = r.describe(ctx)
+			source, err = r.awaitCluster(ctx)
 		}
 	}
 	if err != nil {
@@ -116,6 +118,20 @@ func (r *recorder) describe(ctx context.Context) (capture.Source, error) {
 	}
 	r.topics = meta.Topics
 	return source, nil
+}
+
+// awaitCluster retries describe for up to the timeout, because a cluster that has answered before may be restarting.
+func (r *recorder) awaitCluster(ctx context.Context) (capture.Source, error) {
+	deadline := time.Now().Add(r.opts.Timeout)
+	for {
+		source, err := r.describe(ctx)
+		if !errors.Is(err, kclient.ErrUnreachable) || kclient.IsDenied(err) || time.Now().After(deadline) {
+			return source, err
+		}
+		if err := pace.Sleep(ctx, retryInterval); err != nil {
+			return source, err
+		}
+	}
 }
 
 type offsetLister = func(context.Context, ...string) (kadm.ListedOffsets, error)
@@ -174,7 +190,7 @@ func (r *recorder) copy(ctx context.Context) error {
 			r.opts.Progress(1 - float64(left)/float64(total))
 			continue
 		}
-		if err := pace.Sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := pace.Sleep(ctx, retryInterval); err != nil {
 			return err
 		}
 		_, err = r.describe(ctx)
