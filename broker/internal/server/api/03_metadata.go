@@ -15,6 +15,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// errNoBrokers resets the connection while all brokers are fenced, as after a restart of the cluster. An empty list would make
+// librdkafka forget every broker, and never connect again.
+var errNoBrokers = fmt.Errorf("no broker serves clients yet: %w", listen.ErrReset)
+
 func metadata(r *request) (listen.Pending, error) {
 	var req wire.MetadataRequest
 	if err := r.decode(&req); err != nil {
@@ -30,12 +34,12 @@ func metadata(r *request) (listen.Pending, error) {
 	if err := r.reserve(metadataBytes(r, &req)); err != nil {
 		return nil, err
 	}
-	// Without brokers there is no leader to wait for, and only the connection's reader can reset it.
-	leaders, known := r.s.metadata.leadersOf(req.Topics)
-	if (len(leaders) == 0 && known) || len(r.s.metadata.brokers(r.id.Listener, false)) == 0 {
-		if err := describeAll(r, &req, resp); err != nil {
-			return nil, err
-		}
+	brokers := r.s.metadata.brokers(r.id.Listener, false)
+	if len(brokers) == 0 && r.client != cliClientID {
+		return nil, errNoBrokers
+	}
+	if leaders, known := r.s.metadata.leadersOf(req.Topics); len(leaders) == 0 && known {
+		describeAll(r, &req, brokers, resp)
 		return r.respond(resp), nil
 	}
 	done := make(chan struct{})
@@ -53,9 +57,10 @@ func metadata(r *request) (listen.Pending, error) {
 	}
 	return r.respondLater(ready, func(context.Context) (wire.Message, error) {
 		<-done
-		if err := describeAll(r, &req, resp); err != nil {
-			return nil, err
+		if now := r.s.metadata.brokers(r.id.Listener, false); len(now) > 0 {
+			brokers = now
 		}
+		describeAll(r, &req, brokers, resp)
 		if r.throttleTime > 0 { // from auto-creation, which ran after applyThrottle
 			r.session.mute(r.throttleTime)
 			resp.ThrottleTimeMs = throttleMs(r.throttleTime)
@@ -86,17 +91,9 @@ func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 	return n
 }
 
-// errNoBrokers resets the connection while all brokers are fenced, as after a restart of the cluster. An empty list would make
-// librdkafka forget every broker, and never connect again.
-var errNoBrokers = fmt.Errorf("no broker serves clients yet: %w", listen.ErrReset)
-
-// describeAll describes the brokers and the requested topics. Error: errNoBrokers.
-func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) error {
+// describeAll describes the brokers and the requested topics.
+func describeAll(r *request, req *wire.MetadataRequest, brokers []node, resp *wire.MetadataResponse) {
 	cluster := r.s.Store.Image().ClusterID.String()
-	brokers := r.s.metadata.brokers(r.id.Listener, false)
-	if len(brokers) == 0 && r.client != cliClientID {
-		return errNoBrokers
-	}
 	resp.ClusterID, resp.ControllerID = &cluster, advertisedController(r.s.metadata.controller(), r.s.metadata.node, brokers)
 	for _, n := range brokers {
 		resp.Brokers = append(resp.Brokers, wire.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
@@ -123,7 +120,6 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 			}
 		}
 	}
-	return nil
 }
 
 // refuseIDs rejects topic IDs in the versions that have the field but, as in Kafka, do not support it.
