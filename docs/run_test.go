@@ -63,8 +63,8 @@ func script(name, repo string, all []block, slow bool) string {
 		}
 		text := b.text
 		if b.prints != "" {
-			text = fmt.Sprintf("{\n%s} >block-%d.log 2>&1 || { cat block-%d.log; exit 1; }\ncat block-%d.log\ngrep -qF -- %s block-%d.log\n",
-				text, b.line, b.line, b.line, quote(b.prints), b.line)
+			text = fmt.Sprintf("code=0\n{\n%s} >block-%d.log 2>&1 || code=$?\ncat block-%[2]d.log\n"+
+				"grep -qF -- %s block-%[2]d.log\n[ $code = 0 ] || exit $code\n", text, b.line, quote(b.prints))
 		}
 		if b.repo {
 			text = "cd " + quote(repo) + "\n" + text
