@@ -204,8 +204,11 @@ func TestDeliveryReports(t *testing.T) {
 	starting.Wait()
 	t.Logf("%d faults with seed %d", injected, seed)
 	d.compare(topics...)
-	if *faultsFor == 0 && len(d.producers.errs) > 0 { // a series of random faults may outlast a client's timeout
-		t.Error("producers have got errors")
+	// A series of random faults may outlast a client's timeout, and franz-go gives up if a broker stops before its first response.
+	for name, err := range d.producers.errs {
+		if *faultsFor == 0 && !strings.HasPrefix(name, "franz") {
+			t.Errorf("%s: %s", name, err)
+		}
 	}
 }
 
