@@ -154,8 +154,8 @@ func TestProducerCapacity(t *testing.T) {
 			t.Fatalf("producer %d: %v", id, got.ErrorCode)
 		}
 	}
-	for sequence := range batch.Sequence(2) { // the second batch must not overtake the first
-		if got := produce(256, sequence); got.ErrorCode != wire.CodeNotEnoughReplicas || !strings.Contains(*got.ErrorMessage, "reuse producers") {
+	for sequence, want := range []string{"reuse producers", "previous batch"} { // the second batch must not overtake the first
+		if got := produce(256, batch.Sequence(sequence)); got.ErrorCode != wire.CodeNotEnoughReplicas || !strings.Contains(*got.ErrorMessage, want) {
 			t.Errorf("batch %d of one more producer: %v", sequence, got.ErrorCode)
 		}
 	}
