@@ -10,7 +10,6 @@ type usage struct {
 	twice      int64         // of bytes: not placed
 	queued     int64         // of bytes: in groups that a queue has formed
 	portions   int64
-	growth     int64 // of the queue, in bytes
 }
 
 func usageOf(g Group, queued bool) usage {
@@ -23,7 +22,7 @@ func usageOf(g Group, queued bool) usage {
 
 func (u *usage) add(v usage) {
 	*u = usage{u.took + v.took, u.busy + v.busy, u.bytes + v.bytes, u.large + v.large, u.twice + v.twice, u.queued + v.queued,
-		u.portions + v.portions, u.growth + v.growth}
+		u.portions + v.portions}
 }
 
 func (u usage) rate(bytes int64) float64 { return float64(bytes) / u.took.Seconds() }
@@ -33,9 +32,6 @@ func (u usage) written() int64 { return u.bytes + u.twice + u.portions*portionOv
 
 // congested reports whether a queue stood in front of a busy disk.
 func (u usage) congested() bool { return u.queued > 0 && 3*u.queued >= u.bytes && 4*u.busy >= 3*u.took }
-
-// behind reports whether the disk was congested, and was not just draining an earlier queue.
-func (u usage) behind() bool { return u.congested() && drainDivisor*u.growth > -u.bytes }
 
 // history holds the last windows.
 type history struct {
@@ -62,26 +58,17 @@ func (h *history) sum(newest int, is func(usage) bool) (sum usage, n int) {
 
 func (h *history) congested() (usage, int) { return h.sum(historyWindows, usage.congested) }
 
-// estimate finds the throughput of a disk for which none is configured.
+// estimate finds the throughput of a disk for which none is configured. Only congestion reveals it, and a plan prevents
+// congestion, so the estimate stands while the load does. It rises if the disk sustains more, and falls if the queue returns.
 //
-// Only congestion reveals that throughput, because a throttled volume is fast in bursts. So the estimate is what the disk
-// wrote while a queue stood in front of it. It rises if the disk sustains more, and falls if the queue returns under a plan.
-//
-// But the cause of the congestion may pass, and nothing that is measured under a plan can show that the plan is still
-// needed: its turns and syncs form large groups and keep the disk busy, even a disk that could write the load twice. So the
-// estimate is tested, by suspending it. If the queue returns without a plan, the estimate is confirmed, and otherwise it is
-// dropped. A test costs a throttled disk a moment of high latency, so each confirmation postpones the next test by
-// holdGrowth, unless the load falls or the disk becomes faster.
+// Another program may have caused the congestion. So the estimate is suspended for a test, soon if the disk seems much
+// faster than that, and otherwise rarely. Each test that confirms it postpones the next by holdGrowth.
 type estimate struct {
 	throughput float64       // bytes per second; 0: unknown
 	suspended  float64       // the throughput that is being tested
 	hold       time.Duration // how long it is applied before a test
 	age        time.Duration // how long it has been applied, or suspended
 	applied    bool          // in the last window
-
-	// load is the rate of appends at the last confirmation, and speed the bytes that the disk then wrote per busy second.
-	// Both are measured after minHold under the plan, and are 0 until then.
-	load, speed float64
 }
 
 // update is called after each window. applied says that the load was above the estimate's limit.
@@ -91,41 +78,33 @@ func (e *estimate) update(h *history, applied bool) {
 	}
 	e.applied = applied
 	queue, n := h.sum(h.n-h.judged, usage.congested)
-	_, behind := h.sum(h.n-h.judged, usage.behind)
 	all, windows := h.sum(historyWindows, func(usage) bool { return true })
 	if applied || e.suspended > 0 {
 		e.age += h.windows[(h.n-1)%historyWindows].took
 	}
 	switch {
-	case e.suspended > 0 && behind >= confirmingWindows:
+	case e.suspended > 0 && n >= confirmingWindows:
 		*e, h.judged = estimate{throughput: e.suspended, hold: min(holdGrowth*e.hold, maxHold)}, h.n
 	case e.suspended > 0:
-		if e.age >= testTime {
+		if e.age >= minHold {
 			*e = estimate{}
 		}
-	case applied && windows == historyWindows && e.due(all):
-		// The first window of the test writes what has waited for its turn.
-		*e, h.judged = estimate{suspended: e.throughput, hold: e.hold}, h.n+1
 	case n >= congestedWindows && applied:
-		e.throughput, h.judged = max(queue.rate(queue.written()), backoff*e.throughput), h.n
+		e.throughput, e.age, h.judged = max(queue.rate(queue.written()), backoff*e.throughput), 0, h.n
 	case n >= congestedWindows && twiceDivisor*all.twice >= all.bytes: // otherwise a plan could save nothing
 		wanted := queue.rate(2*queue.bytes - queue.large)
-		*e, h.judged = estimate{throughput: max(queue.rate(queue.written()), firstShare*wanted), hold: minHold}, h.n
-	case e.throughput > 0 && windows == historyWindows:
+		*e, h.judged = estimate{throughput: max(queue.rate(queue.written()), firstShare*wanted), hold: max(e.hold, minHold)}, h.n
+	case e.throughput == 0 || windows < historyWindows:
+	case applied && n == 0 && e.due(all):
+		*e, h.judged = estimate{suspended: e.throughput, hold: e.hold}, h.n
+	default:
 		e.throughput = max(e.throughput, all.rate(all.written()))
 	}
 }
 
-// due reports whether the estimate is to be tested, given the recent windows.
 func (e *estimate) due(recent usage) bool {
-	if e.age < minHold {
-		return false
-	}
-	load, speed := recent.rate(recent.bytes), float64(recent.written())/recent.busy.Seconds()
-	if e.load == 0 {
-		e.load, e.speed = load, speed
-	}
-	return e.age >= e.hold || load < lighterShare*e.load || speed > fasterFactor*e.speed
+	seemsFaster := float64(recent.written()) >= fasterFactor*e.throughput*recent.busy.Seconds()
+	return seemsFaster && e.age >= e.hold || e.age >= rarely*e.hold
 }
 
 // syncCost measures what a placed portion costs the disk, in bytes that it could write twice instead. That is a few KiB

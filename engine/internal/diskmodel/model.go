@@ -181,7 +181,6 @@ func (m *Model) showsQueue(g Group) bool {
 // endWindow takes the growth of the queue too, because the load is what arrives, not what the plan lets through.
 func (m *Model) endWindow(growth int64, now time.Time) {
 	w := m.window
-	w.growth = growth
 	sample := demand{load: w.rate(max(w.bytes+growth, 0))}
 	if w.bytes > 0 {
 		sample.small = sample.load * float64(w.bytes-w.large) / float64(w.bytes)

@@ -72,17 +72,14 @@ const (
 	backoff      = 0.85
 	onsetWindows = 8
 
-	// A test is due after the hold, or if the load falls to lighterShare, or groups are written fasterFactor times as fast.
-	// confirmingWindows with a queue within testTime confirm the estimate.
-	minHold           = 2 * time.Second
-	maxHold           = time.Hour
+	// A test is due after the hold if groups are written fasterFactor times as fast as the estimate, and otherwise after
+	// rarely times the hold. confirmingWindows with a queue end it.
+	minHold           = 15 * time.Second
+	maxHold           = 24 * time.Hour
 	holdGrowth        = 16
-	lighterShare      = 0.8
-	fasterFactor      = 1.5
+	fasterFactor      = 3
+	rarely            = 240
 	confirmingWindows = 2
-	testTime          = 2 * time.Second
-	// A queue drains if it shrinks by one in drainDivisor of the bytes that are written.
-	drainDivisor = 8
 
 	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
 	// IOPS. Their bursts make syncs seem several times as costly as they are, so the measured cost replaces it only from
