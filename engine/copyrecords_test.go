@@ -10,10 +10,12 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The power is cut at each operation of CopyLog. A copy that awaits evidence is whole, and goes with its log.
 func TestCopyLogCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for n, copied := int64(0), false; !copied; n++ {
 		mem, cut := disk.NewMem(), &cutter{}
 		cut.left.Store(1 << 40)

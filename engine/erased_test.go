@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // erasing is a compacted replica that removes a tombstone in the second round that cleans it.
@@ -84,6 +85,7 @@ func (x *erasing) record() Erased { r, _ := ReplicaOf(x.l).Erased(); return r }
 
 // TestErasedSurvivesAPowerCut checks erased.X1 at each operation of a round that removes a tombstone.
 func TestErasedSurvivesAPowerCut(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for n, over := int64(0), false; !over; n++ {
 		mem, cut := disk.NewMem(), &cutter{}
 		cut.left.Store(never64)

@@ -103,6 +103,7 @@ func TestNewProducerWakesTheHousekeeper(t *testing.T) {
 // A follower that becomes the leader knows every producer that it has copied. They give way to new ones only if both
 // the replica's lag and their timestamps show that they are old.
 func TestCopiedProducersGiveWayOnlyIfOld(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for name, x := range map[string]struct {
 		catchingUp      bool
 		age, expiration time.Duration

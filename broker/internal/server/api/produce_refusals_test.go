@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -119,6 +120,7 @@ func TestUnknownSequence(t *testing.T) {
 
 // A connection's refusals are bounded, but suffice for a producer that continues in every partition at once.
 func TestRefusalsOfManyPartitions(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	const partitions = spareRefusals + 10
 	f := newFixture(t)
 	f.produceSequence(t, 3*partitions, 7)
