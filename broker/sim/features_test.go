@@ -17,23 +17,24 @@ type feature struct {
 	rarely int
 	// schedules must be reached by the feature's own test. Otherwise a change of the model could silently stop testing them.
 	schedules []schedule
+	// bySeed, unless nil, says which seeds have the feature. A new feature needs it, because one more random draw would change
+	// the steps of every regression seed.
+	bySeed func(seed uint64) bool
 }
 
 // The features, which init fills in, because their functions refer to them.
 var (
 	transactions, compaction, corruption, forgery, lostTails, wrongClocks, fullDisks, pipelining, oldReleases, bursts feature
-	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions                                                feature
-
-	// A seed has idempotence only if it is in focus, so that the regression seeds keep their steps.
-	idempotence feature
+	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions, idempotence                                   feature
 
 	features = []*feature{&transactions, &compaction, &corruption, &forgery, &lostTails, &wrongClocks, &fullDisks, &pipelining,
-		&oldReleases, &bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions}
+		&oldReleases, &bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions, &idempotence}
 )
 
 func init() {
 	idempotence = feature{name: "idempotence", inject: (*world).startIdempotentClients, finish: (*world).finishIdempotentClients,
-		rarely: 1, schedules: []schedule{overtakingRefused, forgottenResumes, impliedAck}}
+		rarely: 1, schedules: []schedule{overtakingRefused, forgottenResumes, impliedAck},
+		bySeed: func(seed uint64) bool { return seed%7 == 1 }}
 	transactions = feature{name: "transactions", schedules: []schedule{loadBelowMinISR}}
 	compaction = feature{name: "compaction", inject: oneIn(3, (*world).absence),
 		schedules: []schedule{deletesRemoved, removedOutOfSync, followerRemoves, producerForgotten, startedOver}}
@@ -60,6 +61,14 @@ func init() {
 
 func (f *feature) String() string { return f.name }
 
+// drawn reports whether a seed has the feature even if it is not in focus.
+func (f *feature) drawn(seed uint64, rng *rand.Rand, odds int) bool {
+	if f.bySeed != nil {
+		return f.bySeed(seed)
+	}
+	return rng.IntN(odds) == 0
+}
+
 func oneIn(n int, f func(*world)) func(*world) {
 	return func(w *world) {
 		if w.chance(n) {
@@ -81,7 +90,7 @@ const (
 )
 
 // drawLimits draws a seed's features and parameters. It always has those in focus, and then fewer others.
-func drawLimits(rng *rand.Rand, focus ...*feature) limits {
+func drawLimits(seed uint64, rng *rand.Rand, focus ...*feature) limits {
 	l := limits{
 		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2), replicas: 3,
 		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second,
@@ -93,12 +102,9 @@ func drawLimits(rng *rand.Rand, focus ...*feature) limits {
 	l.weights[rng.IntN(len(faults))] += 10
 	odds := 2 + rng.IntN(6) + 8*len(focus) // some seeds have many features, and some hardly any
 	for _, f := range features {
-		if rng.IntN(odds) == 0 || slices.Contains(focus, f) {
+		if f.drawn(seed, rng, odds) || slices.Contains(focus, f) {
 			l.features = append(l.features, f)
 		}
-	}
-	if slices.Contains(focus, &idempotence) {
-		l.features = append(l.features, &idempotence)
 	}
 	if l.has(&oldReleases) && slices.ContainsFunc([]*feature{&lostTails, &compaction, &corruption, &forgery}, l.has) {
 		// Those releases have known ways to lose records with these features.

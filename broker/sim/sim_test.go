@@ -32,7 +32,7 @@ var (
 func simulate(t *testing.T, seed uint64, tracing bool, focus ...*feature) (w *world, failure string) {
 	cryptotest.SetGlobalRandom(t, seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w = newWorld(rng, drawLimits(rng, focus...))
+	w = newWorld(rng, drawLimits(seed, rng, focus...))
 	w.tracing = tracing
 	w.tracef("%+v with %v", w.limits, w.limits.features)
 	defer func() {
