@@ -16,8 +16,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -29,6 +32,8 @@ type deliveryRun struct {
 	ctx       context.Context
 	adm       *kadm.Client
 	producers *reporters
+	// resumed counts the records that resume has sent with each producer.
+	resumed int
 }
 
 func startDeliveryRun(t *testing.T, limit time.Duration, set ...string) *deliveryRun {
@@ -38,7 +43,7 @@ func startDeliveryRun(t *testing.T, limit time.Duration, set ...string) *deliver
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.members.Clients()...), kgo.MetadataMinAge(50*time.Millisecond))
 	harness.Must(t, err)
 	t.Cleanup(cl.Close)
-	d := &deliveryRun{c, ctx, kadm.NewClient(cl), startReporters(t, c.members.Clients())}
+	d := &deliveryRun{testCluster: c, ctx: ctx, adm: kadm.NewClient(cl), producers: startReporters(t, c.members.Clients())}
 	c.awaitFullISR(ctx, d.adm)
 	return d
 }
@@ -212,33 +217,35 @@ func TestDeliveryReports(t *testing.T) {
 	}
 }
 
+// resume sends the next burst of each library's two long-lived producers to topic t. None may get an error.
+func (d *deliveryRun) resume(when string) {
+	d.t.Helper()
+	clear(d.producers.acked)
+	for _, name := range []string{"plain", "txn"} {
+		d.producers.send(burst{name: name, topic: "t", partitions: deliveryPartitions, first: d.resumed, count: burstRecords, keep: true})
+	}
+	d.resumed += burstRecords
+	d.compare("t")
+	if len(d.producers.errs) > 0 {
+		d.t.Fatalf("%s: %v", when, d.producers.errs)
+	}
+}
+
 // TestForgottenProducersContinue keeps producers running while the partitions lose their sequences. None may get an error.
 func TestForgottenProducersContinue(t *testing.T) {
 	t.Parallel()
 	d := startDeliveryRun(t, rowLimit, "producer.id.expiration.ms=2000", "log.retention.check.interval.ms=200")
 	d.createTopic("t", "2")
-	sent := 0
-	produce := func(when string) {
-		t.Helper()
-		clear(d.producers.acked)
-		for _, name := range []string{"plain", "txn"} {
-			d.producers.send(burst{name: name, topic: "t", partitions: deliveryPartitions, first: sent, count: burstRecords, keep: true})
-		}
-		sent += burstRecords
-		d.compare("t")
-		if len(d.producers.errs) > 0 {
-			t.Fatalf("%s: %v", when, d.producers.errs)
-		}
-	}
+	d.producers.addKafkaJSAndSarama()
 	expire := func() {
 		testenv.Eventually(t, "the producers expire", func() bool {
 			known, err := d.adm.DescribeProducers(d.ctx, kadm.TopicsSet{"t": nil})
 			return err == nil && len(known.SortedPartitions()) == deliveryPartitions && len(known.SortedProducers()) == 0
 		})
 	}
-	produce("at first")
+	d.resume("at first")
 	expire()
-	produce("after their expiry")
+	d.resume("after their expiry")
 
 	ends, err := d.adm.ListEndOffsets(d.ctx, "t")
 	harness.Must(t, err)
@@ -246,7 +253,7 @@ func TestForgottenProducersContinue(t *testing.T) {
 	harness.Must(t, err)
 	harness.Must(t, deleted.Error())
 	expire()
-	produce("after the deletion of their records")
+	d.resume("after the deletion of their records")
 
 	_, err = d.adm.DeleteTopic(d.ctx, "t")
 	harness.Must(t, err)
@@ -254,5 +261,53 @@ func TestForgottenProducersContinue(t *testing.T) {
 	for _, c := range d.producers.franz.Range { // franz-go keeps a topic's old ID until then, with any broker
 		c.(*kgo.Client).PurgeTopicsFromClient("t")
 	}
-	produce("after the topic's re-creation")
+	d.resume("after the topic's re-creation")
+}
+
+// TestEvictedProducersContinue has so many other producers in one partition that it evicts the idle ones. That takes five minutes.
+func TestEvictedProducersContinue(t *testing.T) {
+	t.Parallel()
+	d := startDeliveryRun(t, engine.MinProducerExpiration+2*rowLimit)
+	d.createTopic("t", "2")
+	d.producers.addKafkaJSAndSarama()
+	d.resume("at first")
+
+	// A partition admits half of these producers within five minutes, and cannot track all of them.
+	const others = 70_000
+	d.addProducers(0, others/2)
+	time.Sleep(engine.MinProducerExpiration + 10*time.Second)
+	d.addProducers(others/2, others)
+	known, err := d.adm.DescribeProducers(d.ctx, kadm.TopicsSet{"t": {0: {}}})
+	harness.Must(t, err)
+	all := known.SortedProducers()
+	if len(all) == 0 || slices.ContainsFunc(all, func(p kadm.DescribedProducer) bool { return p.ProducerID >= others }) {
+		t.Fatalf("the clients were not evicted; the partition tracks %d producers", len(all))
+	}
+	d.resume("after their eviction")
+}
+
+// addProducers writes one record to partition 0 of topic t with each producer ID in [lo, hi).
+func (d *deliveryRun) addProducers(lo, hi batch.ProducerID) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(d.members.Clients()...))
+	harness.Must(d.t, err)
+	defer cl.Close()
+	topics, err := d.adm.ListTopics(d.ctx, "t")
+	harness.Must(d.t, err)
+	leader := cl.Broker(int(topics["t"].Partitions[0].Leader))
+	for id := lo; id < hi; {
+		topic := kmsg.ProduceRequestTopic{Topic: "t", TopicID: topics["t"].ID}
+		for ; id < hi && len(topic.Partitions) < 1000; id++ {
+			b := batch.Builder{Sequenced: true, ProducerID: id}
+			b.Add(time.Now(), []byte("other"), nil)
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: b.Batch()})
+		}
+		request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{topic}}
+		response, err := request.RequestWith(d.ctx, leader)
+		harness.Must(d.t, err)
+		for _, p := range response.Topics[0].Partitions {
+			if p.ErrorCode != 0 {
+				d.t.Fatalf("a producer below %d got error %d", id, p.ErrorCode)
+			}
+		}
+	}
 }

@@ -32,6 +32,8 @@ type testCluster struct {
 	dirs    []string
 	procs   []*launch.Process
 	set     []string // additional settings of every broker
+	// advertised has the address of a proxy in front of each broker, if there is one.
+	advertised [3]string
 }
 
 func startTestCluster(t *testing.T, set ...string) *testCluster {
@@ -46,6 +48,9 @@ func startTestCluster(t *testing.T, set ...string) *testCluster {
 
 func (c *testCluster) start(i int) {
 	set := append(c.members.Settings(c.members[i]), "offsets.topic.num.partitions=6")
+	if c.advertised[i] != "" {
+		set = append(set, "advertised.listeners=PLAINTEXT://"+c.advertised[i])
+	}
 	c.procs[i] = spawn(c.t, brokerCommand(c.t, c.dirs[i], append(set, c.set...)...))
 }
 
@@ -108,14 +113,19 @@ var steadyClients = []*steady{
 		return cmd
 	}},
 	{name: "Sarama", cmd: func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd {
-		program := filepath.Join(t.TempDir(), "steady")
-		build := exec.Command("go", "build", "-o", program, "./steady")
-		build.Dir = "sarama"
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build Sarama's program: %v\n%s", err, out)
-		}
-		return exec.CommandContext(ctx, program, addresses, topic)
+		return exec.CommandContext(ctx, buildSarama(t, "steady"), addresses, topic)
 	}},
+}
+
+// buildSarama builds one of the programs in the sarama directory, and returns its path.
+func buildSarama(t *testing.T, name string) string {
+	program := filepath.Join(t.TempDir(), name)
+	build := exec.Command("go", "build", "-o", program, "./"+name)
+	build.Dir = "sarama"
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build Sarama's program: %v\n%s", err, out)
+	}
+	return program
 }
 
 func steadyJava(name string) func(context.Context, *testing.T, string, string) *exec.Cmd {

@@ -71,6 +71,14 @@ func startReporters(t *testing.T, seeds []string) *reporters {
 	return r
 }
 
+// addKafkaJSAndSarama adds the libraries that the broker spares the retry of an unknown sequence.
+func (r *reporters) addKafkaJSAndSarama() {
+	addresses := strings.Join(r.seeds, ",")
+	r.libraries["sarama"] = r.startProgram(buildSarama(r.t, "reporting"), addresses)
+	r.libraries["kafkajs"] = r.startProgram("env", "NODE_PATH="+filepath.Join(requireJars(r.t, "node"), "node_modules"),
+		"node", "node/reporting.js", addresses)
+}
+
 func (r *reporters) startProgram(name string, args ...string) func(burst) {
 	cmd := exec.CommandContext(r.t.Context(), name, args...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

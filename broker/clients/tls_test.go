@@ -61,7 +61,7 @@ func TestClientsOverTLS(t *testing.T) {
 	only := regexp.MustCompile(*onlyRows)
 	program := testenv.Program(t, "streambus")
 	if only.MatchString("Sarama") {
-		buildSarama(t)
+		sarama = buildSarama(t, "hello")
 	}
 	if only.MatchString("Java 3.9") || only.MatchString("Java 4.4") {
 		buildJava(t)
@@ -287,16 +287,6 @@ func buildJava(t *testing.T) {
 	if out, err := exec.Command("javac", "-nowarn", "-d", javaClasses, "-cp",
 		filepath.Join(requireJars(t, "kafka-3"), "*"), "java/Hello.java").CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
-	}
-}
-
-func buildSarama(t *testing.T) {
-	t.Helper()
-	sarama = filepath.Join(t.TempDir(), "hello")
-	cmd := exec.Command("go", "build", "-o", sarama, "./hello")
-	cmd.Dir = "sarama"
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build Sarama's program: %v\n%s", err, out)
 	}
 }
 

@@ -59,6 +59,7 @@ type idempotentClient struct {
 type clientConn struct {
 	requests []func()
 	refused  inflight.Refusals
+	arrived  inflight.Arrivals
 }
 
 // startIdempotentClients starts some producers within the next seconds.
@@ -160,13 +161,17 @@ func (c *idempotentClient) receive(sequence batch.Sequence, code wire.ErrorCode)
 // serve handles a produce request, as package api does. r may be nil.
 func (c *idempotentClient) serve(r *replica, conn *clientConn, x sequenced, respond func(wire.ErrorCode)) {
 	b := inflight.Batch{Sequence: x.sequence}
-	e, result := c.appendTo(r, x, partition.AppendOptions{InSequence: true, OldestIn: conn.refused.Oldest(b)})
+	arrival, oldest := conn.arrived.Add(b, x.sequence+1, 1)
+	// The broker takes every other librdkafka for KafkaJS.
+	exempt := oldest && !c.eager && c.id%2 == 0
+	e, result := c.appendTo(r, x, partition.AppendOptions{InSequence: !exempt, OldestIn: conn.refused.Oldest(b)})
 	if code := conn.refused.Record(b, result); code != wire.CodeNone {
 		respond(code)
 		return
 	}
 	r.await(r.role.Epoch, e, true, func(_ entry, committed bool) {
 		if committed {
+			arrival.Commit()
 			respond(wire.CodeNone)
 		} else {
 			respond(wire.CodeNotLeaderOrFollower)

@@ -37,6 +37,8 @@ var plantedIdempotence = []bug{
 	{"a log accepts any sequence from an unknown producer", []edit{{"engine/internal/producer/producer.go",
 		"return s != nil && s.epoch == b.ProducerEpoch() &&", "return s == nil || s.epoch == b.ProducerEpoch() &&"}}},
 	{"the batch behind a refused one passes for its retry", []edit{{inflightCore, " && r.unknown == b.Sequence {", " {"}}},
+	{"a librdkafka that passes for KafkaJS overtakes its first batch", []edit{{"broker/internal/replicas/inflight/arrivals.go",
+		"|| last.committed.Load()", "|| true"}}},
 	{"a forgotten producer never continues", []edit{{inflightCore, "return r.leaderEpoch", "return batch.NoEpoch"}}},
 }
 

@@ -15,7 +15,10 @@
 //	predecessor lost          2 refused, 3 refused, 0 accepted, 1 accepted, 2 accepted, 3 accepted
 //	predecessor acknowledged  2 refused, 3 refused, 2 accepted, 3 accepted
 //
-// The caller exempts the producers that would not retry in order: those with acks=0, KafkaJS and Sarama.
+// KafkaJS and Sarama do not retry in order, so the connection supplies the evidence for them (Arrivals): a batch is the oldest
+// unless its predecessor has arrived on the same connection and is not committed. That also holds for an old librdkafka, which
+// can look like them, because it resolves all requests in flight before it uses another connection. It does not hold for the Java
+// client, which sends to a new leader at once.
 //
 // Two designs were rejected. Remembering only the refused predecessor misses one that went to another broker, or that was
 // appended and then truncated. A final error, such as UNKNOWN_PRODUCER_ID, aborts an innocent producer's transaction, and
@@ -23,11 +26,13 @@
 //
 // # Invariants
 //
-//	F1  A log accepts an unknown sequence only if it has refused that batch before, on the same connection and in the same
-//	    leader epoch, and no lower sequence has arrived there since.
+//	F1  Apart from F4, a log accepts an unknown sequence only if it has refused that batch before, on the same connection and in
+//	    the same leader epoch, and no lower sequence has arrived there since.
 //	F2  Forgetting a refusal is safe: it costs the producer a retry.
 //	F3  A batch behind a refused one gets a retriable error, and not OUT_OF_ORDER_SEQUENCE_NUMBER, which would fail the
 //	    producer, or make it reset its sequences and write duplicates. A retry that begins with a gap does get that error.
+//	F4  A client that is spared the retry never overtakes an uncommitted predecessor on its connection, whether that was refused
+//	    or truncated.
 package inflight
 
 import (

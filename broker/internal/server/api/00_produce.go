@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/replicas/inflight"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
@@ -68,6 +69,10 @@ type ack struct {
 	done atomic.Bool // err is set
 
 	retry *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
+
+	// These are the results of recordArrival.
+	arrival *inflight.Arrival
+	oldest  bool
 }
 
 var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest) }}
@@ -77,6 +82,8 @@ var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest
 func (a *ack) Done(err error) {
 	if a.err = err; err != nil {
 		a.p.failed.Store(true)
+	} else {
+		a.arrival.Commit()
 	}
 	a.done.Store(true)
 	a.p.release()
@@ -352,6 +359,7 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 			a := &p.acks[n]
 			n++
 			a.p, a.part = p, &p.resp.Topics[i].Partitions[j]
+			a.arrival, a.oldest = r.recordArrival(t, &t.Partitions[j])
 			err := denied
 			if err == nil {
 				err = appendBatch(r, req, t, &t.Partitions[j], a, admission.of(n-1))
@@ -450,7 +458,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return err
 	}
 	// With acks=0 a producer sees no error, so it would never retry.
-	inSequence := req.Acks != 0 && !r.mayStartAtAnySequence(b)
+	inSequence := req.Acks != 0 && !a.oldest
 	sent := b
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)
@@ -500,7 +508,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return err
 	}
 	if at.Duplicate {
-		a.retry = &retry{b, &topic.Rules}
+		a.retry = &retry{b, &topic.Rules, r.mayRebuildBatches()}
 		a.p.failed.Store(true) // checkRetry reads the log, so the engine must not write this response inline
 	}
 	a.part.BaseOffset = int64(at.Base)

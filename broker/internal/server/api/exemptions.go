@@ -34,16 +34,20 @@ func libraryOf(version int16, software []byte) library {
 	return libraryOther
 }
 
-// mayStartAtAnySequence reports whether a batch, as the client sent it, is exempt from the refusal of an unknown sequence. Neither
-// KafkaJS nor Sarama takes one batch's response for another's. After a refusal, KafkaJS rewinds the sequences of the request's
-// accepted batches too, and stays out of sequence. Sarama 1.45 reorders the records that it has queued, and fails them.
+// mayRebuildBatches reports whether a produce request may come from KafkaJS or Sarama. They build a new batch for a retry, with new
+// timestamps.
+func (r *request) mayRebuildBatches() bool {
+	return r.session.library == librarySarama || (r.session.library == libraryUnnamed && r.version <= kafkaJSProduce)
+}
+
+// mishandlesRefusals reports whether the sender of a batch should be spared the retry after an unknown sequence. After a refusal,
+// KafkaJS rewinds the sequences of the request's accepted batches too, and stays out of sequence. Sarama 1.45 reorders the records
+// that it has queued, and fails them.
 //
-// Older Java clients are unnamed too, but set no leader epoch in a batch.
-func (r *request) mayStartAtAnySequence(b batch.Batch) bool {
-	if r.session.library == libraryUnnamed {
-		return r.version <= kafkaJSProduce && b.LeaderEpoch() == 0
-	}
-	return r.session.library == librarySarama
+// Older Java clients are unnamed too, but set no leader epoch in a batch. An old librdkafka behind a proxy that answers ApiVersions
+// does match, and inflight.Arrivals keeps its batches in order.
+func (r *request) mishandlesRefusals(b batch.Batch) bool {
+	return r.mayRebuildBatches() && b.LeaderEpoch() == 0
 }
 
 // isKafkaJSFetch reports whether a fetch is exempt from errFetchUnsettled. KafkaJS has no event for the end of a partition. It would

@@ -35,6 +35,18 @@ func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) infl
 	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
 }
 
+// trackingLimit is how many refusals a connection keeps, and how many arrivals.
+func (c *session) trackingLimit() int { return spareRefusals + c.s.Store.Image().PartitionCount() }
+
+// recordArrival is inflight.Arrivals.Add for the clients that mishandle refusals. For others it returns nil and false.
+func (r *request) recordArrival(t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition) (_ *inflight.Arrival, oldest bool) {
+	b, err := batch.First(part.Records)
+	if err != nil || b.ProducerID() == batch.NoProducerID || !r.mishandlesRefusals(b) {
+		return nil, false
+	}
+	return r.session.arrived.Add(identifyBatch(t, part.PartitionIndex, b), b.LastSequence().Add(1), r.session.trackingLimit())
+}
+
 // oldestIn is inflight.Refusals.Oldest for a batch of the connection.
 func (c *session) oldestIn(t *wire.ProduceRequestTopic, index int32, b batch.Batch) batch.Epoch {
 	if c.refused.Len() == 0 {
@@ -56,7 +68,7 @@ func (c *session) recordResult(t *wire.ProduceRequestTopic, part *wire.ProduceRe
 	if unknown, ok := errors.AsType[partition.UnknownSequenceError](err); ok {
 		result.UnknownSequence, result.LeaderEpoch = true, unknown.LeaderEpoch
 	}
-	if c.refused.Len() > spareRefusals+c.s.Store.Image().PartitionCount() {
+	if c.refused.Len() > c.trackingLimit() {
 		c.refused.Forget()
 	}
 	if code := c.refused.Record(identifyBatch(t, part.PartitionIndex, b), result); code != result.Code {

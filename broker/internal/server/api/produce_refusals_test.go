@@ -175,3 +175,55 @@ func TestUnknownSequenceExemptions(t *testing.T) {
 		})
 	}
 }
+
+// produceUnnamed sends one record of producer 5 with leader epoch 0, as KafkaJS and librdkafka do.
+func (f *fixture) produceUnnamed(t *testing.T, version int16, sequence batch.Sequence, timestamp int64) wire.ErrorCode {
+	t.Helper()
+	b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
+	b.Add(time.UnixMilli(timestamp), nil, nil)
+	records := b.Batch()
+	records.Stamp(0, 0)
+	var resp wire.ProduceResponse
+	f.call(t, version, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+		Partitions: []wire.ProduceRequestPartition{{Records: records}}}}}, &resp)
+	return resp.Topics[0].Partitions[0].ErrorCode
+}
+
+// An old librdkafka behind a proxy looks like KafkaJS. Its second batch must not overtake the first.
+func TestExemptClientDoesNotOvertake(t *testing.T) {
+	f := newFixture(t)
+	expect := func(sequence batch.Sequence, want wire.ErrorCode) {
+		t.Helper()
+		if got := f.produceUnnamed(t, kafkaJSProduce, sequence, 1); got != want {
+			t.Fatalf("sequence %d: got %v, want %v", sequence, got, want)
+		}
+	}
+	expect(0, wire.CodeUnknownTopicOrPartition)
+	f.partition(t)
+	expect(1, wire.CodeNotEnoughReplicas)
+	expect(2, wire.CodeNotEnoughReplicas)
+	for sequence := range batch.Sequence(3) {
+		expect(sequence, wire.CodeNone)
+	}
+}
+
+// Two producers that got one ID from two clusters may send equal records, which only their timestamps tell apart.
+func TestEqualRecordsOfASharedID(t *testing.T) {
+	f := newFixture(t)
+	f.partition(t)
+	for _, c := range []struct {
+		what      string
+		version   int16
+		timestamp int64
+		want      wire.ErrorCode
+	}{
+		{"the original", 9, 1, wire.CodeNone},
+		{"its retry", 9, 1, wire.CodeNone},
+		{"another producer", 9, 2, wire.CodeOutOfOrderSequenceNumber},
+		{"a retry of KafkaJS", kafkaJSProduce, 2, wire.CodeNone},
+	} {
+		if got := f.produceUnnamed(t, c.version, 0, c.timestamp); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.what, got, c.want)
+		}
+	}
+}

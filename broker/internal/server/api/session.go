@@ -31,6 +31,7 @@ type session struct {
 
 	library library
 	refused inflight.Refusals
+	arrived inflight.Arrivals
 	tracked *tracked // nil: the console does not list this connection
 
 	account      *memory.Account // nil: requests reserve nothing
