@@ -5,6 +5,7 @@ const (
 	evidence       = "broker/internal/replicas/verify/evidence.go"
 	committed      = "broker/internal/replicas/partition/committed.go"
 	brokerReports  = "broker/internal/cluster/decisions/reports.go"
+	followerGate   = "broker/internal/replicas/topics/reconcile/gate_follower.go"
 	replicaRealign = "broker/internal/replicas/replication/realign.go"
 )
 
@@ -74,7 +75,14 @@ var gate = []plan{
 		{"a follower skips offsets that no compaction has removed", []edit{{"broker/internal/replicas/partition/gap.go", " || end > erased.Compacted", ""}}},
 	}},
 	{simulation("broker/sim", "TestLosses"), []bug{
-		{"a follower truncates a committed epoch that its leader lacks", []edit{{replicaRealign, "case committed > max(to, start):", "case false:"}}},
+		{"a follower truncates a committed epoch that its leader lacks", []edit{{replicaRealign, "case committed > max(to, start):", "case false:"},
+			discardsCommitted}},
+	}},
+	{unit("broker/internal/replicas/replication", "TestGateKeepsAFollowersLog"), []bug{
+		{"a follower empties a log with committed records", []edit{discardsCommitted}},
+		{"a follower empties its log on an unconfirmed start offset", []edit{{followerGate, "leaderStart <= leaderHigh ||", "true ||"}}},
 	}},
 	{simulation("broker/sim", "TestHealing"), []bug{assumesEvidence}},
 }
+
+var discardsCommitted = edit{followerGate, "return min(committed,", "return min(0,"}

@@ -20,6 +20,7 @@
 //	lane.go          which connection a replica uses, and how it changes to the other
 //	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log, and the refusal to truncate committed records
+//	gate.go          the operations that remove records, each with the permission of package reconcile
 //	erased.go        whether a replica may continue from a compacted log, and what it inherits
 //	throttle.go      replication quotas, and the sizes of responses and windows
 //

@@ -41,7 +41,7 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 		case committed > max(to, start): // either the leader lacks an epoch's committed records, or it has compacted them all
 			return c.condemn(r, epoch, committed, errUnknownEpoch)
 		case d.CanTruncate(r.log, start, erased.Compacted):
-			return func() error { return c.truncate(r, epoch, d) }
+			return c.truncation(r, epoch, d, start)
 		case d.End > max(start, r.log.StartOffset()): // a reset would delete the records that the logs have in common
 			return c.condemn(r, epoch, to, errCompactedAway)
 		}
@@ -64,7 +64,7 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 		return nil
 	}
 	producers := []byte(in.Tags.Producers) // empty from a leader of an older release
-	return func() error { return c.reset(r, epoch, start, producers, reason) }
+	return c.reset(r, epoch, start, producers, reason)
 }
 
 // errCommitted makes a replica that refuses to truncate back off.
@@ -87,32 +87,6 @@ func (c *Core) refuse(r *replica, epoch batch.Epoch, d partition.Diverged, commi
 	}
 	c.Object(decisions.Objection{Leadership: decisions.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
 	return func() error { return errCommitted }
-}
-
-// truncate removes the records that the leader does not have, and logs that.
-func (c *Core) truncate(r *replica, epoch batch.Epoch, d partition.Diverged) error {
-	end, high := r.log.EndOffset(), r.HighWatermark()
-	if err := r.Truncate(epoch, d); err != nil || r.log.EndOffset() == end {
-		return err
-	}
-	reason := "the log diverged from the leader's"
-	if r.log.EndOffset() < high {
-		reason = "the leader lacks committed records, as after an unclean election"
-	}
-	c.LogChange("truncated log", r.Name(), reason, "epoch", epoch, "leader", c.leader,
-		"old_end_offset", end, "end_offset", r.log.EndOffset(), "old_high_watermark", high, "diverging_epoch", d.Epoch)
-	return nil
-}
-
-// reset empties the log so that it starts at an offset, and logs that.
-func (c *Core) reset(r *replica, epoch batch.Epoch, at batch.Offset, producers []byte, reason string) error {
-	start, end := r.log.StartOffset(), r.log.EndOffset()
-	if err := r.Restart(epoch, at, producers); err != nil {
-		return err
-	}
-	c.LogChange("reset log", r.Name(), reason, "epoch", epoch, "leader", c.leader,
-		"old_start_offset", start, "old_end_offset", end, "start_offset", at)
-	return nil
 }
 
 // scheduleRealignment suspends a replica's fetches until realign has run.

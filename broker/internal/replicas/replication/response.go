@@ -67,7 +67,7 @@ func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in 
 	c.trackStorageErrors(now, r, epoch, in.ErrorCode == wire.CodeKafkaStorageError)
 	err := c.receive(now, r, epoch, in, buf)
 	if errors.Is(err, engine.ErrFull) { // deleting what the leader has deleted may be the only way to free space
-		r.UpdateLogStart(epoch, batch.Offset(in.LogStartOffset))
+		r.trim(epoch, batch.Offset(in.LogStartOffset))
 	}
 	if err != nil {
 		c.backOff(now, r, err)
@@ -76,7 +76,7 @@ func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in 
 	if in.HighWatermark >= 0 {
 		r.UpdateHighWatermark(epoch, batch.Offset(in.HighWatermark), batch.Offset(in.Tags.Replicated))
 		start := batch.Offset(in.LogStartOffset)
-		r.UpdateLogStart(epoch, start)
+		r.trim(epoch, start)
 		if start > r.start && len(in.Records) == 0 { // report the new log start offset soon: DeleteRecords waits for it
 			r.delayedUntil, r.rate = now.Add(trimDelay), -1
 			c.delayed = append(c.delayed, r)

@@ -18,7 +18,10 @@ import (
 // from other methods of the same name.
 var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
 	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2},
-	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}}
+	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "UpdateLogStart": {2}}
+
+// gatedBy names the rule of package reconcile that permits a follower's method, if the same function has called it before.
+var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard", "UpdateLogStart": "MayTrim"}
 
 // outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
 var outsideTheGate = map[string]string{
@@ -26,16 +29,20 @@ var outsideTheGate = map[string]string{
 
 	"internal/replicas/verify/inquiries.go inquire SettleCopy": "it passes the evidence to the gate",
 
-	"internal/replicas/replication/realign.go truncate Truncate":           "the records diverge from the leader's, and are not committed",
-	"internal/replicas/replication/realign.go reset Restart":               "the leader has deleted the records, or they all diverge",
-	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements the truncation above",
-	"internal/replicas/partition/follower.go Restart RestartWith":          "it implements the reset above",
+	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements a gated call",
+	"internal/replicas/partition/follower.go Restart RestartWith":          "likewise",
+	"internal/replicas/partition/follower.go UpdateLogStart Trim":          "likewise",
 	"internal/replicas/partition/receive.go Receive Restart":               "the log is empty",
 	"internal/replicas/partition/mirror.go AppendMirrored RestartAsLeader": "the log is empty, which the engine checks",
 	"internal/tier/restore/logs.go append Restart":                         "a restore fills a new data directory",
 	"internal/tier/restore/logs.go reachEnd Restart":                       "likewise",
 	"internal/tier/restore/offsets.go lowerShare Truncate":                 "it is a share partition's window, not a log",
-	"internal/coordination/share/persist.go open Truncate":                 "likewise",
+
+	"internal/coordination/share/persist.go open Truncate":  "it is a share partition's window, not a log",
+	"internal/coordination/share/acquire.go prepare Trim":   "likewise",
+	"internal/coordination/share/acquire.go candidate Trim": "likewise",
+	"internal/coordination/share/partition.go tick Trim":    "likewise",
+	"internal/coordination/share/persist.go open Trim":      "likewise",
 
 	"internal/replicas/topics/tier.go alignWithTier RestartAt": "the log is empty, which RestartAt checks",
 	"internal/replicas/topics/tier.go alignWithTier NewRefill": "it gives the Refill the gate's copyBeforeDownload",
@@ -45,6 +52,14 @@ var outsideTheGate = map[string]string{
 	"internal/replicas/partition/tiered.go emptyAt Restart":    "it implements those",
 	"internal/tier/copies.go settleCopies SettleCopy":          "it passes the bucket's evidence to the gate",
 	"internal/tier/copies.go keepCopies SettleCopy":            "likewise",
+
+	"internal/replicas/topics/records.go DeleteRecords Trim": "a client has asked for the deletion",
+	"internal/replicas/topics/tier.go deleteTiered Trim":     "likewise",
+	"internal/replicas/partition/leader.go Trim Trim":        "it implements those",
+	"internal/replicas/partition/trim.go Trim Trim":          "likewise",
+	"internal/tier/leader.go observe Trim":                   "the quorum has committed that start offset",
+	"internal/tier/read.go Trim Trim":                        "it implements that",
+	"internal/cluster/meta/log.go rewrite Trim":              "a snapshot in the same log replaces the records",
 
 	"cmd/streambus/log_salvage.go run ResetLostLog": "the log's directory is missing, which the engine checks",
 }
@@ -93,28 +108,38 @@ func TestBypassesAreFound(t *testing.T) {
 	const source = `package p
 		func direct() { replicalog.Of(log).Restart(0) }
 		func nested() { go func() { e.Control().RemoveLog(name, how) }() }
+		func trims() { r.UpdateLogStart(epoch, at) }
+		func late() { r.Restart(epoch, at, nil); reconcile.MayDiscard(log, high, at) }
+		func gated() { if reconcile.MayTrim(log, at, high) { r.UpdateLogStart(epoch, at) } }
 		func innocent() { now.Truncate(time.Second); broker.Restart() }`
 	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := destructiveCalls(file); !slices.Equal(got, []string{"direct Restart", "nested RemoveLog"}) {
+	if got := destructiveCalls(file); !slices.Equal(got, []string{"direct Restart", "nested RemoveLog", "trims UpdateLogStart", "late Restart"}) {
 		t.Errorf("found %q", got)
 	}
 }
 
-// destructiveCalls returns the calling function and the method of each. Truncating a time or a duration does not count.
+// destructiveCalls returns the calling function and the method of each. A gated call does not count, nor does
+// truncating a time or a duration.
 func destructiveCalls(file *ast.File) (calls []string) {
 	for _, decl := range file.Decls {
 		caller := "-"
 		if f, ok := decl.(*ast.FuncDecl); ok {
 			caller = f.Name.Name
 		}
+		called := map[string]bool{}
 		ast.Inspect(decl, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok {
-				method, ok := call.Fun.(*ast.SelectorExpr)
-				if ok && slices.Contains(destructive[method.Sel.Name], len(call.Args)) && !slices.ContainsFunc(call.Args, isDuration) {
-					calls = append(calls, caller+" "+method.Sel.Name)
+			call, ok := n.(*ast.CallExpr)
+			if !ok {
+				return true
+			}
+			if method, ok := call.Fun.(*ast.SelectorExpr); ok {
+				name := method.Sel.Name
+				called[name] = true
+				if slices.Contains(destructive[name], len(call.Args)) && !called[gatedBy[name]] && !slices.ContainsFunc(call.Args, isDuration) {
+					calls = append(calls, caller+" "+name)
 				}
 			}
 			return true

@@ -19,7 +19,7 @@ import (
 //
 // # Invariants
 //
-//	G1  A log with records is first set aside. It is deleted only with the Evidence that those which it knows to be committed
+//	G1  A removed log with records is first set aside. It is deleted only with the Evidence that those which it knows to be committed
 //	    exist elsewhere.
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
 //	    its replacement is Replacing until it has caught up. Only a new leader that is behind the bucket gives way to that.
@@ -28,6 +28,8 @@ import (
 //	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
 //	G5  The copy of a log that gave way to the bucket is deleted only on the bucket's evidence. The pointer in the metadata does not
 //	    prove that the objects still exist.
+//	G6  A follower empties its log in place, without a copy, only if the leader has deleted all records that it must protect as
+//	    committed. The engine still sets unconfirmed records aside.
 
 // Evidence is what another broker has shown about the records that a log knows to be committed. For an enginectl.TieredCopy,
 // the bucket takes the place of the leader and the replicas.
