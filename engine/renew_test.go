@@ -155,7 +155,7 @@ func TestRepairRevivesNoDeletedRecord(t *testing.T) {
 			save("current")
 
 			must(t, errors.Join(disk.ReplaceFile(mem, copyFile, copies[state]), mem.Remove("/d/checkpoint")))
-			steps, err := RepairCheckpoint(mem, "/d")
+			steps, err := RepairCheckpoint(mem, "/d", nil)
 			must(t, err)
 			named := slices.ContainsFunc(steps, func(s RepairStep) bool { return s.Path == "/d/t-0" })
 			after := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})

@@ -25,14 +25,15 @@ func RepairLogDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err 
 // RepairCheckpoint replaces a missing or corrupt checkpoint with its copy, and keeps the old file. The data directory must be
 // unused. If the copy is unusable too, it rebuilds the checkpoint from the logs and the commit log. A log whose start was inside a
 // segment may then start at that segment again, which the steps say, and a log whose directory is also missing is no longer
-// reported. It fails if the checkpoint is intact, and on log and I/O errors.
-func RepairCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
-	return recovery.RebuildCheckpoint(fsys, dir)
+// reported. Unless confirm is nil, it first gets the names of the logs whose start is in doubt, and its error cancels the repair.
+// RepairCheckpoint also fails if the checkpoint is intact, and on log and I/O errors.
+func RepairCheckpoint(fsys disk.FS, dir string, confirm func(logs []string) error) ([]RepairStep, error) {
+	return recovery.RebuildCheckpoint(fsys, dir, confirm)
 }
 
-// RebuildCheckpoint is RepairCheckpoint without the steps.
+// RebuildCheckpoint is RepairCheckpoint without the confirmation and the steps.
 func RebuildCheckpoint(fsys disk.FS, dir string) error {
-	_, err := RepairCheckpoint(fsys, dir)
+	_, err := RepairCheckpoint(fsys, dir, nil)
 	return err
 }
 

@@ -63,7 +63,8 @@ func describeStalled(topics []kmsg.MetadataResponseTopic, running map[partitionK
 			}
 		}
 	}
-	const advice = "The brokers' logs report corrupt records and their repair; `streambus topic trim` gives up those that cannot be repaired."
+	const advice = "The brokers' logs report corrupt records and their repair; `streambus topic trim` gives up those that cannot be repaired, " +
+		"and all earlier ones. Restore a compacted topic from a backup instead."
 	if len(inSync) > 0 {
 		out = append(out, inSync.have("partition")+" all new replicas in sync, but the old ones stay until the new ones are verified. "+
 			"That takes time if the log is large, and does not end while they are corrupt or differ: `streambus cluster verify` shows that. "+advice)

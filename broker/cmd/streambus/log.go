@@ -111,7 +111,7 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 
 func logRepair() *cobra.Command {
 	var f format
-	var dry, newMetadata, newQuorum, restored bool
+	var dry, allowDeleted, newMetadata, newQuorum, restored bool
 	var giveUp []string
 	c := &cobra.Command{
 		Use: "repair DIR", Short: "Repair what can be repaired safely, and print each step", Args: cobra.ExactArgs(1),
@@ -119,8 +119,8 @@ func logRepair() *cobra.Command {
 
   - Corrupt derived files (indexes, seals, recap snapshots) are renamed to NAME.damaged. The next startup rebuilds them.
   - A partition directory that was renamed, or whose log.meta is missing or corrupt, gets its identity from the checkpoint.
-  - A missing or corrupt checkpoint is restored from its copy. Without one it is rebuilt from the logs, and the command
-    names each partition that may serve deleted records again.
+  - A missing or corrupt checkpoint is restored from its copy. Without one, the command names the partitions that could
+    serve deleted records again, and stops. --allow-deleted-records then rebuilds the checkpoint from the logs.
   - A commit log with corrupt or lost frames is salvaged: every intact record in it and in the segments is kept, and the
     corrupt bytes are copied to set-aside/. Records that existed only in those bytes are lost, unless a backup has
     them. A cluster member fetches them from the other replicas.
@@ -155,6 +155,9 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 			if restored && (dry || newMetadata || newQuorum || len(giveUp) > 0) {
 				return fmt.Errorf("%w: run --restored by itself", errUsage)
 			}
+			if allowDeleted && (restored || newMetadata || newQuorum) {
+				return fmt.Errorf("%w: --restored, --new-metadata and --new-quorum do not support --allow-deleted-records", errUsage)
+			}
 			keepOwner(messages(c), args[0])
 			if restored {
 				if err := markRestored(c, args[0], f); err != nil {
@@ -176,13 +179,15 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 				}
 				return nil
 			}
-			if err := repairDataDir(c, args[0], f, dry, giveUp); err != nil {
+			if err := repairDataDir(c, args[0], f, dry, allowDeleted, giveUp); err != nil {
 				return failure{err}
 			}
 			return nil
 		},
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "print the steps without applying them")
+	c.Flags().BoolVar(&allowDeleted, "allow-deleted-records", false,
+		"rebuild a checkpoint that has no usable copy, although partitions may serve deleted records again")
 	c.Flags().BoolVar(&newMetadata, "new-metadata", false,
 		"rebuild a lost metadata log from the partition directories; repairs nothing else")
 	c.Flags().BoolVar(&newQuorum, "new-quorum", false,
@@ -359,24 +364,42 @@ func markRestored(c *cobra.Command, dir string, f format) error {
 	return printRows(c, f, []repair.Step{{File: dir, To: "restored", Why: "the next start fences the transactional producers"}})
 }
 
-// namesInternalLog reports whether a step of a checkpoint rebuild is about a partition of an internal topic. Its advice
-// to repeat a trim does not apply, because those topics refuse `topic trim`.
-func namesInternalLog(s repair.Step) bool {
-	topic := strings.TrimSuffix(strings.TrimRight(filepath.Base(s.File), "0123456789"), "-")
-	return topics.Internal(topic) || topic == topics.MetadataTopic
+// isInternalLog reports whether a log belongs to one of the broker's own topics, from which users trim no records.
+func isInternalLog(name string) bool {
+	topic := strings.TrimSuffix(strings.TrimRight(name, "0123456789"), "-")
+	return topics.Internal(topic) || topic == topics.MetadataTopic || topic == topics.SchemasTopic
+}
+
+// refuseRevival returns an error if a checkpoint that is rebuilt from these logs could bring deleted records back.
+func refuseRevival(dir string, logs []string) error {
+	logs = slices.DeleteFunc(logs, isInternalLog)
+	if len(logs) == 0 {
+		return nil
+	}
+	const maxNamed = 20
+	names := strings.Join(logs[:min(len(logs), maxNamed)], ", ")
+	if len(logs) > maxNamed {
+		names += fmt.Sprintf(" and %d more", len(logs)-maxNamed)
+	}
+	advice := "To accept that, repeat the command with --allow-deleted-records"
+	if exists(dir, metalog.MemberFileName) {
+		advice += ". To avoid it, start this broker with an empty directory, if other brokers have in-sync replicas of all its partitions"
+	}
+	return fmt.Errorf("it has no usable copy, and the logs do not record their start offsets, so these partitions could serve "+
+		"deleted records again: %s. %s", names, advice)
 }
 
 // repairDataDir implements log repair.
-func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []string) error {
+func repairDataDir(c *cobra.Command, dir string, f format, dry, allowDeleted bool, giveUp []string) error {
 	dir, err := absDataDir(dir)
 	if err != nil {
 		return err
 	}
-	given, err := rebuildCheckpoint(c, dir, dry)
+	given, err := rebuildCheckpoint(c, dir, dry, allowDeleted)
 	if err != nil {
 		return err
 	}
-	given = slices.DeleteFunc(given, namesInternalLog)
+	given = slices.DeleteFunc(given, func(s repair.Step) bool { return isInternalLog(s.To) })
 	more, err := repairLogs(c, dir, dry, giveUp)
 	if given = append(given, more...); err != nil {
 		if len(given) > 0 {
@@ -449,7 +472,7 @@ func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps 
 }
 
 // rebuildCheckpoint rebuilds the checkpoint if it is missing or corrupt.
-func rebuildCheckpoint(c *cobra.Command, dir string, dry bool) ([]repair.Step, error) {
+func rebuildCheckpoint(c *cobra.Command, dir string, dry, allowDeleted bool) ([]repair.Step, error) {
 	name := filepath.Join(dir, "checkpoint")
 	whole, why := engine.CheckpointIntact(disk.OS{}, dir)
 	if whole {
@@ -463,7 +486,12 @@ func rebuildCheckpoint(c *cobra.Command, dir string, dry bool) ([]repair.Step, e
 		return nil, err
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	steps, err := engine.RepairCheckpoint(disk.OS{}, dir)
+	steps, err := engine.RepairCheckpoint(disk.OS{}, dir, func(logs []string) error {
+		if allowDeleted {
+			return nil
+		}
+		return refuseRevival(dir, logs)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("rebuild %s: %w", name, err)
 	}

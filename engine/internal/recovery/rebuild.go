@@ -16,8 +16,9 @@ import (
 )
 
 // RebuildCheckpoint replaces a missing or corrupt checkpoint with its copy, which loses nothing. Without a usable copy it derives
-// one from the segments and the commit log, and the steps name each log that may have regained deleted records.
-func RebuildCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
+// one from the segments and the commit log, and the steps name each log that may have regained deleted records. It first passes
+// their names to confirm, unless that is nil, and leaves the checkpoint as it is after an error.
+func RebuildCheckpoint(fsys disk.FS, dir string, confirm func(logs []string) error) ([]RepairStep, error) {
 	name := path.Join(dir, logdir.CheckpointFile)
 	intact, why := CheckpointIntact(fsys, dir)
 	if intact {
@@ -33,7 +34,15 @@ func RebuildCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
 			return nil, err
 		}
 		steps[0].Why = "rebuilt from the logs: " + why.Error()
-		steps = append(steps, unknownStarts(dir, c)...)
+		var logs []string
+		for _, s := range unknownStarts(dir, c) {
+			steps, logs = append(steps, s), append(logs, s.To)
+		}
+		if confirm != nil {
+			if err := confirm(logs); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if err := fsys.Rename(name, name+logdir.DamagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -44,8 +53,12 @@ func RebuildCheckpoint(fsys disk.FS, dir string) ([]RepairStep, error) {
 // usableCopy returns the checkpoint's copy, or nil if that is missing, corrupt or outdated.
 func usableCopy(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
 	plan, err := Survey(context.Background(), Options{FS: fsys, Dir: dir, suffix: commit.CopySuffix})
-	if err != nil || plan.Refusal != nil || plan.checkpoint == nil {
+	if err != nil || plan.checkpoint == nil {
 		return nil, err
+	}
+	// A corrupt commit log is no reason to discard a copy that names one of its files, which shows below that it is current.
+	if plan.Refusal != nil && plan.checkpoint.File == 0 {
+		return nil, nil
 	}
 	if outdated, err := plan.checkpoint.Outdated(fsys, path.Join(dir, logdir.CommitDir)); outdated || err != nil {
 		return nil, err
@@ -58,7 +71,7 @@ func unknownStarts(dir string, c *commit.Checkpoint) (steps []RepairStep) {
 	for _, s := range c.Logs {
 		if s.End > s.Start {
 			steps = append(steps, RepairStep{Path: path.Join(dir, s.Name), To: s.Name, Why: fmt.Sprintf(
-				"its start offset may have moved back to %d; if you had deleted later records, repeat that with `streambus topic trim`", s.Start)})
+				"its start offset may have moved back to %d, so it may serve deleted records again", s.Start)})
 		}
 	}
 	return steps
