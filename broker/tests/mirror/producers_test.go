@@ -99,7 +99,7 @@ func TestProducersWithOneID(t *testing.T) {
 			s.wantProduce(record(now, nil, value, batch.Header{Key: []byte("h")}), refused)
 			s.wantProduce(first, accepted)
 			s.wantProduce(first.Recoded(compressed, batch.Gzip), accepted)
-			s.wantProduce(record(now+1, nil, value), accepted) // as KafkaJS retries
+			s.wantProduce(record(now+1, nil, value), unproven)
 			broker.Stop()
 			broker = harness.Start(t, data)
 			s = newSite(t, broker.Endpoint)
