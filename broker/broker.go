@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/loglevel"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/periodic"
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -71,6 +72,8 @@ type Broker struct {
 	now        func() time.Time // the wall clock; whatever is written or expires takes engine.Clock instead
 	memory     memory.Plan
 	capacity   meta.Capacity
+	state      *memory.State
+	refusals   problem.Refusals
 	health     *health.Health
 	logLevel   *loglevel.Level
 	metrics    *metrics.Gatherer

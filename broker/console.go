@@ -82,8 +82,8 @@ func (b *Broker) listingReserver() func(context.Context) (release func(), err er
 	budget := memory.NewBudget(b.memory.Limit / 8)
 	return func(ctx context.Context) (func(), error) {
 		// A listing holds its items as responses, decoded, and as rows. Every broker coordinates about as many groups.
-		image, states := b.topics.Store().Image(), b.coordinators.Budgets
-		bytes := 4*image.Bytes() + 2*(states.Groups.Used()+states.Members.Used())*int64(max(len(image.Registered), 1))
+		image, groups := b.topics.Store().Image(), 8*b.state.UsedBy(memory.Groups)+2*b.state.UsedBy(memory.Members)
+		bytes := 4*image.Bytes() + groups*int64(max(len(image.Registered), 1))
 		if err := budget.Acquire(ctx, bytes); err != nil {
 			return nil, err
 		}

@@ -47,7 +47,7 @@ func TestGroupSettings(t *testing.T) {
 	if got.Clock == nil {
 		t.Error("no clock")
 	}
-	if got.ShareSettings == nil || got.Brokers == nil || got.Budget == nil || got.MemberBudget == nil {
+	if got.ShareSettings == nil || got.Brokers == nil || got.Budget == nil {
 		t.Error("no settings of share groups, no brokers, or no memory budget")
 	}
 	if d := got.Retention(); d != 8*time.Minute {
@@ -58,7 +58,7 @@ func TestGroupSettings(t *testing.T) {
 	if d := got.Retention(); err != nil || d != config.Forever {
 		t.Errorf("with the largest dynamic setting, offsets are kept for %v: %v", d, err)
 	}
-	got.ShareSettings, got.Brokers, got.Budget, got.MemberBudget, got.Retention = nil, nil, nil, nil, nil
+	got.ShareSettings, got.Brokers, got.Budget, got.Retention = nil, nil, nil, nil
 	got.Settings, got.Topics, got.Clock, got.Log = nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,

@@ -18,9 +18,6 @@ import (
 // cacheBytes and coldReadBytes are the engine's defaults, used if memory allows.
 const cacheBytes, coldReadBytes = 64 << 20, 128 << 20
 
-// bytesPerProducer is how much of the memory limit allows one producer in one partition.
-const bytesPerProducer = 1 << 10
-
 // responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
 const responseBytes = 4 << 30
 
@@ -69,7 +66,8 @@ func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.P
 	plan := memory.Divide(bound.Bytes, wanted)
 	admit.SetMemory(plan.Decompression)
 	if ownsProcess && plan.Heap != math.MaxInt64 {
-		debug.SetMemoryLimit(plan.Heap)
+		// No requests are in flight while the broker loads its state. followState sets the limit afterwards.
+		debug.SetMemoryLimit(plan.Holding(plan.Limit).Heap)
 	}
 	if plan.Requests < configured {
 		log.Info("queued.max.request.bytes is capped at half of the memory limit",

@@ -20,7 +20,7 @@ func (b *Broker) attachMetrics() {
 	c, endpoints := b.o.Config, b.listeners.endpoints()
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
-		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.Budgets,
+		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, State: b.state,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.Groups, Listen: b.server, Requests: b.handlers.Requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.Shares,
 		Cluster: b.membership.metricsSource(b.topics.Live(), b.verifier), Responses: b.handlers.Memory, Tier: b.tiering.manager, Backups: b.backups.Metrics,

@@ -35,6 +35,7 @@ func (b *Broker) serveClients(ctx context.Context) error {
 		MaxConns:        c.Int("max.connections") + socketConns, MaxConnsPerIP: c.Int("max.connections.per.ip"),
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
 		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger, OnRefused: handlers.Console.Refused,
+		Refusals: &b.refusals,
 	})
 	b.descriptors.Serve(&descriptors.Connections{Live: b.topics.Live(), Server: b.server, Quotas: b.quotas,
 		MemoryLimit: b.memory.Connections, Reserved: socketConns}, b.tasks)
@@ -43,6 +44,7 @@ func (b *Broker) serveClients(ctx context.Context) error {
 		b.confirmTime(v.Long(topics.ConfirmedTimeKey))
 	})
 	b.coordinators.Start(b.tasks)
+	b.followState()
 	b.sampleHistory(handlers)
 	b.health.Monitor(b.membership == nil, b.o.Logger, b.tasks)
 	b.attachMetrics()
@@ -55,7 +57,7 @@ func (b *Broker) newHandlers(logins map[string]*api.SASLConfig) *api.Server {
 	deadLetters := new(api.DeadLetters)
 	b.coordinators.OpenShares(deadLetters)
 	handlers := api.New(api.Options{
-		Memory: memory.NewPool(b.memory.Responses), Console: b.newConsole(),
+		Memory: memory.NewPool(b.memory.Responses), State: b.state, Refusals: &b.refusals, Console: b.newConsole(),
 		NodeID: int32(c.Int("node.id")), Endpoints: b.listeners.endpoints(), AutoCreate: c.Bool("auto.create.topics.enable"),
 		Limits: api.Limits{
 			FetchBytes: c.Int("fetch.max.bytes"), FetchSessions: c.Int("max.incremental.fetch.session.cache.slots"),

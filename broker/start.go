@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/descriptors"
 	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/broker/internal/server/health"
@@ -57,6 +58,7 @@ func (b *Broker) divideResources(context.Context) error {
 	o := b.o
 	b.memory = divideMemory(o.Config, o.OwnsProcess, o.Logger)
 	b.capacity = capacityOf(o, b.memory.Limit)
+	b.state = &memory.State{Limit: memory.StateBytes(b.capacity.MemoryBytes), Logger: o.Logger}
 	if o.OwnsProcess {
 		w := memory.NewLimitWatcher(b.memory.Limit, o.Logger)
 		b.tasks.Every(memoryLimitInterval, func() { w.Observe(memoryLimit()) })
@@ -112,7 +114,7 @@ func (b *Broker) openEngine(ctx context.Context) (err error) {
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"), MaxClockJump: steady.MaxSkew,
-		MaxProducers: int(min(b.capacity.MemoryBytes/bytesPerProducer, math.MaxInt32)),
+		MaxProducers: int(min(b.state.Limit/api.ProducerBytes, math.MaxInt32)),
 	})
 	if err != nil {
 		return err
@@ -131,7 +133,7 @@ func (b *Broker) openPartitions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	store.SetCapacity(b.capacity, b.control.overflowOf, essentialTopic)
+	b.limitState(store)
 	store.SetSpaceCheck(b.engine.CheckSettingsSpace)
 	b.descriptors.LimitSegments(b.engine) // only now if standalone, where a log that does not open fails the startup
 	b.health.Add(health.Partitions{Catalog: b.topics.Catalog})
@@ -204,7 +206,7 @@ func (b *Broker) openServices(ctx context.Context) error {
 func (b *Broker) openCoordinators(ctx context.Context) error {
 	c := b.o.Config
 	b.coordinators.Options = coordination.Options{Config: c, Logger: b.o.Logger, Topics: b.topics, Clock: b.engine.Clock(),
-		Tier: b.tiering.reader(), Budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger), FS: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
+		Tier: b.tiering.reader(), Budget: b.state, FS: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
 	if m := b.membership; m != nil {
 		b.coordinators.Peers, b.coordinators.ClockLead = &m.calls, m.cluster.Lifecycle.ClockLead
 	}

@@ -26,6 +26,7 @@ type producerTotals struct {
 	e       *Engine
 	known   atomic.Int64  // appends add to it, and the housekeeper counts again
 	origin  atomic.Int64  // of the producer clock, in Unix nanoseconds
+	target  atomic.Int64  // replaces Options.MaxProducers in the next expiry, unless it is 0
 	crowded chan struct{} // wakes the housekeeper
 }
 
@@ -44,6 +45,19 @@ func (e engineControl) ProducerPool() enginectl.ProducerPool {
 	return enginectl.ProducerPool{Of: "this broker", Used: e.producers.known.Load(), Limit: int64(e.o.MaxProducers)}
 }
 
+// ReclaimProducers implements enginectl.Engine.
+func (e engineControl) ReclaimProducers(keep int64) {
+	e.producers.target.Store(keep)
+	e.producers.wakeHousekeeper()
+}
+
+func (x *producerTotals) wakeHousekeeper() {
+	select {
+	case x.crowded <- struct{}{}:
+	default:
+	}
+}
+
 // ProducerPools implements enginectl.Log.
 func (l logControl) ProducerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPool, isNew bool) {
 	l.mu.Lock()
@@ -58,10 +72,7 @@ func (l *Log) producerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPoo
 	}
 	all := l.e.Control().ProducerPool()
 	if all.Used >= all.Limit {
-		select {
-		case l.e.producers.crowded <- struct{}{}:
-		default:
-		}
+		l.e.producers.wakeHousekeeper()
 	}
 	l.state.Producers.SetTime(l.e.producers.now())
 	recent := l.state.RecentProducers(MinProducerExpiration, maxRecentProducers)

@@ -105,7 +105,8 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 		l.mu.Unlock()
 	}
 	defer func() { e.producers.known.Store(int64(known)) }()
-	if known <= e.o.MaxProducers && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
+	most := cmp.Or(int(e.producers.target.Swap(0)), e.o.MaxProducers)
+	if known <= most && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
 		return
 	}
 	x.lastExpiry = elapsed
@@ -120,7 +121,7 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 			known += l.state.Producers.Len()
 			l.mu.Unlock()
 		}
-		if known > e.o.MaxProducers && after > MinProducerExpiration {
+		if known > most && after > MinProducerExpiration {
 			continue
 		}
 		if after < asked {

@@ -53,6 +53,10 @@ type Engine interface {
 	// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
 	ProducerPool() ProducerPool
 
+	// ReclaimProducers expires the longest idle producers in the background, until at most keep remain, which must be
+	// positive. It spares those that may still retry or have an open transaction.
+	ReclaimProducers(keep int64)
+
 	// ObserveClocks calls steady.Clock.Observe on the engine's clock.
 	ObserveClocks(others []steady.Peer, brokers int) steady.Observation
 

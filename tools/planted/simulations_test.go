@@ -106,7 +106,7 @@ var plantedTxn = []bug{
 	{"a group coordinator below min ISR loads only up to the high watermark",
 		[]edit{{core, "return max(c.high, c.start)", "return c.high"}}},
 	{"offsets of aborted transactions are committed",
-		[]edit{{"broker/internal/coordination/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
+		[]edit{{"broker/internal/coordination/group/offset_cache.go", "commit && old.seq", "old.seq"}}},
 	{"a new coordinator does not resume writing markers",
 		[]edit{{"broker/internal/coordination/txn/core.go",
 			"		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},

@@ -28,13 +28,13 @@ import (
 
 // Options configure Coordinators.
 type Options struct {
-	Config  *config.Config
-	Logger  *slog.Logger
-	Topics  *topics.Manager
-	Clock   clock.Clock
-	Budgets memory.States
-	FS      disk.FS
-	Tier    *tier.Reader // nil without tiered storage
+	Config *config.Config
+	Logger *slog.Logger
+	Topics *topics.Manager
+	Clock  clock.Clock
+	Budget *memory.State
+	FS     disk.FS
+	Tier   *tier.Reader // nil without tiered storage
 
 	// These are nil on a standalone broker.
 	Peers     *transport.Pool

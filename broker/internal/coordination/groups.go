@@ -76,7 +76,7 @@ func (c *Coordinators) GroupLimits() group.Limits {
 		Retention:     c.offsetsRetention,
 		CheckInterval: config.Millis(s.Long("offsets.retention.check.interval.ms")),
 		Clock:         c.Clock,
-		Log:           group.NewRebalanceLog(c.Logger), Budget: c.Budgets.Groups, MemberBudget: c.Budgets.Members,
+		Log:           group.NewRebalanceLog(c.Logger), Budget: c.Budget,
 	}
 }
 

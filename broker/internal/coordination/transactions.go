@@ -42,11 +42,11 @@ func (c *Coordinators) txnOptions(log txn.Log) txn.Options {
 			AbortInterval:  config.Millis(s.Long("transaction.abort.timed.out.transaction.cleanup.interval.ms")),
 			ExpireInterval: config.Millis(s.Long("transaction.remove.expired.transaction.cleanup.interval.ms")),
 			AdmitWait:      c.waits.markers,
-			Version:        c.txnLevel(), Clock: c.Clock, Budget: c.Budgets.Transactions,
+			Version:        c.txnLevel(), Clock: c.Clock, Budget: c.Budget,
 			Ambiguous: meta.Ambiguous,
 		},
 		Log: log, Sink: c.allMarkers, IDs: c.Topics.Store(), OffsetsPartition: c.OffsetsOf, Logger: c.Logger,
-		IDBudget: c.Budgets.TransactionalIDs, FeatureLevel: c.txnLevel, Restored: c.restored.Load(),
+		FeatureLevel: c.txnLevel, Restored: c.restored.Load(),
 	}
 }
 

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -149,13 +150,16 @@ func TestProducerCapacity(t *testing.T) {
 		c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(id, 0, sequence, "v")), &resp)
 		return resp.Topics[0].Partitions[0]
 	}
-	for id := range batch.ProducerID(256) {
-		if got := produce(id, 0); got.ErrorCode != wire.CodeNone {
-			t.Fatalf("producer %d: %v", id, got.ErrorCode)
-		}
+	var admitted batch.ProducerID
+	for admitted < 1000 && produce(admitted, 0).ErrorCode == wire.CodeNone {
+		admitted++
 	}
+	if admitted < 500 {
+		t.Fatalf("only %d producers are admitted", admitted)
+	}
+	b.AwaitReason(200, "capacity_exhausted", true)
 	for sequence, want := range []string{"reuse producers", "previous batch"} { // the second batch must not overtake the first
-		if got := produce(256, batch.Sequence(sequence)); got.ErrorCode != wire.CodeNotEnoughReplicas || !strings.Contains(*got.ErrorMessage, want) {
+		if got := produce(admitted, batch.Sequence(sequence)); got.ErrorCode != wire.CodeNotEnoughReplicas || !strings.Contains(*got.ErrorMessage, want) {
 			t.Errorf("batch %d of one more producer: %v", sequence, got.ErrorCode)
 		}
 	}
@@ -163,7 +167,7 @@ func TestProducerCapacity(t *testing.T) {
 		t.Errorf("a retry: %+v", got)
 	}
 	b.WantLog("refusing new producers", "largest_holder=127.0.0.1")
-	if _, text := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); harness.Sample(t, text, `streambus_capacity_used{resource="producers"}`) != "256" {
-		t.Error("the metric does not count 256 producers")
+	if _, text := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); harness.Sample(t, text, `streambus_capacity_used{resource="producers"}`) != fmt.Sprint(admitted) {
+		t.Errorf("the metric does not count %d producers", admitted)
 	}
 }

@@ -12,7 +12,7 @@ import (
 type Budget struct {
 	mu      sync.Mutex
 	free    int64
-	size    int64
+	size    atomic.Int64 // changes only under mu
 	waiting []*claim
 	left    atomic.Int64 // a copy of free for reading without mu
 }
@@ -24,9 +24,17 @@ type claim struct {
 
 // NewBudget returns a budget of the given size.
 func NewBudget(bytes int64) *Budget {
-	b := &Budget{free: bytes, size: bytes}
-	b.left.Store(bytes)
+	b := new(Budget)
+	b.Resize(bytes)
 	return b
+}
+
+// Resize changes the capacity. Claims that were granted stay, even if they exceed it.
+func (b *Budget) Resize(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.addFree(bytes - b.size.Swap(bytes))
+	b.grant()
 }
 
 // Acquire takes n bytes, waiting until they are free or ctx ends. A claim larger than the budget waits until all of it
@@ -51,7 +59,7 @@ func (b *Budget) acquire(ctx context.Context, n int64, onQueued func(), ticks <-
 			if !b.withdraw(c) {
 				b.Release(n) // granted in the same moment
 			}
-			return fmt.Errorf("wait for %d of %d bytes of memory: %w", n, b.size, context.Cause(ctx))
+			return fmt.Errorf("wait for %d of %d bytes of memory: %w", n, b.Size(), context.Cause(ctx))
 		}
 	}
 }
@@ -98,7 +106,7 @@ func (b *Budget) addFree(n int64) {
 
 // fits reports whether a claim can be granted. One larger than the budget fits when nothing is in use, or it would wait
 // forever. Callers hold mu.
-func (b *Budget) fits(n int64) bool { return n <= b.free || b.free == b.size }
+func (b *Budget) fits(n int64) bool { return n <= b.free || b.free == b.Size() }
 
 func (b *Budget) withdraw(c *claim) bool {
 	b.mu.Lock()
@@ -134,7 +142,7 @@ func (b *Budget) grant() {
 func (b *Budget) Free() int64 { return b.left.Load() }
 
 // Size returns the budget's capacity.
-func (b *Budget) Size() int64 { return b.size }
+func (b *Budget) Size() int64 { return b.size.Load() }
 
 // Usage is a snapshot of a budget.
 type Usage struct {
@@ -146,5 +154,5 @@ type Usage struct {
 func (b *Budget) Usage() Usage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return Usage{Used: b.size - b.free, Size: b.size, Waiting: len(b.waiting)}
+	return Usage{Used: b.Size() - b.free, Size: b.Size(), Waiting: len(b.waiting)}
 }

@@ -35,8 +35,8 @@ func TestBudgetServesInOrder(t *testing.T) {
 			t.Errorf("%d granted, %d free", len(order), b.free)
 		}
 		b.Release(10)
-		if b.free != b.size {
-			t.Errorf("%d of %d free", b.free, b.size)
+		if b.free != b.Size() {
+			t.Errorf("%d of %d free", b.free, b.Size())
 		}
 	})
 }
@@ -130,7 +130,7 @@ func TestBudgetAddsUp(t *testing.T) {
 				for _, n := range out {
 					sum += n
 				}
-				if sum+b.free != b.size || b.free < 0 && len(out) > 1 || len(queue) > 0 && len(out) == 0 {
+				if sum+b.free != b.Size() || b.free < 0 && len(out) > 1 || len(queue) > 0 && len(out) == 0 {
 					t.Fatalf("out %v, free %d, waiting %d", out, b.free, len(queue))
 				}
 			},

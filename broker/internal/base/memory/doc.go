@@ -11,7 +11,8 @@
 //	      ──▶ remote reads            at most an eighth, with tiered storage; in the heap
 //	      ──▶ Go heap                 the rest, as the collector's limit (GOMEMLIMIT)
 //
-// Within the heap, a State limits what clients create at the coordinators: groups, members and transactions.
+// Within the heap, one State limits all that clients create: topics, groups, producers and transactions. As that grows,
+// the heap takes memory from the in-flight requests (Plan.Holding).
 //
 // # Invariants
 //

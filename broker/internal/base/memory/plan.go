@@ -54,3 +54,15 @@ func Divide(limit int64, w Sizes) Plan {
 	p.Connections = int(min(max(limit/bytesPerConnection, 1), math.MaxInt32))
 	return p
 }
+
+// Holding returns the plan for a heap that holds so many bytes of clients' state and connections. Requests can wait and
+// state cannot, so the requests give way, down to an eighth of the limit.
+func (p Plan) Holding(bytes int64) Plan {
+	// The collector needs half as much again, and half of the planned heap is for other uses.
+	lacking := bytes/2*3 - p.Heap/2
+	if lacking <= 0 || p.Requests <= p.Limit/8 {
+		return p
+	}
+	p.Requests = max(p.Requests-lacking, p.Limit/8)
+	return Divide(p.Limit, p.Sizes)
+}

@@ -31,6 +31,7 @@ const (
 	ClockSkew               = "clock_skew"
 	RetentionWaits          = "retention_waits"
 	DiskLimited             = "disk_limited"
+	CapacityExhausted       = "capacity_exhausted"
 	Demoted                 = "demoted"
 	FlappingLeader          = "flapping_leader"
 	SlowBroker              = "slow_broker"
@@ -58,7 +59,7 @@ var (
 	forAdmin = []string{
 		CertificateExpired, CertificateReloadFailed, SigningKeysMissing, SigningKeysStale, ReplicasDiffer, Restoring,
 		ReplicaConflict, ReplicaCorrupt, ReplicaNeedsSpace, LeaderUnreadable, RecordsSetAside, SetAside, ClockSkew,
-		RetentionWaits, DiskLimited, Demoted, FlappingLeader, SlowBroker, BucketCheckFailed,
+		RetentionWaits, DiskLimited, CapacityExhausted, Demoted, FlappingLeader, SlowBroker, BucketCheckFailed,
 	}
 	forProbes = []string{
 		ReplacedCATrusted, NoController, DiskHangs, DiskFull, FilesExhausted, PartitionsOffline, RecordsDamaged,

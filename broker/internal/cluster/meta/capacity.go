@@ -6,6 +6,9 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/memory"
 )
 
 // ErrCapacity reports a change that a broker could not hold (Kafka: POLICY_VIOLATION).
@@ -17,8 +20,8 @@ type Capacity struct {
 	MemoryBytes int64 // the memory limit
 }
 
-// memoryPerReplica is how much of the memory limit allows one replica. An idle one takes a quarter of it.
-const memoryPerReplica = 32 << 10
+// replicaBytes estimates the memory of one replica.
+const replicaBytes = 10 << 10
 
 // Segments returns how many segments may be open before new replicas are refused. The other descriptors are a reserve
 // for the commit log, checkpoints, peers, health checks and administration.
@@ -53,18 +56,10 @@ func (c Capacity) Replicas(overflow int) (n int, limit string) {
 			limit += ", beside its other segments and its connections,"
 		}
 	}
-	if byMemory := c.MemoryBytes / memoryPerReplica; c.MemoryBytes > 0 && byMemory < int64(n) {
+	if byMemory := memory.StateBytes(c.MemoryBytes) / (replicaBytes + partitionBytes); c.MemoryBytes > 0 && byMemory < int64(n) {
 		n, limit = int(byMemory), fmt.Sprintf("memory limit of %d MiB", c.MemoryBytes>>20)
 	}
 	return n, limit
-}
-
-// MetadataBytes returns the limit on Image.Bytes: a sixteenth of the memory.
-func (c Capacity) MetadataBytes() int64 {
-	if c.MemoryBytes == 0 {
-		return math.MaxInt64 / 2
-	}
-	return c.MemoryBytes / 16
 }
 
 // A broker registers its capacity among its features, which every release stores and passes on unchanged. Each number
@@ -121,6 +116,17 @@ func (c Capacity) checkReplicas(broker string, has, added, overflow int) error {
 
 // Bytes estimates the memory that every broker needs for the metadata that clients create.
 func (i *Image) Bytes() int64 { return i.bytes }
+
+// StateOn returns what the metadata and a broker's replicas take of its state budget (memory.State).
+func (i *Image) StateOn(broker int32) int64 {
+	return withCopies(i.bytes, i.ByID.Len(), i.partitions) + int64(i.ReplicasOn(broker))*replicaBytes
+}
+
+// withCopies adds the copies that snapshots and listings make of so many bytes of metadata. The estimates of topics and
+// partitions include theirs, and all else counts four times.
+func withCopies(bytes int64, topics, partitions int) int64 {
+	return bytes + 3*max(bytes-int64(topics)*topicBytes-int64(partitions)*partitionBytes, 0)
+}
 
 // Estimates of the memory for one of each, without its strings.
 const (
@@ -187,19 +193,21 @@ func (d *draft) count(r *record) {
 	d.bytes, d.partitions = d.bytes+bytes, d.partitions+partitions
 }
 
-// admission refuses changes that a broker could not hold. It never refuses one that adds nothing, so a cluster that is
-// over its capacity keeps working and can shrink.
-type admission struct {
-	own       Capacity                // of a standalone broker; the members of a cluster register theirs
-	overflow  Overflow                // a standalone broker is NoBroker to it
-	essential func(topic string) bool // topics that are created in any case
+// Admission refuses changes that a broker could not hold. It never refuses one that adds nothing, so a cluster that is
+// over its capacity keeps working and can shrink. Only Overflow may be nil.
+type Admission struct {
+	Own       Capacity                // of a standalone broker; the members of a cluster register theirs
+	Overflow  Overflow                // a standalone broker is NoBroker to it
+	Essential func(topic string) bool // topics that are created in any case, because the broker depends on them
+
+	// OtherState returns what all else takes of this broker's state budget. Coordinators and partitions are spread evenly,
+	// so the controller assumes the same of every broker.
+	OtherState func() int64
+	OnRefused  func(error)
 }
 
-// SetCapacity sets the capacity of a standalone broker, and names the topics that are exempt from any capacity because
-// the broker depends on them.
-func (s *Store) SetCapacity(own Capacity, overflow Overflow, essential func(topic string) bool) {
-	s.admission.Store(&admission{own, overflow, essential})
-}
+// SetAdmission limits further changes.
+func (s *Store) SetAdmission(a Admission) { s.admission.Store(&a) }
 
 // CheckPartitions checks that new partitions fit, without creating them. placed is nil on a standalone broker. Errors:
 // ErrCapacity.
@@ -208,10 +216,10 @@ func (s *Store) CheckPartitions(topic string, partitions int, placed []Placement
 	return s.admission.Load().check(s.Image(), recs)
 }
 
-// check checks the records of one change. A nil admission admits everything. Errors: ErrCapacity.
-func (a *admission) check(i *Image, recs []record) error {
+// check checks the records of one change. A nil Admission admits everything. Errors: ErrCapacity.
+func (a *Admission) check(i *Image, recs []record) error {
 	first := recs[0].kind
-	if a == nil || first == topicCreated && a.essential(recs[0].name) {
+	if a == nil || first == topicCreated && a.Essential(recs[0].name) {
 		return nil
 	}
 	var bytes int64
@@ -223,27 +231,6 @@ func (a *admission) check(i *Image, recs []record) error {
 	if bytes <= 0 {
 		return nil
 	}
-	if err := a.checkPartitions(i, partitions, recs); err != nil {
-		return err
-	}
-	broker, smallest := a.smallest(i)
-	most := smallest.MetadataBytes()
-	if first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet {
-		most += most / 4 // an operator needs these to stop the client that has filled the rest
-	}
-	if i.bytes+bytes <= most {
-		return nil
-	}
-	return fmt.Errorf("%w: topics, ACLs, users, quotas and settings take %d KiB and would take %d KiB more, but the memory "+
-		"limit of %s (%d MiB) allows %d KiB; raise that limit, or delete some", ErrCapacity, i.bytes>>10, (bytes+1023)>>10,
-		broker, smallest.MemoryBytes>>20, most>>10)
-}
-
-// checkPartitions checks the replicas of new partitions, which are all that the records place.
-func (a *admission) checkPartitions(i *Image, partitions int, recs []record) error {
-	if !i.clustered {
-		return a.own.checkReplicas("the broker", i.partitions, partitions, a.overflow.Of(NoBroker))
-	}
 	added := map[int32]int{}
 	for n := range recs {
 		for _, p := range recs[n].placed {
@@ -252,18 +239,32 @@ func (a *admission) checkPartitions(i *Image, partitions int, recs []record) err
 			}
 		}
 	}
-	return i.CheckReplicas(added, a.overflow)
-}
-
-// smallest returns the broker with the least memory, since every broker holds all metadata.
-func (a *admission) smallest(i *Image) (broker string, c Capacity) {
+	bytes = withCopies(bytes, int(bit(first == topicCreated)), partitions)
+	fits := func(broker string, id int32, c Capacity, replicas int) error {
+		if err := c.checkReplicas(broker, i.ReplicasOn(id), replicas, a.Overflow.Of(id)); err != nil {
+			return err
+		}
+		limit, has, more := memory.StateBytes(c.MemoryBytes), i.StateOn(id), bytes+int64(replicas)*replicaBytes
+		// Metadata has no owner, so all of it counts as one holder's.
+		held, other := has, a.OtherState()
+		if first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet {
+			// An operator needs these to stop the client that has filled the rest.
+			held, other = held/2, 0
+		}
+		if fair.Admits(held, has+other, more, limit) {
+			return nil
+		}
+		return fmt.Errorf("%w: topics, ACLs, users, quotas and settings take %d KiB and would take %d KiB more, beside %d KiB "+
+			"of groups, producers and transactions, but the memory limit of %s (%d MiB) allows %d KiB; raise that limit, or "+
+			"delete some", ErrCapacity, has>>10, (more+1023)>>10, other>>10, broker, c.MemoryBytes>>20, limit>>10)
+	}
 	if !i.clustered {
-		return "the broker", a.own
+		return fits("the broker", NoBroker, a.Own, partitions)
 	}
 	for _, id := range sortedKeys(i.Registered) {
-		if other := i.Registered[id].Capacity(); other.MetadataBytes() < c.MetadataBytes() {
-			broker, c = fmt.Sprint("broker ", id), other
+		if err := fits(fmt.Sprint("broker ", id), id, i.Registered[id].Capacity(), added[id]); err != nil {
+			return err
 		}
 	}
-	return broker, c
+	return nil
 }

@@ -18,8 +18,8 @@ func TestCapacityLimits(t *testing.T) {
 		{Capacity{Descriptors: 100}, 50, 48, "open-file limit of 100"},
 		{Capacity{400, 1 << 30}, 240, 228, "open-file limit of 400"},
 		{Capacity{20_000, 1 << 30}, 19_000, 18_050, "open-file limit of 20000"},
-		{Capacity{65_536, 1 << 30}, 64_512, 32_768, "memory limit of 1024 MiB"},
-		{Capacity{1<<30 - 1, 4 << 40}, 1<<30 - 1025, 1 << 27, "memory limit"},
+		{Capacity{65_536, 1 << 30}, 64_512, 38_362, "memory limit of 1024 MiB"},
+		{Capacity{1<<30 - 1, 4 << 40}, 1<<30 - 1025, 157_132_949, "memory limit"},
 	} {
 		b := Broker{Features: map[string]Range{}}
 		if b.SetCapacity(c.Capacity); b.Capacity() != c.Capacity {
@@ -42,13 +42,14 @@ func TestMetadataIsBounded(t *testing.T) {
 		"brokers": func(s *Store, n int) error { return s.SetBroker(ctx, int32(n), settings) },
 	} {
 		s := open(t, &memJournal{})
-		s.SetCapacity(Capacity{MemoryBytes: 2 << 20}, nil, func(topic string) bool { return topic == "essential" })
+		s.SetAdmission(Admission{Own: Capacity{MemoryBytes: 2 << 20}, Essential: func(topic string) bool { return topic == "essential" },
+			OtherState: func() int64 { return 256 << 10 }, OnRefused: func(error) {}})
 		spare, err := s.Topics().Create(ctx, "spare", 8, nil)
 		n := 0
 		for ; err == nil && n < len(rules); n++ {
 			err = add(s, n)
 		}
-		if !errors.Is(err, ErrCapacity) || !strings.Contains(err.Error(), "(2 MiB)") || s.Image().Bytes() > 160<<10 {
+		if !errors.Is(err, ErrCapacity) || !strings.Contains(err.Error(), "(2 MiB)") || s.Image().Bytes() > 200<<10 {
 			t.Fatalf("%s: %v after %d, with %d bytes", name, err, n, s.Image().Bytes())
 		}
 		if err := errors.Join(s.Topics().Delete(ctx, spare.ID), add(s, n-1)); err != nil {

@@ -26,7 +26,7 @@ type writer struct {
 	quorum Quorum        // nil on a standalone broker
 	// closed when the outcome of a proposal whose caller timed out is known, or nil; guarded by the write lock
 	pending   chan struct{}
-	admission atomic.Pointer[admission]         // nil before SetCapacity
+	admission atomic.Pointer[Admission]         // nil before SetAdmission
 	space     atomic.Pointer[func(int64) error] // nil before SetSpaceCheck
 }
 
@@ -98,7 +98,9 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 	if err != nil || len(recs) == 0 {
 		return err
 	}
-	if err := w.admission.Load().check(w.Image(), recs); err != nil {
+	admission := w.admission.Load()
+	if err := admission.check(w.Image(), recs); err != nil {
+		admission.OnRefused(err)
 		return err
 	}
 	if err := w.checkSpace(recs); err != nil {

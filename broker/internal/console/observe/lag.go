@@ -98,6 +98,9 @@ func (c Client) Groups(ctx context.Context, q GroupsQuery) (groups []Group, miss
 		for _, g := range r.Groups {
 			groups = append(groups, Group{GroupReport: g, Partitions: make([]PartitionLag, len(g.Commits))})
 		}
+		if r.GroupsCut {
+			missing = append(missing, Missing{id, "it has more groups than its memory limit allows in one list"})
+		}
 		if r.Loading {
 			missing = append(missing, Missing{id, "its group coordinator is loading"})
 		}

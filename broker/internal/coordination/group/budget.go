@@ -9,57 +9,104 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 )
 
-// Estimates of the memory for one of each, without its strings.
+// Estimates of the memory for one of each, without its strings. TestEstimatesCoverTheHeap checks them.
 const (
-	entryBytes        = 4 << 10 // a group, without its members
-	groupOffsetsBytes = 1 << 10
-	offsetBytes       = 256
+	entryBytes         = 1700    // a classic group, without its members
+	newerGroupBytes    = 1 << 10 // what a consumer or share group takes beyond that
+	groupOffsetsBytes  = 144
+	groupTopicBytes    = 48 // a group in offsetCache.byTopic
+	offsetBytes        = 60
+	offsetIndexBytes   = 64 // an offset in offsetTable.index
+	offsetExtraBytes   = 32
+	pendingOffsetBytes = 256
 )
 
 // admitGroup checks that a group exists or may be created. Errors: ErrMaxSize.
 func (c *Coordinator) admitGroup(id, holder string) error {
-	if c.limits.Budget.Fits(holder, bytesOfEntry(id)) {
+	budget, bytes := c.limits.Budget, bytesOfEntry(id)
+	if budget.Fits(memory.Groups, holder, bytes) {
 		return nil
 	}
-	if e, open := c.groups.find(id, false); e != nil || !open || c.Offsets.Has(id) {
+	if e, open := c.groups.find(id, false); e != nil || !open {
 		return nil
 	}
-	return c.limits.Budget.Refuse(ErrMaxSize, holder, "group", id)
+	if c.Offsets.Has(id) && budget.FitsExisting(memory.Groups, holder, bytes) {
+		return nil
+	}
+	return budget.Refuse(memory.Groups, ErrMaxSize, holder, "group", id)
 }
 
-// admitOffsets checks that the offsets replace others, or fit. Errors: ErrOffsetsSize.
-func (c *Coordinator) admitOffsets(group, holder string, all []Committed) error {
-	var bytes int64
-	for _, o := range all {
-		bytes += bytesOfOffset(o)
+// smallMetadata is the length up to which the metadata of an existing offset may always grow.
+const smallMetadata = 32
+
+// admitOffsets checks that the offsets replace others of their size, or fit. Errors: ErrOffsetsSize, or ErrNotAvailable,
+// which clients retry, until other transactions have ended.
+func (c *Coordinator) admitOffsets(r CommitRequest) error {
+	budget := c.limits.Budget
+	var bytes, pending int64
+	for _, o := range r.Offsets {
+		bytes, pending = bytes+bytesOfOffset(o), pending+bytesOfPending(o)
 	}
-	if c.limits.Budget.Fits(holder, bytes) {
+	if r.Producer != nil && !budget.FitsExisting(memory.Transactions, r.Holder, pending) {
+		return budget.Refuse(memory.Transactions, ErrNotAvailable, r.Holder, "group", r.Group)
+	}
+	if budget.Fits(memory.Groups, r.Holder, bytes) {
 		return nil
 	}
-	for _, o := range all {
-		if _, exists := c.Offsets.Get(group, o.TopicPartition); !exists {
-			return c.limits.Budget.Refuse(ErrOffsetsSize, holder, "group", group)
+	var growth int64
+	for _, o := range r.Offsets {
+		if old, exists := c.Offsets.Get(r.Group, o.TopicPartition); !exists {
+			growth += bytesOfOffset(o)
+		} else if len(o.Metadata) > smallMetadata {
+			growth += int64(max(len(o.Metadata)-len(old.Metadata), 0))
 		}
 	}
-	return nil
+	exists := r.Generation >= 0 || c.Offsets.Has(r.Group)
+	if exists && budget.FitsExisting(memory.Groups, r.Holder, growth) {
+		return nil
+	}
+	return budget.Refuse(memory.Groups, ErrOffsetsSize, r.Holder, "group", r.Group)
 }
 
-func bytesOfEntry(id string) int64    { return int64(entryBytes + len(id)) }
-func bytesOfOffset(o Committed) int64 { return int64(offsetBytes + len(o.Topic) + len(o.Metadata)) }
+func bytesOfEntry(id string) int64 { return int64(entryBytes + len(id)) }
 
-// charge adds to what a group's offsets take of the budget.
+func bytesOfOffset(o Committed) int64 {
+	if o.Metadata == "" {
+		return offsetBytes
+	}
+	return int64(offsetBytes + offsetExtraBytes + len(o.Metadata))
+}
+
+func bytesOfPending(o Committed) int64 {
+	return int64(pendingOffsetBytes + len(o.Topic) + len(o.Metadata))
+}
+
+func (g *groupOffsets) indexBytes() int64 { return int64(len(g.offsets.index)) * offsetIndexBytes }
+
+// charge adds to what a group's committed offsets take of the budget.
 func (a *offsetCache) charge(g *groupOffsets, bytes int64) {
-	a.budget.Set(&g.charge, g.charge.Holder, g.charge.Bytes+bytes)
+	g.setCharges(a.budget, g.charge.Holder, g.charge.Bytes+bytes, g.pendingBytes)
 }
 
-// chargeTo charges the committed offsets to another budget, or to none.
+// chargePending is charge for the offsets of open transactions.
+func (a *offsetCache) chargePending(g *groupOffsets, bytes int64) {
+	g.setCharges(a.budget, g.charge.Holder, g.charge.Bytes, g.pendingBytes+bytes)
+}
+
+func (g *groupOffsets) setCharges(b *memory.State, holder string, committed, pending int64) {
+	b.Set(memory.Transactions, &memory.Charge{Holder: g.charge.Holder, Bytes: g.pendingBytes}, holder, pending)
+	b.Set(memory.Groups, &g.charge, holder, committed)
+	g.pendingBytes = pending
+}
+
+// chargeTo charges the offsets to another budget, or to none.
 func (o *Offsets) chargeTo(b *memory.State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, g := range o.cache.byGroup {
-		c := g.charge
-		o.cache.budget.Set(&g.charge, "", 0)
-		b.Set(&g.charge, c.Holder, c.Bytes)
+		c, pending := g.charge, g.pendingBytes
+		g.setCharges(o.cache.budget, "", 0, 0)
+		g.setCharges(b, c.Holder, c.Bytes, pending)
 	}
 	o.cache.budget = b
 }
@@ -69,12 +116,12 @@ func (o *Offsets) setHolder(group, holder string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if g := o.cache.byGroup[group]; g != nil {
-		o.cache.budget.Set(&g.charge, holder, g.charge.Bytes)
+		g.setCharges(o.cache.budget, holder, g.charge.Bytes, g.pendingBytes)
 	}
 }
 
-// A full Limits.MemberBudget refuses only the members that make a group larger than it has been. Clients treat a refusal
-// as fatal, so the others may use the budget's headroom: a member's metadata and assignment grow in a rebalance, a loaded
+// A full budget refuses only the members that make a group larger than it has been. Clients treat a refusal as fatal,
+// so the others may use the budget's reserve: a member's metadata and assignment grow in a rebalance, a loaded
 // member has only the selected one of its protocols, and a consumer that restarts is a new member.
 
 // pendingBytes estimates the memory of a member ID that a client has yet to join with.
@@ -82,20 +129,20 @@ const pendingBytes = 512
 
 // admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize.
 func (c *core) admitGrowth(bytes int64, adds bool) error {
-	budget := c.limits.MemberBudget
-	if budget.Fits(c.holder, bytes) {
+	budget := c.limits.Budget
+	if budget.Fits(memory.Members, c.holder, bytes) {
 		return nil
 	}
-	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(bytes) {
+	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(memory.Members, c.holder, bytes) {
 		return nil
 	}
-	return budget.Refuse(ErrMaxSize, c.holder, "group", c.id)
+	return budget.Refuse(memory.Members, ErrMaxSize, c.holder, "group", c.id)
 }
 
 // admitHeartbeat is admitGrowth for a heartbeat that makes a member of size bytes.
 func (c *core) admitHeartbeat(ident Identity, holder string, epoch int32, size int64) error {
 	c.holder = holder
-	if epoch < consumer.JoinEpoch || c.limits.MemberBudget.Fits(holder, size) {
+	if epoch < consumer.JoinEpoch || c.limits.Budget.Fits(memory.Members, holder, size) {
 		return nil
 	}
 	has := c.bytesOf(ident)
@@ -200,7 +247,7 @@ func changesMembers(kvs []keyValue) bool {
 
 // chargeMembers replaces what the group's members take of the budget. The caller holds mu.
 func (e *entry) chargeMembers(bytes int64) {
-	e.group.limits.MemberBudget.Set(&e.membersCharge, e.group.holder, bytes)
+	e.group.limits.Budget.Set(memory.Members, &e.membersCharge, e.group.holder, bytes)
 	members, _ := e.group.size()
 	e.group.peakSize = max(e.group.peakSize, members)
 }
@@ -208,9 +255,12 @@ func (e *entry) chargeMembers(bytes int64) {
 // charge brings the group's own part of Limits.Budget, and the holder of its members, up to date. The caller holds mu.
 func (e *entry) charge() {
 	own, members := bytesOfEntry(e.group.id), e.membersCharge.Bytes
+	if e.group.classic == nil {
+		own += newerGroupBytes
+	}
 	if e.closed || e.deleted {
 		own, members = 0, 0
 	}
-	e.group.limits.Budget.Set(&e.ownCharge, e.group.holder, own)
-	e.group.limits.MemberBudget.Set(&e.membersCharge, e.group.holder, members)
+	e.group.limits.Budget.Set(memory.Groups, &e.ownCharge, e.group.holder, own)
+	e.group.limits.Budget.Set(memory.Members, &e.membersCharge, e.group.holder, members)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A full budget refuses new groups and offsets only, and follows deletions and the end of a coordinator.
@@ -21,7 +24,7 @@ func TestBudget(t *testing.T) {
 		return c.Commit(group, Identity{}, NoGeneration, []Committed{at("t", p, 1)}, partition.NewFuture())
 	}
 	var err error
-	for n := 0; err == nil && n < 100; n++ {
+	for n := 0; err == nil && n < 200; n++ {
 		err = commit(fmt.Sprint("g", n), 0)
 	}
 	if !errors.Is(err, ErrOffsetsSize) {
@@ -81,7 +84,8 @@ func TestMemberBudget(t *testing.T) {
 		},
 	} {
 		budget, log := memberBudget(), &memLog{}
-		c := startOn(t, Limits{MemberBudget: budget}, log)
+		budget.Limit = 65_000
+		c := startOn(t, Limits{Budget: budget}, log)
 		if err := errors.Join(request(c, "a", true), request(c, "b", true)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -89,7 +93,7 @@ func TestMemberBudget(t *testing.T) {
 		if c.Close(); budget.Used() != 0 {
 			t.Errorf("%s: %d bytes after Close", name, budget.Used())
 		}
-		c = startOn(t, Limits{MemberBudget: budget}, log)
+		c = startOn(t, Limits{Budget: budget}, log)
 		if err := request(c, "c", true); !errors.Is(err, ErrMaxSize) || budget.Used() != used {
 			t.Errorf("%s: a third member: %v; %d bytes, want %d", name, err, budget.Used(), used)
 		}
@@ -107,7 +111,7 @@ func TestMemberBudget(t *testing.T) {
 }
 
 func TestMemberBudgetCoversAssignmentsAndPendingIDs(t *testing.T) {
-	c := startOn(t, Limits{MemberBudget: memberBudget()}, &memLog{})
+	c := startOn(t, Limits{Budget: memberBudget()}, &memLog{})
 	defer c.Close()
 	j := anyJoin("")
 	j.RequireKnownID = false
@@ -133,7 +137,7 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 	rebalance := func(c *Coordinator, member string, size int) string {
 		t.Helper()
 		j := anyJoin(member)
-		j.Protocols = []Protocol{{"range", make([]byte, size)}, {"cooperative-sticky", make([]byte, size)}}
+		j.Protocols = []Protocol{{"range", make([]byte, size)}, {"cooperative-sticky", make([]byte, 500)}}
 		r := wait(t, c.Join("g", "app", j))
 		if errors.Is(r.Err, ErrMemberIDRequired) {
 			j.Identity.Member = r.Member
@@ -147,12 +151,12 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 		return r.Member
 	}
 	c := startOn(t, Limits{}, log)
-	member := rebalance(c, "", 30_000)
+	member := rebalance(c, "", 25_000)
 	c.Close()
 
 	budget := memberBudget()
-	c = startOn(t, Limits{MemberBudget: budget}, log)
-	rebalance(c, member, 31_000)
+	c = startOn(t, Limits{Budget: budget}, log)
+	rebalance(c, member, 25_100)
 	if err := wait(t, c.Join("g", "app", anyJoin(""))).Err; !errors.Is(err, ErrMaxSize) {
 		t.Errorf("a further member: %v", err)
 	}
@@ -162,7 +166,7 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 	if err := c.Leave("g", []Identity{{Member: member}})[0]; err != nil {
 		t.Fatal(err)
 	}
-	rebalance(c, "", 31_000) // the consumer has restarted
+	rebalance(c, "", 25_100) // the consumer has restarted
 	if c.Close(); budget.Used() != 0 {
 		t.Errorf("%d bytes after Close", budget.Used())
 	}
@@ -171,7 +175,7 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 // A short pattern with a large program is charged for the program, once for each group, also after a restart.
 func TestMemberBudgetCoversCompiledPatterns(t *testing.T) {
 	budget, log, regex := memberBudget(), &memLog{}, "t{100}"
-	c := startOn(t, Limits{MemberBudget: budget}, log)
+	c := startOn(t, Limits{Budget: budget}, log)
 	join := func(group, member string) error {
 		return wait(t, c.ConsumerHeartbeat(group, consumer.Heartbeat{Member: member, Epoch: consumer.JoinEpoch, Regex: &regex})).Err
 	}
@@ -179,7 +183,7 @@ func TestMemberBudgetCoversCompiledPatterns(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Close()
-	c = startOn(t, Limits{MemberBudget: budget}, log)
+	c = startOn(t, Limits{Budget: budget}, log)
 	defer c.Close()
 	if err := join("b", "1"); !errors.Is(err, ErrMaxSize) {
 		t.Errorf("a second program beside %d bytes: %v", budget.Used(), err)
@@ -206,27 +210,96 @@ func TestOneUserCannotTakeAllGroups(t *testing.T) {
 			return wait(t, c.Shares.Heartbeat(group, share.Heartbeat{Member: "m", Topics: topics, Holder: user})).Err
 		},
 	} {
-		for _, members := range []bool{false, true} {
-			var log strings.Builder
-			budget := &memory.State{Limit: 100_000, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-			limits := Limits{Budget: budget}
-			if members && name == "offsets" {
-				continue
-			} else if members {
-				limits = Limits{MemberBudget: budget}
+		var log strings.Builder
+		budget := &memory.State{Limit: 100_000, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		c := startOn(t, Limits{Budget: budget}, &memLog{})
+		for n := 0; n < 1000 && create(c, fmt.Sprint("g", n), "careless") == nil; n++ {
+		}
+		if used := budget.Used(); used < 95_000 || used > 115_000 || !strings.Contains(log.String(), "largest_holder=careless") {
+			t.Errorf("%s: one user got %d bytes; log: %s", name, used, &log)
+		}
+		if err := create(c, "shop", "shop"); err != nil {
+			t.Errorf("%s: another user: %v", name, err)
+		}
+		if c.Close(); budget.Used() != 0 {
+			t.Errorf("%s: %d bytes after Close", name, budget.Used())
+		}
+	}
+}
+
+// Neither longer metadata nor open transactions get existing offsets past the budget.
+func TestReplacedOffsetsAreBounded(t *testing.T) {
+	for name, producer := range map[string]*Producer{"plain": nil, "transactional": {ID: 1}} {
+		budget := memberBudget()
+		c := startOn(t, Limits{Budget: budget}, &memLog{})
+		commit := func(n int, p *Producer, metadata string) error {
+			o := at("t", 0, 1)
+			o.Metadata = metadata
+			return c.CommitOffsets(CommitRequest{Group: fmt.Sprint(n), Generation: NoGeneration, Producer: p, Offsets: []Committed{o}},
+				partition.NewFuture())
+		}
+		var err error
+		for n := range 100 {
+			err = errors.Join(err, commit(n, nil, ""))
+		}
+		for n := 0; err == nil && n < 100; n++ {
+			err = commit(n, producer, strings.Repeat("m", 2000))
+		}
+		if used := budget.Used(); err == nil || used < budget.Limit || used > budget.Limit/4*5 {
+			t.Errorf("%s: %v with %d bytes", name, err, used)
+		}
+		err = errors.Join(commit(99, nil, "short"), c.Offsets.Marker(Producer{ID: 1}, 0, 0, false, partition.NewFuture()))
+		if open := budget.UsedBy(memory.Transactions); err != nil || open != 0 {
+			t.Errorf("%s: %v, and %d bytes after the abort", name, err, open)
+		}
+		c.Close()
+	}
+}
+
+// forgetfulLog keeps no batches, so that the heap holds only the coordinator's state.
+type forgetfulLog struct{ memLog }
+
+func (*forgetfulLog) Append(_ batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
+	w.Done(nil)
+	return engine.Appended{}, nil
+}
+
+func TestEstimatesCoverTheHeap(t *testing.T) {
+	commit := func(partitions int32) func(*Coordinator, string) error {
+		return func(c *Coordinator, group string) error {
+			var all []Committed
+			for p := range partitions {
+				all = append(all, at("t", p, 1))
 			}
-			c := startOn(t, limits, &memLog{})
-			for n := 0; n < 1000 && create(c, fmt.Sprint("g", n), "careless") == nil; n++ {
-			}
-			if used := budget.Used(); used < 95_000 || used > 105_000 || !strings.Contains(log.String(), "largest_holder=careless") {
-				t.Errorf("%s, members %t: one user got %d bytes; log: %s", name, members, used, &log)
-			}
-			if err := create(c, "shop", "shop"); err != nil {
-				t.Errorf("%s, members %t: another user: %v", name, members, err)
-			}
-			if c.Close(); budget.Used() != 0 {
-				t.Errorf("%s, members %t: %d bytes after Close", name, members, budget.Used())
+			return c.Commit(group, Identity{}, NoGeneration, all, partition.NewFuture())
+		}
+	}
+	for name, create := range map[string]func(c *Coordinator, group string) error{
+		"one offset": commit(1), "12 offsets": commit(12), "70 offsets": commit(70),
+		"an empty classic group": func(c *Coordinator, group string) error {
+			j := anyJoin("")
+			j.Identity.Member = wait(t, c.Join(group, "app", j)).Member
+			return errors.Join(wait(t, c.Join(group, "app", j)).Err, c.Leave(group, []Identity{j.Identity})[0])
+		},
+		"an empty consumer group": func(c *Coordinator, group string) error {
+			return errors.Join(wait(t, c.ConsumerHeartbeat(group, consumer.Heartbeat{Member: "m", Topics: []string{"t"}, HasTopics: true})).Err,
+				wait(t, c.ConsumerHeartbeat(group, consumer.Heartbeat{Member: "m", Epoch: consumer.LeaveEpoch})).Err)
+		},
+	} {
+		const groups = 700
+		budget := &memory.State{Limit: 1 << 30}
+		c := startOn(t, Limits{Budget: budget}, &forgetfulLog{})
+		before := testenv.LiveHeap()
+		for n := range groups {
+			if err := create(c, fmt.Sprintf("test-%036d", n)); err != nil {
+				t.Fatalf("%s: %v", name, err)
 			}
 		}
+		heap, estimate := (testenv.LiveHeap()-before)/groups, budget.Used()/groups
+		t.Logf("%s: %d bytes, estimated as %d", name, heap, estimate)
+		if heap > estimate+estimate/10 {
+			t.Errorf("%s: the estimate is too low", name)
+		}
+		c.Close()
 	}
 }

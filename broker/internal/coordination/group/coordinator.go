@@ -99,6 +99,7 @@ func (c *Coordinator) finishStep(e *entry) {
 		c.limits.Log.record(now, t)
 		e.remember(now, t)
 	}
+	e.shrink()
 	e.charge()
 	c.arm(e)
 	unused := e.group.unused() && e.armed.IsZero()
@@ -384,7 +385,7 @@ func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 }
 
 func (c *Coordinator) append(r CommitRequest, w partition.Waiter) error {
-	if err := c.admitOffsets(r.Group, r.Holder, r.Offsets); err != nil {
+	if err := c.admitOffsets(r); err != nil {
 		return err
 	}
 	defer c.Offsets.setHolder(r.Group, r.Holder)

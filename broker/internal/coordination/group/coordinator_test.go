@@ -72,7 +72,7 @@ func (s *memLog) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-func startOn(t *testing.T, l Limits, log *memLog) *Coordinator {
+func startOn(t *testing.T, l Limits, log Log) *Coordinator {
 	t.Helper()
 	o, err := OpenOffsets(log, nil)
 	if err != nil {

@@ -24,7 +24,7 @@ type entry struct {
 	refused   refusal                     // of unsaved
 	responses queue                       // responses that wait for earlier records to become durable
 
-	ownCharge, membersCharge memory.Charge // of Limits.Budget and Limits.MemberBudget
+	ownCharge, membersCharge memory.Charge // of Limits.Budget
 
 	rebalances []RebalanceStart // the latest, oldest first
 }
@@ -44,6 +44,17 @@ func (e *entry) lockLive() bool {
 		return false
 	}
 	return true
+}
+
+// shrink releases the maps of a group without members, which stays for as long as its offsets. The caller holds mu.
+func (e *entry) shrink() {
+	if members, pending := e.group.size(); members+pending+len(e.parked) > 0 {
+		return
+	}
+	e.parked = map[Ticket]func(any){}
+	if g := e.group.classic; g != nil {
+		*g.members, g.effects = *newMemberSet(), nil
+	}
 }
 
 // close fails all pending and future requests.

@@ -145,7 +145,7 @@ func (o *Offsets) timed(group string) (all []TimedOffset) {
 	defer o.mu.Unlock()
 	g := o.cache.get(group)
 	for _, tp := range g.partitions(false) {
-		if s := g.offsets[tp]; !s.recreated(now) {
+		if s, _ := g.offsets.get(tp); !s.recreated(now) {
 			all = append(all, TimedOffset{Committed: s.Committed, At: time.UnixMilli(s.committedMs), Changed: time.UnixMilli(s.changedMs)})
 		}
 	}

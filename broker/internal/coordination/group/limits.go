@@ -40,8 +40,8 @@ type Limits struct {
 
 	Log *RebalanceLog // nil: rebalances are not logged
 
-	// Budget limits the memory of groups and committed offsets, and MemberBudget that of members. nil: no limit.
-	Budget, MemberBudget *memory.State
+	// Budget limits the memory of groups, members and offsets. nil: no limit.
+	Budget *memory.State
 
 	// Clock dates the states, and expires offsets; nil dates by the time of the step. Session and rebalance timeouts ignore it.
 	Clock clock.Clock

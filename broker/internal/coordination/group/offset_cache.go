@@ -22,12 +22,13 @@ type offsetCache struct {
 	budget   *memory.State                        // nil before Start and after Close
 }
 
-// groupOffsets holds one group's offsets.
+// groupOffsets holds one group's offsets. Its maps are nil while they are empty.
 type groupOffsets struct {
-	offsets  map[TopicPartition]stored
-	pending  map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
-	inFlight map[TopicPartition][]Committed                 // appended but not yet durable
-	charge   memory.Charge                                  // of the group and its committed offsets
+	offsets      offsetTable
+	pending      map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
+	inFlight     map[TopicPartition][]Committed                 // appended but not yet durable
+	charge       memory.Charge                                  // of the group and its committed offsets
+	pendingBytes int64                                          // what the holder of charge is charged for pending
 }
 
 // stored is a committed offset with its expiration times.
@@ -57,14 +58,14 @@ func (a *offsetCache) put(group string, all ...stored) {
 // set makes s the committed offset of its partition.
 func (a *offsetCache) set(g *groupOffsets, s stored) {
 	s.changedMs = s.committedMs
-	grown := bytesOfOffset(s.Committed)
-	if old, ok := g.offsets[s.TopicPartition]; ok {
+	grown := bytesOfOffset(s.Committed) - g.indexBytes()
+	if old, ok := g.offsets.get(s.TopicPartition); ok {
 		if grown -= bytesOfOffset(old.Committed); old.Offset == s.Offset {
 			s.changedMs = old.changedMs
 		}
 	}
-	a.charge(g, grown)
-	g.offsets[s.TopicPartition] = s
+	g.offsets.set(s)
+	a.charge(g, grown+g.indexBytes())
 }
 
 // get returns a group's offsets for reading; an unknown group has none.
@@ -79,8 +80,7 @@ func (a *offsetCache) get(group string) *groupOffsets {
 func (a *offsetCache) getOrCreate(group string) *groupOffsets {
 	g := a.byGroup[group]
 	if g == nil {
-		g = &groupOffsets{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{},
-			memory.Charge{}}
+		g = new(groupOffsets)
 		a.byGroup[group] = g
 		a.charge(g, int64(groupOffsetsBytes+len(group)))
 	}
@@ -94,11 +94,15 @@ func (a *offsetCache) remove(group string, all ...TopicPartition) {
 		return
 	}
 	for _, tp := range all {
-		if old, ok := g.offsets[tp]; ok {
-			a.charge(g, -bytesOfOffset(old.Committed))
+		if old, ok := g.offsets.get(tp); ok {
+			before := bytesOfOffset(old.Committed) + g.indexBytes()
+			g.offsets.delete(tp)
+			a.charge(g, g.indexBytes()-before)
 		}
-		delete(g.offsets, tp)
 		for producer, pending := range g.pending {
+			if old, ok := pending[tp]; ok {
+				a.chargePending(g, -bytesOfPending(old.Committed))
+			}
 			if delete(pending, tp); len(pending) == 0 {
 				delete(g.pending, producer)
 			}
@@ -118,6 +122,7 @@ func (a *offsetCache) index(group string, all []stored) {
 			a.byTopic[s.Topic] = map[string]bool{}
 		}
 		a.byTopic[s.Topic][group] = true
+		a.charge(a.byGroup[group], groupTopicBytes)
 	}
 }
 
@@ -131,14 +136,24 @@ func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[To
 		delete(unused, tp.Topic)
 	}
 	for topic := range unused {
+		if a.byTopic[topic][group] {
+			a.charge(g, -groupTopicBytes)
+		}
 		if delete(a.byTopic[topic], group); len(a.byTopic[topic]) == 0 {
 			delete(a.byTopic, topic)
 		}
 	}
 }
 
+// removeIfEmpty releases a group's empty maps, and the group if it has no offsets.
 func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
-	if len(g.offsets) == 0 && len(g.pending) == 0 && len(g.inFlight) == 0 {
+	if len(g.pending) == 0 {
+		g.pending = nil
+	}
+	if len(g.inFlight) == 0 {
+		g.inFlight = nil
+	}
+	if g.offsets.len() == 0 && len(g.pending) == 0 && len(g.inFlight) == 0 {
 		delete(a.byGroup, group)
 		a.charge(g, -g.charge.Bytes)
 	}
@@ -148,12 +163,20 @@ func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
 func (a *offsetCache) putPending(group string, producer batch.ProducerID, all ...stored) {
 	g := a.getOrCreate(group)
 	a.index(group, all)
+	if g.pending == nil {
+		g.pending = map[batch.ProducerID]map[TopicPartition]stored{}
+	}
 	if g.pending[producer] == nil {
 		g.pending[producer] = map[TopicPartition]stored{}
 	}
 	for _, s := range all {
 		a.lastSeq++
 		s.seq = a.lastSeq
+		grown := bytesOfPending(s.Committed)
+		if old, ok := g.pending[producer][s.TopicPartition]; ok {
+			grown -= bytesOfPending(old.Committed)
+		}
+		a.chargePending(g, grown)
 		g.pending[producer][s.TopicPartition] = s
 	}
 	if a.openTxns[producer] == nil {
@@ -171,7 +194,8 @@ func (a *offsetCache) completeTxn(producer batch.ProducerID, commit bool) {
 			continue
 		}
 		for tp, s := range g.pending[producer] {
-			if commit && g.offsets[tp].seq < s.seq {
+			a.chargePending(g, -bytesOfPending(s.Committed))
+			if old, _ := g.offsets.get(tp); commit && old.seq < s.seq {
 				a.set(g, s)
 			}
 		}
@@ -191,7 +215,7 @@ func (g *groupOffsets) fetch(requested []TopicPartition, stable bool) []Fetched 
 	}
 	out := make([]Fetched, len(requested))
 	for i, tp := range requested {
-		s, ok := g.offsets[tp]
+		s, ok := g.offsets.get(tp)
 		f := Fetched{Committed: s.Committed}
 		if stable && g.hasPending(tp) {
 			f.Err, ok = ErrUnstable, false
@@ -212,7 +236,7 @@ func noOffset(tp TopicPartition) Committed {
 // partitions returns the partitions with a committed offset and, if withPending is set, those with a pending one.
 func (g *groupOffsets) partitions(withPending bool) []TopicPartition {
 	set := map[TopicPartition]bool{}
-	for tp := range g.offsets {
+	for tp := range g.offsets.all() {
 		set[tp] = true
 	}
 	if withPending {
@@ -241,7 +265,7 @@ func (g *groupOffsets) all() []TopicPartition {
 func (g *groupOffsets) existing(all []TopicPartition) []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for _, tp := range all {
-		if _, ok := g.offsets[tp]; ok || g.hasPending(tp) || len(g.inFlight[tp]) > 0 {
+		if _, ok := g.offsets.get(tp); ok || g.hasPending(tp) || len(g.inFlight[tp]) > 0 {
 			set[tp] = true
 		}
 	}
@@ -252,7 +276,7 @@ func (g *groupOffsets) existing(all []TopicPartition) []TopicPartition {
 func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
 	return slices.DeleteFunc(g.all(), func(tp TopicPartition) bool {
 		all := slices.Clone(g.inFlight[tp])
-		if s, ok := g.offsets[tp]; ok {
+		if s, ok := g.offsets.get(tp); ok {
 			all = append(all, s.Committed)
 		}
 		for _, pending := range g.pending {
@@ -268,13 +292,13 @@ func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
 func (g *groupOffsets) expired(now clock.Clock, retention time.Duration, since time.Time,
 	subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	set := map[TopicPartition]bool{}
-	for tp, s := range g.offsets {
+	for tp, s := range g.offsets.all() {
 		if g.hasPending(tp) || len(g.inFlight[tp]) > 0 || subscribed != nil && subscribed(tp.Topic) || !s.expired(now, retention, since) {
 			continue
 		}
 		set[tp] = true
 	}
-	return sortedPartitions(set), len(set) < len(g.offsets) || len(g.pending) > 0 || len(g.inFlight) > 0
+	return sortedPartitions(set), len(set) < g.offsets.len() || len(g.pending) > 0 || len(g.inFlight) > 0
 }
 
 func sortedPartitions(set map[TopicPartition]bool) []TopicPartition {

@@ -61,7 +61,7 @@ func (o *Offsets) Has(group string) bool {
 func (o *Offsets) Get(group string, tp TopicPartition) (c Committed, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s, ok := o.cache.get(group).offsets[tp]
+	s, ok := o.cache.get(group).offsets.get(tp)
 	return s.Committed, ok
 }
 
@@ -319,6 +319,9 @@ func (o *Offsets) writeInFlight(group string, rows []stored, w partition.Waiter,
 
 // addInFlight records offsets that are about to be appended.
 func (g *groupOffsets) addInFlight(rows []stored) {
+	if g.inFlight == nil {
+		g.inFlight = make(map[TopicPartition][]Committed, len(rows))
+	}
 	for _, s := range rows {
 		g.inFlight[s.TopicPartition] = append(g.inFlight[s.TopicPartition], s.Committed)
 	}

@@ -5,16 +5,21 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// Two long IDs fit, and 25 partitions. Both budgets follow a restart.
-func TestBudgets(t *testing.T) {
-	logger := slog.New(slog.DiscardHandler)
-	ids, open := &memory.State{Limit: 25_000, Logger: logger}, &memory.State{Limit: 25 * partitionBytes, Logger: logger}
-	env, limit := new(fakeEnv), func(o *Options) { o.IDBudget, o.Budget = ids, open }
+func newBudget(bytes int64) *memory.State {
+	return &memory.State{Limit: bytes, Logger: slog.New(slog.DiscardHandler)}
+}
+
+// IDs and transactions share the budget, which follows a restart.
+func TestBudget(t *testing.T) {
+	budget := newBudget(100_000)
+	env, limit := new(fakeEnv), func(o *Options) { o.Budget = budget }
 	c := env.start(t, limit)
 	a, b := strings.Repeat("a", 10_000), strings.Repeat("b", 10_000)
 	producers := map[string]Producer{a: initID(t, c, a), b: initID(t, c, b)}
@@ -25,26 +30,26 @@ func TestBudgets(t *testing.T) {
 		}
 		return wait(t, c.AddPartitions(id, producers[id], parts, 0)).Err
 	}
-	checkErr(t, "a large transaction", add(a, 20), nil)
-	if c.Close(); ids.Used() != 0 || open.Used() != 0 {
-		t.Errorf("%d and %d bytes after Close", ids.Used(), open.Used())
+	checkErr(t, "a large transaction", add(a, 600), nil)
+	if c.Close(); budget.Used() != 0 {
+		t.Errorf("%d bytes after Close", budget.Used())
 	}
 	c = env.start(t, limit)
 	defer c.Close()
-	checkErr(t, "a third ID", wait(t, c.InitProducerID(a+"c", 1000, None, "")).Err, ErrNotAvailable)
-	checkErr(t, "a second large transaction", add(b, 20), ErrConcurrent)
+	checkErr(t, "a third ID", wait(t, c.InitProducerID(a+b, 1000, None, "")).Err, ErrNotAvailable)
+	checkErr(t, "a second large transaction", add(b, 200), ErrConcurrent)
 	checkErr(t, "a small one", add(b, smallTransaction), nil)
-	checkErr(t, "the large one grows", add(a, 90), nil)
-	checkErr(t, "beyond the headroom", add(a, 100), ErrConcurrent)
+	checkErr(t, "the large one grows", add(a, 650), nil)
+	checkErr(t, "beyond the reserve", add(a, 800), ErrConcurrent)
 	checkErr(t, "the end of the first", wait(t, c.EndTxn(a, producers[a], true, 0)).Err, nil)
-	testenv.Eventually(t, "the second fits", func() bool { return add(b, 20) == nil })
+	testenv.Eventually(t, "the second fits", func() bool { return add(b, 200) == nil })
 }
 
 // A user that takes a new ID for each job gets the whole budget, and another user still gets IDs, also after a restart.
 func TestOneUserCannotTakeAllIDs(t *testing.T) {
 	var log strings.Builder
 	ids := &memory.State{Limit: 50 * bytesOfID("jobs-000"), Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	env, limit, next := new(fakeEnv), func(o *Options) { o.IDBudget = ids }, 0
+	env, limit, next := new(fakeEnv), func(o *Options) { o.Budget = ids }, 0
 	take := func(c *Coordinator, user string, most int) (n int) {
 		for next++; n < most && wait(t, c.InitProducerID(fmt.Sprintf("%s-%03d", user, next), 1000, None, user)).Err == nil; next++ {
 			n++
@@ -61,7 +66,66 @@ func TestOneUserCannotTakeAllIDs(t *testing.T) {
 	c.Close()
 	c = env.start(t, limit)
 	defer c.Close()
-	if jobs, shop := take(c, "jobs", 100), take(c, "shop", 1); jobs > 10 || shop != 1 {
+	if jobs, shop := take(c, "jobs", 100), take(c, "shop", 1); jobs > 0 || shop != 1 {
 		t.Errorf("after a restart the users got %d and %d IDs", jobs, shop)
+	}
+}
+
+// Reclaim takes the oldest idle IDs of a user that has many. It spares recent IDs, open transactions, and the even older
+// ID of a user that has few, also after a restart.
+func TestReclaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		each := bytesOfID("job-0")
+		budget := newBudget(protectedDivisor * each)
+		env, limit := new(fakeEnv), func(o *Options) { o.Budget, o.MaxTimeout = budget, 24*time.Hour }
+		c := env.start(t, limit)
+		take := func(id, user string) Producer {
+			time.Sleep(time.Second)
+			return wait(t, c.InitProducerID(id, 86_400_000, None, user)).Producer
+		}
+		shop, parts := take("shop", "shop"), []TopicPartition{{"t", 0}}
+		checkErr(t, "add", wait(t, c.AddPartitions("open", take("open", "jobs"), parts, 0)).Err, nil)
+		for n := range 4 {
+			take(fmt.Sprint("job-", n), "jobs")
+		}
+		time.Sleep(minIdle)
+		take("recent", "jobs")
+		c.Close()
+		c = env.start(t, limit)
+		defer c.Close()
+		want := func(ids string) {
+			t.Helper()
+			var got []string
+			all, _, err := c.List(Filter{MinDurationMs: -1})
+			for _, l := range all {
+				got = append(got, l.ID)
+			}
+			if strings.Join(got, " ") != ids {
+				t.Errorf("the IDs are %v, want %s; %v", got, ids, err)
+			}
+		}
+		Reclaim(t.Context(), []*Coordinator{c}, 2*each)
+		want("job-2 job-3 open recent shop")
+		Reclaim(t.Context(), []*Coordinator{c}, budget.Limit)
+		want("open recent shop")
+		c.expire(t.Context(), []namedIdleID{{id: "open"}, {id: "recent"}}, minIdle) // as if they were used after being chosen
+		want("open recent shop")
+		checkErr(t, "the idle producer continues", wait(t, c.AddPartitions("shop", shop, parts, 0)).Err, nil)
+	})
+}
+
+func TestEstimatesCoverTheHeap(t *testing.T) {
+	const ids = 3000
+	env, budget := new(fakeEnv), newBudget(1<<30)
+	first := env.start(t)
+	for n := range ids {
+		initID(t, first, fmt.Sprint("orders-sink-7-", n))
+	}
+	first.Close()
+	before := testenv.LiveHeap()
+	c := env.start(t, func(o *Options) { o.Budget = budget })
+	defer c.Close()
+	if heap, estimate := (testenv.LiveHeap()-before)/ids, budget.Used()/ids; heap > estimate {
+		t.Errorf("an ID takes %d bytes, but is estimated as %d", heap, estimate)
 	}
 }

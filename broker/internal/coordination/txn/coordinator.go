@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,10 +63,6 @@ type Options struct {
 	OffsetsPartition func(ctx context.Context, group string) (TopicPartition, error)
 	// the log is from a backup, so its IDs are dropped (X9)
 	Restored bool
-	// limit on unexpired transactional IDs; default 1,000,000
-	MaxIDs int
-	// limit on their memory; may be nil
-	IDBudget *memory.State
 	// the current transaction.version, if it can be raised at run time; may be nil
 	FeatureLevel func() int16
 	Logger       *slog.Logger // nil discards
@@ -75,6 +72,7 @@ type Options struct {
 // __transaction_state. It is safe for concurrent use.
 type Coordinator struct {
 	opts    Options
+	opened  time.Time
 	tickets atomic.Uint64
 	timers  *timerqueue.Queue[*entry]
 	inbox   inbox
@@ -86,6 +84,7 @@ type Coordinator struct {
 
 	mu     sync.Mutex
 	txns   map[string]*entry
+	idle   map[string]*idleID // the IDs that are not in txns
 	closed bool
 }
 
@@ -97,8 +96,9 @@ type entry struct {
 	t       *Txn
 	waiting map[Ticket]func(result any) // called without mu and must not block; a nil result means shutdown
 	closed  bool                        // no further steps run
+	retired bool                        // an idleID has replaced it, so the caller must look the ID up again
 
-	idCharge, partitionsCharge memory.Charge // of Options.IDBudget and Limits.Budget
+	idCharge, partitionsCharge memory.Charge // of Limits.Budget
 }
 
 // Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
@@ -109,13 +109,10 @@ func Open(o Options) (*Coordinator, error) {
 	}
 	o.defaults()
 	o.Clock = clock.OrSystem(o.Clock)
-	if o.MaxIDs == 0 {
-		o.MaxIDs = 1_000_000
-	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{opts: o, txns: map[string]*entry{}, warnings: map[string]warning{}}
+	c := &Coordinator{opts: o, opened: time.Now(), txns: map[string]*entry{}, idle: map[string]*idleID{}, warnings: map[string]warning{}}
 	c.inbox.wake, c.timers = make(chan struct{}, 1), timerqueue.New[*entry]()
 	if err := c.load(); err != nil {
 		return nil, err
@@ -126,6 +123,7 @@ func Open(o Options) (*Coordinator, error) {
 		c.step(e, Resume{Restored: o.Restored}, 0, nil)
 	}
 	c.wg.Go(c.run)
+	c.wg.Go(c.expireIdle)
 	c.wg.Go(func() { c.timers.Run(c.ctx, func(e *entry) { c.step(e, Tick{}, 0, nil) }) })
 	return c, nil
 }
@@ -135,11 +133,14 @@ func Open(o Options) (*Coordinator, error) {
 func (c *Coordinator) Close() {
 	c.mu.Lock()
 	c.closed = true
-	all := c.txns
-	c.txns = map[string]*entry{}
+	all, idle := c.txns, c.idle
+	c.txns, c.idle = nil, nil
 	c.mu.Unlock()
 	c.cancel()
 	c.wg.Wait()
+	for id, d := range idle {
+		c.opts.Budget.Set(memory.TransactionalIDs, new(d.charge(id)), "", 0)
+	}
 	for _, e := range all {
 		e.mu.Lock()
 		waiting := e.waiting
@@ -156,7 +157,7 @@ func (c *Coordinator) Close() {
 func (c *Coordinator) HasIDs() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.txns) > 0
+	return len(c.txns)+len(c.idle) > 0
 }
 
 // featureLevel returns the transaction.version in effect. It never drops below its initial value, because the records
@@ -168,18 +169,28 @@ func (c *Coordinator) featureLevel() int16 {
 	return max(c.opts.Version, min(c.opts.FeatureLevel(), 2))
 }
 
-// find returns the entry of an ID, or nil. If create is set, it creates a missing entry if the limits allow that
-// for the holder.
+// find returns the entry of an ID, on which the caller must run a step, or nil. If create is set, it creates a missing
+// entry if the budget allows that for the holder.
 func (c *Coordinator) find(id string, create bool, holder string) (e *entry, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if d := c.idle[id]; d != nil {
+		return c.activate(id, d), true
+	}
 	e = c.txns[id]
-	if e == nil && create && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(holder, bytesOfID(id)) {
-		e = &entry{id: id, t: New(c.opts.Limits), waiting: map[Ticket]func(any){}}
-		c.txns[id], e.t.holder = e, holder
+	if e == nil && create && !c.closed && c.opts.Budget.Fits(memory.TransactionalIDs, holder, bytesOfID(id)) {
+		e = c.addEntry(id, New(c.opts.Limits))
+		e.t.holder = holder
 		c.charge(e)
 	}
 	return e, !c.closed
+}
+
+// addEntry adds the entry of an ID, which it copies because it may refer to a request's frame. The caller holds c.mu.
+func (c *Coordinator) addEntry(id string, t *Txn) *entry {
+	e := &entry{id: strings.Clone(id), t: t, waiting: map[Ticket]func(any){}}
+	c.txns[e.id] = e
+	return e
 }
 
 // remove drops the entry of a dead ID.
@@ -191,8 +202,8 @@ func (c *Coordinator) remove(e *entry) {
 	}
 }
 
-// step runs the state machine on one event and executes its effects. If the ID is dead, step returns false and does not
-// call respond.
+// step runs the state machine on one event and executes its effects. If the ID is dead or its entry retired, step returns
+// false and does not call respond.
 func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any)) bool {
 	level := c.featureLevel()
 	e.mu.Lock()
@@ -203,7 +214,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 		}
 		return true
 	}
-	if e.t.Dead() {
+	if e.t.Dead() || e.retired {
 		e.mu.Unlock()
 		return false
 	}
@@ -222,23 +233,25 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 			delete(e.waiting, a.Ticket)
 		}
 	}
-	if at, ok := e.t.Deadline(); ok { // under e.mu, so that the latest step sets the timer
+	dead, idle, holder := e.t.Dead(), e.t.idle(), e.t.holder
+	if at, ok := e.t.Deadline(); ok && !idle { // under e.mu, so that the latest step sets the timer
 		c.timers.Set(e, at)
 	} else {
 		c.timers.Cancel(e)
 	}
 	c.charge(e)
-	dead := e.t.Dead()
 	e.mu.Unlock()
 	if dead {
 		c.remove(e)
+	} else if idle {
+		c.retire(e)
 	}
 	for i, f := range fx {
 		switch f := f.(type) {
 		case Respond:
 			callbacks[i](f.Result)
 		case Write:
-			c.write(e, f)
+			c.write(e, f, holder)
 		case SendMarker:
 			m := Marker{TopicPartition: f.Partition, Producer: f.Producer, Commit: f.Commit,
 				CoordinatorEpoch: c.opts.Log.Epoch(), EpochBumped: f.EpochBumped}
@@ -264,13 +277,15 @@ func (c *Coordinator) allocate(e *entry) {
 }
 
 // write appends a record for the ID. The record shares its flush with other writes to the disk.
-func (c *Coordinator) write(e *entry, w Write) {
+func (c *Coordinator) write(e *entry, w Write, holder string) {
 	var value []byte
+	var headers []batch.Header
 	if !w.Tombstone {
 		value = appendValue(nil, &w.Meta, c.featureLevel())
+		headers = []batch.Header{{Key: []byte(holderHeader), Value: []byte(holder)}}
 	}
 	var b batch.Builder
-	b.Add(c.opts.Clock.Stamp(), appendKey(nil, e.id), value)
+	b.Add(c.opts.Clock.Stamp(), appendKey(nil, e.id), value, headers...)
 	if _, err := c.opts.Log.Append(b.Batch(), nil, writeWaiter{c, e}); err != nil {
 		c.inbox.post(e, Written{Err: err})
 	}

@@ -148,7 +148,7 @@ func TestFullDiskLeavesNoState(t *testing.T) {
 		defer c.Close()
 		checkErr(t, "init", wait(t, c.InitProducerID("id", 1000, None, "")).Err, ErrNotAvailable)
 		synctest.Wait()
-		if len(c.txns) != 0 {
+		if c.HasIDs() {
 			t.Errorf("%d ids", len(c.txns))
 		}
 		r.log.appendErr = nil
@@ -238,7 +238,7 @@ func TestExpiredIDsAreRemoved(t *testing.T) {
 		synctest.Wait()
 		_, err := c.Describe("id")
 		checkErr(t, "describe", err, ErrNotFound)
-		if r.log.count() != 2 || len(c.txns) != 0 || c.timers.Len() != 0 {
+		if r.log.count() != 2 || c.HasIDs() || c.timers.Len() != 0 {
 			t.Errorf("%d records, %d ids, %d timers", r.log.count(), len(c.txns), c.timers.Len())
 		}
 		c.Close()
@@ -286,7 +286,7 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 }
 
 func TestIDsAreBounded(t *testing.T) {
-	c := new(fakeEnv).start(t, func(o *Options) { o.MaxIDs = 2 })
+	c := new(fakeEnv).start(t, func(o *Options) { o.Budget = newBudget(2 * bytesOfID("a")) })
 	defer c.Close()
 	initID(t, c, "a")
 	b := initID(t, c, "b")

@@ -25,7 +25,7 @@ type Limits struct {
 	// which would pass for this cluster's if it moved here. The next producer gets a new ID. nil: no ID is ambiguous.
 	Ambiguous func(batch.ProducerID) bool
 
-	// Budget limits the memory for the partitions of all open transactions. nil: no limit.
+	// Budget limits the memory of IDs and open transactions. nil: no limit.
 	Budget *memory.State
 
 	// Clock gives the stored and reported timestamps; nil uses the time of the step. Timeouts depend on it only across a
@@ -67,7 +67,7 @@ const maxDoublings = 6
 // Txn is the state machine of one transactional ID. Create it with New or Load. It is not safe for concurrent use.
 type Txn struct {
 	limits  Limits
-	holder  string           // to which the budgets are charged: the last that initialized the ID
+	holder  string           // to which the budget is charged: the last that initialized the ID
 	meta    Meta             // the durable state
 	fresh   bool             // no record is durable yet
 	pending *pending         // the transition in progress, which excludes all others
@@ -148,6 +148,8 @@ func (t *Txn) Step(now time.Time, e Event) []Effect {
 		t.onAdmit(e)
 	case End:
 		t.onEnd(e)
+	case Expire:
+		t.onExpire(e)
 	case Written:
 		t.onWritten(e)
 	case MarkerWritten:
@@ -232,6 +234,7 @@ func (t *Txn) onWritten(e Written) {
 		p.then(fmt.Errorf("%w: %v", ErrNotAvailable, e.Err))
 	case p.tombstone:
 		t.meta = Meta{Producer: None, State: Dead, NextID: batch.NoProducerID}
+		p.then(nil)
 	default:
 		if t.updated = p.at; t.meta.State != Ongoing {
 			t.started = p.at
@@ -340,15 +343,27 @@ func (t *Txn) onTick() {
 			}
 		})
 	default:
-		t.pending = &pending{tombstone: true, then: func(err error) {
+		t.writeTombstone(func(err error) {
 			if err != nil && t.restored { // its next producer waits
 				t.retryAt = t.now.Add(t.limits.AbortInterval)
 			} else if err != nil {
 				t.retryAt = t.now.Add(t.limits.ExpireInterval)
 			}
-		}}
-		t.emit(Write{Tombstone: true})
+		})
 	}
+}
+
+func (t *Txn) onExpire(e Expire) {
+	if !t.idle() || t.now.Sub(t.updated) < e.IdleFor {
+		t.respond(e.Ticket, false)
+		return
+	}
+	t.writeTombstone(func(err error) { t.respond(e.Ticket, err == nil) })
+}
+
+func (t *Txn) writeTombstone(then func(err error)) {
+	t.pending = &pending{tombstone: true, then: then}
+	t.emit(Write{Tombstone: true})
 }
 
 // scheduleRetry schedules a retry with exponential backoff.

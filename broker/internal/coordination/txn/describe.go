@@ -23,14 +23,20 @@ type Description struct {
 
 // Describe (key 65) describes one ID. Errors: ErrInvalidRequest, ErrNotFound, ErrNotAvailable.
 func (c *Coordinator) Describe(id string) (Description, error) {
-	e, open := c.find(id, false, "")
+	c.mu.Lock()
+	e, d, open := c.txns[id], c.idle[id], !c.closed
+	c.mu.Unlock()
 	switch {
 	case !open:
 		return Description{}, ErrNotAvailable
 	case id == "":
 		return Description{}, fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest)
 	}
-	if m, ok := e.meta(); ok {
+	m, ok := e.meta()
+	if d != nil {
+		m, ok = d.meta(), true
+	}
+	if ok {
 		return Description{m.Producer, m.State, m.TimeoutMs, m.StartedMs, m.Partitions}, nil
 	}
 	return Description{}, fmt.Errorf("%w: %q", ErrNotFound, id)
@@ -52,6 +58,8 @@ type Filter struct {
 	ProducerIDs   []batch.ProducerID
 	MinDurationMs int64  // match transactions that began more than this long ago; negative matches all (version 1)
 	Pattern       string // a regular expression that must match the whole ID (version 2)
+	Allowed       func(id string) bool
+	Max           int // List stops at this many IDs, to bound its memory
 }
 
 // Listed is one transactional ID in a ListTransactions response.
@@ -91,22 +99,34 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 		c.mu.Lock()
 		closed := c.closed
 		entries := slices.Collect(maps.Values(c.txns))
+		idle := make([]namedIdleID, 0, len(c.idle))
+		for id, d := range c.idle {
+			idle = append(idle, namedIdleID{id, d})
+		}
 		c.mu.Unlock()
 		if closed {
 			return nil, nil, ErrNotAvailable
 		}
 		nowMs := c.opts.Clock.Stamp().UnixMilli()
-		for _, e := range entries {
-			m, ok := e.meta()
+		add := func(id string, m Meta) {
 			switch {
-			case !ok:
+			case f.Max > 0 && len(all) == f.Max:
 			case len(f.States) > 0 && !slices.Contains(states, m.State):
 			case len(f.ProducerIDs) > 0 && !slices.Contains(f.ProducerIDs, m.ID):
 			case f.MinDurationMs >= 0 && (m.StartedMs == NoTime || nowMs-m.StartedMs <= f.MinDurationMs):
-			case re != nil && !re.MatchString(e.id):
+			case re != nil && !re.MatchString(id):
+			case f.Allowed != nil && !f.Allowed(id):
 			default:
-				all = append(all, Listed{e.id, m.ID, m.State})
+				all = append(all, Listed{id, m.ID, m.State})
 			}
+		}
+		for _, e := range entries {
+			if m, ok := e.meta(); ok {
+				add(e.id, m)
+			}
+		}
+		for _, d := range idle {
+			add(d.id, d.meta())
 		}
 	}
 	slices.SortFunc(all, func(a, b Listed) int {

@@ -12,6 +12,7 @@
 //	requests.go describe.go         the request methods that package api calls.
 //	record.go load.go               __transaction_state, in Kafka's record format.
 //	budget.go                       the memory of IDs and open transactions.
+//	idle.go expire.go               the compact form of IDs between transactions, and their expiry.
 //	versions.go                     the errors that each request version understands.
 //
 // States and transitions:
@@ -65,7 +66,7 @@
 //
 // # Locks
 //
-// Coordinator.mu and inbox.mu are leaf locks. entry.mu precedes the timer queue's lock. No lock is held
+// inbox.mu is a leaf lock. Coordinator.mu precedes entry.mu, which precedes the timer queue's lock. No lock is held
 // across a blocking channel operation or a call into the engine, a Sink or IDs. Their completions run on goroutines
 // that must not block, so they are posted to the inbox.
 package txn

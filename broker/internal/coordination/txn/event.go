@@ -66,6 +66,11 @@ type (
 	Resume struct {
 		Restored bool // its record is from a backup (X9)
 	}
+	// Expire removes the ID if it has had no transaction for IdleFor, and yields a bool that says whether it did.
+	Expire struct {
+		Ticket  Ticket
+		IdleFor time.Duration
+	}
 	// Tick reports that the Deadline has passed.
 	Tick struct{}
 )
@@ -78,6 +83,7 @@ func (Written) isEvent()       {}
 func (MarkerWritten) isEvent() {}
 func (Allocated) isEvent()     {}
 func (Resume) isEvent()        {}
+func (Expire) isEvent()        {}
 func (Tick) isEvent()          {}
 
 // Effect is an action for the shell, which executes effects in order.
@@ -98,7 +104,7 @@ type (
 	}
 	// Allocate requests an unused producer ID.
 	Allocate struct{}
-	// Respond completes a request with an InitResult, AddResult, AdmitResult or EndResult.
+	// Respond completes a request with an InitResult, AddResult, AdmitResult, EndResult or bool.
 	Respond struct {
 		Ticket Ticket
 		Result any

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
 )
 
 // Reply is the future result of a request.
@@ -52,11 +54,8 @@ func (c *Coordinator) submit(id string, event func(Ticket) Event, failed func(er
 		case id == "":
 			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
 			return
-		case e == nil && create && !c.opts.IDBudget.Fits(init.Holder, bytesOfID(id)):
-			failed(c.opts.IDBudget.Refuse(ErrNotAvailable, init.Holder))
-			return
 		case e == nil && create:
-			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
+			failed(c.opts.Budget.Refuse(memory.TransactionalIDs, ErrNotAvailable, init.Holder))
 			return
 		case e == nil:
 			failed(fmt.Errorf("%w: unknown transactional ID %q", ErrInvalidMapping, id))
@@ -70,7 +69,7 @@ func (c *Coordinator) submit(id string, event func(Ticket) Event, failed func(er
 			respond(a)
 		}) {
 			return
-		} // otherwise the entry died after the lookup; retry
+		} // otherwise the entry died or retired after the lookup; retry
 		c.remove(e)
 	}
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -26,6 +27,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 	req.Resources = distinct(req.Resources, settingsKeyOf)
 	resp := new(wire.DescribeConfigsResponse)
 	others := map[int]int32{} // result index to the remote broker that must describe it
+	lists := settingLists{byHash: map[[sha256.Size]byte][]wire.DescribeConfigsResponseConfig{}}
 	each := settingBytes
 	if req.IncludeDocumentation {
 		each *= 2
@@ -63,9 +65,6 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			described = len(entries)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
-		if err := r.reserve(described * each); err != nil {
-			return nil, err
-		}
 		out.Configs = slices.Grow(out.Configs, len(entries))
 		for _, e := range entries {
 			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" { // tools find the registry by it
@@ -73,9 +72,16 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			}
 			out.Configs = append(out.Configs, settingOf(e, &req))
 		}
+		if lists.share(&out, r.version) {
+			described = 0
+		}
+		if err := r.reserve(described * each); err != nil {
+			return nil, err
+		}
 		resp.Results = append(resp.Results, out)
 	}
 	if len(others) == 0 {
+		r.memory.sharedArrays = lists.sharedBytes
 		return r.respond(resp), nil
 	}
 	return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
@@ -92,6 +98,32 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		}
 		return resp, nil
 	}), nil
+}
+
+// settingLists lets the results of one response share equal lists of settings. Tools describe all topics in one request,
+// and most topics have the same settings.
+type settingLists struct {
+	byHash      map[[sha256.Size]byte][]wire.DescribeConfigsResponseConfig
+	encoded     []byte
+	sharedBytes int
+}
+
+// share replaces a result's settings with an equal list of an earlier result, and reports whether there is one.
+func (l *settingLists) share(out *wire.DescribeConfigsResponseResult, version int16) bool {
+	if len(out.Configs) == 0 {
+		return false
+	}
+	alone := &wire.DescribeConfigsResponse{Results: []wire.DescribeConfigsResponseResult{{Configs: out.Configs}}}
+	l.encoded = wire.Append(l.encoded[:0], alone, version)
+	hash := sha256.Sum256(l.encoded)
+	earlier, ok := l.byHash[hash]
+	if !ok {
+		l.byHash[hash] = out.Configs
+		return false
+	}
+	out.Configs = earlier
+	l.sharedBytes += wire.Measure(alone, version).Arrays
+	return true
 }
 
 func (s *Server) problemsAffectStop() bool {

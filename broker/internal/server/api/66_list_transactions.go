@@ -8,6 +8,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// listedTransactionBytes estimates the memory of one transactional ID in a response.
+const listedTransactionBytes = 128
+
 func listTransactions(r *request) (listen.Pending, error) {
 	var req wire.ListTransactionsRequest
 	if err := r.decode(&req); err != nil {
@@ -20,16 +23,18 @@ func listTransactions(r *request) (listen.Pending, error) {
 	for _, id := range req.ProducerIDFilters {
 		f.ProducerIDs = append(f.ProducerIDs, batch.ProducerID(id))
 	}
+	f.Allowed = func(id string) bool { return r.allowed(acl.Describe, acl.TransactionalID, id) }
+	f.Max = r.largest()/listedTransactionBytes + 1
 	local, loading := r.s.Txns.Local.All(r.ctx)
 	all, unknown, err := txn.List(local, f)
 	if err == nil {
 		err = loading
 	}
+	if err := r.reserve(len(all) * listedTransactionBytes); err != nil { // This refuses a list that f.Max has cut short.
+		return nil, err
+	}
 	resp := &wire.ListTransactionsResponse{ErrorCode: r.s.codeOf(err), UnknownStateFilters: unknown}
 	for _, t := range all {
-		if !r.allowed(acl.Describe, acl.TransactionalID, t.ID) {
-			continue
-		}
 		resp.TransactionStates = append(resp.TransactionStates, wire.ListTransactionsResponseTransaction{
 			TransactionalID: t.ID, ProducerID: int64(t.ProducerID), TransactionState: t.State.String(),
 		})

@@ -163,7 +163,7 @@ func (c *caller) report(ctx context.Context, q *observe.Query) (out *observe.Rep
 		out.Traffic = c.traffic(*q.Traffic)
 	}
 	if q.Groups != nil {
-		out.Groups, out.Loading = c.groupReports(ctx, *q.Groups)
+		out.Groups, out.Loading, out.GroupsCut = c.groupReports(ctx, *q.Groups)
 	}
 	if q.Positions != nil {
 		out.Positions = c.positions(ctx, q.Positions.Offsets)
@@ -194,8 +194,13 @@ func (c *caller) traffic(q observe.TrafficQuery) *observe.TrafficReport {
 	return out
 }
 
-// groupReports returns the selected groups that this broker coordinates and the caller may describe.
-func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (reports []observe.GroupReport, loading bool) {
+// listedRowBytes estimates the memory of a group, a member or an offset on its way to a page of the console.
+const listedRowBytes = 640
+
+// groupReports returns the selected groups that this broker coordinates and the caller may describe. cut says that there
+// are more than the memory allows. The broker that asks holds the reports of all brokers.
+func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (reports []observe.GroupReport, loading, cut bool) {
+	rows := c.session.s.State.Spare() / listedRowBytes / int64(max(len(c.session.s.Store.Image().Registered), 1))
 	all, err := c.session.s.Groups.All(ctx)
 	for _, coordinator := range all {
 		ids := q.IDs
@@ -213,11 +218,15 @@ func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (repor
 				continue
 			}
 			if r := c.groupReport(id, g, q); q.Topic == "" || len(r.Commits) > 0 {
+				if rows < 0 {
+					return reports, err != nil, true
+				}
+				rows -= int64(1 + len(r.Members) + len(r.Commits))
 				reports = append(reports, r)
 			}
 		}
 	}
-	return reports, err != nil
+	return reports, err != nil, false
 }
 
 func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuery) observe.GroupReport {
@@ -320,6 +329,9 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 	var partitions []observe.Offset
 	for _, coordinator := range s.Groups.Loaded() {
 		for id, all := range coordinator.Admin.Positions {
+			if len(partitions) > maxSampledOffsets-maxSampledOffsets/100 {
+				break
+			}
 			if len(partitions)+len(all) <= maxSampledOffsets {
 				groups, commits = append(groups, id), append(commits, all)
 				for _, c := range all {

@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/enginectl"
 )
+
+// ProducerBytes estimates the memory of one producer in one partition.
+const ProducerBytes = 160
 
 // newProducers shares the engine's producer state among users. The engine keeps that state while its producer may retry,
 // and refuses every new producer at a quarter above its limits. This refuses the users that have added the most before
@@ -33,12 +37,18 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 	x, now := &r.s.newProducers, time.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	full, ok := x.admit(r.holder, pools[:], now)
-	if ok {
+	x.rotate(now)
+	var err error
+	if !r.s.State.FitsMeasured(memory.Producers, r.holder, x.held(r.holder)*ProducerBytes, ProducerBytes) {
+		err = r.s.State.Refuse(memory.Producers, engine.ErrTooManyProducers, r.holder)
+	} else if x.admit(r.holder, pools[0]) {
 		return nil
+	} else {
+		why := fmt.Sprintf("a partition tracks %d, and keeps each for at least %v to detect its retries; reuse producers",
+			pools[0].Used, engine.MinProducerExpiration)
+		r.s.Refusals.Add("new idempotent producers", why)
+		err = fmt.Errorf("%w: %s", engine.ErrTooManyProducers, why)
 	}
-	err := fmt.Errorf("%w: %s tracks %d, and keeps each for at least %v to detect its retries; reuse producers",
-		engine.ErrTooManyProducers, full.Of, full.Used, engine.MinProducerExpiration)
 	if now.Sub(x.warned) >= time.Minute {
 		x.warned = now
 		largest, added := x.largest()
@@ -48,21 +58,23 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 	return err
 }
 
-// admit counts a new producer of a holder, or returns the pool that does not admit it. The caller holds mu.
-func (x *newProducers) admit(holder string, pools []enginectl.ProducerPool, now time.Time) (full enginectl.ProducerPool, ok bool) {
+// rotate begins a new period if one is due. The caller holds mu.
+func (x *newProducers) rotate(now time.Time) {
 	if age := now.Sub(x.began); age >= engine.MinProducerExpiration {
 		x.previous, x.current, x.began = x.current, fair.Ledger{}, now
 		if age >= 2*engine.MinProducerExpiration {
 			x.previous = fair.Ledger{}
 		}
 	}
-	for _, p := range pools {
-		if !fair.Admits(x.held(holder), p.Used, 1, p.Limit) {
-			return p, false
-		}
+}
+
+// admit counts a new producer of a holder, if its partition's pool admits it. The caller holds mu.
+func (x *newProducers) admit(holder string, p enginectl.ProducerPool) bool {
+	ok := fair.Admits(x.held(holder), p.Used, 1, p.Limit)
+	if ok {
+		x.current.Add(holder, 1)
 	}
-	x.current.Add(holder, 1)
-	return full, true
+	return ok
 }
 
 func (x *newProducers) held(holder string) int64 {

@@ -10,20 +10,21 @@ import (
 
 func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {
 	var x newProducers
-	now, pools := time.Now(), []enginectl.ProducerPool{{Limit: 1 << 20}, {Limit: 1000}}
+	now, pool := time.Now(), enginectl.ProducerPool{Limit: 1000}
 	add := func(holder string) (n int) {
+		x.rotate(now)
 		for ; n < 10_000; n++ {
-			if _, ok := x.admit(holder, pools, now); !ok {
+			if !x.admit(holder, pool) {
 				break
 			}
-			pools[1].Used++
+			pool.Used++
 		}
 		return n
 	}
-	if flood, other := add("careless"), add("careful"); flood != 1000 || other < 190 || pools[1].Used > 1250 {
+	if flood, other := add("careless"), add("careful"); flood != 1000 || other < 190 || pool.Used > 1250 {
 		t.Fatalf("the first user adds %d producers, and the second %d", flood, other)
 	}
-	now, pools[1].Used = now.Add(engine.MinProducerExpiration), 1000
+	now, pool.Used = now.Add(engine.MinProducerExpiration), 1000
 	if n := add("careless"); n > 0 {
 		t.Errorf("a new period admits %d more to a full pool", n)
 	}

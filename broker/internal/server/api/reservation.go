@@ -39,6 +39,8 @@ type reservation struct {
 	class   memory.Class
 	prepaid int
 	bytes   int
+
+	sharedArrays int // bytes of wire.Footprint.Arrays that the response does not take, because it repeats an array
 }
 
 // reservation starts a request's reservation. Brokers never wait: replication and the quorum must not depend on
@@ -104,7 +106,12 @@ func (m *reservation) footprint(resp wire.Message, version int16) (total, encode
 	}
 	const header = 16
 	f := wire.Measure(resp, version)
-	return f.Arrays + f.Arrays/4 + 2*(f.Encoded+header), f.Encoded + header
+	arrays, encoded := f.Arrays-m.sharedArrays, f.Encoded+header
+	text := encoded // The strings take at most as much as their encoding, and repeated arrays share theirs.
+	if m.sharedArrays > 0 {
+		text = encoded/8 + int(float64(encoded)*float64(arrays)/float64(f.Arrays))
+	}
+	return arrays + arrays/4 + text + encoded, encoded
 }
 
 var errOverloaded = errors.New("too many requests wait for response memory")
@@ -125,8 +132,16 @@ func (r *request) resize(n int) error {
 			return fmt.Errorf("%w: %d bytes of requests are already waiting", errOverloaded, all-size)
 		}
 	}
+	if n > r.largest() {
+		r.noteTooLarge()
+	}
 	defer r.waitedSince(time.Now())
 	return r.memory.resize(r.ctx, n)
+}
+
+func (r *request) noteTooLarge() {
+	r.s.Refusals.Add("large requests", fmt.Sprintf("a %v request needed more than the %d MiB that the memory limit allows for "+
+		"one; request less at once, or raise the broker's memory limit", r.key, r.largest()>>20))
 }
 
 func (r *request) waitedSince(begin time.Time) { r.waited += time.Since(begin) }
@@ -202,6 +217,7 @@ func (r *request) decodeWithin(fixed, each int, decode func(limit int) (elements
 		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == maxElements:
 			return err
 		case bound == limit:
+			r.noteTooLarge()
 			r.s.Memory.Refused()
 			return fmt.Errorf("%w: %w; request less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
 		}

@@ -115,7 +115,8 @@ func TestRequestsBeyondTheMemoryLimitAreRefused(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	f.limitMemory(pool)
-	names, configs, creations := new(wire.MetadataRequest), new(wire.DescribeConfigsRequest), &wire.CreateTopicsRequest{ValidateOnly: true}
+	configs := &wire.DescribeConfigsRequest{IncludeDocumentation: true}
+	names, creations := new(wire.MetadataRequest), &wire.CreateTopicsRequest{ValidateOnly: true}
 	for i := range 100_000 {
 		names.Topics = append(names.Topics, wire.MetadataRequestTopic{Name: new(fmt.Sprint(i))})
 	}

@@ -34,7 +34,9 @@ type Options struct {
 	Endpoints         map[string]Endpoint // advertised addresses, by listener
 	AutoCreate        bool
 	Limits            Limits
-	Memory            *memory.Pool // for decoded requests and their responses; nil: unbounded
+	Memory            *memory.Pool      // for decoded requests and their responses; nil: unbounded
+	State             *memory.State     // admits new producers; nil: unbounded
+	Refusals          *problem.Refusals // may be nil
 	Store             *meta.Store
 	Topics            *topics.Manager
 	Tier              *tier.Reader             // nil without tiered storage

@@ -2,6 +2,7 @@ package listen
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
@@ -17,12 +18,23 @@ import (
 // holds the whole never waits for memory, so some frame always makes progress (L7).
 type frameBudget struct {
 	whole, parts *memory.Budget
+	largest      atomic.Int64 // limits the size of a frame while the budget is reduced
 }
 
 func newFrameBudget(bytes int64) *frameBudget {
-	parts := bytes / 8
-	return &frameBudget{whole: memory.NewBudget(bytes - parts), parts: memory.NewBudget(parts)}
+	r := &frameBudget{whole: memory.NewBudget(0), parts: memory.NewBudget(0)}
+	r.resize(bytes, math.MaxInt32)
+	return r
 }
+
+func (r *frameBudget) resize(bytes int64, largest int) {
+	r.whole.Resize(bytes - bytes/8)
+	r.parts.Resize(bytes / 8)
+	r.largest.Store(int64(largest))
+}
+
+// SetBudget replaces Options.BudgetBytes, and may lower Options.MaxRequestBytes.
+func (s *Server) SetBudget(bytes int64, maxRequestBytes int) { s.budget.resize(bytes, maxRequestBytes) }
 
 // atOnce returns the largest frame that may be reserved in full before its bytes arrive, given the connection's largest
 // frame so far. Such a frame is read into a resident buffer (memory.Buffers), which saves a fifth of the broker's CPU

@@ -85,11 +85,11 @@ func (fr *frameReader) next(ctx context.Context) (*Frame, error) {
 		return nil, err
 	}
 	n := int(int32(binary.BigEndian.Uint32(fr.prefix[:])))
-	if n < 0 || n > fr.limit {
+	if limit := min(fr.limit, int(fr.budget.largest.Load())); n < 0 || n > limit {
 		if err := wrongProtocol(fr.prefix, fr.protocol); err != nil {
 			return nil, err
 		}
-		return nil, fmt.Errorf("%w: size %d is outside the limit of %d bytes", errFrame, n, fr.limit)
+		return nil, fmt.Errorf("%w: size %d is outside the limit of %d bytes", errFrame, n, limit)
 	}
 	f := &Frame{reserved: reservation{budget: fr.budget}}
 	f.refs.Store(1)

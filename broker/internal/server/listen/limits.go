@@ -35,14 +35,21 @@ func (s *Server) makeRoom(c *conn) error {
 	}
 	switch {
 	case c.listener.RequiresAuth && !s.unauthenticated.Admits(c.ip, 1, maxUnauthenticated(l.Conns)):
-		return fmt.Errorf("too many unauthenticated connections: %d, a quarter of max.connections, %s",
+		s.noteFull("half of the connections that the broker allows have yet to authenticate")
+		return fmt.Errorf("too many unauthenticated connections: %d, half of max.connections, %s",
 			s.unauthenticated.Used(), largestOf(&s.unauthenticated))
 	case c.ip != "" && s.perIP.Held(c.ip) >= int64(per):
 		return fmt.Errorf("max.connections.per.ip reached: the limit is %d", per)
 	case len(s.conns) >= l.Conns-s.reserved(c.listener) && !s.displaceFor(c):
+		s.noteFull("all connections that the broker allows are open")
 		return fmt.Errorf("max.connections reached: %d connections are open, %s", len(s.conns), largestOf(&s.perIP))
 	}
 	return nil
+}
+
+func (s *Server) noteFull(cause string) {
+	s.o.Refusals.Add("new connections", cause+"; stop the client that the log names, or raise max.connections, "+
+		"which the limits on memory and open files cap")
 }
 
 func largestOf(l *fair.Ledger) string {

@@ -91,7 +91,7 @@ func TestDelayedConnectionsHoldNoSlot(t *testing.T) {
 
 // L9: connections that never authenticate leave a reserve to other addresses.
 func TestUnauthenticatedConnectionsLeaveAReserve(t *testing.T) {
-	s, _ := serveFake(t, newFake(t), Options{MaxConns: 64})
+	s, _ := serveFake(t, newFake(t), Options{MaxConns: 32})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unauthenticated.Add(careless, 16)

@@ -23,7 +23,7 @@ type Restrictions struct {
 var errSessionEnded = errors.New("the session closed the connection")
 
 // maxUnauthenticated caps unauthenticated connections, so that a flood of them leaves slots for authenticated clients.
-func maxUnauthenticated(conns int) int64 { return int64(max(conns/4, 1)) }
+func maxUnauthenticated(conns int) int64 { return int64(max(conns/2, 1)) }
 
 // applyRestrictions applies the session's restrictions to the reader. Errors: errSessionEnded.
 func (c *conn) applyRestrictions(fr *frameReader) error {

@@ -38,7 +38,7 @@ func serveGuarded(t *testing.T, f *fake, authTimeout time.Duration, o Options) *
 }
 
 func TestUnauthenticatedConnectionsAreRestricted(t *testing.T) {
-	s := serveGuarded(t, newFake(t), time.Hour, Options{MaxConns: 8})
+	s := serveGuarded(t, newFake(t), time.Hour, Options{MaxConns: 5})
 	large := strings.Repeat("x", 11)
 	a, b := connect(t, s), connect(t, s)
 	for _, c := range []*client{a, b} {
@@ -46,7 +46,7 @@ func TestUnauthenticatedConnectionsAreRestricted(t *testing.T) {
 			t.Error("not served")
 		}
 	}
-	connect(t, s).wantClosed() // the cap is a quarter of MaxConns
+	connect(t, s).wantClosed() // the cap is half of MaxConns
 	if a.send("hello"); a.recv() != "hello" {
 		t.Error("not served")
 	}

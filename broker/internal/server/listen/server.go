@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/problem"
 )
 
 // Session serves the requests of one connection. The reader calls Serve for one request at a time. The writer calls
@@ -59,6 +60,7 @@ type Options struct {
 	Logger          *slog.Logger  // default: discard
 	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
 	OnRefused func(listener, ip, why string)
+	Refusals  *problem.Refusals // is told when a limit that all clients share is reached; may be nil
 }
 
 func (o *Options) defaults() {

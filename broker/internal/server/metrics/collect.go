@@ -56,7 +56,7 @@ type Sources struct {
 	Capacity    meta.Capacity
 	Image       func() *meta.Image // nil: capacity is not reported
 	MaxReplicas func() int         // what Capacity allows now
-	Budgets     memory.States
+	State       *memory.State
 	DiskUsage   func() (total, usable int64) // of the data directory's file system; may be nil
 
 	Backups      func() *Backups      // nil, or returns nil, without tiered storage

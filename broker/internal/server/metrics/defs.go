@@ -137,9 +137,9 @@ var Native = []*Def{
 		"1 for the autopilot's current state, 0 for the others: idle, waiting, moving, blocked, off. `streambus cluster` gives the reason. Reported by the active controller of a cluster; other brokers report 0.", "state"),
 
 	def("streambus_capacity_used", Gauge,
-		"What this broker holds, by resource: replicas, segments, mappings (memory-mapped index files), producers (idempotent producers, once for each partition), metadata_bytes (topics, ACLs, users, quotas and settings), group_bytes (groups and committed offsets), member_bytes (members of groups), transactional_id_bytes or transaction_bytes (open transactions). Bytes are estimates.", "resource"),
+		"What this broker holds, by resource: replicas, segments, mappings (memory-mapped index files), or state_bytes (all that clients create). The parts of state_bytes are producers (idempotent producers, once for each partition), metadata_bytes (topics, replicas, ACLs, users, quotas and settings), group_bytes (groups and committed offsets), member_bytes (members of groups), transactional_id_bytes and transaction_bytes (open transactions). Bytes are estimates.", "resource"),
 	def("streambus_capacity_limit", Gauge,
-		"What the broker's open-file, mapping and memory limits allow of each resource of streambus_capacity_used. It refuses more, except that further indexes go to the heap instead of mappings, and that idle producers expire early.", "resource"),
+		"What the broker's open-file, mapping and memory limits allow of each resource of streambus_capacity_used. It refuses more, except that further indexes go to the heap instead of mappings, and that idle producers and transactional IDs expire early. The parts of state_bytes share its limit.", "resource"),
 
 	def("streambus_brokers", Gauge,
 		"Registered brokers, by state: active, or fenced (down or not ready). Reported by the active controller; other brokers report 0.", "state"),

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/engine"
@@ -162,12 +163,13 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	report("mappings", mappings, mapBudget)
 	producers := r.Engine.Control().ProducerPool()
 	report("producers", producers.Used, producers.Limit)
-	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
-	b := r.Budgets
-	report("group_bytes", b.Groups.Used(), b.Groups.Limit)
-	report("member_bytes", b.Members.Used(), b.Members.Limit)
-	report("transactional_id_bytes", b.TransactionalIDs.Used(), b.TransactionalIDs.Limit)
-	report("transaction_bytes", b.Transactions.Used(), b.Transactions.Limit)
+	s := r.State
+	report("state_bytes", s.Used(), s.Limit)
+	report("metadata_bytes", s.UsedBy(memory.Metadata), s.Limit)
+	report("group_bytes", s.UsedBy(memory.Groups), s.Limit)
+	report("member_bytes", s.UsedBy(memory.Members), s.Limit)
+	report("transactional_id_bytes", s.UsedBy(memory.TransactionalIDs), s.Limit)
+	report("transaction_bytes", s.UsedBy(memory.Transactions), s.Limit)
 }
 
 func (e *emitter) cluster(c clusterStats) {

@@ -1,0 +1,76 @@
+package memory
+
+import (
+	"io"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func newState() *State { return &State{Limit: 1_000_000, Logger: slog.New(slog.DiscardHandler)} }
+
+// flood charges a holder until fits refuses, and returns the charge.
+func flood(s *State, fits func(Kind, string, int64) bool, k Kind, holder string) (c Charge) {
+	for fits(k, holder, 1000) {
+		s.Set(k, &c, holder, c.Bytes+1000)
+	}
+	return c
+}
+
+func TestAnyKindMayTakeTheWholeBudget(t *testing.T) {
+	for k := range numKinds {
+		s := newState()
+		c := flood(s, s.Fits, k, "alone")
+		if c.Bytes != s.Limit || s.Problems() != nil {
+			t.Errorf("%s: %d bytes, and the problems %v before a refusal", kinds[k].name, c.Bytes, s.Problems())
+		}
+		err := s.Refuse(Members, io.EOF, "alone")
+		p := s.Problems()
+		if len(p) != 1 || !strings.Contains(p[0].Message, kinds[k].remedy) || !strings.Contains(err.Error(), kinds[k].name) {
+			t.Errorf("%s: %v, %v", kinds[k].name, err, p)
+		}
+		s.Set(k, &c, "alone", s.Limit/2)
+		if p := s.Problems(); p != nil {
+			t.Errorf("the problem outlasts its cause: %v", p)
+		}
+	}
+}
+
+func TestFloodOfEveryKindLeavesRoomForOthers(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 50 {
+		s, order := newState(), r.Perm(int(numKinds))
+		for _, k := range order {
+			flood(s, s.FitsExisting, Kind(k), "careless")
+		}
+		for k := range numKinds {
+			if !s.Fits(k, "careful", s.Limit/100) || s.Used() > s.Limit/4*5 {
+				t.Fatalf("floods of %v take %d bytes, and leave no room for %s", order, s.Used(), kinds[k].name)
+			}
+		}
+	}
+}
+
+// Even after a failover has loaded too many old groups, their user's clients can start.
+func TestLastingStateLeavesRoomForRunningClients(t *testing.T) {
+	s := newState()
+	s.Set(Groups, new(Charge), "alone", 2*s.Limit)
+	if c := flood(s, s.Fits, Members, "alone"); c.Bytes < s.Limit/12 || s.Fits(Groups, "alone", 1) {
+		t.Errorf("members get %d bytes, or groups are still admitted", c.Bytes)
+	}
+}
+
+func TestRequestsGiveWayToState(t *testing.T) {
+	for _, limit := range []int64{256 << 20, 1 << 30, 24 << 30} {
+		p := Divide(limit, Sizes{Requests: 512 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Replication: 128 << 20, ColdReads: 128 << 20})
+		state := StateBytes(limit) / 4 * 5
+		if full := p.Holding(state); full.Heap < state || full.Requests < min(p.Requests, limit/8) || p.Holding(limit/32) != p {
+			t.Errorf("%d bytes of state: %+v", state, full)
+		}
+	}
+	if p := Divide(math.MaxInt64, Sizes{Requests: 1 << 20}); p.Holding(1<<40) != p {
+		t.Error("an unlimited plan changes")
+	}
+}

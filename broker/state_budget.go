@@ -1,0 +1,72 @@
+package broker
+
+import (
+	"context"
+	"runtime/debug"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/coordination/txn"
+	"github.com/streambus/streambus/broker/internal/server/api"
+)
+
+// limitState counts the metadata and the producers in the state budget, and reports refusals. The coordinators charge
+// the budget themselves.
+func (b *Broker) limitState(store *meta.Store) {
+	s, node, control := b.state, int32(b.o.Config.Int("node.id")), b.engine.Control()
+	s.Measure(memory.Metadata, func() int64 { return store.Image().StateOn(node) })
+	s.Measure(memory.Producers, func() int64 { return control.ProducerPool().Used * api.ProducerBytes })
+	store.SetAdmission(meta.Admission{
+		Own: b.capacity, Overflow: b.control.overflowOf, Essential: essentialTopic,
+		OtherState: func() int64 { return s.Used() - s.UsedBy(memory.Metadata) },
+		OnRefused:  func(err error) { b.refusals.Add("new topics or other metadata", err.Error()) },
+	})
+	b.health.Add(s)
+	b.health.Add(&b.refusals)
+}
+
+const (
+	// connectionBytes estimates the memory of an idle connection.
+	connectionBytes = 24 << 10
+	// reclaimBackoff is the pause after a search for old state that has not found enough.
+	reclaimBackoff = 10 * time.Second
+)
+
+// followState gives the heap the memory that the clients' state needs, and reclaims state before the budget is full.
+func (b *Broker) followState() {
+	var applied memory.Plan
+	divide := func() {
+		plan := b.memory.Holding(b.state.Used() + int64(b.server.Conns())*connectionBytes)
+		if plan == applied {
+			return
+		}
+		if applied == b.memory {
+			b.o.Logger.Info("clients' state and connections now take memory from requests in flight", "state_bytes", b.state.Used())
+		}
+		applied = plan
+		b.server.SetBudget(plan.Requests, largestRequest(b.o.Config, plan))
+		if b.o.OwnsProcess {
+			debug.SetMemoryLimit(plan.Heap)
+		}
+	}
+	divide()
+	b.tasks.Every(time.Second, divide)
+
+	var next time.Time
+	b.tasks.EveryWithContext(time.Second, func(ctx context.Context) {
+		if excess := b.state.Excess(); excess > 0 && time.Now().After(next) && b.reclaimState(ctx, excess) < excess/2 {
+			next = time.Now().Add(reclaimBackoff)
+		}
+	})
+}
+
+// reclaimState expires idle producers and transactional IDs early, and returns the bytes of the latter. Producers keep a
+// sixteenth of the budget, since less is not worth their state.
+func (b *Broker) reclaimState(ctx context.Context, bytes int64) int64 {
+	producers := b.state.UsedBy(memory.Producers)
+	if keep := max(producers-bytes, b.state.Limit/16); keep < producers {
+		b.engine.Control().ReclaimProducers(keep / api.ProducerBytes)
+	}
+	return txn.Reclaim(ctx, b.coordinators.Txns.Loaded(), bytes)
+}

@@ -1,0 +1,154 @@
+//go:build e2e
+
+package operations
+
+import (
+	"fmt"
+	"net"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
+)
+
+// stateKind creates one kind of state.
+type stateKind struct {
+	version int16
+	request func(name string) wire.Message
+	code    func(wire.Message) wire.ErrorCode
+}
+
+var (
+	// groupState is a group with 12 offsets of the topic "t".
+	groupState = stateKind{8, func(name string) wire.Message {
+		partitions := make([]wire.OffsetCommitRequestPartition, 12)
+		for i := range partitions {
+			partitions[i].PartitionIndex = int32(i)
+		}
+		return &wire.OffsetCommitRequest{GroupID: name, GenerationID: -1, RetentionTimeMs: -1,
+			Topics: []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: partitions}}}
+	}, func(m wire.Message) wire.ErrorCode {
+		return m.(*wire.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+	}}
+
+	idState = stateKind{4, func(name string) wire.Message {
+		return &wire.InitProducerIDRequest{TransactionalID: &name, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}
+	}, func(m wire.Message) wire.ErrorCode { return m.(*wire.InitProducerIDResponse).ErrorCode }}
+
+	// memberState is a member of the group that the first three letters name.
+	memberState = stateKind{1, func(name string) wire.Message { return harness.ConsumerJoinRequest(name[:3], name, "t") },
+		func(m wire.Message) wire.ErrorCode { return m.(*wire.ConsumerGroupHeartbeatResponse).ErrorCode }}
+
+	topicState = stateKind{4, func(name string) wire.Message {
+		return &wire.CreateTopicsRequest{TimeoutMs: 60_000, Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 1, ReplicationFactor: 1}}}
+	}, func(m wire.Message) wire.ErrorCode { return m.(*wire.CreateTopicsResponse).Topics[0].ErrorCode }}
+)
+
+// fill creates state until the broker refuses or there is that much, and returns how much it has created. format makes a
+// name of a number.
+func (k stateKind) fill(c *harness.RawConn, format string, most int) (created int) {
+	key := k.request("any").Key()
+	for sent := 0; created == sent && sent < most; {
+		var pending []int32
+		for ; len(pending) < 20 && sent < most; sent++ {
+			pending = append(pending, c.Send(k.version, k.request(fmt.Sprintf(format, sent))))
+		}
+		for _, correlation := range pending {
+			resp := wire.NewResponse(key)
+			c.Recv(k.version, correlation, resp)
+			if k.code(resp) == wire.CodeNone {
+				created++
+			}
+		}
+	}
+	return created
+}
+
+// startCoordinators creates the topic "t", and waits until the coordinators serve.
+func startCoordinators(t *testing.T, p *harness.Process) *harness.RawConn {
+	c := harness.Dial(t, p.Endpoint)
+	c.CreateTopic("t", 12)
+	testenv.Eventually(t, "the coordinators serve", func() bool { return groupState.fill(c, "first-%d", 50)+idState.fill(c, "first-%d", 50) == 100 })
+	return c
+}
+
+// The figures are what Apache Kafka 4.4 holds in the same memory (docs/operations/deploy.md).
+func TestStateCapacity(t *testing.T) {
+	if !testenv.Nightly() {
+		t.Skip("set TEST_NIGHTLY=1")
+	}
+	for name, x := range map[string]struct {
+		stateKind
+		format string
+		kafka  int
+	}{"groups": {groupState, "test-%036d", 40_000}, "IDs": {idState, "orders-sink-%07d", 400_000}, "topics": {topicState, "ci-%d", 4600}} {
+		t.Run(name, func(t *testing.T) {
+			g, dir := newCgroup(t), t.TempDir()
+			p := g.spawn(t, dir)
+			n := x.fill(startCoordinators(t, p), x.format, 10*x.kafka)
+			t.Logf("%d in %d MiB", n, g.anonymous(t)>>20)
+			if n < x.kafka {
+				t.Errorf("Kafka holds %d", x.kafka)
+			}
+			p.Kill()
+			g.spawn(t, dir) // It can load them too.
+		})
+	}
+}
+
+// One user floods every kind of state, with long names to be quick. Another user still gets each, and the broker survives.
+func TestFloodOfState(t *testing.T) {
+	g := newCgroup(t)
+	p := g.spawn(t, t.TempDir())
+	careless := startCoordinators(t, p)
+	const endless = 100_000
+	memberState.fill(careless, "%03d", 1) // Its group exists before the budget is full.
+	ids := idState.fill(careless, "%030000d", endless)
+	groups, members := groupState.fill(careless, "%02000d", endless), memberState.fill(careless, "%030000d", endless)
+	t.Logf("%d IDs, %d groups and %d members take %d MiB", ids, groups, members, g.anonymous(t)>>20)
+	if ids*30_000 < cgroupLimit/3 || max(ids, groups, members) == endless {
+		t.Error("a lone user must get a third of the memory, and then be refused")
+	}
+	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", p.Endpoint)
+	harness.Must(t, err)
+	defer conn.Close()
+	careful := &harness.RawConn{Conn: conn, T: t}
+	for i, k := range []stateKind{groupState, idState, memberState, topicState} {
+		if n := k.fill(careful, "shop-%d", 20); n != 20 {
+			t.Errorf("kind %d: another user gets only %d", i, n)
+		}
+	}
+	for id := range batch.ProducerID(50) {
+		var resp wire.ProduceResponse
+		careful.Call(9, harness.ProduceRequest("t", 0, harness.Batch(id, 0, 0, strings.Repeat("v", 900_000))), &resp)
+		if code := resp.Topics[0].Partitions[0].ErrorCode; code != wire.CodeNone {
+			t.Fatalf("another user's producer: %v", code)
+		}
+	}
+	out, err := exec.Command(testenv.Program(t, "streambus"), "cluster", "--bootstrap-server", p.Endpoint).CombinedOutput()
+	if !strings.Contains(string(out), "or reuse transactional IDs") {
+		t.Errorf("the cluster command names no remedy: %v\n%s", err, out)
+	}
+}
+
+// kafka-topics.sh --describe asks for the settings of all topics at once.
+func TestDescribeAsManyTopicsAsFit(t *testing.T) {
+	cmd := harness.BrokerCommand(t, testenv.MemDir(t), "listeners=PLAINTEXT://127.0.0.1:0")
+	cmd.Env = append(cmd.Environ(), "GOMEMLIMIT=64MiB")
+	p := harness.SpawnCommand(t, cmd)
+	p.WaitReady()
+	c, format := harness.Dial(t, p.Endpoint), "integration-test-%020d"
+	var req wire.DescribeConfigsRequest
+	for n := range topicState.fill(c, format, 10_000) {
+		req.Resources = append(req.Resources, wire.DescribeConfigsRequestResource{ResourceType: 2, ResourceName: fmt.Sprintf(format, n)})
+	}
+	var resp wire.DescribeConfigsResponse
+	c.Call(4, &req, &resp)
+	if n := len(resp.Results); n < 1900 || n != len(req.Resources) || len(resp.Results[n-1].Configs) < 30 {
+		t.Errorf("%d of %d topics are described", n, len(req.Resources))
+	}
+}
