@@ -109,7 +109,7 @@ func (b *Broker) openEngine(ctx context.Context) (err error) {
 		Dir:      c.DataDir(), FS: b.o.FS, IO: c.Value("disk.io").Raw, Logger: b.o.Logger, ReserveBytes: reserve,
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
 		CommitInitialBytes: c.Long("commit.log.initial.file.bytes") &^ 4095,
-		TidyInterval:       max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.failpoints.Disk(), Now: b.now,
+		TidyInterval:       retentionInterval(c), Failpoints: b.failpoints.Disk(), Now: b.now,
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), ColdReadBytes: b.memory.ColdReads,
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
@@ -183,6 +183,10 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	return store, err
 }
 
+func retentionInterval(c *config.Config) time.Duration {
+	return max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond)
+}
+
 // openServices starts what needs only the topics: tiered storage, repairs, quotas, ACLs and the schema registry.
 func (b *Broker) openServices(ctx context.Context) error {
 	c, store := b.o.Config, b.topics.Store()
@@ -191,6 +195,7 @@ func (b *Broker) openServices(ctx context.Context) error {
 	}
 	b.startRepair()
 	b.startVerifier()
+	b.tasks.Every(retentionInterval(c), b.topics.ExpireCopies)
 	b.openBackups()
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: config.Duration(c.Long("quota.window.size.seconds"), time.Second),

@@ -30,6 +30,34 @@ func (e engineControl) SettleCopy(dir string, to enginectl.CopyState) {
 	e.copies.update(func(c *oldCopy) bool { return c.Dir == dir && c.State.Unsettled() }, func(c *oldCopy) { c.State = to })
 }
 
+// DeleteCopy implements enginectl.Engine.
+func (e engineControl) DeleteCopy(dir string) error {
+	named := func(c *oldCopy) bool { return c.Dir == dir }
+	return e.copies.updates.exclusive(func() error {
+		found := e.copies.find(named)
+		if len(found) == 0 {
+			return fs.ErrNotExist
+		}
+		entries, err := e.o.FS.ReadDir(dir)
+		if err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			if !logdir.IsLogFile(entry) {
+				return fmt.Errorf("the broker has not written %s; move or delete that first", path.Join(dir, entry.Name))
+			}
+		}
+		if err := e.copies.store(e.copies.dir(&found[0]), logdir.Keep{State: uint8(enginectl.NoCopy)}); err != nil {
+			return err
+		}
+		e.copies.mu.Lock()
+		e.copies.all = slices.DeleteFunc(e.copies.all, func(c oldCopy) bool { return named(&c) })
+		e.copies.mu.Unlock()
+		e.copies.sweep(found[0])
+		return nil
+	})
+}
+
 // copies tracks set-aside/. Each directory's logdir.KeepFile is all that stores its state. NoCopy marks one that is being
 // deleted.
 type copies struct {
@@ -37,12 +65,16 @@ type copies struct {
 	updates *coalescer // serializes the changes of the files
 	mu      lock.Mutex
 	all     []oldCopy
+
+	// recovered lists the directories that this start's recovery has created, by log, until the log is opened.
+	recovered map[string]string
 }
 
 type oldCopy struct {
 	enginectl.Copy
 	required batch.Offset       // see Erased.Required
 	held     []*segment.Segment // that still had readers when the log was set aside
+	contents *enginectl.Contents
 }
 
 func (c *oldCopy) record() logdir.Keep {
@@ -81,9 +113,13 @@ func (x *copies) probe() error {
 	return nil // a concurrent removal has deleted it
 }
 
-// store writes a copy's state, even if the disk is full.
+// store writes a copy's state, even if the disk is full. A directory of another user does not fail the engine.
 func (x *copies) store(dir logdir.Dir, k logdir.Keep) error {
-	return x.e.vol.Classify(x.e.vol.WithBallast(func() error { return dir.Keep(k) }))
+	err := x.e.vol.WithBallast(func() error { return dir.Keep(k) })
+	if errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return x.e.vol.Classify(err)
 }
 
 // load finds the copies at the start, and resumes interrupted deletions. Errors: I/O errors.
@@ -120,7 +156,10 @@ func readCopy(dir logdir.Dir) (oldCopy, error) {
 	if !ok && err == nil {
 		k, ok, err = readStaleCopy(dir)
 	}
-	if ok && enginectl.CopyState(k.State) <= enginectl.TieredCopy {
+	if log, isFragment := dir.FragmentOf(); isFragment {
+		k, ok = logdir.Keep{Log: log, State: uint8(enginectl.UnconfirmedCopy), Epoch: enginectl.UnknownEpoch}, true
+	}
+	if ok && enginectl.CopyState(k.State) <= enginectl.UnconfirmedCopy {
 		c.Log, c.State, c.Replaced = k.Log, enginectl.CopyState(k.State), k.Replaced
 		c.Committed = enginectl.Prefix{End: k.Committed, Epoch: k.Epoch, Unconfirmed: k.Unconfirmed, LastEpoch: k.LastEpoch}
 		c.required = k.Required
@@ -198,6 +237,15 @@ func (x *copies) find(match func(*oldCopy) bool) (some []oldCopy) {
 		}
 	}
 	return some
+}
+
+// annotate changes a copy in memory only.
+func (x *copies) annotate(dir string, change func(*oldCopy)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if i := slices.IndexFunc(x.all, func(c oldCopy) bool { return c.Dir == dir }); i >= 0 {
+		change(&x.all[i])
+	}
 }
 
 // pending returns the pending copies of a log.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -76,6 +77,52 @@ func (e engineControl) CopyExtent(dir string) (start batch.Offset, all enginectl
 		}
 	}
 	return 0, all, err
+}
+
+// CopyContents implements enginectl.Engine.
+func (e engineControl) CopyContents(dir string) (sum enginectl.Contents, err error) {
+	found := e.copies.find(func(c *oldCopy) bool { return c.Dir == dir })
+	if len(found) == 0 {
+		return sum, fs.ErrNotExist
+	}
+	if found[0].contents != nil {
+		return *found[0].contents, nil
+	}
+	files := e.copies.dir(&found[0])
+	bases, err := files.Segments()
+	if err != nil {
+		return sum, err
+	}
+	for _, base := range bases {
+		sum.Start, sum.End = bases[0], max(sum.End, base)
+		err := walkCopy(files, base, func(_ *segment.Segment, _ int64, h batch.Batch, _ int64) bool {
+			addBatch(&sum, h)
+			return true
+		})
+		if errors.Is(err, ErrCorrupt) {
+			sum.Corrupt = true
+		} else if err != nil {
+			return sum, err
+		}
+	}
+	e.copies.annotate(dir, func(c *oldCopy) { c.contents = new(sum) })
+	return sum, nil
+}
+
+// addBatch adds a batch to a summary. It reads only the header.
+func addBatch(sum *enginectl.Contents, h batch.Batch) {
+	sum.End = max(sum.End, h.NextOffset())
+	sum.Records += int64(h.Count())
+	if h.MaxTimestamp() < 0 {
+		return
+	}
+	at := time.UnixMilli(h.MaxTimestamp())
+	if sum.Oldest.IsZero() || at.Before(sum.Oldest) {
+		sum.Oldest = at
+	}
+	if at.After(sum.Newest) {
+		sum.Newest = at
+	}
 }
 
 // ScanCopy implements enginectl.Engine.

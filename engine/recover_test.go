@@ -257,6 +257,9 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 			if got := verdictOf(t, fs, "/d/t-0"); got != c.want || !verificationSays(t, fs, "either a crash interrupted") {
 				t.Fatalf("the verdict is %s, want %s and a finding", got, c.want)
 			}
+			if c.want == "O set aside" {
+				checkRecoveredCopy(t, crashed(fs, 1))
+			}
 			full, kept := crashed(fs, 1), int64(c.kept)*size
 			e, said := restart(t, fs)
 			if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {

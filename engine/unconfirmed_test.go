@@ -41,7 +41,7 @@ func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
 				b, err := batch.First(rest)
 				must(t, err)
 				must(t, b.Check())
-				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != enginectl.KeptCopy {
+				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != enginectl.UnconfirmedCopy {
 					t.Errorf("offset %d of %+v is not the original record", b.BaseOffset(), c)
 				}
 				all, rest = append(all, b.BaseOffset()), rest[len(b):]
@@ -111,5 +111,52 @@ func TestTruncationWaitsForItsCopy(t *testing.T) {
 	must(t, rest.Allocate(free))
 	if err := l.Truncate(3); err != nil || len(keptOffsets(t, e)) != 3 {
 		t.Errorf("on a full disk: %v, with offsets %v in set-aside/", err, keptOffsets(t, e))
+	}
+}
+
+// The copy of an older release has no state file, like one whose creation a crash has interrupted.
+func TestTruncatedCopyIsDescribedAndDeleted(t *testing.T) {
+	mem := disk.NewMem()
+	e, l, _ := restartedReplica(t, crashOptions(mem))
+	must(t, l.Truncate(3))
+	restart := func() []enginectl.Copy {
+		mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
+		e = mustOpen(t, crashOptions(mem))
+		return e.Control().Copies()
+	}
+	c := restart()[0]
+	if c.Log != "t-0" || c.Committed.Epoch == enginectl.UnknownEpoch {
+		t.Errorf("after a restart: %+v", c)
+	}
+	must(t, mem.Remove(c.Dir+"/"+logdir.KeepFile))
+	must(t, mem.SyncDir(c.Dir))
+	if c = restart()[0]; c.Log != "t-0" || c.State != enginectl.UnconfirmedCopy || c.Committed.Epoch != enginectl.UnknownEpoch {
+		t.Errorf("without a state file: %+v", c)
+	}
+	if sum, err := e.Control().CopyContents(c.Dir); err != nil || sum.Start != 3 || sum.End != 6 || sum.Records != 3 || sum.Corrupt {
+		t.Errorf("contents: %+v, %v", sum, err)
+	}
+	must(t, disk.ReplaceFile(mem, c.Dir+"/notes.txt", nil))
+	must(t, mem.SyncDir(c.Dir))
+	if c = restart()[0]; c.State != enginectl.KeptCopy || e.Control().DeleteCopy(c.Dir) == nil {
+		t.Errorf("a directory with an operator's file is not protected: %+v", c)
+	}
+	must(t, mem.Remove(c.Dir+"/notes.txt"))
+	must(t, e.Control().DeleteCopy(c.Dir))
+	if left := restart(); len(left) > 0 {
+		t.Errorf("after the deletion and a power cut: %+v", left)
+	}
+}
+
+// checkRecoveredCopy takes a disk whose recovery sets the end of t-0 aside. Only that start knows which records those bytes followed.
+func checkRecoveredCopy(t *testing.T, fs disk.FS) {
+	for _, known := range []bool{true, false} {
+		e, _ := restart(t, fs)
+		mustLog(t, e, "t-0", LogOptions{Replicated: true})
+		all := e.Control().Copies()
+		if len(all) != 1 || all[0].State != enginectl.UnconfirmedCopy || (all[0].Committed.Epoch != enginectl.UnknownEpoch) != known {
+			t.Errorf("the copies are %+v; the epoch should be known: %v", all, known)
+		}
+		must(t, e.Close())
 	}
 }

@@ -65,6 +65,7 @@ func (w *watermarks) restore(l *Log) {
 	}
 	l.replica.high.Store(int64(high))
 	l.replica.unconfirmed = l.core.Flushed
+	w.e.copies.noteRecoveredEpoch(l)
 }
 
 // run writes the checkpoint at every interval, until the engine stops.

@@ -37,6 +37,8 @@ type Overview struct {
 	Moving     int      `json:"moving"` // partitions being reassigned
 	Brokers    []Node   `json:"brokers"`
 	Remarks    []string `json:"remarks"` // warnings with advice, most severe first
+	// Notices describe conditions that need no operator.
+	Notices []string `json:"notices,omitempty"`
 
 	Autopilot  Autopilot  `json:"autopilot,omitzero"`
 	Placements Placements `json:"placements,omitzero"`
@@ -86,7 +88,7 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	c.measureProgress(ctx, found.laggards, func(id int32) bool {
 		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(reported.full, fmt.Sprint(id)) && !reported.isSilent(id)
 	})
-	o.Remarks = found.warnings(&o)
+	o.Remarks, o.Notices = found.warnings(&o), found.problems.notices()
 	return o, nil
 }
 

@@ -68,6 +68,11 @@ func (b brokerProblems) warnings(match func(id int32, p problem.Problem) bool) (
 	return out
 }
 
+// notices describes the conditions that need no operator.
+func (b brokerProblems) notices() []string {
+	return b.warnings(func(_ int32, p problem.Problem) bool { return p.Notice })
+}
+
 // explain adds the problems that keep brokers from reaching each other to the error of a request that needs several.
 func (b brokerProblems) explain(err error) error {
 	for _, cause := range b.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == problem.Brokers }) {

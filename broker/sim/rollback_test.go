@@ -11,6 +11,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -417,4 +419,16 @@ func (t *oracle) checkKeeps(r *replica, to batch.Offset) {
 		t.w.failf("V41: broker %d truncates committed %+v of partition %d without a copy", r.p.n.id, lost[0], t.at.Index)
 	}
 	t.w.cover(truncationKept, true)
+	var lacking []partition.Membership
+	for _, n := range t.w.nodes {
+		if n.p == nil || n.p == r.p {
+			continue
+		}
+		if other := n.p.replicas[t.at]; other != nil && !other.log.has(lost[0]) {
+			lacking = append(lacking, other.core.Membership())
+		}
+	}
+	if reconcile.Witnessed(lost[0].epoch, r.role.Epoch, lacking) {
+		t.w.failf("V41: broker %d would delete its copy of committed %+v of partition %d", r.p.n.id, lost[0], t.at.Index)
+	}
 }

@@ -46,6 +46,13 @@ type Engine interface {
 	// under the pacer. If the change cannot be stored, the copy is pending again after a restart.
 	SettleCopy(dir string, to CopyState)
 
+	// DeleteCopy deletes a copy in any state, on an operator's request. It returns once that decision is durable, and frees the
+	// space in the background. Errors: fs.ErrNotExist, a file in the directory that the engine has not written, I/O errors.
+	DeleteCopy(dir string) error
+
+	// CopyContents reads the batch headers of a copy. The engine remembers the result. Errors: fs.ErrNotExist, I/O errors.
+	CopyContents(dir string) (Contents, error)
+
 	// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
 	// then rolls only at 128 MiB or after an hour, if its options ask for less, so that it cannot take the rest.
 	SegmentsScarce() bool
@@ -121,20 +128,37 @@ const (
 	// TieredCopy is like PendingCopy, but only the bucket can show that the records exist elsewhere. A release that does not know
 	// this state takes it for KeptCopy.
 	TieredCopy
+	// UnconfirmedCopy has no record that is known to be committed and exists only there, but some may have been acknowledged.
+	// Those are of leader epoch Copy.Committed.Epoch or later, which is UnknownEpoch if nothing tells. A release that does not
+	// know this state takes it for KeptCopy.
+	UnconfirmedCopy
 )
 
+// UnknownEpoch precedes all leader epochs.
+const UnknownEpoch batch.Epoch = -1
+
 // Unsettled reports whether a copy waits for the evidence with which the broker deletes it.
-func (s CopyState) Unsettled() bool { return s == PendingCopy || s == TieredCopy }
+func (s CopyState) Unsettled() bool {
+	return s == PendingCopy || s == TieredCopy || s == UnconfirmedCopy
+}
 
 // Copy is a directory in set-aside/.
 type Copy struct {
-	Log       string // empty if it is unknown, as for the bytes that recovery has set aside
+	Log       string // empty if it is unknown, as for bytes of the commit log
 	Dir       string
 	State     CopyState
 	Replaced  bool   // see Removal
 	Committed Prefix // see Engine.KnownCommitted
 	Bytes     int64
 	Since     time.Time // zero if the directory's name does not tell
+}
+
+// Contents summarizes the batches of a Copy, up to the first corrupt header of each segment.
+type Contents struct {
+	Start, End     batch.Offset
+	Records        int64
+	Oldest, Newest time.Time // They are zero if no batch has a timestamp.
+	Corrupt        bool
 }
 
 // Removal says how RemoveLog removes a log.

@@ -2,6 +2,7 @@ package planted
 
 const (
 	verdicts       = "broker/internal/replicas/topics/reconcile/verdicts.go"
+	unconfirmed    = "broker/internal/replicas/topics/reconcile/unconfirmed.go"
 	evidence       = "broker/internal/replicas/verify/evidence.go"
 	committed      = "broker/internal/replicas/partition/committed.go"
 	brokerReports  = "broker/internal/cluster/decisions/reports.go"
@@ -38,6 +39,13 @@ var gate = []plan{
 		{"a verdict outlasts its leader", []edit{{verdicts, "v.Leader == at.Leader && ", ""}}},
 		{"a verdict outlasts its epoch", []edit{{verdicts, " && v.Epoch == at.Epoch", ""}}},
 		{"a delayed verdict condemns the replacement", []edit{{verdicts, "(old.done || outranks)", "outranks"}}},
+	}},
+	{unit("broker/internal/replicas/topics/reconcile", "TestWitnessed|TestExpired"), []bug{
+		{"one witness deletes unconfirmed records", []edit{{unconfirmed, "witnesses >= 2", "witnesses >= 1"}}},
+		{"the clock alone expires unconfirmed records", []edit{{unconfirmed, " && r.Start >= min(r.End, contents.End)", ""}}},
+	}},
+	{simulation("broker/sim", "TestLosses"), []bug{
+		{"a restarted replica is a witness", []edit{{unconfirmed, " && m.Since <= first", ""}}},
 	}},
 	{unit("broker/internal/replicas/repair", "TestFollowerIsKeptWithoutEvidence"), []bug{
 		{"a corrupt replica is replaced before the leader has verified its log", []edit{{repairCore,

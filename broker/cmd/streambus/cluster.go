@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -37,7 +38,7 @@ drain it, stop it, unregister it.
 		show("api-versions", "List the Kafka API keys and versions that each broker serves",
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
 		balanceCommand(r), reassignCommand(r), releaseCommand(r), drainCommand(r), cordonCommand(r), uncordonCommand(r),
-		canStopCommand(r), demoteCommand(r), promoteCommand(r), confirmTimeCommand(r),
+		canStopCommand(r), demoteCommand(r), promoteCommand(r), confirmTimeCommand(r), setAsideCommand(r),
 		unregisterCommand(r), electCommand(r), verifyReplicasCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
@@ -75,7 +76,7 @@ func renderOverview(o admin.Overview, width int) string {
 		lines = append(lines, notice)
 	}
 	var out strings.Builder
-	for _, line := range append(lines, o.Placements.Notices()...) {
+	for _, line := range slices.Concat(lines, o.Notices, o.Placements.Notices()) {
 		out.WriteString(columns.Hang(line, 2, width) + "\n")
 	}
 	return out.String() + "\n" + renderRows(o.Brokers, width)

@@ -38,6 +38,10 @@ var styles = map[reflect.Type]map[string]style{
 		"dir": {heading: "LOG-DIR", caption: true}, "bytes": {heading: "LOG-BYTES", bytes: true},
 		"total": {heading: "TOTAL-BYTES", bytes: true}, "usable": {heading: "USABLE-BYTES", bytes: true},
 	},
+	reflect.TypeFor[admin.OldCopy](): {"partition": {omit: 1}, "since": {omit: 2}, "expires": {omit: 3}, "bytes": {bytes: true}},
+	reflect.TypeFor[admin.OldCopyContents](): {
+		"broker": {caption: true}, "state": {caption: true}, "path": {caption: true}, "corrupt": {omitZero: true}, "oldest": {omit: 1},
+	},
 	reflect.TypeFor[admin.Assignment]():   {"before": {heading: "OLD-REPLICAS"}, "replicas": {heading: "NEW-REPLICAS"}},
 	reflect.TypeFor[admin.Result]():       {"done": {heading: "RESULT", text: kafkaTerm}},
 	reflect.TypeFor[admin.AlteredQuota](): {"entity": {caption: true}, "done": {heading: "RESULT"}},

@@ -64,7 +64,7 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		if c.o.Repair != nil {
 			return c.o.Repair(ctx, r.Call, r.Body)
 		}
-	case rpc.CallDigest, rpc.CallDifference, rpc.CallConfirmReplacement:
+	case rpc.CallDigest, rpc.CallDifference, rpc.CallConfirmReplacement, rpc.CallMembership:
 		if c.o.Verify != nil {
 			return c.o.Verify(ctx, r.Call, r.Body)
 		}

@@ -32,7 +32,9 @@ const (
 var (
 	temporaryName = regexp.MustCompile(`^(0|[1-9]\d*)(?:\.[1-9]\d*)?(\.new|\.deleted)$`)
 	logFileName   = regexp.MustCompile(`^(\d{20}\.(log|seal|index|timeindex|txnindex)|log\.(meta|keep|diverged)|erased|recap|recap\.first)` +
-		`(\.(tmp|cleaned|swap|deleted|damaged\d*))?$`)
+		`(\.(tmp|cleaned|swap|deleted|damaged\d*))?$` +
+		// A salvage gives such names to the ranges of the commit log that it copies to SetAsideDir.
+		`|^\d{20}\.commit\.from-\d+$`)
 )
 
 // IsLogFile reports whether an entry of a log's directory is one that the engine creates.

@@ -172,6 +172,7 @@ func unseal(dir logdir.Dir, base batch.Offset) error {
 
 // setAside durably copies the bytes that recovery gives up without proof that they are worthless.
 func (a *applier) setAside() error {
+	a.SetAside = map[string]string{}
 	for _, x := range a.Skipped {
 		a.o.Logger.Warn("skipping a corrupt part of the commit log", "err", x.Err)
 		as := fmt.Sprintf("%s.from-%d", path.Base(x.File), x.Lo)
@@ -183,6 +184,7 @@ func (a *applier) setAside() error {
 		if !l.copies(l.Facts) {
 			continue
 		}
+		a.SetAside[l.State.Name] = a.aside.dir(l.State.Name)
 		endTaken := slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Segment == l.State.End && r.Hi > 0 })
 		for _, r := range l.Discard {
 			base := r.Segment // each copy is named like a segment, after its first offset

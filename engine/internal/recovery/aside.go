@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// aside writes copies to logdir.SetAsideDir, in new directories that are named after the logs. Nothing in the engine reads them, and
+// aside writes copies to logdir.SetAsideDir, in new directories that are named after the logs. The command
 // `streambus log dump` prints their batches. The bytes may have been acknowledged, so a copy that fails stops the start.
 type aside struct {
 	o       *Options
@@ -33,8 +33,12 @@ func newAside(p *Plan) *aside {
 	return &aside{o: &p.o, began: time.Now(), dirs: map[string]bool{}, batches: map[*LogPlan]*copied{}}
 }
 
+func (a *aside) dir(log string) string {
+	return path.Join(a.o.Dir, logdir.SetAsideDir, logdir.SetAsideName(log, a.began))
+}
+
 func (a *aside) create(log, name string) (disk.File, error) {
-	dir := path.Join(a.o.Dir, logdir.SetAsideDir, logdir.SetAsideName(log, a.began))
+	dir := a.dir(log)
 	if err := a.o.FS.MkdirAll(dir); err != nil {
 		return nil, err
 	}
@@ -43,7 +47,7 @@ func (a *aside) create(log, name string) (disk.File, error) {
 		return nil, err
 	}
 	a.files, a.names, a.dirs[dir] = append(a.files, f), append(a.names, path.Join(dir, name)), true
-	a.o.Logger.Warn("setting aside bytes that are not part of any log; delete them when they are no longer needed",
+	a.o.Logger.Warn("setting aside bytes that are not part of any log; `streambus cluster set-aside` says what becomes of them",
 		"path", path.Join(dir, name))
 	return f, nil
 }

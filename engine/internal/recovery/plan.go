@@ -20,6 +20,9 @@ type Plan struct {
 	Ignored map[string]error // directories that belong to no log, and why
 	Remains []logdir.Dir     // of dropped logs, which the engine deletes in the background; Apply adds to them
 
+	// SetAside has the directories to which Apply has copied the ends of logs, by the logs' names.
+	SetAside map[string]string
+
 	commit.Recovered // End is where the commit log continues
 	NextLog          uint64
 	Clean            bool // the last shutdown was clean

@@ -24,6 +24,8 @@ type Problem struct {
 	WorseAfterRestart bool `json:"worse_after_restart,omitempty"`
 	// CaughtUp says that a demoted broker has the committed records of all its replicas, and so can join their ISRs at once.
 	CaughtUp bool `json:"caught_up,omitempty"`
+	// Notice says that ordinary operation causes the condition, and that it needs no operator. It fails no health check.
+	Notice bool `json:"notice,omitempty"`
 }
 
 // Peers are those who connect to a listener.

@@ -17,6 +17,7 @@ type Core struct {
 	role           Role
 	minLeaderEpoch batch.Epoch // this broker does not lead in older epochs, whatever the role says
 	hasRole        bool
+	membership     Membership
 	failed         bool
 	start          batch.Offset // log end offset when this broker became leader; records below it may be acknowledged already
 	end            batch.Offset // log end offset
@@ -275,6 +276,7 @@ func (c *Core) setRole(e RoleChanged) (resigned bool) {
 		}
 	}
 	c.role, c.hasRole, c.proposed, c.now = e.Role, true, nil, e.Now
+	c.membership = c.membership.after(&c.role)
 	c.leaderReplicated = 0 // the role may have another replica
 	// Keep the offsets: the leader does not resend its high watermark, and the log may have been truncated since the
 	// shell read e.End.

@@ -125,6 +125,11 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 // PendingCopies returns those of a cluster member, with the copies of a partition from the oldest to the newest.
 func (m *Manager) PendingCopies() []reconcile.PendingCopy { return m.copies(enginectl.PendingCopy) }
 
+// UnconfirmedCopies returns the copies that wait to be reconcile.Witnessed.
+func (m *Manager) UnconfirmedCopies() []reconcile.PendingCopy {
+	return m.copies(enginectl.UnconfirmedCopy)
+}
+
 // TieredCopies returns the copies that wait for the bucket's evidence, and the means to read them.
 func (m *Manager) TieredCopies() ([]reconcile.PendingCopy, enginectl.CopyReader) {
 	return m.copies(enginectl.TieredCopy), m.engine.Control()
@@ -142,24 +147,54 @@ func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy
 
 // SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
 func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
-	log, tiered := m.notices.log, c.State == enginectl.TieredCopy
+	log, tiered, to := m.notices.log, c.State == enginectl.TieredCopy, evidence.Settles()
 	switch {
 	case evidence == reconcile.InDoubt && tiered:
 		log.Warn("keeping an old copy, because the bucket's history lacks its last records; delete it when you no longer need it",
 			"partition", c.Log, "dir", c.Dir)
+		// The replicas cannot speak for the bucket's history.
+		to = enginectl.KeptCopy
 	case evidence == reconcile.Missing && tiered:
 		log.Error("the bucket has lost records that an old copy on this broker has, so it is kept; "+
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir)
 	case evidence == reconcile.InDoubt:
-		log.Warn("keeping an old copy, because the other replicas lack its last records, which may have been acknowledged; "+
-			"delete it when you no longer need it", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
+		log.Warn("keeping an old copy, because the other replicas lack its last records, which may have been acknowledged",
+			"partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	case evidence == reconcile.Missing:
 		log.Error("the other replicas lack committed records that an old copy on this broker has, so it is kept; "+
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
-		m.engine.Control().SettleCopy(c.Dir, evidence.Settles())
+		m.engine.Control().SettleCopy(c.Dir, to)
 	}
+}
+
+// ExpireCopies deletes the copies whose records the topics' retention would have deleted by now (G7).
+func (m *Manager) ExpireCopies() {
+	control := m.engine.Control()
+	for _, c := range control.Copies() {
+		retention, now := m.retentionOf(c), control.SteadyTime()
+		// The first check needs no I/O.
+		if !retention.Expired(c, enginectl.Contents{}, now) {
+			continue
+		}
+		contents, err := control.CopyContents(c.Dir)
+		if err != nil {
+			m.notices.log.Warn("keeping an old copy, because it cannot be read", "partition", c.Log, "dir", c.Dir, "err", err)
+		} else if retention.Expired(c, contents, now) {
+			m.notices.log.Info("an old copy has outlived its topic's retention", "partition", c.Log, "dir", c.Dir, "records", contents.Records)
+			control.SettleCopy(c.Dir, enginectl.NoCopy)
+		}
+	}
+}
+
+// deleteCopy carries out an operator's decision, which needs no evidence.
+func (m *Manager) deleteCopy(c enginectl.Copy) error {
+	err := m.engine.Control().DeleteCopy(c.Dir)
+	if err == nil {
+		m.notices.log.Warn("deleting an old copy on an operator's request", "partition", c.Log, "dir", c.Dir, "bytes", c.Bytes)
+	}
+	return err
 }
 
 // dropLogs deletes the logs of the partitions [lo, hi) of a deleted topic, or of ones that were never visible (T2), and their

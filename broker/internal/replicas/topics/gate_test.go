@@ -18,7 +18,7 @@ import (
 // from other methods of the same name.
 var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
 	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2},
-	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "UpdateLogStart": {2}}
+	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "UpdateLogStart": {2}, "DeleteCopy": {1}}
 
 // gatedBy names the rule of package reconcile that permits a follower's method, if the same function has called it before.
 var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard", "UpdateLogStart": "MayTrim"}
@@ -27,7 +27,8 @@ var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard
 var outsideTheGate = map[string]string{
 	"internal/cluster/metalog/rebuild.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
 
-	"internal/replicas/verify/inquiries.go inquire SettleCopy": "it passes the evidence to the gate",
+	"internal/replicas/verify/inquiries.go inquire SettleCopy":      "it passes the evidence to the gate",
+	"internal/replicas/verify/witnesses.go askWitnesses SettleCopy": "likewise",
 
 	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements a gated call",
 	"internal/replicas/partition/follower.go Restart RestartWith":          "likewise",

@@ -91,8 +91,8 @@ func (v *Verifier) call(ctx context.Context, broker int32, call int8, request, r
 	return rpc.Decode(body, response)
 }
 
-// Handle handles rpc.CallDigest, rpc.CallDifference and rpc.CallConfirmReplacement. Errors: a malformed request, or a nil
-// Verifier.
+// Handle handles rpc.CallDigest, rpc.CallDifference, rpc.CallConfirmReplacement and rpc.CallMembership. Errors: a malformed
+// request, or a nil Verifier.
 func (v *Verifier) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	if v == nil {
 		return nil, errors.New("the broker is starting")
@@ -106,6 +106,12 @@ func (v *Verifier) Handle(ctx context.Context, call int8, body []byte) ([]byte, 
 		v.with(func(c *Core, _ time.Time) { c.Learn(d) })
 		v.remedyWake.send()
 		return rpc.Encode(rpc.Empty{}), nil
+	case rpc.CallMembership:
+		var q rpc.MembershipQuery
+		if err := rpc.Decode(body, &q); err != nil {
+			return nil, err
+		}
+		return rpc.Encode(v.membership(q)), nil
 	case rpc.CallConfirmReplacement:
 		var r rpc.Replacement
 		if err := rpc.Decode(body, &r); err != nil {

@@ -22,6 +22,7 @@
 //	throttle.go      the rate of the comparison that a reassignment waits for
 //	outvoted.go      carrying out the remedies
 //	inquiries.go     asking the leaders about the old copies
+//	witnesses.go     asking the ISR about the copies of unconfirmed records
 //	report.go        results for the admin client, the controller and the metrics
 //
 // # Invariants

@@ -105,6 +105,7 @@ func (v *Verifier) Run(ctx context.Context) {
 	wg.Go(func() { v.runRemedies(ctx) })
 	wg.Go(func() { v.runVouching(ctx) })
 	wg.Go(func() { v.runInquiries(ctx) })
+	wg.Go(func() { v.runWitnesses(ctx) })
 	for v.follow(); v.followWake.wait(ctx, time.Hour); {
 		v.follow()
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/broker/internal/base/setaside"
 	planner "github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -51,6 +52,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			described = len(entries)
 		} else if err == nil && in.ResourceType == status.ResourceType {
 			entries = describeBucket(r.s.Bucket)
+			described = len(entries)
+		} else if err == nil && in.ResourceType == setaside.ResourceType {
+			entries, err = manageCopies(r, in)
 			described = len(entries)
 		} else if err == nil && isVerification(in) {
 			entries, err = describeVerification(r, in)

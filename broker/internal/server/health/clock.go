@@ -23,6 +23,9 @@ func skewProblems(wall, majority time.Time) []problem.Problem {
 		Message: fmt.Sprintf("the clock is %v %s those of the other brokers; synchronize it with NTP", ahead.Abs().Round(time.Second), way)}}
 }
 
+// longWeekend is the longest gap that counts as ordinary downtime. The alert StreamBusClockJump has the same threshold.
+const longWeekend = 5 * 24 * time.Hour
+
 // retentionProblems says how to end the wait after a jump, if that exceeds a day or the disk is full meanwhile.
 func retentionProblems(jump time.Duration, shortages []engine.Shortage) []problem.Problem {
 	for _, s := range shortages {
@@ -32,8 +35,9 @@ func retentionProblems(jump time.Duration, shortages []engine.Shortage) []proble
 		}
 	}
 	if jump > 24*time.Hour {
-		return []problem.Problem{{Code: problem.RetentionWaits, Message: fmt.Sprintf("retention waits up to a day before it counts %.0f hours "+
-			"of downtime or clock jumps; correct the clock now if it is wrong, or end the wait with `streambus cluster confirm-time`", jump.Hours())}}
+		return []problem.Problem{{Code: problem.RetentionWaits, Notice: jump <= longWeekend,
+			Message: fmt.Sprintf("retention waits up to a day before it counts %.0f hours "+
+				"of downtime or clock jumps; correct the clock now if it is wrong, or end the wait with `streambus cluster confirm-time`", jump.Hours())}}
 	}
 	return nil
 }

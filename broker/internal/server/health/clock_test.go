@@ -32,4 +32,7 @@ func TestWaitAfterAWeekendIsNamed(t *testing.T) {
 	if got := retentionProblems(62*time.Hour, nil); len(got) != 1 || got[0].Unready() || !strings.Contains(got[0].Message, "62 hours") {
 		t.Errorf("after a weekend: %v", got)
 	}
+	if !retentionProblems(62*time.Hour, nil)[0].Notice || retentionProblems(longWeekend+time.Hour, nil)[0].Notice {
+		t.Error("a weekend must pass the health check, and a longer gap must not")
+	}
 }

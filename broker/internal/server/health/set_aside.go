@@ -14,12 +14,15 @@ import (
 // pendingGrace is how long a pending copy is no problem. After a reassignment the broker deletes it within seconds.
 const pendingGrace = time.Minute
 
+// noticeBytes is the size up to which unconfirmed copies need no operator. A crash usually leaves kilobytes.
+const noticeBytes = 1 << 30
+
 // setAsideProblems describes what set-aside/ holds.
 func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Problem) {
 	names, bytes := map[enginectl.CopyState][]string{}, int64(0)
 	for _, c := range copies {
 		bytes += c.Bytes
-		if !c.State.Unsettled() || now.Sub(c.Since) >= pendingGrace {
+		if !c.State.Unsettled() || now.Sub(c.Since).Abs() >= pendingGrace {
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
@@ -27,7 +30,8 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 		all = append(all, problem.Problem{Code: problem.RecordsSetAside, Message: "set-aside/ has the last copy of committed records " +
 			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
-	if len(names[enginectl.PendingCopy])+len(names[enginectl.TieredCopy])+len(names[enginectl.KeptCopy]) == 0 {
+	others := len(names[enginectl.PendingCopy]) + len(names[enginectl.TieredCopy]) + len(names[enginectl.KeptCopy])
+	if others+len(names[enginectl.UnconfirmedCopy]) == 0 {
 		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
@@ -40,5 +44,11 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 	if kept := names[enginectl.KeptCopy]; len(kept) > 0 {
 		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")
 	}
-	return append(all, problem.Problem{Code: problem.SetAside, Message: strings.Join(parts, "; ")})
+	if unconfirmed := names[enginectl.UnconfirmedCopy]; len(unconfirmed) > 0 {
+		parts = append(parts, "the broker keeps the unconfirmed records in "+text.Abridge(unconfirmed, 5, ", ")+
+			" as long as their topics' retention would")
+	}
+	parts = append(parts, "see `streambus cluster set-aside`")
+	return append(all, problem.Problem{Code: problem.SetAside, Message: strings.Join(parts, "; "),
+		Notice: others == 0 && bytes < noticeBytes})
 }

@@ -28,3 +28,14 @@ func TestSetAsideProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlySmallUnconfirmedCopiesNeedNoOperator(t *testing.T) {
+	small := enginectl.Copy{State: enginectl.UnconfirmedCopy, Bytes: 2048}
+	for second, want := range map[enginectl.Copy]bool{
+		small: true, {State: enginectl.UnconfirmedCopy, Bytes: noticeBytes}: false, {State: enginectl.KeptCopy}: false,
+	} {
+		if got := setAsideProblems([]enginectl.Copy{small, second}, time.Now()); len(got) != 1 || got[0].Notice != want {
+			t.Errorf("with %+v: %+v", second, got)
+		}
+	}
+}

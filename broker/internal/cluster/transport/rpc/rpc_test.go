@@ -96,6 +96,7 @@ var samples = map[int8][2]any{
 	CallDifference: {Difference{meta.UUID{7}, 3, 4, 1, []int32{2, 3}}, Empty{}},
 	CallVerified:   {Verifications{{meta.UUID{7}, 3, 4, []int32{2, 3}}}, Empty{}},
 
+	CallMembership:         {MembershipQuery{meta.UUID{7}, 3}, Membership{true, 2, 4}},
 	CallConfirmReplacement: {Replacement{meta.UUID{7}, 3, 4, 2, "5", Prefix{20, 4, 25, 5}, true}, Confirmation{"5", true, "differ", true, true, true}},
 	CallDisk: {DiskQuery{Sizes: true}, Disk{Total: 100, Used: 60, Reserve: 5, Other: 10, Sizes: []ReplicaSize{{meta.UUID{7}, 3, 50}},
 		Ends: []ReplicaEnd{{meta.UUID{7}, 3, 20}}}},

@@ -12,14 +12,17 @@ const (
 	CallVerified   int8 = 52 // Verifications -> Empty
 
 	CallConfirmReplacement int8 = 53 // Replacement -> Confirmation; the partition's leader
+	CallMembership         int8 = 54 // MembershipQuery -> Membership; any broker, but older releases reject it
 )
 
-func (DigestRequest) message() {}
-func (Digest) message()        {}
-func (Difference) message()    {}
-func (Verifications) message() {}
-func (Replacement) message()   {}
-func (Confirmation) message()  {}
+func (DigestRequest) message()   {}
+func (Digest) message()          {}
+func (Difference) message()      {}
+func (Verifications) message()   {}
+func (Replacement) message()     {}
+func (Confirmation) message()    {}
+func (MembershipQuery) message() {}
+func (Membership) message()      {}
 
 // DigestRequest asks a replica for a digest: see verify.Request. The way in which the engine computes one is part of the
 // protocol, so another way needs another call or capability.
@@ -91,4 +94,17 @@ type Confirmation struct {
 	Holds            bool `json:"Holds,omitzero"`
 	Lacks            bool `json:"Lacks,omitzero"`
 	LacksUnconfirmed bool `json:"LacksUnconfirmed,omitzero"`
+}
+
+// MembershipQuery asks how long a broker's replica of a partition has been in the ISR.
+type MembershipQuery struct {
+	Topic meta.UUID `json:"Topic"`
+	Index int32     `json:"Index"`
+}
+
+// Membership is a partition.Membership. It is zero for a replica that is missing or corrupt.
+type Membership struct {
+	InSync bool        `json:"InSync"`
+	Since  batch.Epoch `json:"Since"`
+	Until  batch.Epoch `json:"Until"`
 }

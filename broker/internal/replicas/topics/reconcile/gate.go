@@ -13,7 +13,8 @@ import (
 // deletion of a topic needs no evidence (Image).
 //
 //	cause ──▶ rule ──┬──▶ set aside, pending ── Elsewhere ──▶ deleted
-//	                 │         │ InDoubt, or Missing with an alert
+//	                 │         ├─ InDoubt ──▶ unconfirmed ── Witnessed or Expired ──▶ deleted
+//	                 │         │ Missing, with an alert
 //	                 │         ▼
 //	                 └──▶ set aside for the operator, because it has other records
 //
@@ -30,6 +31,8 @@ import (
 //	    prove that the objects still exist.
 //	G6  A follower empties its log in place, without a copy, only if the leader has deleted all records that it must protect as
 //	    committed. The engine still sets unconfirmed records aside.
+//	G7  Records that may have been acknowledged are deleted only once two other replicas show that the ISR has all committed
+//	    ones, or once the topic's retention would have deleted them.
 
 // Evidence is what another broker has shown about the records that a log knows to be committed. For an enginectl.TieredCopy,
 // the bucket takes the place of the leader and the replicas.
@@ -51,7 +54,7 @@ func (e Evidence) Settles() enginectl.CopyState {
 	case Missing:
 		return enginectl.LastCopy
 	case InDoubt:
-		return enginectl.KeptCopy
+		return enginectl.UnconfirmedCopy
 	}
 	return enginectl.PendingCopy
 }

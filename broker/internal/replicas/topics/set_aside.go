@@ -1,0 +1,72 @@
+package topics
+
+import (
+	"path"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/base/setaside"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/internal/enginectl"
+)
+
+var copyStates = map[enginectl.CopyState]string{
+	enginectl.PendingCopy:     setaside.Pending,
+	enginectl.TieredCopy:      setaside.Pending,
+	enginectl.UnconfirmedCopy: setaside.Unconfirmed,
+	enginectl.KeptCopy:        setaside.Kept,
+	enginectl.LastCopy:        setaside.LastCopy,
+}
+
+// ManageCopies carries out an action of package setaside.
+func (m *Manager) ManageCopies(action string, names []string) (all []setaside.Copy) {
+	names = slices.Sorted(slices.Values(names))
+	for _, c := range m.engine.Control().Copies() {
+		out := setaside.Copy{Name: path.Base(c.Dir), Path: c.Dir, Partition: c.Log, State: copyStates[c.State], Bytes: c.Bytes,
+			Since: c.Since, Expires: m.retentionOf(c).Expiry(c, enginectl.Contents{})}
+		_, named := slices.BinarySearch(names, out.Name)
+		var err error
+		switch {
+		case action == setaside.Inspect && named:
+			err = m.inspectCopy(&out)
+		case action == setaside.Delete && named:
+			err = m.deleteCopy(c)
+		case action != setaside.List:
+			continue
+		}
+		if err != nil {
+			out.Error = err.Error()
+		}
+		all = append(all, out)
+	}
+	return all
+}
+
+func (m *Manager) inspectCopy(c *setaside.Copy) error {
+	sum, err := m.engine.Control().CopyContents(c.Path)
+	c.Start, c.End, c.Records, c.Corrupt = int64(sum.Start), int64(sum.End), sum.Records, sum.Corrupt
+	if !sum.Newest.IsZero() {
+		c.OldestMs, c.NewestMs = sum.Oldest.UnixMilli(), sum.Newest.UnixMilli()
+	}
+	return err
+}
+
+// retentionOf returns the retention of a copy's partition. It is unlimited if the topic is unknown, or its replica is offline.
+func (m *Manager) retentionOf(c enginectl.Copy) reconcile.Retention {
+	name, index, ok := parseLogName(c.Log)
+	t := m.Topic(name)
+	if !ok || t == nil || index >= len(t.slots) {
+		return reconcile.Retention{}
+	}
+	p, offline := t.Local(index)
+	if offline {
+		return reconcile.Retention{}
+	}
+	r := reconcile.Retention{Time: t.options.RetentionTime, SegmentAge: t.options.SegmentAge}
+	if t.Tier.Enabled {
+		r.Time = t.Tier.RetentionTime
+	}
+	if p != nil {
+		r.Start, r.End = p.Log().StartOffset(), p.Log().EndOffset()
+	}
+	return r
+}
