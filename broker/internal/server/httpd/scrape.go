@@ -91,6 +91,9 @@ type familyWriter struct {
 // write reports whether the client still reads.
 func (w *familyWriter) write(f *dto.MetricFamily, log *slog.Logger) bool {
 	w.buf.Reset()
+	if f.GetName() == clashingCounter && w.format.FormatType() == expfmt.TypeOpenMetrics {
+		f = untyped(f)
+	}
 	if err := expfmt.NewEncoder(&w.buf, w.format).Encode(f); err != nil {
 		log.Error("cannot encode a metric", "name", f.GetName(), "err", err)
 		return true
@@ -104,4 +107,16 @@ func (w *familyWriter) write(f *dto.MetricFamily, log *slog.Logger) bool {
 	w.last = f.GetName()
 	_, err := w.to.Write(b)
 	return err == nil
+}
+
+// clashingCounter is a metric of the Go runtime. OpenMetrics names a counter's family without "_total", and a gauge has that name
+// already, so strict parsers would reject the whole scrape. Without a type, the series keeps its name and is a family of its own.
+const clashingCounter = "go_memstats_alloc_bytes_total"
+
+func untyped(counter *dto.MetricFamily) *dto.MetricFamily {
+	f := &dto.MetricFamily{Name: counter.Name, Help: counter.Help, Type: dto.MetricType_UNTYPED.Enum()}
+	for _, m := range counter.Metric {
+		f.Metric = append(f.Metric, &dto.Metric{Label: m.Label, Untyped: &dto.Untyped{Value: new(m.GetCounter().GetValue())}})
+	}
+	return f
 }
