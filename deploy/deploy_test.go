@@ -226,8 +226,8 @@ func TestScrapePorts(t *testing.T) {
 	}
 }
 
-// The profile is an allow list without dangerous system calls. deploy/platforms shows that it allows enough.
-func TestSeccomp(t *testing.T) {
+// seccompSyscalls returns the calls that the profile allows. It must be an allow list.
+func seccompSyscalls(t *testing.T) map[string]bool {
 	var p struct {
 		DefaultAction string
 		Syscalls      []struct {
@@ -250,6 +250,11 @@ func TestSeccomp(t *testing.T) {
 	if p.DefaultAction != "SCMP_ACT_ERRNO" {
 		t.Errorf("the default is %s", p.DefaultAction)
 	}
+	return allowed
+}
+
+func TestSeccompRefusesDangerousSyscalls(t *testing.T) {
+	allowed := seccompSyscalls(t)
 	for _, n := range []string{"ptrace", "mount", "umount2", "bpf", "kexec_load", "init_module", "setns", "unshare",
 		"userfaultfd", "perf_event_open", "process_vm_readv", "reboot", "keyctl"} {
 		if allowed[n] {
