@@ -70,7 +70,7 @@ type MirrorRow struct {
 
 // MirrorCheck is one comparison of the source with the target.
 type MirrorCheck struct {
-	Kind   string `json:"kind"` // topic, partition, setting, override, broker, group, acl, access or quota
+	Kind   string `json:"kind"` // topic, partition, setting, override, broker, group, acl, access, quota or rollback
 	Name   string `json:"name"`
 	Source string `json:"source"` // of a partition: START..END/CHECKSUM of the last batch
 	Target string `json:"target"`

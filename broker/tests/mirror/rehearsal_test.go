@@ -128,13 +128,18 @@ func TestCutoverResumes(t *testing.T) {
 
 // severedAt returns a client that sends nothing after the first request that contains a text, like a killed process.
 func (s *site) severedAt(text string) *admin.Client {
-	severed := new(atomic.Bool)
+	var severed atomic.Bool
+	return s.intercepted(func(request string) bool { return severed.CompareAndSwap(false, strings.Contains(request, text)) })
+}
+
+// intercepted returns a client that sends only the requests that admit accepts. An empty request stands for a new connection.
+func (s *site) intercepted(admit func(request string) bool) *admin.Client {
 	c, err := admin.Connect(admin.Options{Brokers: s.addrs, Timeout: harness.Timeout / 4, Dial: func(ctx context.Context) (net.Conn, error) {
-		if severed.Load() {
+		if !admit("") {
 			return nil, errSevered
 		}
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.addrs[0])
-		return severable{conn, text, severed}, err
+		return severable{conn, admit}, err
 	}})
 	s.must(err)
 	s.t.Cleanup(c.Close)
@@ -146,14 +151,12 @@ var errSevered error = kerr.SaslAuthenticationFailed
 
 type severable struct {
 	net.Conn
-	text    string
-	severed *atomic.Bool
+	admit func(request string) bool
 }
 
 func (c severable) Write(request []byte) (int, error) {
-	if c.severed.Load() {
+	if !c.admit(string(request)) {
 		return 0, errSevered
 	}
-	c.severed.CompareAndSwap(false, strings.Contains(string(request), c.text))
 	return c.Conn.Write(request)
 }

@@ -93,6 +93,8 @@ var checkTable = []checkRow{
 		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkPermissions},
 	{"access", "The target would refuse to open a topic",
 		severities{notes, fails, skips, always, always, skips, skips}, needsBoth, (*inspection).checkOpening},
+	{"rollback", "A failed switch may still reopen the source; even a forced cutover then opens nothing",
+		severities{notes, fails, fails, fails, fails, fails, skips}, needsMirror, (*inspection).checkRollback},
 	{"topic", "The target has a `_schemas` of its own",
 		severities{fails, fails, fails, notes, fails, fails, skips}, needsBoth, (*inspection).checkOwnRegistry},
 	{"access", "The mirror may not read the source's `_schemas`",

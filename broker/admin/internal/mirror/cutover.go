@@ -27,7 +27,7 @@ func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string,
 func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	v, err := m.run(ctx, m)
 	if err == nil {
-		err = m.handover.check(ctx, v.snapshot)
+		err = m.checkFence(v.snapshot)
 	}
 	switch {
 	case m.Rehearse:
@@ -186,14 +186,13 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		plan, adopts := m.openingPlan(ctx, t, schemasVerified)
 		plans[t.name], o.adopted = plan, o.adopted || adopts
 	}
+	if err := m.intend(ctx, kindOpening, topics, m.mayOpen); err != nil {
+		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
+	}
 	if err := m.store.write(ctx, records); err != nil {
 		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
 	}
-	if err := m.handover.commit(ctx, s); err != nil {
-		return opening{err: fmt.Errorf("no topic was cut over: %w", err)}
-	}
 	open, _ := m.target.orphans(ctx, names) // only for the report: endOrphans looks again, and returns the error
-	m.opening = true
 	failures := m.target.alterState(ctx, plans, false)
 	var errs []error
 	for _, name := range names {

@@ -34,6 +34,7 @@
 //	            replicator.go the streams
 //	            back.go       the rounds of a failback; failback.go writes to a cluster that is not StreamBus
 //	            reverse.go    making a former primary a target; saved.go writes its records to files
+//	            intent.go     how a cutover and the rollback of a switch exclude each other
 //	            run.go, cutover.go, switch.go, handover.go, failover.go, deadline.go, progress.go
 //
 // Several processes may work on the same topics: a cutover usually runs beside a mirror. The broker skips batches that

@@ -27,7 +27,7 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	if s, err = m.createTopics(ctx, s); err != nil {
 		return nil, err
 	}
-	if err := m.handover.check(ctx, s); err != nil {
+	if err := m.checkFence(s); err != nil {
 		return nil, err
 	}
 	tails := m.checkTails(ctx, s)

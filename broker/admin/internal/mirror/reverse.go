@@ -537,8 +537,13 @@ func (r *reverser) resetState(ctx context.Context, topics []*reverseTopic) error
 			entries = append(entries, entry{key: key})
 		}
 	}
+	intents := map[string][]entry{}
+	for key := range r.store.intended {
+		intents[key.Topic] = append(intents[key.Topic], entry{key: key})
+	}
 	var releases []entry
 	for _, t := range topics {
+		entries = append(entries, intents[t.name]...)
 		done := reversal{Generation: t.next.Generation, SourceID: t.next.SourceID}
 		releases = append(releases, entry{reversalKey(r.primary, t.name), done})
 		if t.source == nil {

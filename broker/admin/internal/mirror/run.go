@@ -79,10 +79,8 @@ type mirror struct {
 	found           findings
 	offsetsCaughtUp time.Time
 	usersCompared   time.Time
-	// opening is set once this process may have opened a topic.
-	opening bool
-	// handover is set in the cutover of a switch.
-	handover *handover
+	// fenced has the source's topics that this process has fenced. It is nil except in the cutover of a switch.
+	fenced map[topicID]bool
 
 	alsoSelected map[string]bool // topics that the default selection includes although their names begin with _
 }

@@ -21,8 +21,8 @@ import (
 //	quota    cluster, name, quota       the value that was last mirrored; name is the entity
 //	reversal cluster, name              reversal
 //	handover cluster, name              the ID of a topic that Switch has fenced; here cluster is the target
-//	opening  cluster, name              the last switch that was about to open that topic on the target
-//	lifting  cluster, name              the last switch that was about to lift its fence
+//	opening  name, topic                an intent to open the topic; name is the process
+//	lifting  name, topic                an intent to lift the fence of the source's topic
 //	acl      cluster, acl               aclStatus
 //	differs  cluster, name              []Check: the lasting differences; name is the mirror's selection
 //
@@ -126,7 +126,7 @@ type state struct {
 	differences map[stateKey][]Check
 	sources     map[string]bool // the clusters that topics have been mirrored from
 	handovers   map[stateKey]string
-	outcomes    map[stateKey]string
+	intended    map[stateKey]string
 
 	// written is the time of the last record, by the clock of its broker.
 	written time.Time
@@ -151,7 +151,7 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	case kindHandover:
 		return put(s.handovers, key, value)
 	case kindOpening, kindLifting:
-		return put(s.outcomes, key, value)
+		return put(s.intended, key, value)
 	case kindTopic:
 		err := put(s.topics, key, value)
 		if r, ok := s.topics[key]; ok && !key.Failback {

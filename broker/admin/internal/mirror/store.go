@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
@@ -36,11 +37,18 @@ type store struct {
 	replicas int
 	log      *partitionLog // nil while the topic does not exist
 	next     int64
+
+	// intendedAtStart has the intents that the first complete read found.
+	intendedAtStart map[stateKey]string
 }
 
 // refresh reads what any process has written since the last call.
 func (s *store) refresh(ctx context.Context) error {
-	return retry(ctx, s.cluster.Timeout, func() error { return s.read(ctx) })
+	err := retry(ctx, s.cluster.Timeout, func() error { return s.read(ctx) })
+	if err == nil && s.intendedAtStart == nil {
+		s.intendedAtStart = maps.Clone(s.intended)
+	}
+	return err
 }
 
 func (s *store) read(ctx context.Context) error {

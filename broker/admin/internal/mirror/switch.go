@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,7 @@ import (
 //	S4  reverses the source.
 //
 // No topic accepts producers on both clusters at once, so running producers lose no acknowledged record. If S1 to S3 fail
-// before a topic may have been opened, Switch lifts the fence. Each step can be repeated.
+// before a topic may have been opened, Switch lifts the fence, provided that the target confirms that. Each step can be repeated.
 func Switch(ctx context.Context, source, target *Cluster, o Options) (switched []string, err error) {
 	o.Once = true
 	if err := handOver(ctx, source, target, o); err != nil || o.Rehearse {
@@ -37,8 +36,7 @@ func Switch(ctx context.Context, source, target *Cluster, o Options) (switched [
 func handOver(ctx context.Context, source, target *Cluster, o Options) error {
 	rehearsal, m := newMirror(source, target, o, forSwitch), newMirror(source, target, o, forSwitch)
 	rehearsal.Rehearse, rehearsal.Report = true, nil
-	m.handover = &handover{reverser: m.former()}
-	beginErr := m.handover.begin(ctx)
+	m.store, m.fenced = rehearsal.store, map[topicID]bool{}
 	v, err := rehearsal.run(ctx, rehearsal)
 	if v != nil && o.Report != nil && (err != nil || o.Rehearse) {
 		o.Report(v.checks)
@@ -46,15 +44,11 @@ func handOver(ctx context.Context, source, target *Cluster, o Options) error {
 	if o.Rehearse || rehearsal.last == nil {
 		return err
 	}
-	if beginErr != nil {
-		// The rehearsal explains a missing permission better.
-		return fmt.Errorf("%w\nnothing was switched", cmp.Or(err, beginErr))
-	}
 	s := rehearsal.last
 	m.progress.seen = rehearsal.progress.seen
 	if err == nil {
 		s = v.snapshot
-		err = m.handover.fence(ctx, s)
+		err = m.fenceSource(ctx, s)
 	}
 	if err == nil || errors.Is(err, errAllCutOver) {
 		_, err = m.cutOver(ctx)
@@ -67,30 +61,18 @@ func handOver(ctx context.Context, source, target *Cluster, o Options) error {
 
 // abandon lifts the fence of a switch that has failed, unless the target may accept producers. It adds the outcome to cause.
 func (m *mirror) abandon(ctx context.Context, s *snapshot, cause error) error {
-	begun := m.opening || errors.Is(cause, errOvertaken) || s.switchBegun() || m.last.switchBegun()
-	if !begun && len(m.handover.fenced) > 0 {
-		// A cutover announces nothing on the source, so only a new snapshot shows it. A lost target must not keep the fence.
-		now, _ := m.observe(ctx)
-		begun = now.switchBegun()
-	}
-	var err error
-	if !begun {
-		err = m.handover.lift(ctx, s)
+	err := cause
+	if !errors.Is(cause, errOvertaken) {
+		err = m.liftFence(ctx, s)
 	}
 	switch {
-	case begun || errors.Is(err, errOvertaken):
+	case errors.Is(err, errOvertaken):
 		return fmt.Errorf("%w\nthe target may accept producers, so the source stays fenced; run the command again to finish the switch", cause)
 	case err != nil:
-		return fmt.Errorf("%w\nthe source may still refuse producers; run the command again: %w", cause, err)
+		return fmt.Errorf("%w\nthe source may still refuse producers: %w\nrun the command again; if the target is lost and has not "+
+			"taken over, open each topic of the source with `streambus config set --topic NAME mirror.enable=false`", cause, err)
 	}
 	return fmt.Errorf("%w\nnothing was switched", cause)
-}
-
-// switchBegun reports whether some process may have opened a topic whose source is fenced. s may be nil.
-func (s *snapshot) switchBegun() bool {
-	return s != nil && slices.ContainsFunc(s.topics, func(t *topic) bool {
-		return t.handingOver() && (t.phase == phaseCutOver || t.phase == phaseUnknown || (t.record != nil && t.record.Unfinished))
-	})
 }
 
 // former returns a reverser whose target is the mirror's source.

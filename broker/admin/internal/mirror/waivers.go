@@ -8,7 +8,7 @@ import (
 )
 
 // waivableKinds are the kinds of checks that can differ.
-var waivableKinds = []string{"topic", "partition", "setting", "override", "broker", "group", "acl", "access", "quota"}
+var waivableKinds = []string{"topic", "partition", "setting", "override", "broker", "group", "acl", "access", "quota", "rollback"}
 
 // Waiver accepts the differences of one kind of Check, or of those whose names match a pattern.
 type Waiver struct{ kind, pattern string }

@@ -50,7 +50,7 @@ func OfMirror(state func() MirrorState) Stream {
 				e.flag("streambus_mirror_topic_failing", t.Failing, t.Name)
 			}
 		})
-		for _, kind := range []string{"topic", "partition", "setting", "override", "broker", "group", "acl", "access", "quota"} {
+		for _, kind := range []string{"topic", "partition", "setting", "override", "broker", "group", "acl", "access", "quota", "rollback"} {
 			e.num("streambus_mirror_differences", float64(s.Differences[kind]), kind)
 		}
 		if e.num("streambus_mirror_offsets_staleness_seconds", s.OffsetsAge.Seconds()); s.MissingUsers >= 0 {
