@@ -105,7 +105,7 @@ func TestCheck(t *testing.T) {
 
 func TestAlerts(t *testing.T) {
 	checkAlerts(t, "alerts.yml", 12)
-	checkAlerts(t, "mirror-alerts.yml", 5)
+	checkAlerts(t, "mirror-alerts.yml", 6)
 }
 
 func checkAlerts(t *testing.T, name string, atLeast int) {

@@ -40,3 +40,10 @@ groups:
         annotations:
           summary: "{{ $value }} users could not authenticate after a failover"
           do: "Passwords cannot be mirrored. The mirror's output names the users; create them on the standby with streambus user create."
+
+      - alert: StreamBusMirrorTopicDeleted
+        expr: streambus_mirror_deleted_topics > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "the primary has deleted {{ $value }} topics, and the standby has their last copies"
+          do: "The mirror's output names them, and says when they expire. If a deletion was a mistake, recover the copy before then. Otherwise let it expire, or delete it on the standby."

@@ -26,7 +26,7 @@ type MirrorOptions struct {
 	Rehearse bool
 	// OpenDeleted makes a forced Cutover open the copies of topics that the source has deleted too.
 	OpenDeleted bool
-	// KeepDeleted is for how long the target keeps the copy of a deleted topic. 0 selects DefaultKeepDeleted.
+	// KeepDeleted is the least time that the target keeps the copy of a deleted topic. 0 selects DefaultKeepDeleted.
 	KeepDeleted time.Duration
 
 	// Deprecated: Use ACLs.

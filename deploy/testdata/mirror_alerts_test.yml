@@ -36,3 +36,13 @@ tests:
           - {labels: '{alertname="StreamBusMirrorOffsetsStale"}', value: 1}
           - {labels: '{alertname="StreamBusMirrorNotReady"}', value: 1}
           - {labels: '{alertname="StreamBusMirrorUsersMissing"}', value: 1}
+
+  - name: the primary deletes a topic, and its copy expires
+    interval: 1m
+    input_series:
+      - {series: 'up{job="streambus-mirror",namespace="shop",instance="streambus-mirror"}', values: 1+0x5}
+      - {series: 'streambus_mirror_deleted_topics{namespace="shop",instance="streambus-mirror"}', values: 0 0 1 1 0 0}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="StreamBusMirrorTopicDeleted"}', value: 1}]}
+      - {expr: *firing, eval_time: 5m, exp_samples: []}

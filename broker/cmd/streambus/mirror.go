@@ -33,7 +33,7 @@ ACLs follow the source. A mirror topic refuses producers until its cutover.
 
 The command may stop at any time: it resumes without losing or repeating a record. Its state is in the target's topic
 __streambus_mirror_state. A topic that cannot be mirrored is reported, and does not stop the others. If the source deletes a
-topic, the target keeps its copy for --keep-deleted.
+topic, the target keeps its copy for at least --keep-deleted.
 ` + connectionHelp,
 		Example: `  streambus mirror --from kafka-1:9092                             # all topics, until interrupted
   streambus mirror --from kafka-1:9092 --topic 'orders-*' --once   # catch up, verify and exit
@@ -157,7 +157,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the source's if there are enough brokers, and at least the target's default)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
 	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
-	f.DurationVar(&m.o.KeepDeleted, "keep-deleted", admin.DefaultKeepDeleted, "how long the target keeps its copy of a topic that the source has deleted")
+	f.DurationVar(&m.o.KeepDeleted, "keep-deleted", admin.DefaultKeepDeleted, "the least time that the target keeps its copy of a topic that the source has deleted")
 	f.StringArrayVar(&m.o.Waive, "waive", nil,
 		"accept the differences of one `KIND[:NAME]` of the verification table, such as access or 'setting:logs-*'; repeatable")
 	f.BoolVar(&m.o.ACLs, "rules", true, "")

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -94,17 +95,71 @@ func TestStandbyFollowsTopicChanges(t *testing.T) {
 	}
 }
 
+// shortenRetention lets the copies of topics expire although their source has only one broker.
+func (s *site) shortenRetention(topics ...string) {
+	for _, topic := range topics {
+		_, err := s.AlterSettings(s.ctx, admin.Resource{Topic: topic}, map[string]string{"retention.ms": "1"}, nil, false)
+		s.must(err)
+	}
+}
+
+// stateOf returns the last value in the mirror's state whose key has a suffix, or nil.
+func (s *site) stateOf(suffix string) (value []byte) {
+	for _, r := range s.committed(stateTopic) {
+		if strings.HasSuffix(string(r.Key), suffix) {
+			value = r.Value
+		}
+	}
+	return value
+}
+
+const stateTopic = "__streambus_mirror_state"
+
+// backdate makes the state say that a topic's copy was due years ago, after a week, and that mirrors have reported it for a time.
+func (s *site) backdate(topic string, reported time.Duration) {
+	const at = `"2020-01-01T00:00:00Z"`
+	key := fmt.Sprintf(`{"kind":"topic","name":%q}`, topic)
+	value := regexp.MustCompile(`"at":[^}]*`).ReplaceAllString(string(s.stateOf(key)), `"at":`+at+`,"kept_until":"2020-01-08T00:00:00Z"`)
+	s.must(s.client(kgo.DefaultProduceTopic(stateTopic)).ProduceSync(s.ctx, kgo.KeyStringRecord(key, value),
+		kgo.KeyStringRecord(fmt.Sprintf(`{"kind":"reported","name":%s,"topic":%q}`, at, topic), fmt.Sprint(int64(reported)))).FirstErr())
+}
+
 func TestDeletedCopiesExpire(t *testing.T) {
 	t.Parallel()
-	a, b := startMirroredSites(t, "deleted", "recreated", "in-use")
+	topics := []string{"deleted", "recreated", "in-use", "retained", "retained-too"}
+	a, b := startMirroredSites(t, topics...)
 	b.commit("local", "in-use", 1)
-	for _, topic := range []string{"deleted", "recreated", "in-use"} {
+	for _, topic := range topics {
 		a.delete(topic)
 	}
-	a.create(nil, "recreated")
+	b.shortenRetention("deleted", "recreated", "in-use")
+	a.create(nil, "recreated", "retained-too")
 	status, _ := b.followWith(a, admin.MirrorOptions{KeepDeleted: time.Millisecond})
-	testenv.Eventually(t, "the copies expire", func() bool { return current(status(), 1) && !b.has("deleted") && b.oldCopy("recreated") == "" })
+	testenv.Eventually(t, "the copies expire", func() bool { return current(status(), 2) && !b.has("deleted") && b.oldCopy("recreated") == "" })
+	if !b.has("retained") || b.oldCopy("retained-too") == "" {
+		t.Fatal("a copy has expired on the word of one broker")
+	}
 	b.want("in-use", "old")
+	b.delete(b.oldCopy("retained-too"))
+	testenv.Eventually(t, "the mirror counts only the remaining copies", func() bool { return status().DeletedTopics == 2 })
+	if b.stateOf(`Z","topic":"in-use"}`) == nil {
+		t.Error("a restart would forget for how long a copy was reported")
+	}
+}
+
+// The mirror and the target share a clock, which was slow at the deletion or has jumped since.
+func TestWrongDateExpiresNoCopy(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroredSites(t, "recent", "due", "t")
+	a.delete("recent")
+	a.delete("due")
+	b.catchUp(a)
+	b.backdate("recent", time.Hour)
+	b.backdate("due", admin.DefaultKeepDeleted+time.Hour)
+	b.catchUp(a)
+	if !b.has("recent") || b.has("due") {
+		t.Errorf("the target has the recent copy: %t, and the one that is due: %t", b.has("recent"), b.has("due"))
+	}
 }
 
 func TestHiddenTopicIsNotDeleted(t *testing.T) {
@@ -152,6 +207,7 @@ func TestLongerKeepDeletedBindsOtherMirrors(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroredSites(t, "deleted", "t")
 	a.delete("deleted")
+	b.shortenRetention("deleted")
 	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true, KeepDeleted: time.Nanosecond})
 	b.must(err)
 	status, stop := b.followWith(a, admin.MirrorOptions{KeepDeleted: time.Hour})
@@ -172,7 +228,7 @@ func TestDeletionIsTheDisaster(t *testing.T) {
 	// Each run is one round, and the later ones find the time passed.
 	for range 3 {
 		wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, KeepDeleted: time.Nanosecond}), "--open-deleted")
-		b.must(b.client().ProduceSync(b.ctx, &kgo.Record{Topic: "__streambus_mirror_state", Key: []byte("{}")}).FirstErr())
+		b.backdate("t", 2*admin.DefaultKeepDeleted)
 	}
 	for _, force := range []bool{false, true} {
 		_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Force: force})

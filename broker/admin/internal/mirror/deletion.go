@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +12,9 @@ import (
 // When the source deletes a topic, the deletion may be the disaster, so the target keeps its copy for a time. The copy stays
 // a mirror topic, with its committed offsets, which a forced cutover can open. It moves into a sibling topic, as in a
 // rebuild, only when its name is needed: by a new topic of the source, or by the clients after a planned cutover.
+//
+// A copy expires only on two witnesses of each fact. For the deletion, those are two brokers of the source, or one broker and
+// the topic's own retention. For the time, they are the date and the monotonic clocks of the mirrors that have reported the copy.
 
 // DefaultKeepDeleted is the default of Options.KeepDeleted.
 const DefaultKeepDeleted = 7 * 24 * time.Hour
@@ -20,14 +24,37 @@ type deletion struct {
 	At        time.Time `json:"at"`
 	KeptUntil time.Time `json:"kept_until"`
 	Recreated bool      `json:"recreated,omitempty"`
+
+	// Indefinite is set if the deletion has only one witness. The copy then stays until an operator deletes it.
+	Indefinite bool `json:"indefinite,omitempty"`
 }
 
 func (d deletion) recorded() bool { return !d.At.IsZero() }
 
-// newDeletion dates a deletion by the later of the mirror's clock and the target's.
-func newDeletion(keep time.Duration, clocks ...time.Time) deletion {
-	at := slices.MaxFunc(clocks, time.Time.Compare).UTC()
-	return deletion{At: at, KeptUntil: at.Add(keep)}
+// maxRetention is the longest retention.ms that counts as a limit.
+const maxRetention = 100 * 365 * 24 * time.Hour
+
+// newDeletion returns the deletion of a topic that some brokers have confirmed. A single broker may have lost the topic
+// instead, so the copy then stays until retention would have deleted its records anyway.
+func newDeletion(now time.Time, keep time.Duration, brokers int, of settings) deletion {
+	d := deletion{At: now.UTC(), KeptUntil: now.UTC().Add(keep)}
+	ms := number(of["retention.ms"].value)
+	switch {
+	case brokers > 1:
+	case ms > 0 && ms <= maxRetention.Milliseconds() && strings.Contains(of["cleanup.policy"].value, "delete"):
+		d.extend(time.Duration(ms) * time.Millisecond)
+	default:
+		d.Indefinite = true
+	}
+	return d
+}
+
+// until says for how long the target keeps the copy.
+func (d deletion) until() string {
+	if d.Indefinite {
+		return "until you delete it (only one broker has confirmed the deletion, and the records have no time limit)"
+	}
+	return "at least until " + d.KeptUntil.Format(time.RFC3339)
 }
 
 // extend makes a recorded deletion keep its copy for at least keep, and reports whether that has changed it.
@@ -40,10 +67,16 @@ func (d *deletion) extend(keep time.Duration) bool {
 	return true
 }
 
-// expired reports whether all clocks agree that the copy may be deleted. keep can extend the recorded time, but not shorten it.
-func (d deletion) expired(keep time.Duration, clocks ...time.Time) bool {
-	now := slices.MinFunc(clocks, time.Time.Compare)
-	return d.recorded() && now.After(d.KeptUntil) && now.Sub(d.At) > keep
+// expired reports whether the copy may be deleted, after mirrors have reported it for some time. keep can extend the recorded
+// time, but not shorten it.
+func (d deletion) expired(keep time.Duration, now time.Time, reported time.Duration) bool {
+	d.extend(keep)
+	return d.recorded() && !d.Indefinite && now.After(d.KeptUntil) && reported > d.KeptUntil.Sub(d.At)
+}
+
+// reportedKey names the time for which mirrors have reported the copy. It stays the same when the copy moves.
+func (d deletion) reportedKey(topic string) stateKey {
+	return stateKey{Kind: kindReported, Name: d.At.Format(time.RFC3339Nano), Topic: topic}
 }
 
 // sourceDeleted reports whether the source appears to have deleted the topic that a mirror topic continues. The loss of a
@@ -69,9 +102,9 @@ func (t *topic) deletedPhase() (phase, error) {
 		return phaseRecreated, fmt.Errorf("topic %s was deleted and re-created on the source, and the target still has the old one", t.name)
 	}
 	if d.recorded() {
-		kept += " until " + d.KeptUntil.Format(time.RFC3339)
+		kept += " " + d.until()
 	}
-	return phaseDeleted, fmt.Errorf("topic %[1]s was deleted on the source; the target keeps %s, which refuses producers "+
+	return phaseDeleted, fmt.Errorf("topic %[1]s was deleted on the source; the target keeps %s. It refuses producers "+
 		"unless `streambus mirror cutover --force --topic %[1]s` opens it", t.name, kept)
 }
 

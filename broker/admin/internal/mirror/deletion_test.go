@@ -10,24 +10,32 @@ import (
 
 func TestDeletedCopyExpires(t *testing.T) {
 	hour := func(n int64) time.Time { return time.Unix(n*3600, 0) }
-	d := newDeletion(10*time.Hour, hour(1), hour(100))
+	const week = "604800000"
 	for name, c := range map[string]struct {
-		keep           time.Duration
-		mirror, target int64
-		want           bool
+		brokers           int
+		policy, retention string
+		keep, reported    time.Duration
+		now               int64
+		want              bool
 	}{
-		"both clocks agree":         {10, 111, 111, true},
-		"a clock was slow":          {10, 101, 101, false},
-		"the mirror's clock jumps":  {10, 999, 101, false},
-		"the target's clock jumps":  {10, 101, 999, false},
-		"the time is extended":      {20, 111, 111, false},
-		"another mirror keeps less": {1, 105, 105, false},
+		"both clocks agree":            {2, "compact", "-1", 10, 11, 111, true},
+		"the date jumps":               {2, "compact", "-1", 10, 1, 999, false},
+		"the monotonic clock jumps":    {2, "compact", "-1", 10, 999, 101, false},
+		"the time is extended":         {2, "compact", "-1", 20, 11, 111, false},
+		"another mirror keeps less":    {2, "compact", "-1", 1, 5, 105, false},
+		"one broker, within retention": {1, "delete", week, 10, 167, 267, false},
+		"one broker, after retention":  {1, "compact,delete", week, 10, 169, 269, true},
+		"one broker, short retention":  {1, "delete", "1", 1, 5, 105, false},
+		"one broker, no retention":     {1, "delete", "-1", 10, 999, 999, false},
+		"one broker, huge retention":   {1, "delete", unlimitedMillis, 10, 999, 999, false},
+		"one broker, compacted":        {1, "compact", week, 10, 999, 999, false},
 	} {
-		if got := d.expired(c.keep*time.Hour, hour(c.mirror), hour(c.target)); got != c.want {
+		d := newDeletion(hour(100), 10*time.Hour, c.brokers, settings{"cleanup.policy": {value: c.policy}, "retention.ms": {value: c.retention}})
+		if got := d.expired(c.keep*time.Hour, hour(c.now), c.reported*time.Hour); got != c.want {
 			t.Errorf("%s: expired is %t", name, got)
 		}
 	}
-	if (deletion{}).expired(time.Hour, hour(999)) {
+	if (deletion{}).expired(time.Hour, hour(999), 999*time.Hour) {
 		t.Error("the old copy of a rebuild expires")
 	}
 }
@@ -56,7 +64,7 @@ func TestRecreatedWithoutTopicIDs(t *testing.T) {
 	if x.sourceDeleted() {
 		t.Error("a topic without an ID counts as deleted")
 	}
-	x.record.Deleted = newDeletion(time.Hour, time.Now())
+	x.record.Deleted = deletion{At: time.Now()}
 	if p, _ := x.deletedPhase(); !x.sourceDeleted() || p != phaseRecreated {
 		t.Errorf("its phase is %s", phaseNames[p])
 	}

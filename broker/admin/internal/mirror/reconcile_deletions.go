@@ -14,19 +14,19 @@ import (
 
 // confirmDeletions stops the topics of a snapshot that only appear to be deleted. It asks every broker of the source by
 // name, because a listing omits hidden topics, and because one broker's metadata may be stale.
-func (m *mirror) confirmDeletions(ctx context.Context, s *snapshot, brokers []int32) {
+func (m *mirror) confirmDeletions(ctx context.Context, s *snapshot) {
 	doubt := func(t *topic, err error) {
 		if err != nil {
 			t.phase = phaseStopped
 			t.fail(err)
 		}
 	}
-	if len(brokers) == 0 {
+	if len(s.sourceBrokers) == 0 {
 		for _, t := range s.deleted() {
 			doubt(t, m.source.wrap(kafka.ErrOmitted, "list the brokers", ""))
 		}
 	}
-	for _, id := range brokers {
+	for _, id := range s.sourceBrokers {
 		for some := range slices.Chunk(s.deleted(), readBatch) {
 			named, err := m.source.metadataFrom(ctx, m.source.broker(id), namesOf(some))
 			for _, t := range some {
@@ -48,12 +48,6 @@ func (m *mirror) confirmDeletions(ctx context.Context, s *snapshot, brokers []in
 
 // recordDeletions records which topics the source has deleted, and until when the target keeps their copies.
 func (m *mirror) recordDeletions(ctx context.Context, s *snapshot) error {
-	if slices.ContainsFunc(s.deleted(), func(t *topic) bool { return !t.record.Deleted.recorded() }) {
-		// The last write may be days old, and would leave the date to the mirror's clock alone.
-		if err := m.store.touch(ctx); err != nil {
-			return err
-		}
-	}
 	// A running mirror records a longer time, so that a command without its flag does not expire the copy.
 	keep := cmp.Or(m.KeepDeleted, DefaultKeepDeleted)
 	extend := func(d *deletion) bool { return !m.Once && d.extend(keep) }
@@ -61,7 +55,7 @@ func (m *mirror) recordDeletions(ctx context.Context, s *snapshot) error {
 	for _, t := range s.deleted() {
 		if d, recreated := &t.record.Deleted, t.phase == phaseRecreated; extend(d) || !d.recorded() || d.Recreated != recreated {
 			if !d.recorded() {
-				*d = newDeletion(keep, time.Now(), m.store.written)
+				*d = newDeletion(time.Now(), keep, len(s.sourceBrokers), t.target.settings)
 			}
 			d.Recreated = recreated
 			entries = append(entries, entry{topicKey(t.name), *t.record})
@@ -76,28 +70,47 @@ func (m *mirror) recordDeletions(ctx context.Context, s *snapshot) error {
 	return m.store.write(ctx, entries)
 }
 
+// reportedStep is how often a mirror saves for how long it has reported a copy. A restart delays the expiry by at most that.
+const reportedStep = 10 * time.Minute
+
 // syncDeletions records deletions, and deletes the copies that have expired.
 func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
-	keep, clocks := cmp.Or(m.KeepDeleted, DefaultKeepDeleted), []time.Time{time.Now(), m.store.written}
+	keep, now, since := cmp.Or(m.KeepDeleted, DefaultKeepDeleted), time.Now(), m.reportedSince
+	m.reportedSince = map[stateKey]time.Time{}
 	m.progress.update(func(status *Status) { status.DeletedTopics = len(m.keptCopies(s)) })
 	// A source that has lost all its topics has had a disaster, so nothing expires.
 	if err := m.recordDeletions(ctx, s); err != nil || m.cutsOver() || len(s.with(actionFollow)) == 0 {
 		return err
 	}
+	var entries []entry
+	expired := func(topic string, d deletion) bool {
+		// Each process counts on from the time that it first read, so concurrent mirrors do not add up.
+		key := d.reportedKey(topic)
+		m.reportedSince[key] = cmp.Or(since[key], now.Add(-m.store.reported[key]))
+		reported := now.Sub(m.reportedSince[key])
+		if reported-m.store.reported[key] > min(reportedStep, d.KeptUntil.Sub(d.At)/10) && !d.Indefinite {
+			entries = append(entries, entry{key, reported})
+		}
+		return d.expired(keep, now, reported)
+	}
 	for _, t := range s.deleted() {
-		if t.phase == phaseDeleted && t.record.Deleted.expired(keep, clocks...) {
-			m.expire(ctx, s, t.name, t.target)
+		if d := t.record.Deleted; t.phase == phaseDeleted && expired(t.name, d) && m.expire(ctx, s, t.name, t.target) {
+			entries = append(entries, entry{key: d.reportedKey(t.name)})
 		}
 	}
-	var entries []entry
 	for key, old := range m.store.oldCopies {
-		if old.SourceCluster == s.sourceCluster && m.includes(old.Topic) && !m.store.replacing(old) && old.Deleted.expired(keep, clocks...) {
+		moving := m.store.replacing(old) || cmp.Or(s.targetTopics[old.Topic], &side{}).id.String() == old.TargetID
+		if old.SourceCluster != s.sourceCluster || !m.includes(old.Topic) || moving {
+			continue
+		}
+		// An operator may have deleted a copy that is not due.
+		if due := expired(old.Topic, old.Deleted); due || s.targetTopics[key.Name] == nil {
 			kept, err := m.target.describe(ctx, key.Name)
 			if err != nil {
 				m.progress.note(err.Error())
-			} else if kept == nil || m.expire(ctx, s, key.Name, kept) {
+			} else if kept == nil || (due && m.expire(ctx, s, key.Name, kept)) {
 				m.unprotect(ctx, key.Name)
-				entries = append(entries, entry{key: key})
+				entries = append(entries, entry{key: key}, entry{key: old.Deleted.reportedKey(old.Topic)})
 			}
 		}
 	}
@@ -174,7 +187,7 @@ func (m *mirror) keptCopies(s *snapshot) (checks []Check) {
 	for key, old := range m.store.oldCopies {
 		if old.Deleted.recorded() && old.SourceCluster == s.sourceCluster && m.selection.admits(old.Topic) {
 			checks = append(checks, newCheck("topic", key.Name, "-", "", Note,
-				"it was set aside with the records of a deleted topic; after a cutover, delete it yourself"))
+				"it was set aside with the records of a deleted topic, and stays "+old.Deleted.until()+"; after a cutover, delete it yourself"))
 		}
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })

@@ -110,7 +110,7 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic) *rebuildRun {
 	sibling, old := t.sibling(), oldCopy{name, id.String(), t.sourceCluster, t.record.SourceID, t.record.Deleted}
 	verb, note := "rebuild", "mirroring it again; topic "+sibling+" keeps the old copy until the new one is verified"
 	if old.Deleted.recorded() {
-		verb, note = "set aside", "moving its old copy to topic "+sibling+", which is kept until "+old.Deleted.KeptUntil.Format(time.RFC3339)
+		verb, note = "set aside", "moving its old copy to topic "+sibling+", which is kept "+old.Deleted.until()
 	}
 	end := func(err error) {
 		if run.ended = time.Now(); err != nil {

@@ -79,6 +79,8 @@ type mirror struct {
 	found           findings
 	offsetsCaughtUp time.Time
 	usersCompared   time.Time
+	// reportedSince has, by this process's monotonic clock, the time from which each copy of a deleted topic counts as reported.
+	reportedSince map[stateKey]time.Time
 	// fenced has the source's topics that this process has fenced. It is nil except in the cutover of a switch.
 	fenced map[topicID]bool
 

@@ -17,7 +17,9 @@ import (
 // snapshot is the selected topics of both clusters at about one time.
 type snapshot struct {
 	sourceCluster string
+	sourceBrokers []int32
 	targetBrokers int
+	targetTopics  map[string]*side     // selected or not
 	topics        []*topic             // sorted by name
 	unselected    []string             // topics that only the default selection leaves out
 	noRegistry    error                // why schemasTopic is among them although it was wanted: errOwnRegistry, or a missing permission
@@ -81,7 +83,7 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 			t.fail(fmt.Errorf("topic %s of the source may be a mirror of the target's: %w", t.name, theirsErr))
 		}
 	}
-	m.confirmDeletions(ctx, s, source.brokers)
+	m.confirmDeletions(ctx, s)
 	m.markStale(s)
 	return s, ctx.Err()
 }
@@ -105,7 +107,8 @@ func (m *mirror) listTopics(ctx context.Context) (source, target metadata, err e
 
 // pair makes a snapshot of the topics that are selected by name, and of the candidates that includes accepts.
 func (m *mirror) pair(source, target metadata, candidates []string, includes func(string) bool) *snapshot {
-	s := &snapshot{sourceCluster: source.clusterID, targetBrokers: len(target.brokers)}
+	s := &snapshot{sourceCluster: source.clusterID, sourceBrokers: source.brokers,
+		targetBrokers: len(target.brokers), targetTopics: target.topics}
 	names := append(m.selection.literals(), candidates...)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {

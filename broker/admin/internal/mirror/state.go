@@ -16,6 +16,7 @@ import (
 //	copy     name, partition            copyRecord
 //	current  name                       currency
 //	old      name of the sibling topic  oldCopy
+//	reported name, topic                nanoseconds for which mirrors have reported a deletion; name is its date
 //	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
 //	moved    cluster, name              true: the group has consumed from the target
 //	quota    cluster, name, quota       the value that was last mirrored; name is the entity
@@ -41,6 +42,7 @@ const (
 	kindHandover = "handover"
 	kindOpening  = "opening"
 	kindLifting  = "lifting"
+	kindReported = "reported"
 	kindACL      = "acl"
 
 	kindDifferences = "differs"
@@ -127,16 +129,14 @@ type state struct {
 	sources     map[string]bool // the clusters that topics have been mirrored from
 	handovers   map[stateKey]string
 	intended    map[stateKey]string
-
-	// written is the time of the last record, by the clock of its broker.
-	written time.Time
+	reported    map[stateKey]time.Duration
 }
 
 func newState() *state {
 	return &state{
 		map[stateKey]topicRecord{}, map[stateKey]copyRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{},
 		map[stateKey]oldCopy{}, map[stateKey]float64{}, map[stateKey]reversal{}, map[stateKey]currency{},
-		map[stateKey][]Check{}, map[string]bool{}, map[stateKey]string{}, map[stateKey]string{}, time.Time{},
+		map[stateKey][]Check{}, map[string]bool{}, map[stateKey]string{}, map[stateKey]string{}, map[stateKey]time.Duration{},
 	}
 }
 
@@ -146,8 +146,9 @@ func (s *state) apply(rawKey, value []byte, at time.Time) error {
 	if err := json.Unmarshal(rawKey, &key); err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	s.written = at
 	switch key.Kind {
+	case kindReported:
+		return put(s.reported, key, value)
 	case kindHandover:
 		return put(s.handovers, key, value)
 	case kindOpening, kindLifting:

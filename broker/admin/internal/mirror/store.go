@@ -131,11 +131,6 @@ func (s *store) write(ctx context.Context, entries []entry) error {
 	return s.refresh(ctx)
 }
 
-// touch deletes a key that does not exist. That proves that the state can be written, and reads the broker's clock.
-func (s *store) touch(ctx context.Context) error {
-	return s.write(ctx, []entry{{key: handoverKey("", probeName)}})
-}
-
 func (s *store) append(ctx context.Context, records batch.Batch) error {
 	if s.log == nil {
 		m, err := s.cluster.metadata(ctx, StateTopic)

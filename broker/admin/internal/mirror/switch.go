@@ -103,7 +103,8 @@ func (in *inspection) checkHandover(ctx context.Context) (checks []Check) {
 	}
 	err := former.store.refresh(ctx)
 	if err == nil {
-		err = former.store.touch(ctx)
+		// Deleting a key that does not exist proves that the state can be written.
+		err = former.store.write(ctx, []entry{{key: handoverKey("", probeName)}})
 	}
 	if err == nil {
 		_, err = in.source.openTransactions(ctx, names)
