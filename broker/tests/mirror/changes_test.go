@@ -203,6 +203,37 @@ func TestDeletedCopyStaysUntilTheCutover(t *testing.T) {
 	b.want("deleted", "old")
 }
 
+func TestRehearsalKeepsRecords(t *testing.T) {
+	t.Parallel()
+	rehearsal := admin.MirrorOptions{Rehearse: true}
+	a, b := startMirroredSites(t, "recreated", "trimmed")
+	var start kadm.Offsets
+	start.AddOffset("trimmed", 0, 1, -1)
+	_, err := a.adm.DeleteRecords(a.ctx, start)
+	a.must(err)
+	_, err = b.Cutover(b.ctx, a.Client, rehearsal)
+	b.must(err)
+	b.want("trimmed", "old")
+
+	a.delete("recreated")
+	a.create(nil, "recreated")
+	a.write("recreated", "new")
+	_, err = b.Cutover(b.ctx, a.Client, rehearsal)
+	wantError(t, err, "rehearse again")
+	_, err = b.SwitchMirror(b.ctx, a.Client, rehearsal)
+	wantError(t, err, "rehearse again")
+	b.want("recreated", "old")
+	_, err = b.SwitchMirror(b.ctx, a.Client, standbyOptions)
+	b.must(err)
+	b.want("recreated", "new")
+	b.want("trimmed", "")
+
+	a, b = startStaleCopy(t)
+	_, err = b.Cutover(b.ctx, a.Client, rehearsal)
+	wantError(t, err, "t-0")
+	b.want("t", "deleted last")
+}
+
 func TestLongerKeepDeletedBindsOtherMirrors(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroredSites(t, "deleted", "t")

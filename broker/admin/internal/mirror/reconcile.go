@@ -331,7 +331,7 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 			if head, ok := heads[source.partitionID]; ok && head.err == nil {
 				m.differs(compareStarts(Check{Kind: "partition", Name: source.String()}, source, target, head))
 			}
-			if start := min(source.start, target.end); start > target.start {
+			if start := min(source.start, target.end); start > target.start && !m.keepsRecords {
 				starts = append(starts, cursor{target.route, start})
 			}
 		})

@@ -143,6 +143,9 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic) *rebuildRun {
 
 // checkRebuild returns an error if a rebuild needs an operator's decision.
 func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling string) error {
+	if m.keepsRecords {
+		return permanentf("a rehearsal does not replace the target's old copy; %s, and rehearse again", runMirror)
+	}
 	if old := m.store.siblingsOf(t.name); t.phase == phaseFollowing && len(old) >= maxOldCopies && !slices.Contains(old, sibling) {
 		return permanentf("%d new copies in a row have failed their audits: raise delete.retention.ms on the source", len(old))
 	}
@@ -236,7 +239,7 @@ func (m *mirror) checkCopied(ctx context.Context, from, to partitionLog) error {
 func (m *mirror) retire(ctx context.Context, t *topic, sibling string) error {
 	old := m.store.oldCopies[oldCopyKey(sibling)]
 	kept, err := m.target.describe(ctx, sibling)
-	if err != nil || old.TargetID == t.target.id.String() {
+	if err != nil || m.keepsRecords || old.TargetID == t.target.id.String() {
 		return err
 	}
 	if kept != nil {

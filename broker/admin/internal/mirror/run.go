@@ -81,6 +81,9 @@ type mirror struct {
 	usersCompared   time.Time
 	// reportedSince has, by this process's monotonic clock, the time from which each copy of a deleted topic counts as reported.
 	reportedSince map[stateKey]time.Time
+	// keepsRecords is set in an operator's rehearsal, which neither moves nor deletes records. A switch's own rehearsal does
+	// that work, so that the fence need not wait for it.
+	keepsRecords bool
 	// fenced has the source's topics that this process has fenced. It is nil except in the cutover of a switch.
 	fenced map[topicID]bool
 
@@ -90,9 +93,10 @@ type mirror struct {
 func newMirror(source, target *Cluster, o Options, p purpose) *mirror {
 	return &mirror{
 		Options: o, purpose: p, selection: o.Topics, source: source, target: target, writer: rand.Text()[:12],
-		store:   &store{state: newState(), cluster: target, replicas: o.Replicas},
-		streams: newReplicator(source, mirrorSink(target)),
-		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
+		store:        &store{state: newState(), cluster: target, replicas: o.Replicas},
+		keepsRecords: o.Rehearse,
+		streams:      newReplicator(source, mirrorSink(target)),
+		created:      map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
 		auditSlots: make(chan struct{}, maxAudits), auditKeys: maxAuditKeys, rebuildSlots: make(chan struct{}, maxRebuilds),
 		progress: progress{status: Status{MissingUsers: -1}},
 		theirs:   &store{state: newState(), cluster: source},

@@ -60,6 +60,11 @@ func (in *inspection) checkLogs(ctx context.Context) (checks []Check) {
 		if err := in.streams.errorOf(t); t.action == actionFollow && err != nil && (permanent(err) || in.Rehearse) {
 			t.fail(err)
 		}
+		if t.phase == phaseRecreated {
+			if run := in.rebuilds[t.target.id]; run != nil && run.blocked() {
+				t.fail(fmt.Errorf("%w; %w", t.err, run.err))
+			}
+		}
 		checks = append(checks, compareTopic(t, e)...)
 	}
 	return in.withFailures(checks, "partition")
