@@ -112,7 +112,7 @@ var topics = slices.Concat(
 	),
 	guardsOf("broker/admin/internal/mirror/visibility.go",
 		guard{"a reversal deletes a topic whose groups may be hidden", "broker/tests/mirror.TestReverseWithUnknownACLs",
-			never("err != nil && !errors.Is(err, kerr.SecurityDisabled)")},
+			always("err == nil || errors.Is(err, kerr.SecurityDisabled)")},
 	),
 	guardsOf("broker/internal/replicas/topics/mirrors.go",
 		guard{"a topic that is no mirror is deleted as one", "TestDeleteMirrorSparesTopicsThatWereCutOver",

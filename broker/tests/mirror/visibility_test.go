@@ -181,6 +181,18 @@ func TestReverseWithHiddenNewTopic(t *testing.T) {
 	a.must(err)
 }
 
+// The waiver with which a switch passes its rehearsal also covers its reversal.
+func TestSwitchWithHiddenTopic(t *testing.T) {
+	t.Parallel()
+	a, b := startOpenSites(t)
+	a.hide("TOPIC", "app-2")
+	for _, rehearse := range []bool{true, false} {
+		_, err := b.SwitchMirror(b.ctx, a.Client, admin.MirrorOptions{Rehearse: rehearse, Waive: []string{"access:mirror/source/topic/app-2"}})
+		b.must(err)
+	}
+	b.write("app-1", "open")
+}
+
 // A rebuild deletes the topic, and with it the offsets of the target's own groups, visible or not.
 func TestRebuildSparesLocalGroups(t *testing.T) {
 	t.Parallel()

@@ -99,6 +99,7 @@ func (b *back) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	b.progress.publish(s)
 	if len(s.with(actionFollow)) > 0 {
 		b.report("group", b.syncGroups(ctx, s, final))
+		b.inspectRound(ctx, s)
 	}
 	return s, ctx.Err()
 }
@@ -111,5 +112,5 @@ func (b *back) verify(ctx context.Context) (*verification, error) {
 	if len(s.topics) == 0 {
 		return nil, errNoTopics
 	}
-	return &verification{s, b.inspect(ctx, forBack, s, nil)}, ctx.Err()
+	return &verification{s, b.inspect(ctx, forBack, s, stage{})}, ctx.Err()
 }

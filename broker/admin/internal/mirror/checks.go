@@ -16,6 +16,7 @@ const (
 	forSwitch
 	forForce
 	forBack
+	forReverse
 	purposeCount
 )
 
@@ -31,7 +32,7 @@ const (
 	fails
 	// always means that no waiver applies.
 	always
-	// lasting means that the check does not run, because the rounds find the same differences while they copy.
+	// lasting means that the check sends no requests. It reports what the round has seen and further copying will not remove.
 	lasting
 )
 
@@ -43,6 +44,10 @@ const (
 	needsSource needs = 1 << iota
 	// needsMirror marks a check that is pointless once all topics are cut over.
 	needsMirror
+	// needsFence marks a check that Reverse makes once producers are stopped. Its differences stop all topics.
+	needsFence
+	// needsRound marks a check that runs in every round. The runner sets it for the severity lasting.
+	needsRound
 	needsBoth = needsSource | needsMirror
 )
 
@@ -57,62 +62,79 @@ type checkRow struct {
 }
 
 // checkTable has every check of every command. A rehearsal uses the column of the command that it rehearses. The columns
-// are: once, verify, ready, cutover, switch, force, back.
+// are: once, verify, ready, cutover, switch, force, back, reverse.
 var checkTable = []checkRow{
 	{"topic partition", "A topic is missing or has stopped, or its offsets or last batches differ",
-		severities{fails, fails, lasting, fails, fails, skips, fails}, needsSource, (*inspection).checkLogs},
+		severities{fails, fails, lasting, fails, fails, skips, fails, skips}, needsSource, (*inspection).checkLogs},
 	{"setting", "A topic differs in what it keeps, accepts or uploads, or has fewer replicas",
-		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkSettings},
+		severities{fails, fails, lasting, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkSettings},
 	{"override", "A topic manager would delete a retention setting",
-		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkOverrides},
+		severities{notes, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkOverrides},
 	{"topic", "A topic is not selected",
-		severities{notes, notes, skips, notes, notes, skips, notes}, needsSource, (*inspection).checkSelection},
+		severities{notes, notes, skips, notes, notes, skips, notes, skips}, needsSource, (*inspection).checkSelection},
 	{"topic", "The target keeps the copy of a deleted topic",
-		severities{notes, notes, skips, notes, notes, notes, skips}, 0, (*inspection).checkDeleted},
+		severities{notes, notes, skips, notes, notes, notes, skips, skips}, 0, (*inspection).checkDeleted},
 	{"group", "Committed offsets or a share group's settings differ, or groups are hidden",
-		severities{fails, fails, lasting, fails, fails, skips, fails}, needsBoth, (*inspection).checkGroups},
+		severities{fails, fails, lasting, fails, fails, skips, fails, skips}, needsBoth, (*inspection).checkGroups},
 	{"acl", "An ACL is not mirrored",
-		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkACLs},
+		severities{fails, fails, lasting, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkACLs},
 	{"quota", "With `--quotas`, a quota is not mirrored",
-		severities{fails, fails, lasting, fails, fails, skips, skips}, needsBoth, (*inspection).checkQuotas},
+		severities{fails, fails, lasting, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkQuotas},
 	{"broker", "The target is stricter in auto-creation, offset retention, or transaction and session timeouts",
-		severities{fails, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkBrokers},
+		severities{fails, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkBrokers},
 	{"broker", "A transactional ID has the same producer ID on both clusters",
-		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkTransactions},
+		severities{notes, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkTransactions},
 	{"broker", "A broker of the target must be upgraded first",
-		severities{notes, fails, fails, fails, fails, fails, skips}, needsMirror, (*inspection).checkProducerIDs},
+		severities{notes, fails, fails, fails, fails, fails, skips, skips}, needsMirror, (*inspection).checkProducerIDs},
 	{"access", "The target allows more or less than the source, or lacks a user, a group or a role",
-		severities{fails, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkAccess},
+		severities{fails, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkAccess},
 	{"access", "Selected topics are hidden from the mirror",
-		severities{fails, fails, fails, fails, fails, fails, fails}, needsSource, (*inspection).checkHiddenTopics},
+		severities{fails, fails, fails, fails, fails, fails, fails, skips}, needsSource, (*inspection).checkHiddenTopics},
 	{"access", "The mirror is granted only some of the selected topics",
-		severities{notes, fails, fails, fails, fails, fails, notes}, needsBoth, (*inspection).checkPartlyHiddenTopics},
+		severities{notes, fails, fails, fails, fails, fails, notes, skips}, needsBoth, (*inspection).checkPartlyHiddenTopics},
 	{"access", "The source's ACLs, or transactional IDs, are hidden from the mirror",
-		severities{notes, fails, fails, fails, fails, skips, notes}, needsBoth, (*inspection).checkListings},
+		severities{notes, fails, fails, fails, fails, skips, notes, skips}, needsBoth, (*inspection).checkListings},
 	{"access broker", "The mirror lacks a permission on the target",
-		severities{notes, fails, fails, fails, fails, skips, skips}, needsBoth, (*inspection).checkPermissions},
+		severities{notes, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkPermissions},
 	{"access", "The target would refuse to open a topic",
-		severities{notes, fails, skips, always, always, skips, skips}, needsBoth, (*inspection).checkOpening},
+		severities{notes, fails, skips, always, always, skips, skips, skips}, needsBoth, (*inspection).checkOpening},
 	{"rollback", "A failed switch may still reopen the source; even a forced cutover then opens nothing",
-		severities{notes, fails, fails, fails, fails, fails, skips}, needsMirror, (*inspection).checkRollback},
+		severities{notes, fails, fails, fails, fails, fails, skips, skips}, needsMirror, (*inspection).checkRollback},
 	{"topic", "The target has a `_schemas` of its own",
-		severities{fails, fails, fails, notes, fails, fails, skips}, needsBoth, (*inspection).checkOwnRegistry},
+		severities{fails, fails, fails, notes, fails, fails, skips, skips}, needsBoth, (*inspection).checkOwnRegistry},
 	{"access", "The mirror may not read the source's `_schemas`",
-		severities{notes, notes, fails, notes, fails, fails, notes}, needsBoth, (*inspection).checkHiddenRegistry},
+		severities{notes, notes, fails, notes, fails, fails, notes, skips}, needsBoth, (*inspection).checkHiddenRegistry},
 	{"access topic group", "The source cannot be fenced, or its groups have members",
-		severities{skips, skips, skips, skips, always, skips, skips}, needsBoth, (*inspection).checkHandover},
+		severities{forSwitch: always}, needsBoth, (*inspection).checkHandover},
 	{"access", "The mirror lacks a target's permissions on the source",
-		severities{skips, skips, skips, skips, fails, skips, skips}, needsBoth, (*inspection).checkReturnPermissions},
+		severities{forSwitch: fails}, needsBoth, (*inspection).checkReturnPermissions},
 	{"topic", "A topic had stopped following, is hidden on the target, or stays closed",
-		severities{skips, skips, skips, skips, skips, fails, skips}, 0, (*inspection).checkLeftOut},
+		severities{forForce: fails}, 0, (*inspection).checkLeftOut},
 	{"topic", "A topic has never caught up",
-		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkCurrency},
-	{"topic partition", "A copy is offline, incomplete or stale, or the target has not stored a write",
-		severities{skips, skips, skips, skips, skips, always, skips}, needsMirror, (*inspection).checkDefects},
+		severities{forForce: fails}, needsMirror, (*inspection).checkCurrency},
+	{"topic partition", "A copy is incomplete or stale",
+		severities{forForce: always}, needsMirror, (*inspection).checkDefects},
+	{"topic partition", "The target is offline, is too slow, or has not stored a write",
+		severities{forForce: always}, needsMirror, (*inspection).checkTargetFaults},
 	{"access", "No application may use a topic",
-		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkUsable},
+		severities{forForce: fails}, needsMirror, (*inspection).checkUsable},
 	{"", "Nothing can be verified, and the mirror had recorded a difference",
-		severities{skips, skips, skips, skips, skips, fails, skips}, needsMirror, (*inspection).checkRecorded},
+		severities{forForce: fails}, needsMirror, (*inspection).checkRecorded},
+	{"topic", "A topic that was mirrored is hidden on the former primary",
+		severities{forReverse: always}, 0, (*inspection).checkFormerTopics},
+	{"access", "Other topics may be hidden there, and so stay open",
+		severities{forReverse: fails}, 0, (*inspection).checkFormerPatterns},
+	{"access", "Its ACLs are hidden, and so may hide a group or a transaction",
+		severities{forReverse: fails}, needsFence, (*inspection).checkTargetACLs},
+	{"group", "Its groups have members, or are hidden",
+		severities{forReverse: always}, needsFence, (*inspection).checkMembers},
+}
+
+// A stage selects some checks by their needs, for a command that cannot make them all at once. The zero value selects all.
+type stage struct {
+	with, without needs
+	// forced is set once a forced cutover has given up on the source.
+	forced *failover
 }
 
 // inspection is one run of checks on a snapshot.
@@ -120,27 +142,28 @@ type inspection struct {
 	*mirror
 	s       *snapshot
 	purpose purpose
-	// forced is set once a forced cutover has given up on the source.
-	forced *failover
+	stage
 
 	// These read, at most once, what several checks share.
 	ofSource, ofTarget func() installation
 	hidden             func() ([]string, error)
 }
 
-// inspect runs the checks of a purpose, and returns their rows with the severities and the waivers applied. A forced cutover
-// calls it with a nil failover for the checks that need the source, and later with itself for the others.
-func (m *mirror) inspect(ctx context.Context, p purpose, s *snapshot, forced *failover) (all []Check) {
-	in := &inspection{mirror: m, s: s, purpose: p, forced: forced,
+// inspect runs the checks of a purpose, and returns their rows with the severities and the waivers applied.
+func (m *mirror) inspect(ctx context.Context, p purpose, s *snapshot, at stage) (all []Check) {
+	in := &inspection{mirror: m, s: s, purpose: p, stage: at,
 		ofSource: sync.OnceValue(func() installation { return m.source.installation(ctx, s.revoked) }),
 		ofTarget: sync.OnceValue(func() installation { return m.target.installation(ctx, nil) }),
 		hidden:   sync.OnceValues(func() ([]string, error) { return m.source.hiddenTopics(ctx, m.selection) }),
 	}
 	for _, row := range checkTable {
+		if row.severity[p] == lasting {
+			row.needs |= needsRound
+		}
 		switch {
-		case row.severity[p] == skips || row.severity[p] == lasting:
+		case row.severity[p] == skips:
 		case row.needs&needsMirror != 0 && !s.pending():
-		case p == forForce && (row.needs&needsSource != 0) == (forced != nil):
+		case row.needs&at.with != at.with || row.needs&at.without != 0:
 		default:
 			for _, c := range row.run(in, ctx) {
 				all = append(all, row.judge(c, p, m.Options))

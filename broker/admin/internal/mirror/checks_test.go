@@ -16,7 +16,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the manual's table of chec
 func TestDocs(t *testing.T) {
 	page := "# Checks of the mirror\n\nGenerated from the program by `make docs`; do not edit. " +
 		"[Verification](mirror.md#verification) explains the results.\n\n" +
-		"| Kind | Finding | `--once` | `verify` | `/readyz` | `cutover` | `switch` | `cutover --force` | `back --once` |\n" +
+		"| Kind | Finding | `--once` | `verify` | `/readyz` | `cutover` | `switch` | `cutover --force` | `back --once` | `reverse` |\n" +
 		strings.Repeat("|---", 2+int(purposeCount)) + "|\n"
 	for _, row := range checkTable {
 		cells := []string{"Any", row.finds}

@@ -62,7 +62,7 @@ func (c *Cluster) openTransactions(ctx context.Context, topics []string) (open [
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	const what = "look for open transactions"
-	if hidden, err := c.hiddenTransactionalIDs(ctx); err != nil && !denied(err) { // listTargetGroups reports a refusal
+	if hidden, err := c.hiddenTransactionalIDs(ctx); err != nil && !denied(err) { // checkTargetACLs reports a refusal
 		return nil, err
 	} else if len(hidden) > 0 {
 		return nil, c.wrap(kerr.TransactionalIDAuthorizationFailed, what, "DESCRIBE on transactional ID "+text.Abridge(hidden, 5, ", "))

@@ -43,11 +43,7 @@ func (c *Cluster) checkSeesAllGroups(ctx context.Context) error {
 	if !permanent(err) {
 		return err
 	}
-	return c.checkDescribesAnyGroup(ctx)
-}
-
-// checkDescribesAnyGroup returns an error unless the principal may describe a group that no ACL names.
-func (c *Cluster) checkDescribesAnyGroup(ctx context.Context) error {
+	// Otherwise the principal must be allowed to describe a group that no ACL names.
 	if err := c.fetchOffsets(ctx, []string{probeName})[probeName].err; !denied(err) {
 		return err
 	}

@@ -81,6 +81,15 @@ func verdict(checks []Check) error {
 	return fmt.Errorf("%w:\n  %s", ErrDifferent, text.Abridge(lines, 5, "\n  "))
 }
 
+// refusal is verdict for a command that shows no table. The error of a check that could not be made stays retriable.
+func refusal(checks []Check) error {
+	var errs []error
+	for _, c := range sortedDifferences(checks) {
+		errs = append(errs, cmp.Or(c.Err, permanentf("%s", c.Detail)))
+	}
+	return errors.Join(errs...)
+}
+
 // evidence is what was read from the logs for a comparison.
 type evidence struct {
 	tails map[partitionID]tail

@@ -1,10 +1,13 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // These end a forced cutover's attempt to catch up.
@@ -44,8 +47,14 @@ func (w *waitMeter) end(err error) {
 }
 func (w *waitMeter) read() time.Duration { return w.update(func() {}) }
 
-// deadline limits for how long a forced cutover waits for the source. If the timeout was mostly spent on the target, the
-// target answers for any backlog that the source can deliver.
+// fault is the target's failure to store a partition's records. A log that reaches offset end has got them since.
+type fault struct {
+	end int64
+	err error
+}
+
+// deadline limits for how long a forced cutover waits for the source, and is the one record of the target's faults. The target
+// answers for the writes that it fails, and for any backlog if the timeout was mostly spent on it.
 type deadline struct {
 	source, target *Cluster
 	rows           func() []Row
@@ -55,6 +64,7 @@ type deadline struct {
 	timer      *time.Timer
 	waited     time.Duration // for the target, when the timer was set
 	extensions int
+	faults     map[partitionID]fault
 }
 
 // restart begins a new timeout.
@@ -87,5 +97,26 @@ func (d *deadline) check() {
 	default:
 		d.extensions++
 		d.set()
+	}
+}
+
+// watch returns a sink that records the failures of another. Its writes end with ctx, not with their stream: if the
+// deadline for the source canceled them, a target that hangs would look like a source that is busy.
+func (d *deadline) watch(ctx context.Context, write sink) sink {
+	return func(_ context.Context, deliveries []delivery) map[partitionID]error {
+		failures := write(ctx, deliveries)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for _, x := range deliveries {
+			id := x.source.partitionID
+			switch err := failures[id]; {
+			case err == nil:
+			case !errors.Is(err, kerr.OutOfOrderSequenceNumber):
+				d.faults[id] = fault{x.chunk.next, err}
+			case d.faults[id].end <= x.targetEnd: // another mirror was first, perhaps with fewer records
+				d.faults[id] = fault{x.targetEnd + 1, err}
+			}
+		}
+		return failures
 	}
 }

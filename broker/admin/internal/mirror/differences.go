@@ -120,8 +120,10 @@ func (m *mirror) reportAbout(kind, name string, err error) {
 	}
 }
 
-// differs notes the rows that are lasting differences.
-func (m *mirror) differs(checks ...Check) { m.found.round = append(m.found.round, checks...) }
+// inspectRound adds the differences that a round has seen to its errors.
+func (m *mirror) inspectRound(ctx context.Context, s *snapshot) {
+	m.found.round = append(m.found.round, m.inspect(ctx, forReady, s, stage{with: needsRound})...)
+}
 
 // syncInstallation compares what a round cannot change: access, the brokers, and the mirror's own permissions.
 func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
@@ -129,7 +131,7 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 	resources := len(s.with(actionFollow)) + len(s.groups)
 	if len(f.installation) > 0 || resources != f.resources || time.Since(f.compared) >= installationInterval {
 		transient := 0
-		checks := slices.DeleteFunc(m.inspect(ctx, forReady, s, nil), func(c Check) bool {
+		checks := slices.DeleteFunc(m.inspect(ctx, forReady, s, stage{without: needsRound}), func(c Check) bool {
 			if c.Result != Differs || c.Err == nil || permanent(c.Err) {
 				return false
 			}
@@ -142,7 +144,7 @@ func (m *mirror) syncInstallation(ctx context.Context, s *snapshot) {
 			f.compared, f.resources = time.Now(), resources
 		}
 	}
-	m.differs(f.installation...)
+	f.round = append(f.round, f.installation...)
 }
 
 // recordDifferences ends a round.

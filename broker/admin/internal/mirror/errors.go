@@ -17,7 +17,6 @@ var (
 	errNoTopics    = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
 	errBackwards   = errors.New("the selected topics of --from are mirrors of this cluster's: exchange --from and --bootstrap-server")
 	errAllDeleted  = errors.New("the source has deleted all selected topics; `streambus mirror cutover --force --open-deleted` opens their copies")
-	errMembers     = errors.New("these groups have members on the cluster that is to follow")
 	errOwnRegistry = errors.New("the target has a schema registry of its own (see `streambus schema import`)")
 )
 

@@ -25,15 +25,14 @@ type failover struct {
 	sources  []string      // the IDs of the clusters whose mirror topics it opens
 	verified *verification // nil unless every check could be made
 	cause    error         // why there is no verification
-	failed   failedWrites
+	limit    deadline
 	omitted  []Check // what the checks that need the source have found in any round
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
 // and was current at a known time.
 func (m *mirror) failOver(ctx context.Context) ([]string, error) {
-	f := &failover{mirror: m, failed: failedWrites{}}
-	m.streams.sink = f.failed.watch(ctx, m.streams.sink)
+	f := &failover{mirror: m}
 	if err := f.catchUp(ctx); err != nil {
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
@@ -52,7 +51,7 @@ func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 	if s == nil || ctx.Err() != nil { // a partition's error has its row
 		return nil, fmt.Errorf("no topic was cut over: %w", cmp.Or(ctx.Err(), err))
 	}
-	opening, checks := s.forced(), union(f.omitted, f.inspect(ctx, forForce, s, f))
+	opening, checks := s.forced(), union(f.omitted, f.inspect(ctx, forForce, s, stage{without: needsSource, forced: f}))
 	switch done := namesOf(s.with(actionNone)); {
 	case len(opening) == 0 && len(done) > 0:
 		return nil, errors.Join(errAllCutOver, m.target.endOrphans(ctx, done))
@@ -94,10 +93,11 @@ func (f *failover) catchUp(ctx context.Context) error {
 	}
 	attempt, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	limit := deadline{source: f.source, target: f.target, expire: giveUp,
+	f.limit = deadline{source: f.source, target: f.target, expire: giveUp, faults: map[partitionID]fault{},
 		rows: func() []Row { return f.progress.rows(f.streams) }}
-	limit.restart()
-	defer limit.timer.Stop()
+	f.streams.sink = f.limit.watch(ctx, f.streams.sink)
+	f.limit.restart()
+	defer f.limit.timer.Stop()
 	var source *metadata
 	if m, err := f.source.metadata(attempt); err == nil {
 		source = &m
@@ -130,7 +130,7 @@ func (f *failover) catchUp(ctx context.Context) error {
 		}
 		if sum != copied {
 			copied = sum
-			limit.restart()
+			f.limit.restart()
 		}
 		if observe != nil {
 			observe(s)
@@ -162,7 +162,8 @@ func (f *failover) reconcile(ctx context.Context, final bool) (*snapshot, error)
 	}
 	if err == nil {
 		// A source that fails during a check is what a forced cutover expects.
-		f.omitted = union(f.omitted, slices.DeleteFunc(f.inspect(ctx, forForce, s, nil), func(c Check) bool { return c.Err != nil }))
+		checks := f.inspect(ctx, forForce, s, stage{with: needsSource})
+		f.omitted = union(f.omitted, slices.DeleteFunc(checks, func(c Check) bool { return c.Err != nil }))
 	}
 	return s, err
 }

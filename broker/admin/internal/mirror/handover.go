@@ -15,7 +15,7 @@ func handoverKey(cluster, topic string) stateKey {
 func (m *mirror) fenceSource(ctx context.Context, s *snapshot) error {
 	topics, former := s.handedOver(), m.former()
 	names := namesOf(topics)
-	if err := cmp.Or(former.checkNoMembers(ctx, names), former.store.refresh(ctx), m.store.refresh(ctx)); err != nil {
+	if err := cmp.Or(former.checkReversible(ctx, topics), former.store.refresh(ctx), m.store.refresh(ctx)); err != nil {
 		return err
 	}
 	if _, recent := m.store.intents(kindOpening, topics); recent {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -57,6 +56,7 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 		if m.Quotas {
 			m.report("quota", m.syncQuotas(ctx, s))
 		}
+		m.inspectRound(ctx, s)
 		if !m.cutsOver() {
 			m.syncInstallation(ctx, s)
 		}
@@ -186,12 +186,8 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 				p = p.asOverrides(t.target.settings)
 			}
 			r.Registry = t.name == schemasTopic && t.source.settings[registryManaged].value == "true"
-			planned := len(p.set)
 			maps.DeleteFunc(p.set, func(key, value string) bool { return m.refused[key+"="+value] })
-			if t.source.settings == nil || len(p.set) < planned || len(p.unsupported) > 0 {
-				m.differs(slices.DeleteFunc(compareSettings(t), func(c Check) bool { return p.changes(path.Base(c.Name)) })...)
-			}
-			m.differs(compareReplicas(t, s.targetBrokers, m.Replicas)...)
+			t.planned = &p
 			if len(p.set)+len(p.unset) > 0 {
 				plans[t.name] = p
 			}
@@ -303,7 +299,7 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 	}
 	m.ends = ends
 	remaining := m.source.firstBatches(ctx, stalled)
-	heads := m.readHeads(ctx, topics)
+	s.heads = m.readHeads(ctx, topics)
 
 	var placeholders []payload
 	for _, t := range topics {
@@ -327,9 +323,6 @@ func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
 				m.streams.stop(source.partitionID)
 			} else {
 				m.reportAbout("partition", source.String(), p.err)
-			}
-			if head, ok := heads[source.partitionID]; ok && head.err == nil {
-				m.differs(compareStarts(Check{Kind: "partition", Name: source.String()}, source, target, head))
 			}
 			if start := min(source.start, target.end); start > target.start && !m.keepsRecords {
 				starts = append(starts, cursor{target.route, start})

@@ -32,7 +32,6 @@ func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
 	m.noteACLs("deleted on the target, because they were revoked on the source", deleted)
 	m.noteACLs("revoked on the target, and not created again", p.revoked)
 	m.noteACLs("not mirrored, because they would deny the mirror's own principal", p.withheld)
-	m.differs(compareFences(p.fences)...)
 	if len(created)+len(deleted) > 0 {
 		m.found.compared = time.Time{} // access has changed
 	}

@@ -38,15 +38,13 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	var entries []entry
 	var notes []string
 	for _, g := range groups {
+		accepted := waived(Check{Kind: "group", Name: g.name}, m.Waivers)
 		if g.err != nil {
 			m.reportAbout("group", g.name, g.err)
-			complete = complete && denied(g.err) && m.unlessWaived("group", g.name, g.err) == nil
+			complete = complete && denied(g.err) && accepted
 			continue
 		}
-		frozen := compareFrozen(g)
-		waive(frozen, m.Waivers)
-		m.differs(frozen...)
-		complete = complete && verdict(frozen) == nil
+		complete = complete && (accepted || compareFrozen(g) == nil)
 		if g.deleted {
 			entries = append(entries, entry{key: movedKey(s.sourceCluster, g.name)})
 		} else if g.hasMoved() && !g.moved {

@@ -154,7 +154,10 @@ func (m *mirror) checkRebuild(ctx context.Context, t *topic, sibling string) err
 
 // checkUnused returns an error if a group has offsets of its own in a topic of the target, which a deletion would destroy.
 func (m *mirror) checkUnused(ctx context.Context, topic, sourceCluster string) error {
-	groups, err := m.listTargetGroups(ctx)
+	if err := m.checkReversible(ctx, nil); err != nil {
+		return err
+	}
+	groups, err := m.target.listAllGroups(ctx)
 	if err != nil {
 		return err
 	}

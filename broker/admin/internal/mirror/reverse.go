@@ -58,7 +58,8 @@ type reverseTopic struct {
 // the source has none, after it has saved every record that the source lacks. A topic that fails does not stop the others,
 // and each step can be repeated.
 func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]Reversed, error) {
-	r := &reverser{mirror: newMirror(source, target, o.Options, forOnce), save: o.Save, dryRun: o.DryRun}
+	o.Rehearse = false
+	r := &reverser{mirror: newMirror(source, target, o.Options, forReverse), save: o.Save, dryRun: o.DryRun}
 	defer r.showNotes()
 	topics, errs, err := r.plan(ctx)
 	if err != nil {
@@ -70,10 +71,7 @@ func Reverse(ctx context.Context, source, target *Cluster, o ReverseOptions) ([]
 			return nil, errors.Join(append(errs, err)...)
 		}
 	} else { // a hidden topic may still be pending
-		errs = append(errs, retry(ctx, target.Timeout, func() error {
-			_, err := r.listTargetGroups(ctx)
-			return err
-		}))
+		errs = append(errs, r.checkReversible(ctx, nil))
 	}
 
 	var rows []Reversed
@@ -167,17 +165,11 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 			names = append(names, key.Name)
 		}
 	}
-	for _, c := range r.target.checkRecordedTopics(ctx, r.theirs.state, []string{r.former}, r.selection) {
-		errs = append(errs, errors.New(c.Detail))
+	checks := r.inspect(ctx, forReverse, &snapshot{targetCluster: r.former}, stage{without: needsFence})
+	errs = append(errs, refusal(checks))
+	for _, c := range checks {
+		// A hidden topic must not pass for a deleted one.
 		names = slices.DeleteFunc(names, func(name string) bool { return name == c.Name })
-	}
-	hidden, err := r.target.hiddenTopics(ctx, r.selection)
-	if !denied(err) { // listTargetGroups reports a refusal, after the fence
-		errs = append(errs, err)
-	}
-	for _, pattern := range hidden {
-		errs = append(errs, r.unlessWaived("access", "mirror/target/topic/"+pattern, fmt.Errorf(
-			"the principal lacks DESCRIBE on topic %s on the former primary, so topics that it cannot see still accept producers", pattern)))
 	}
 	slices.Sort(names)
 	var all []*topic
@@ -228,51 +220,69 @@ func newReverseTopic(t *topic) *reverseTopic {
 	return x
 }
 
-// localGroups returns the target's groups and their offsets.
-func (r *reverser) localGroups(ctx context.Context) (map[string]listedGroup, map[string]committed, error) {
-	groups, err := r.listTargetGroups(ctx)
-	offsets := r.target.fetchGroups(ctx, slices.Collect(maps.Keys(groups)), func(name string) bool { return groups[name].share })
+// localGroups returns the cluster's groups and their offsets.
+func (c *Cluster) localGroups(ctx context.Context) (map[string]listedGroup, map[string]committed, error) {
+	groups, err := c.listAllGroups(ctx)
+	offsets := c.fetchGroups(ctx, slices.Collect(maps.Keys(groups)), func(name string) bool { return groups[name].share })
 	for _, g := range offsets {
 		err = cmp.Or(err, g.err)
 	}
 	return groups, offsets, err
 }
 
+// checkReversible returns an error if the target's groups use some topics, or if an ACL could hide that.
+func (m *mirror) checkReversible(ctx context.Context, topics []*topic) error {
+	return refusal(m.inspect(ctx, forReverse, &snapshot{topics: topics}, stage{with: needsFence}))
+}
+
+func (in *inspection) checkMembers(ctx context.Context) []Check {
+	return in.checkNoMembers(ctx, namesOf(in.s.topics))
+}
+
 // checkNoMembers refuses a cluster that is in use. With a selection, only the groups of its topics count.
-func (r *reverser) checkNoMembers(ctx context.Context, topics []string) error {
-	return retry(ctx, r.target.Timeout, func() error {
-		groups, offsets, err := r.localGroups(ctx)
-		var active []string
-		for _, name := range slices.Sorted(maps.Keys(groups)) {
-			concerned := len(r.selection) == 0
-			for id := range offsets[name].offsets {
-				concerned = concerned || slices.Contains(topics, id.topic)
-			}
-			if groups[name].members && concerned {
-				active = append(active, name)
-			}
+func (m *mirror) checkNoMembers(ctx context.Context, topics []string) []Check {
+	if len(topics) == 0 {
+		return nil
+	}
+	var groups map[string]listedGroup
+	var offsets map[string]committed
+	if err := retry(ctx, m.target.Timeout, func() (err error) {
+		groups, offsets, err = m.target.localGroups(ctx)
+		return err
+	}); err != nil {
+		return []Check{unknown("group", "*", err)}
+	}
+	var active []string
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		concerned := len(m.selection) == 0
+		for id := range offsets[name].offsets {
+			concerned = concerned || slices.Contains(topics, id.topic)
 		}
-		if err != nil || len(active) == 0 {
-			return err
+		if groups[name].members && concerned {
+			active = append(active, name)
 		}
-		return permanentf("%w: %s; stop their consumers, or wait for the session "+
-			"timeout of those that are gone", errMembers, text.Abridge(active, 5, ", "))
-	})
+	}
+	if len(active) == 0 {
+		return nil
+	}
+	return []Check{newCheck("group", "*", "", "", Differs, "these groups have members on the cluster that is to follow: "+
+		text.Abridge(active, 5, ", ")+"; stop their consumers, or wait for the session timeout of those that are gone").lagging()}
 }
 
 // silence stops the topics' producers, whatever else fails, and returns when their logs and offsets are final.
 func (r *reverser) silence(ctx context.Context, topics []*reverseTopic) error {
-	var all, fenced []string
+	var all []*topic
+	var fenced []string
 	var entries []entry
 	for _, t := range topics {
-		all = append(all, t.name)
+		all = append(all, t.topic)
 		if t.action != actionFinish {
 			fenced = append(fenced, t.name)
 			entries = append(entries, entry{reversalKey(r.primary, t.name), t.next}, entry{key: handoverKey(r.primary, t.name)})
 		}
 	}
 	if r.dryRun {
-		return r.checkNoMembers(ctx, all)
+		return r.checkReversible(ctx, all)
 	}
 	if err := r.store.write(ctx, entries); err != nil { // first: no mirror may continue a log that is not compared
 		return err
@@ -280,7 +290,7 @@ func (r *reverser) silence(ctx context.Context, topics []*reverseTopic) error {
 	if err := r.target.fence(ctx, fenced); err != nil {
 		return err
 	}
-	if err := r.checkNoMembers(ctx, all); err != nil {
+	if err := r.checkReversible(ctx, all); err != nil {
 		return fmt.Errorf("the topics refuse producers now, but %w; then run the command again", err)
 	}
 	return r.awaitTransactions(ctx, fenced)
@@ -518,7 +528,7 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 // resetState forgets what mirrors of the source did while the target followed it before, and makes the target's offsets,
 // ACLs and quotas the mirror's. Its last entries release the topics to the mirror.
 func (r *reverser) resetState(ctx context.Context, topics []*reverseTopic) error {
-	_, offsets, err := r.localGroups(ctx)
+	_, offsets, err := r.target.localGroups(ctx)
 	if err != nil {
 		return err
 	}

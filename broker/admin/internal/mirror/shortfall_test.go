@@ -32,18 +32,18 @@ func TestShortfalls(t *testing.T) {
 	} {
 		expired, cancel := context.WithCancel(t.Context())
 		cancel()
-		failed, d := failedWrites{}, delivery{stream: &stream{}, offset: 10, targetEnd: 10}
+		limit, d := &deadline{faults: map[partitionID]fault{}}, delivery{stream: &stream{}, offset: 10, targetEnd: 10}
 		d.chunk.next = 20
 		for _, err := range c.writes {
-			failed.watch(t.Context(), func(ctx context.Context, _ []delivery) map[partitionID]error {
+			limit.watch(t.Context(), func(ctx context.Context, _ []delivery) map[partitionID]error {
 				return map[partitionID]error{{}: cmp.Or(ctx.Err(), err)}
 			})(expired, []delivery{d})
-			if errors.Is(failed[partitionID{}].err, context.Canceled) {
+			if errors.Is(limit.faults[partitionID{}].err, context.Canceled) {
 				t.Errorf("%s: the source's deadline canceled a write", name)
 			}
 		}
 		got := ""
-		for _, row := range shortfalls(&topic{target: c.after}, &topic{source: logs(30, nil), target: c.before}, failed) {
+		for _, row := range shortfalls(&topic{target: c.after}, &topic{source: logs(30, nil), target: c.before}, limit.faults) {
 			got += row.Result
 		}
 		if got != c.want {

@@ -17,6 +17,7 @@ import (
 // snapshot is the selected topics of both clusters at about one time.
 type snapshot struct {
 	sourceCluster string
+	targetCluster string
 	sourceBrokers []int32
 	targetBrokers int
 	targetTopics  map[string]*side     // selected or not
@@ -25,7 +26,9 @@ type snapshot struct {
 	noRegistry    error                // why schemasTopic is among them although it was wanted: errOwnRegistry, or a missing permission
 	caughtUp      map[string]time.Time // up to which time the target had each topic's records, before its offsets were read
 
-	// The rest is set once groups and ACLs have been read.
+	// The rest is set once logs, groups and ACLs have been read.
+	heads   map[partitionID]fetched
+	fences  []acl
 	groups  []*group
 	revoked []acl // dropped on the target on purpose
 }
@@ -108,7 +111,7 @@ func (m *mirror) listTopics(ctx context.Context) (source, target metadata, err e
 // pair makes a snapshot of the topics that are selected by name, and of the candidates that includes accepts.
 func (m *mirror) pair(source, target metadata, candidates []string, includes func(string) bool) *snapshot {
 	s := &snapshot{sourceCluster: source.clusterID, sourceBrokers: source.brokers,
-		targetBrokers: len(target.brokers), targetTopics: target.topics}
+		targetCluster: target.clusterID, targetBrokers: len(target.brokers), targetTopics: target.topics}
 	names := append(m.selection.literals(), candidates...)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -345,7 +348,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	switch n := len(source) - p.outOfScope; {
 	case targetErr == nil:
 		p.keepOwnAccess(mirrorPrincipals(target, m.target.User))
-		s.revoked = p.revoked
+		s.revoked, s.fences = p.revoked, p.fences
 		return p, nil
 	case !errors.Is(targetErr, kerr.SecurityDisabled):
 		return aclPlan{}, fmt.Errorf("%w; --acls=false leaves ACLs out", targetErr)

@@ -77,7 +77,7 @@ func (m *mirror) abandon(ctx context.Context, s *snapshot, cause error) error {
 
 // former returns a reverser whose target is the mirror's source.
 func (m *mirror) former() *reverser {
-	return &reverser{mirror: newMirror(m.target, m.source, m.Options, forOnce)}
+	return &reverser{mirror: newMirror(m.target, m.source, m.Options, forReverse)}
 }
 
 // handedOver returns the topics that a switch fences.
@@ -109,14 +109,8 @@ func (in *inspection) checkHandover(ctx context.Context) (checks []Check) {
 	if err == nil {
 		_, err = in.source.openTransactions(ctx, names)
 	}
-	if err == nil {
-		err = former.checkNoMembers(ctx, names)
-	}
-	switch {
-	case errors.Is(err, errMembers):
-		return []Check{newCheck("group", "*", "", "", Differs, err.Error()).lagging()}
-	case err != nil:
+	if err != nil {
 		return []Check{unknown("access", "mirror/source/*", err)}
 	}
-	return nil
+	return former.checkNoMembers(ctx, names)
 }

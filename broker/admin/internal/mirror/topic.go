@@ -57,6 +57,9 @@ type topic struct {
 	phase  phase
 	action action
 	err    error
+
+	// planned has the settings that this round changes. It is nil if the round leaves settings alone.
+	planned *settingsPlan
 }
 
 // remirror is the remedy for a mirror topic that cannot follow its source any more.

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 )
 
@@ -45,11 +46,21 @@ func (m *mirror) verify(ctx context.Context) (*verification, error) {
 		// A forced cutover shows the whole comparison, but takes its verdict from its own column.
 		p = forVerify
 	}
-	return &verification{s, m.inspect(ctx, p, s, nil)}, ctx.Err()
+	return &verification{s, m.inspect(ctx, p, s, stage{})}, ctx.Err()
 }
 
 func (in *inspection) checkLogs(ctx context.Context) (checks []Check) {
 	mirrored := in.s.with(actionFollow)
+	if in.purpose == forReady {
+		for _, t := range mirrored {
+			t.pairs(func(source, target *partitionLog) {
+				if head, ok := in.s.heads[source.partitionID]; ok && head.err == nil {
+					checks = append(checks, compareStarts(Check{Kind: "partition", Name: source.String()}, source, target, head))
+				}
+			})
+		}
+		return checks
+	}
 	cutOver := slices.DeleteFunc(in.s.with(actionNone), func(t *topic) bool { return t.source == nil })
 	e := evidence{tails: in.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true })}
 	if in.purpose != forBack {
@@ -83,7 +94,11 @@ func (in *inspection) withFailures(checks []Check, kind string) []Check {
 
 func (in *inspection) checkSettings(context.Context) (checks []Check) {
 	for _, t := range in.s.with(actionFollow) {
-		checks = append(append(checks, compareSettings(t)...), compareReplicas(t, in.s.targetBrokers, in.Replicas)...)
+		for _, c := range append(compareSettings(t), compareReplicas(t, in.s.targetBrokers, in.Replicas)...) {
+			if in.purpose != forReady || (t.planned != nil && !t.planned.changes(path.Base(c.Name))) {
+				checks = append(checks, c)
+			}
+		}
 	}
 	return checks
 }
@@ -105,6 +120,14 @@ func (in *inspection) checkSelection(context.Context) (checks []Check) {
 
 // checkGroups also puts the groups into the snapshot, for the checks that follow.
 func (in *inspection) checkGroups(ctx context.Context) (checks []Check) {
+	if in.purpose == forReady {
+		for _, g := range in.s.groups {
+			if g.err == nil {
+				checks = append(checks, compareFrozen(g)...)
+			}
+		}
+		return checks
+	}
 	groups, err := in.observeGroups(ctx, in.s)
 	if err == nil {
 		err = in.source.checkSeesAllGroups(ctx)
@@ -128,11 +151,14 @@ func (in *inspection) checkACLs(ctx context.Context) []Check {
 	if !in.ACLs {
 		return nil
 	}
+	if in.purpose == forReady {
+		return compareFences(in.s.fences)
+	}
 	return compareACLs(in.observeACLs(ctx, in.s))
 }
 
 func (in *inspection) checkQuotas(ctx context.Context) []Check {
-	if !in.Quotas {
+	if !in.Quotas || in.purpose == forReady {
 		return nil
 	}
 	return compareQuotas(in.observeQuotas(ctx, in.s))

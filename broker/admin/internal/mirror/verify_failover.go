@@ -33,9 +33,9 @@ func (in *inspection) checkCurrency(context.Context) (checks []Check) {
 }
 
 func (in *inspection) checkDefects(context.Context) (checks []Check) {
-	f, seen := in.forced, in.forced.seen()
+	f := in.forced
 	for _, t := range in.s.forced() {
-		checks = append(append(checks, knownDefects(f.store.state, t)...), shortfalls(t, seen[t.name], f.failed)...)
+		checks = append(checks, knownDefects(f.store.state, t)...)
 	}
 	for key, old := range f.store.oldCopies {
 		if f.store.replacing(old) && slices.Contains(f.sources, old.SourceCluster) && f.selection.admits(old.Topic) &&
@@ -43,6 +43,14 @@ func (in *inspection) checkDefects(context.Context) (checks []Check) {
 			checks = append(checks, newCheck("topic", old.Topic, "?", "", Differs,
 				"it was being mirrored again, and may lack records; its earlier copy is in topic "+key.Name))
 		}
+	}
+	return checks
+}
+
+func (in *inspection) checkTargetFaults(context.Context) (checks []Check) {
+	f, seen := in.forced, in.forced.seen()
+	for _, t := range in.s.forced() {
+		checks = append(checks, shortfalls(t, seen[t.name], f.limit.faults)...)
 	}
 	if errors.Is(f.cause, errTargetSlow) {
 		checks = append(checks, unknown("topic", "*", f.cause))

@@ -95,21 +95,46 @@ func (in *inspection) checkHiddenRegistry(ctx context.Context) []Check {
 		"a schema registry, if the source has one, is not mirrored: "+refusal.Error())}
 }
 
-// listTargetGroups returns the target's groups to a reversal or a rebuild. It refuses a principal that may
-// not list the ACLs, because a DENY could then hide a topic, a group or an open transaction unnoticed.
-func (m *mirror) listTargetGroups(ctx context.Context) (map[string]listedGroup, error) {
-	_, err := m.target.describeACLs(ctx, probeName)
-	if denied(err) {
-		err = m.unlessWaived("access", "mirror/target/cluster",
-			fmt.Errorf("%w; without it, an ACL may hide a topic, a group or an open transaction", err))
-		if err == nil {
-			err = m.target.checkDescribesAnyGroup(ctx)
-		}
+// checkFormerTopics looks up the topics that the new primary has mirrored from the former one.
+func (in *inspection) checkFormerTopics(ctx context.Context) []Check {
+	return in.target.checkRecordedTopics(ctx, in.theirs.state, []string{in.s.targetCluster}, in.selection)
+}
+
+func (in *inspection) checkFormerPatterns(ctx context.Context) (checks []Check) {
+	patterns, err := in.target.hiddenTopics(ctx, in.selection)
+	for _, pattern := range patterns {
+		checks = append(checks, in.hiddenOnTarget("topic/"+pattern, "topic "+pattern, "topics that it cannot see stay open"))
 	}
-	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+	return append(checks, unlessDenied("access", "mirror/*", err)...)
+}
+
+func (in *inspection) checkTargetACLs(ctx context.Context) []Check {
+	err := retry(ctx, in.target.Timeout, func() error {
+		_, err := in.target.describeACLs(ctx, probeName)
+		return err
+	})
+	switch {
+	case err == nil || errors.Is(err, kerr.SecurityDisabled):
+		return nil
+	case denied(err):
+		return []Check{in.hiddenOnTarget("cluster", "the cluster", "an ACL may hide a topic, a group or an open transaction")}
+	}
+	return []Check{unknown("access", "mirror/*", err)}
+}
+
+// hiddenOnTarget is lacksDescribe for a reversal, which shows no table, and whose target is the source of a switch.
+func (in *inspection) hiddenOnTarget(name, what, consequence string) Check {
+	c := lacksDescribe(in.target.Name, name, what, consequence)
+	c.Detail += "; --waive 'access:" + c.Name + "' accepts that"
+	return c
+}
+
+// listAllGroups is listGroups for a reversal or a rebuild, which must not miss a group.
+func (c *Cluster) listAllGroups(ctx context.Context) (map[string]listedGroup, error) {
+	if err := c.checkSeesAllGroups(ctx); err != nil {
 		return nil, err
 	}
-	return m.target.listGroups(ctx)
+	return c.listGroups(ctx)
 }
 
 // hiddenTopics returns the patterns of topics that a selection's patterns may match and that the principal may not

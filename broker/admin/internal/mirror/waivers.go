@@ -40,14 +40,6 @@ func waived(c Check, waivers []Waiver) bool {
 	return slices.ContainsFunc(waivers, func(w Waiver) bool { return w.covers(c) })
 }
 
-// unlessWaived returns the error of a check outside the verification table, with the waiver that accepts it.
-func (m *mirror) unlessWaived(kind, name string, err error) error {
-	if waived(Check{Kind: kind, Name: name}, m.Waivers) {
-		return nil
-	}
-	return fmt.Errorf("%w; --waive '%s:%s' accepts that", err, kind, name)
-}
-
 // waive changes the results of the differences that waivers cover.
 func waive(checks []Check, waivers []Waiver) {
 	for i, c := range checks {
