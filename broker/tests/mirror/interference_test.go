@@ -197,4 +197,6 @@ func TestCutoverNoticesNewLogs(t *testing.T) {
 		a.write("recreated", "new")
 	}))
 	wantError(t, err, "grown-1 from offset 0, recreated-0 from offset 0")
+	_, err = b.VerifyMirror(b.ctx, a.Client, admin.MirrorOptions{Topics: []string{"grown"}})
+	wantError(t, err, "partition 1 of the source has records")
 }

@@ -176,8 +176,12 @@ func compareCutOver(t *topic, e evidence) Check {
 	if t.source == nil {
 		return c
 	}
-	for i := range min(len(t.source.logs), len(t.target.logs)) {
-		source, target := t.source.logs[i], t.target.logs[i]
+	for i, source := range t.source.logs {
+		// The target has nothing of a partition that the source has added since.
+		var target partitionLog
+		if i < len(t.target.logs) {
+			target = t.target.logs[i]
+		}
 		last, compared := e.tails[source.partitionID]
 		if err := cmp.Or(t.source.err, source.err, target.err, last.err); err != nil {
 			return unknown("topic", t.name, err)
