@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
@@ -19,7 +20,7 @@ func TestTargetRefusesTheLastRecords(t *testing.T) {
 	wantError(t, err, "lacks the source's records from offset 0")
 }
 
-// The same holds if the target's error is retriable, and lasts until the timeout.
+// The same holds if the target's error is retriable, and lasts until the source is lost.
 func TestTargetLacksReplicasForTheLastRecords(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, harness.MemDir).StartAll()
@@ -30,7 +31,16 @@ func TestTargetLacksReplicasForTheLastRecords(t *testing.T) {
 	b.must(c.Brokers[0].AlterTopic("t", "min.insync.replicas=2"))
 	c.Brokers[2].Stop()
 	a.write("t", "last")
-	err := b.forceVerified(a)
+	err := b.forceUntil(a, "NOT_ENOUGH_REPLICAS", nil)
 	wantError(t, err, "lacks the source's records from offset 0")
 	wantError(t, err, "NOT_ENOUGH_REPLICAS")
+}
+
+// forceUntil forces a cutover from a source that is lost once a note contains a text, so that no timeout has to pass.
+func (s *site) forceUntil(source *site, note string, observe func(admin.MirrorStatus)) error {
+	var severed atomic.Bool
+	o := atNote(note, func() { severed.Store(true) })
+	o.Force, o.Observe = true, observe
+	_, err := s.Cutover(s.ctx, source.intercepted(func(string) bool { return !severed.Load() }), o)
+	return err
 }

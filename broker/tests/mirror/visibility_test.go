@@ -316,7 +316,7 @@ func TestHiddenTopicInForcedCutover(t *testing.T) {
 	a.hide("TOPIC", "late")
 	wantError(t, b.forceVerified(a), "access mirror/source/topic/late")
 	b.write("app-1", "open")
-	_, err := c.Cutover(c.ctx, a.Client, admin.MirrorOptions{Force: true, Observe: func(admin.MirrorStatus) { a.write("app-1", "busy") }})
+	err := c.forceUntil(a, "still receiving records", func(admin.MirrorStatus) { a.write("app-1", "busy") })
 	wantError(t, err, "access mirror/source/topic/late")
 }
 
