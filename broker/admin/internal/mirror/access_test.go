@@ -118,7 +118,9 @@ func TestWaivers(t *testing.T) {
 			{Kind: "access", Name: "group/g", Result: Differs}, {Kind: "access", Name: "*", Result: OK},
 		}
 		w, err := ParseWaiver(text)
-		waive(checks, []Waiver{w})
+		for i, c := range checks {
+			checks[i] = checkRow{severity: severities{fails}}.judge(c, forOnce, Options{Waivers: []Waiver{w}})
+		}
 		if got := fmt.Sprint([]string{checks[0].Result, checks[1].Result, checks[2].Result, checks[3].Result}, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -82,24 +81,11 @@ func (c *Cluster) openTransactions(ctx context.Context, topics []string) (open [
 	if err != nil {
 		return nil, c.wrap(err, what, "DESCRIBE on the transactional IDs")
 	}
-	m, err := c.metadata(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var partitions kadm.TopicsSet
-	for _, name := range topics {
-		for _, l := range cmp.Or(m.topics[name], &side{}).logs {
-			partitions.Add(name, l.index)
+	written, err := c.transactionsIn(ctx, topics)
+	for _, x := range written {
+		if id := x.producer.ProducerID; x.local() && !known[id] {
+			open, known[id] = append(open, fmt.Sprintf("that of producer %d", id)), true
 		}
 	}
-	producers, err := adm.DescribeProducers(ctx, partitions)
-	for _, p := range producers.SortedPartitions() {
-		err = cmp.Or(err, p.Err)
-		for id, x := range p.ActiveProducers {
-			if x.CurrentTxnStartOffset >= 0 && !batch.ProducerID(id).Foreign() && !known[id] {
-				open, known[id] = append(open, fmt.Sprintf("that of producer %d", id)), true
-			}
-		}
-	}
-	return open, c.wrap(err, what, "READ on the topics")
+	return open, err
 }

@@ -144,23 +144,12 @@ func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []rou
 }
 
 func (c *Cluster) deleteOffsets(ctx context.Context, group string, partitions []route) error {
-	req := kmsg.NewPtrOffsetDeleteRequest()
-	req.Group = group
-	for name, partitions := range byTopic(partitions) {
-		t := kmsg.OffsetDeleteRequestTopic{Topic: name}
-		for _, p := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p.index})
-		}
-		req.Topics = append(req.Topics, t)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	var set kadm.TopicsSet
+	for _, p := range partitions {
+		set.Add(p.topic, p.index)
 	}
-	resp, err := req.RequestWith(ctx, c)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			}
-		}
-	}
-	return c.wrap(err, "delete offsets of group "+group, "DELETE on group "+group)
+	deleted, err := kadm.NewClient(c.Client).DeleteOffsets(ctx, group, set)
+	return c.wrap(cmp.Or(err, deleted.Error()), "delete offsets of group "+group, "DELETE on group "+group)
 }

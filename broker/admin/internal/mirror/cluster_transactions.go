@@ -13,14 +13,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// orphan is an open transaction of another cluster's producer, in one partition.
-type orphan struct {
+// transaction is an open transaction in one partition.
+type transaction struct {
 	route
 	producer kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 }
 
-// orphans returns the open transactions of other clusters' producers in topics, in the order of their partitions.
-func (c *Cluster) orphans(ctx context.Context, topics []string) (all []orphan, err error) {
+// local reports whether the producer is this cluster's own.
+func (x transaction) local() bool { return !batch.ProducerID(x.producer.ProducerID).Foreign() }
+
+// orphans returns the open transactions of other clusters' producers in topics.
+func (c *Cluster) orphans(ctx context.Context, topics []string) ([]transaction, error) {
+	all, err := c.transactionsIn(ctx, topics)
+	return slices.DeleteFunc(all, transaction.local), err
+}
+
+// transactionsIn returns the open transactions that have records in topics, in the order of their partitions.
+func (c *Cluster) transactionsIn(ctx context.Context, topics []string) (all []transaction, err error) {
 	now, err := c.metadata(ctx)
 	if err != nil {
 		return nil, err
@@ -35,16 +44,18 @@ func (c *Cluster) orphans(ctx context.Context, topics []string) (all []orphan, e
 	}
 	var mu sync.Mutex
 	perLeader(routes, readBatch, func(leader int32, routes []route) {
-		found, failure := c.orphansOn(ctx, leader, routes)
+		found, failure := c.transactionsOn(ctx, leader, routes)
 		mu.Lock()
 		defer mu.Unlock()
 		all, err = append(all, found...), cmp.Or(err, failure)
 	})
-	slices.SortFunc(all, func(a, b orphan) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index)) })
+	slices.SortFunc(all, func(a, b transaction) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
+	})
 	return all, err
 }
 
-func (c *Cluster) orphansOn(ctx context.Context, leader int32, routes []route) (all []orphan, err error) {
+func (c *Cluster) transactionsOn(ctx context.Context, leader int32, routes []route) (all []transaction, err error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for name, routes := range byTopic(routes) {
 		t := kmsg.DescribeProducersRequestTopic{Topic: name}
@@ -61,8 +72,8 @@ func (c *Cluster) orphansOn(ctx context.Context, leader int32, routes []route) (
 		for _, p := range t.Partitions {
 			err = cmp.Or(err, c.wrap(kafka.Error(p.ErrorCode, p.ErrorMessage), "look for open transactions in "+t.Topic, "READ on topic "+t.Topic))
 			for _, x := range p.ActiveProducers {
-				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Foreign() {
-					all = append(all, orphan{route{partitionID: partitionID{t.Topic, p.Partition}, leader: leader}, x})
+				if x.CurrentTxnStartOffset >= 0 {
+					all = append(all, transaction{route{partitionID: partitionID{t.Topic, p.Partition}, leader: leader}, x})
 				}
 			}
 		}
@@ -93,7 +104,7 @@ func (c *Cluster) endOrphans(ctx context.Context, topics []string) error {
 }
 
 // abort must not precede the cutover: its marker would take an offset that the source may yet use.
-func (c *Cluster) abort(ctx context.Context, o orphan) error {
+func (c *Cluster) abort(ctx context.Context, o transaction) error {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: o.producer.ProducerID, ProducerEpoch: int16(o.producer.ProducerEpoch), CoordinatorEpoch: max(o.producer.CoordinatorEpoch, 0),

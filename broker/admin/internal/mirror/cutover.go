@@ -162,7 +162,7 @@ func schemasRestored(s *snapshot) bool {
 // opening is the result of mirror.open.
 type opening struct {
 	topics  []string // that accept producers now
-	aborted []orphan
+	aborted []transaction
 	adopted bool // the built-in schema registry has taken schemasTopic over
 	err     error
 }
@@ -204,7 +204,7 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		errs = append(errs, errors.New("run the command again to open the remaining topics"))
 	}
 	errs = append(errs, m.checkNotReplaced(ctx, s, o.topics))
-	o.aborted = slices.DeleteFunc(open, func(x orphan) bool { return failures[x.topic] != nil })
+	o.aborted = slices.DeleteFunc(open, func(x transaction) bool { return failures[x.topic] != nil })
 	o.err = errors.Join(append(errs, m.target.endOrphans(ctx, slices.Concat(o.topics, namesOf(s.with(actionNone)))))...)
 	return o
 }

@@ -100,8 +100,7 @@ func nextDifferences(earlier, found []Check, transientErrors int, waivers []Waiv
 		}
 		next = append(next, slices.DeleteFunc(slices.Clone(earlier), func(c Check) bool { return renewed[[2]string{c.Kind, c.Name}] })...)
 	}
-	waive(next, waivers)
-	return sortedDifferences(next)
+	return unwaived(next, waivers)
 }
 
 // report notes an error that concerns a part of a round. kind is that of the check which it keeps from passing.
@@ -170,8 +169,7 @@ func (m *mirror) publishDifferences(now time.Time) {
 			checks = append(checks, unknown(kind, "*", err))
 		}
 	}
-	waive(checks, m.Waivers)
-	checks = sortedDifferences(checks)
+	checks = unwaived(checks, m.Waivers)
 	for _, c := range checks {
 		if c.Err != nil {
 			m.progress.note(c.Detail)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 )
 
 // A switch's fence ends in one of two ways: some cutover opens the target's topic, or a switch that has failed lifts the fence.
@@ -74,7 +73,7 @@ func (m *mirror) mayOpen(topics []*topic) error {
 	if _, recent := m.store.intents(kindLifting, topics); recent {
 		return errLifted
 	}
-	return verdict(slices.DeleteFunc(m.unfinishedLift(topics), func(c Check) bool { return waived(c, m.Waivers) }))
+	return verdict(unwaived(m.unfinishedLift(topics), m.Waivers))
 }
 
 func (in *inspection) checkRollback(context.Context) []Check {

@@ -40,11 +40,7 @@ func waived(c Check, waivers []Waiver) bool {
 	return slices.ContainsFunc(waivers, func(w Waiver) bool { return w.covers(c) })
 }
 
-// waive changes the results of the differences that waivers cover.
-func waive(checks []Check, waivers []Waiver) {
-	for i, c := range checks {
-		if c.Result == Differs && waived(c, waivers) {
-			checks[i].Result = Waived
-		}
-	}
+// unwaived returns the sorted differences that no waiver covers.
+func unwaived(checks []Check, waivers []Waiver) []Check {
+	return slices.DeleteFunc(sortedDifferences(checks), func(c Check) bool { return waived(c, waivers) })
 }
