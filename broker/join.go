@@ -74,7 +74,8 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 				return local.handlers.Session(p)
 			}
 			return early.Session(p)
-		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
+		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory),
+		SendBufferBytes: o.config.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: o.config.Int("socket.receive.buffer.bytes")})
 	if x != nil {
 		x.Trust().Guard(o.server, o.calls.Dialer)
 	}
@@ -161,7 +162,7 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			},
 			Object: o.cluster.Lifecycle.Object,
 		},
-		Dialer: o.calls.Dialer,
+		Dialer: o.calls.Dialer, ReceiveBufferBytes: c.Int("replica.socket.receive.buffer.bytes"),
 		Target: func(id int32) transport.Target { return transport.TargetOf(store.Image().Registered[id]) },
 		BrokerEpoch: func() int64 {
 			if x := store.Image().Registered[node]; x != nil {

@@ -37,7 +37,9 @@ const (
 func (b *Broker) followState() {
 	var applied memory.Plan
 	divide := func() {
-		plan := b.memory.Holding(b.state.Used() + int64(b.server.Conns())*connectionBytes)
+		stats := b.server.Stats()
+		plan := b.memory.Holding(b.state.Used() + int64(stats.Conns)*connectionBytes)
+		b.server.SetBudget(plan.RequestsBeside(stats.SocketUsed), largestRequest(b.o.Config, plan))
 		if plan == applied {
 			return
 		}
@@ -45,7 +47,6 @@ func (b *Broker) followState() {
 			b.o.Logger.Info("clients' state and connections now take memory from requests in flight", "state_bytes", b.state.Used())
 		}
 		applied = plan
-		b.server.SetBudget(plan.Requests, largestRequest(b.o.Config, plan))
 		if b.o.OwnsProcess {
 			debug.SetMemoryLimit(plan.Heap)
 		}

@@ -38,6 +38,10 @@ func TestPackage(t *testing.T) {
 			shell(t, dir, `mkdir bin && cp "$1/streambus" bin && cp -r "$2/deploy" .`, testenv.Bin(t), testenv.Root())
 		case "write-error":
 			shell(t, dir, `CGO_ENABLED=0 go test -C "$1" -c -tags iouring,e2e -ldflags=-checklinkname=0 -o "$PWD/proof.test" ./engine/proof`, testenv.Root())
+		case "memory":
+			shell(t, dir, `mkdir bin && cp "$2/streambus" bin &&
+				CGO_ENABLED=0 go test -C "$1" -c -tags iouring,e2e -ldflags=-checklinkname=0 -o "$PWD/operations.test" ./broker/tests/operations`,
+				testenv.Root(), testenv.Bin(t))
 		case "upgrade":
 			shell(t, dir, `cp "$1"/*.deb "$2"/*.deb .`, dist, previousRelease(t, "1.2.3"))
 		default:

@@ -167,6 +167,12 @@ var brokerDefs = []Def{
 	{Name: "queued.max.request.bytes", Kind: Long, Default: "536870912", Lo: -1, Hi: maxInt64,
 		Doc:           "The maximum total size of in-flight requests, capped at half of the memory limit (of the container, the machine or GOMEMLIMIT). At the limit, the broker stops reading requests. -1, which is unlimited in Kafka, selects the default.",
 		DefaultReason: "Kafka has no limit by default, and can run out of memory."},
+	{Name: "socket.send.buffer.bytes", Kind: Int, Default: "-1", Importance: High, Lo: -1, Hi: maxInt32,
+		Doc:           "The send buffer (SO_SNDBUF) of accepted connections, up to net.core.wmem_max. With -1, the kernel sizes it.",
+		DefaultReason: "Kafka's fixed buffer limits a connection with a round-trip time of 100 ms to 1 or 2 MB/s."},
+	{Name: "socket.receive.buffer.bytes", Kind: Int, Default: "-1", Importance: High, Lo: -1, Hi: maxInt32,
+		Doc:           "The receive buffer (SO_RCVBUF) of accepted connections, up to net.core.rmem_max. With -1, the kernel and the broker size it. The broker shrinks it while all sockets hold more than an eighth of the memory limit.",
+		DefaultReason: "Kafka's fixed buffer limits a connection with a round-trip time of 100 ms to 1 or 2 MB/s."},
 	{Name: "socket.request.max.bytes", Kind: Int, Default: "104857600", Importance: High, Lo: 4 * kib, Hi: maxInt32,
 		Doc: "The maximum size of a request. The broker closes a connection that announces a larger one, whose request has more than 1,000,000 elements (topics, partitions and so on), or whose response would need more than an eighth of the memory limit. In a cluster, requests that change topics, settings, users or ACLs are forwarded to the controller and limited to 16 MiB, or to a 32nd of queued.max.request.bytes if that is set."},
 }

@@ -5,10 +5,12 @@ package operations
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,6 +123,52 @@ func TestPausedConsumersHoldBoundedMemory(t *testing.T) {
 	}
 	grown := g.anonymous(t) - before
 	if t.Logf("50 paused consumers hold %d MiB", grown>>20); grown > cgroupLimit/8 {
+		t.Fail()
+	}
+}
+
+// Consumers stop reading, and then send requests that the broker does not read. Only cgroup v2 charges those buffers, so
+// on v1 the test has only the broker's own count.
+func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
+	g, address := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
+	p := g.spawn(t, t.TempDir(), "http.listeners=http://"+address.String(), "queued.max.requests.per.connection=1")
+	harness.Dial(t, p.Endpoint).CreateTopic("t", 1)
+	request := harness.ProduceRequest("t", 0, harness.Batch(batch.NoProducerID, 0, 0, strings.Repeat("v", 900_000)))
+	produce := func() {
+		var resp wire.ProduceResponse
+		harness.Dial(t, p.Endpoint).Call(9, request, &resp)
+		if code := resp.Topics[0].Partitions[0].ErrorCode; code != wire.CodeNone {
+			t.Fatal(code)
+		}
+	}
+	var counted, charged float64
+	measure := func() bool {
+		_, text := harness.HTTPGet(t, address, "/metrics")
+		n, _ := strconv.ParseFloat(harness.Sample(t, text, "streambus_socket_memory_bytes"), 64)
+		counted = max(counted, n)
+		stat, err := os.ReadFile(string(g) + "/memory.stat")
+		harness.Must(t, err)
+		if m := regexp.MustCompile(`(?m)^sock (\d+)`).FindSubmatch(stat); m != nil {
+			n, _ = strconv.ParseFloat(string(m[1]), 64)
+			charged = max(charged, n)
+		}
+		return counted > 0
+	}
+	produce()
+	unread := make([]byte, 4<<20)
+	for range 150 {
+		c := harness.Dial(t, p.Endpoint)
+		for range 10 {
+			c.Send(11, harness.FetchRequest("t", 0, 0))
+		}
+		harness.Must(t, c.SetWriteDeadline(time.Now().Add(5*time.Millisecond)))
+		_, _ = c.Conn.Write(unread) // It ends when the buffers are full.
+		measure()
+	}
+	produce()
+	testenv.Eventually(t, "the broker has measured its sockets", measure)
+	t.Logf("the broker counted %.0f MiB, and the kernel charged %.0f MiB", counted/(1<<20), charged/(1<<20))
+	if max(counted, charged) > cgroupLimit/8*3 {
 		t.Fail()
 	}
 }

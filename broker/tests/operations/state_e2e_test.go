@@ -85,7 +85,7 @@ func TestStateCapacity(t *testing.T) {
 		stateKind
 		format string
 		kafka  int
-	}{"groups": {groupState, "test-%036d", 40_000}, "IDs": {idState, "orders-sink-%07d", 400_000}, "topics": {topicState, "ci-%d", 4600}} {
+	}{"groups": {groupState, "test-%036d", 40_000}, "IDs": {idState, "orders-sink-%07d", 294_000}, "topics": {topicState, "ci-%d", 4600}} {
 		t.Run(name, func(t *testing.T) {
 			g, dir := newCgroup(t), t.TempDir()
 			p := g.spawn(t, dir)

@@ -66,3 +66,9 @@ func (p Plan) Holding(bytes int64) Plan {
 	p.Requests = max(p.Requests-lacking, p.Limit/8)
 	return Divide(p.Limit, p.Sizes)
 }
+
+// RequestsBeside returns the budget of requests while the kernel's socket buffers hold so many bytes. Requests give way
+// to those too, down to a sixteenth of the limit.
+func (p Plan) RequestsBeside(socketBytes int64) int64 {
+	return max(p.Requests-socketBytes, min(p.Requests, p.Limit/16))
+}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // userTimeout is how long sent data may stay unacknowledged. By default the kernel retransmits for 15 minutes with
@@ -73,4 +75,9 @@ func setUserTimeout(c *net.TCPConn, d time.Duration) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = limitRetransmission(int(fd), d) })
 	}
+}
+
+// SetReceiveBuffer is sockets.SetBuffers for the receive buffer.
+func (c *Conn) SetReceiveBuffer(bytes int) (capped bool) {
+	return c.tcp != nil && sockets.SetBuffers(c.tcp, 0, bytes)
 }

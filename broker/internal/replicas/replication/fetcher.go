@@ -200,6 +200,9 @@ func (f *fetcher) connect(ctx context.Context) error {
 		return fmt.Errorf("address of broker %d is unknown", f.leader)
 	}
 	conn, err := f.manager.o.Dialer.Dial(ctx, leader)
+	if err == nil && conn.SetReceiveBuffer(f.manager.o.ReceiveBufferBytes) {
+		f.manager.o.Logger.Warn("the kernel caps replica.socket.receive.buffer.bytes; raise net.core.rmem_max, or set it to -1")
+	}
 	if err != nil {
 		return err
 	}

@@ -18,12 +18,13 @@ import (
 // Options configure a Manager. All but Plug are required.
 type Options struct {
 	Settings
-	Dialer       *transport.Dialer
-	Target       func(broker int32) transport.Target // zero if the address is unknown
-	BrokerEpoch  func() int64                        // this broker's current broker epoch
-	Disconnected func(broker int32, err error)       // a connection to a leader broke or could not be established
-	Connected    func(broker int32)                  // a connection to a leader was established
-	Plug         func() engine.Plug                  // makes the batches of a response share one flush
+	Dialer             *transport.Dialer
+	ReceiveBufferBytes int                                 // of each socket; 0 or less: autotuned
+	Target             func(broker int32) transport.Target // zero if the address is unknown
+	BrokerEpoch        func() int64                        // this broker's current broker epoch
+	Disconnected       func(broker int32, err error)       // a connection to a leader broke or could not be established
+	Connected          func(broker int32)                  // a connection to a leader was established
+	Plug               func() engine.Plug                  // makes the batches of a response share one flush
 
 	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.
 	BufferBytes int64

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // Reason explains why a broker is not ready, or is ready but degraded.
@@ -183,6 +184,9 @@ func (l limitListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if host := hostOf(c.RemoteAddr().String()); l.slots.TryAcquire(host) {
+			if tcp, ok := c.(*net.TCPConn); ok {
+				sockets.LimitUnsent(tcp, 64<<10) // An unread response must not sit in the kernel's memory.
+			}
 			return &limitConn{Conn: c, slots: l.slots, host: host}, nil
 		}
 		_ = c.Close() // nothing was sent or read

@@ -35,6 +35,7 @@ type conn struct {
 	active    atomic.Int64 // Server.Received at its last request, which orders connections by idleness
 	timeout   readDeadline
 	work      Work
+	socket    socketState
 	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
@@ -47,6 +48,7 @@ type conn struct {
 
 func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
 	c := &conn{s: s, listener: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
+	c.socket.tcp, _ = nc.(*net.TCPConn)
 	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.ip = tcp.IP.String()
 		if tcp.Zone != "" {
@@ -130,6 +132,9 @@ func (c *conn) closeNotify() {
 // close closes the connection immediately. It is idempotent and safe for concurrent use.
 func (c *conn) close() {
 	c.cancel(ErrClientGone)
+	if !c.stopped.Load() {
+		c.socket.discardUnsent()
+	}
 	_ = c.nc.Close() // it may be closed already
 }
 

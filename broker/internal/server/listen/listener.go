@@ -138,6 +138,7 @@ func (s *Server) accept(d *acceptor) {
 // admit starts serving a connection once its rate allows, or closes it if a limit is reached.
 func (s *Server) admit(d *acceptor, nc net.Conn) {
 	c := newConn(s, d, nc)
+	s.sizeBuffers(&c.socket)
 	switch delay, err := s.throttle(c); {
 	case err != nil:
 		s.refuse(c, err)

@@ -61,6 +61,9 @@ type Options struct {
 	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
 	OnRefused func(listener, ip, why string)
 	Refusals  *problem.Refusals // is told when a limit that all clients share is reached; may be nil
+
+	SocketBytes                         int64 // for the kernel's buffers of all connections; default: unlimited
+	SendBufferBytes, ReceiveBufferBytes int   // of each socket; default: autotuned
 }
 
 func (o *Options) defaults() {
@@ -100,6 +103,9 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	inline    atomic.Int32 // connections that wait for an inline response
 
+	socketBytes   atomic.Int64 // in the kernel's buffers, at the last sample
+	buffersCapped atomic.Bool  // already logged
+
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc
 
@@ -135,6 +141,9 @@ func Serve(listeners []Listener, o Options) *Server {
 	}
 	for _, d := range s.listeners {
 		s.wg.Go(func() { s.accept(d) })
+	}
+	if o.SocketBytes > 0 {
+		s.wg.Go(s.watchSockets)
 	}
 	return s
 }

@@ -8,6 +8,7 @@ type Stats struct {
 	CopiedBytes, SendfileBytes int64 // sent
 	BudgetUsed, BudgetBytes    int64 // memory for in-flight requests
 	BudgetWaiting              int   // connections waiting for memory
+	SocketUsed, SocketBytes    int64 // the kernel's buffers
 	Handshakes                 []Handshakes
 }
 
@@ -24,6 +25,7 @@ func (s *Server) Stats() Stats {
 		Accepted: s.Accepted.Load(), Refused: s.Refused.Load(), Panics: s.Panics.Load(),
 		ReceivedBytes: s.Received.Load(), CopiedBytes: s.Sent.CopiedBytes.Load(), SendfileBytes: s.Sent.SendfileBytes.Load(),
 	}
+	out.SocketUsed, out.SocketBytes = s.socketBytes.Load(), s.o.SocketBytes
 	u := s.budget.usage()
 	out.BudgetUsed, out.BudgetBytes, out.BudgetWaiting = u.Used, u.Size, u.Waiting
 	for _, d := range s.listeners {

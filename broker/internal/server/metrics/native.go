@@ -82,6 +82,8 @@ func (e *emitter) listener(r *Sources) {
 	e.num("streambus_request_memory_bytes", float64(s.BudgetUsed))
 	e.num("streambus_request_memory_limit_bytes", float64(s.BudgetBytes))
 	e.num("streambus_request_memory_waiting", float64(s.BudgetWaiting))
+	e.num("streambus_socket_memory_bytes", float64(s.SocketUsed))
+	e.num("streambus_socket_memory_limit_bytes", float64(s.SocketBytes))
 	if r.Responses != nil {
 		m := r.Responses.Stats()
 		e.num("streambus_response_memory_bytes", float64(m.Used))

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package sockets
+
+import "net"
+
+// MemoryOf returns zeros.
+func MemoryOf(*net.TCPConn) Memory { return Memory{} }
+
+// InfoOf returns zeros.
+func InfoOf(*net.TCPConn) Info { return Info{} }
+
+// LimitUnsent does nothing.
+func LimitUnsent(*net.TCPConn, int64) {}
+
+// LimitReceived does nothing.
+func LimitReceived(*net.TCPConn, int64) {}
+
+// Autotune does nothing.
+func Autotune(*net.TCPConn) {}
