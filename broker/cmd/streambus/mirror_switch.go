@@ -17,8 +17,8 @@ current primary, which must be a StreamBus cluster. Stop the consumers first. Pr
 their records with POLICY_VIOLATION from the fence on, and the standby gets every record that was acknowledged.
 
 The command checks both clusters, fences the primary's topics, waits for their open transactions, cuts over, and reverses the
-former primary. The schema registry moves too. If it fails before it has opened a topic, it lifts the fence. After any other
-interruption, the same command finishes the switch.
+former primary. The schema registry moves too. If it fails before it has opened a topic, it lifts the fence, provided that
+the standby confirms that nothing else opens the topics. After any other interruption, the same command finishes the switch.
 
 Do not let a supervisor restart the command with --follow: it would undo a later switch.`,
 		Example: `  streambus mirror switch --from primary-1:9092 --quotas --rehearse   # while the clients still run
