@@ -33,11 +33,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-release test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -104,6 +104,11 @@ test-nightly: export TEST_NIGHTLY := 1
 test-nightly: TIMEOUT := 3h
 test-nightly: test-programs ## both tiers with fresh seeds and large sizes, and a cluster of mixed versions; PACKAGES=./...
 	$(TESTED) -tags $(TAGS),e2e $(TEST) $(or $(PACKAGES),./...)
+
+.PHONY: test-release
+test-release: export TEST_NIGHTLY := 1
+test-release: build ## compare the operator's commands with those of the last release, which it builds from the git history
+	$(TESTED) -tags $(TAGS),e2e $(TEST) -run '^TestCommandsOfTheLastRelease$$' ./broker/tests/operations
 
 .PHONY: test-often
 test-often: TIMES ?= 100

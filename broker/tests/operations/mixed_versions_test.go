@@ -30,6 +30,8 @@ import (
 // releases are the commits from which a rolling upgrade must work. The first has no schema registry.
 var releases = []string{"dc86f5ea", "b95aee68", "6892f369", "e08eeefc"}
 
+func lastRelease() string { return releases[len(releases)-1] }
+
 // releasedProgram returns the streambus binary of a release: the one that TEST_BINARY_ and the commit name, or in a nightly
 // run one built from the git history. Otherwise it skips the test.
 func releasedProgram(t *testing.T, release string) string {
