@@ -13,8 +13,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
@@ -25,10 +25,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
@@ -43,8 +43,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
@@ -58,15 +58,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # TestMixedVersions builds earlier releases from the history
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
-      - run: sudo -E env "PATH=$PATH" .ci/install e2e stores kubernetes
+      - run: sudo .ci/install micromamba
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients stores kubernetes
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
   # Every case of the package and the image, with static programs as in a release.
@@ -82,14 +82,14 @@ jobs:
       CGO_ENABLED: 0
       GUEST: ${{ matrix.guest }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the upgrade case packages an earlier release
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install platforms containers
       - run: sudo -E env "PATH=$PATH" make test-platforms TEST_NIGHTLY=1 STRICT=1
 
@@ -98,8 +98,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
@@ -110,12 +110,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 355
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: >-
           sudo -E env "PATH=$PATH" make crash CRASH_STATES=200000 LACKS=20000 KILLS=1000 POWERCUTS=20 FILLS=20
@@ -130,12 +130,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
       - if: matrix.peer == 'cluster'
@@ -148,12 +148,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/install micromamba
       - run: .ci/install integrations
       - run: make test-integrations
 
@@ -161,12 +161,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
-      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-docs
 
@@ -174,13 +174,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
         with:
           go-version: 1.26.x
           check-latest: true
       - run: make demo
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: demo-results

@@ -15,5 +15,5 @@ if ! command -v java >/dev/null || ! command -v mvn >/dev/null; then
 fi
 echo "fetching Apache Kafka's jars"
 rm -rf "$jars" # another version's jars must not stay on the class path
-mvn -q -B -f "$here/kafka.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$jars"
+mvn -q -B --strict-checksums -f "$here/kafka.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$jars"
 echo "$sum" >"$jars/.made"

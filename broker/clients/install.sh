@@ -37,7 +37,7 @@ fetch() {
 		grep -m1 -iE 'error|not found|no such' "$dest/$name.log" >"$dest/$name.why" || echo "see $name.log" >"$dest/$name.why"
 	fi
 }
-jars() { mvn -q -B -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
+jars() { mvn -q -B --strict-checksums -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
 venv() { python3 -m venv . && bin/pip install -q -r "$1"; }
 npms() { cp "$here/node/package.json" . && npm install --no-audit --no-fund; }
 gomod() { (cd "$here/sarama" && go build -o "$dest/sarama/sarama" .); }
