@@ -159,11 +159,15 @@ func (in *installation) awaitHealthy(program string) {
 	})
 }
 
+func (m *machine) get(t *testing.T, path string) string {
+	_, body := harness.HTTPGet(t, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(m.http)), path)
+	return body
+}
+
 // scrape returns a broker's samples by their series, such as name{label="value"}.
 func (m *machine) scrape(t *testing.T) map[string]string {
-	_, body := harness.HTTPGet(t, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(m.http)), "/metrics")
 	samples := map[string]string{}
-	for line := range strings.Lines(body) {
+	for line := range strings.Lines(m.get(t, "/metrics")) {
 		if space := strings.LastIndexByte(line, ' '); strings.HasPrefix(line, "streambus_") {
 			samples[line[:space]] = strings.TrimSpace(line[space:])
 		}
