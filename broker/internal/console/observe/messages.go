@@ -30,8 +30,8 @@ type Report struct {
 	Omitted     int            `json:"Omitted,omitzero"` // connections beyond maxConnectionRows
 	Refusals    []Refusal      `json:"Refusals,omitzero"`
 	Load        []Load         `json:"Load,omitzero"`
-	Loading     bool           `json:"Loading,omitzero"` // a group coordinator is loading, so Groups may be incomplete
-	GroupsCut   bool           `json:",omitempty"`       // Groups lacks some, for lack of memory
+	Loading     bool           `json:"Loading,omitzero"`   // a group coordinator is loading, so Groups may be incomplete
+	GroupsCut   bool           `json:"GroupsCut,omitzero"` // Groups lacks some, for lack of memory
 }
 
 // Window selects the samples of a Series. The zero Window is one point: the latest sample.
