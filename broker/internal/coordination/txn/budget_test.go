@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -127,5 +129,19 @@ func TestEstimatesCoverTheHeap(t *testing.T) {
 	defer c.Close()
 	if heap, estimate := (testenv.LiveHeap()-before)/ids, budget.Used()/ids; heap > estimate {
 		t.Errorf("an ID takes %d bytes, but is estimated as %d", heap, estimate)
+	}
+}
+
+func TestReclaimCountsDowntimeThatIsAcceptedLater(t *testing.T) {
+	var downtime atomic.Int64
+	c := new(fakeEnv).start(t, func(o *Options) {
+		o.Budget, o.Clock = newBudget(1000), clock.Func(func() time.Time { return time.Now().Add(time.Duration(downtime.Load())) })
+	})
+	defer c.Close()
+	initID(t, c, "old")
+	before := Reclaim(t.Context(), []*Coordinator{c}, 1)
+	downtime.Store(int64(72 * time.Hour))
+	if after := Reclaim(t.Context(), []*Coordinator{c}, 1); before != 0 || after != bytesOfID("old") {
+		t.Errorf("%d bytes are reclaimed before, and %d after", before, after)
 	}
 }

@@ -76,7 +76,7 @@ func (c *Coordinator) reclaimable(bytes int64) (chosen []namedIdleID) {
 		}
 	}
 	slices.SortFunc(ids, func(a, b namedIdleID) int {
-		return cmp.Or(cmp.Compare(held[b.holder], held[a.holder]), cmp.Compare(a.updated, b.updated))
+		return cmp.Or(cmp.Compare(held[b.holder], held[a.holder]), cmp.Compare(a.updatedMs, b.updatedMs))
 	})
 	for _, d := range ids {
 		if bytes > 0 && held[d.holder] > budget.Limit/protectedDivisor {

@@ -61,11 +61,21 @@ func (c *Coordinator) retire(e *entry) {
 // activate undoes retire. The caller holds c.mu, and then runs a step on the entry.
 func (c *Coordinator) activate(id string, d *idleID) *entry {
 	t := New(c.opts.Limits)
-	t.meta, t.fresh, t.holder, t.updated = d.meta(), false, d.holder.Value(), c.opened.Add(d.updated)
+	t.meta, t.fresh, t.holder, t.updated = d.meta(), false, d.holder.Value(), time.Now().Add(-c.age(d))
 	e := c.addEntry(id, t)
 	e.idCharge = d.charge(id)
 	delete(c.idle, id)
 	return e
+}
+
+// age returns for how long an ID has been idle. The Clock may accept downtime after the ID was loaded. That counts up to
+// minIdle, so that a broker that starts with a full budget can reclaim, but no further.
+func (c *Coordinator) age(d *idleID) time.Duration {
+	age := time.Since(c.opened) - d.updated
+	if age >= minIdle || c.opts.Expiration <= 2*minIdle {
+		return age
+	}
+	return max(age, min(c.opts.Clock.Age(time.UnixMilli(d.updatedMs)), minIdle))
 }
 
 type namedIdleID struct {
@@ -77,9 +87,8 @@ type namedIdleID struct {
 func (c *Coordinator) idleFor(age time.Duration) (all []namedIdleID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	latest := time.Since(c.opened) - age
 	for id, d := range c.idle {
-		if d.updated <= latest {
+		if c.age(d) >= age {
 			all = append(all, namedIdleID{id, d})
 		}
 	}
