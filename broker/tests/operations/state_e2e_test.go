@@ -7,6 +7,8 @@ import (
 	"net"
 	"os/exec"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
@@ -68,6 +70,19 @@ func (k stateKind) fill(c *harness.RawConn, format string, most int) (created in
 	return created
 }
 
+// flood is fill on many connections, which share their flushes.
+func (k stateKind) flood(t *testing.T, p *harness.Process, format string, most int) int {
+	const conns = 25
+	var created atomic.Int64
+	var wg sync.WaitGroup
+	for i := range rune(conns) {
+		c := harness.Dial(t, p.Endpoint)
+		wg.Go(func() { created.Add(int64(k.fill(c, format+string('a'+i), most/conns))) })
+	}
+	wg.Wait()
+	return int(created.Load())
+}
+
 // startCoordinators creates the topic "t", and waits until the coordinators serve.
 func startCoordinators(t *testing.T, p *harness.Process) *harness.RawConn {
 	c := harness.Dial(t, p.Endpoint)
@@ -89,7 +104,8 @@ func TestStateCapacity(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g, dir := newCgroup(t), t.TempDir()
 			p := g.spawn(t, dir)
-			n := x.fill(startCoordinators(t, p), x.format, 10*x.kafka)
+			startCoordinators(t, p)
+			n := x.flood(t, p, x.format, 10*x.kafka)
 			t.Logf("%d in %d MiB", n, g.anonymous(t)>>20)
 			if n < x.kafka {
 				t.Errorf("Kafka holds %d", x.kafka)
@@ -107,7 +123,7 @@ func TestFloodOfState(t *testing.T) {
 	careless := startCoordinators(t, p)
 	const endless = 100_000
 	memberState.fill(careless, "%03d", 1) // Its group exists before the budget is full.
-	ids := idState.fill(careless, "%030000d", endless)
+	ids := idState.flood(t, p, "%030000d", endless)
 	groups, members := groupState.fill(careless, "%02000d", endless), memberState.fill(careless, "%030000d", endless)
 	t.Logf("%d IDs, %d groups and %d members take %d MiB", ids, groups, members, g.anonymous(t)>>20)
 	if ids*30_000 < cgroupLimit/3 || max(ids, groups, members) == endless {
