@@ -71,6 +71,7 @@ type sim struct {
 	queued    int64
 	dirty     int64           // bytes in frames that await write-back
 	placed    map[uint64]bool // whether a log's last portion was
+	streaks   [1001]diskmodel.Streak
 }
 
 func newSim(seed uint64, actual, configured diskmodel.Limits, writeOnce int64) *sim {
@@ -160,7 +161,7 @@ func (s *sim) flush(group []Entry) (portions int) {
 			least = once
 		}
 		was := s.placed[log]
-		s.placed[log] = s.writeOnce >= 0 && n/counts[log] >= diskmodel.LeastBatch(s.writeOnce) && (n >= least.Begin || was && n >= least.Continued)
+		s.placed[log] = s.writeOnce >= 0 && n/counts[log] >= diskmodel.LeastBatch(s.writeOnce) && s.streaks[log].Places(least, n, was, s.now)
 		if s.placed[log] != was { // the segment's last page is read or written
 			ops++
 		}
@@ -213,7 +214,9 @@ func TestConfiguredLimitsPreventCongestion(t *testing.T) {
 func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
 	for _, logs := range []int{16, 200} {
 		s, load := newSim(1, cloudLimits, diskmodel.Limits{}, simWriteOnce), simLoad{rate: 80e6, logs: logs}
-		s.run(load, 8*time.Second)
+		if r := s.run(load, 45*time.Second); r.congested > 5*time.Second { // the estimate and its first two tests
+			t.Errorf("%d logs, at first: %+v", logs, r)
+		}
 		settled := s.model.Status()
 		r := s.run(load, 30*time.Second)
 		if now := s.model.Status(); !now.Estimated || now.Throughput < 100e6 || now.Throughput > 135e6 || now.Limits != settled.Limits {
@@ -227,21 +230,53 @@ func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
 			t.Errorf("%d logs, at a load that fits: %+v", logs, r)
 		}
 		s.now = s.now.Add(time.Hour)
-		if r := s.run(load, 5*time.Second); r.congested > 500*ms {
+		if r := s.run(load, 5*time.Second); r.congested > 600*ms {
 			t.Errorf("%d logs, an hour later: %+v", logs, r)
 		}
 	}
 }
 
-func TestAFastDiskIsNotTakenForASlowOne(t *testing.T) {
-	fast, load := diskmodel.Limits{Throughput: 2e9, IOPS: 100_000}, simLoad{rate: 80e6, logs: 200}
-	for slow, most := range map[time.Duration]time.Duration{600 * ms: 0, 4 * time.Second: 20 * time.Second} {
-		s := newSim(1, cloudLimits, diskmodel.Limits{}, simWriteOnce)
-		s.run(load, slow) // another program uses the disk
-		s.volume = simVolume{Limits: fast, latency: 300 * time.Microsecond}
-		r := s.run(load, 25*time.Second)
-		if now := s.model.Status(); r.planned > most || now.Throughput != 0 {
-			t.Errorf("after %v of a slow disk: %+v, %+v", slow, r, now)
+// No log waits for a turn five seconds after the disk can write the load twice again.
+func TestLatencyReturnsAfterCongestion(t *testing.T) {
+	disks := map[string]simVolume{
+		"fast":         {Limits: diskmodel.Limits{Throughput: 2e9, IOPS: 100_000}, latency: 300 * time.Microsecond},
+		"costly syncs": {Limits: diskmodel.Limits{Throughput: 480e6, IOPS: 4000}, latency: 5 * ms},
+	}
+	slowFor := func(d time.Duration) func(*sim, simLoad) {
+		return func(s *sim, l simLoad) {
+			healthy := s.volume
+			s.volume.Limits = cloudLimits
+			s.run(l, d)
+			s.volume = healthy
+		}
+	}
+	causes := map[string]func(*sim, simLoad){
+		"briefly slow": slowFor(2 * time.Second),
+		"slow":         slowFor(12 * time.Second),
+		"stall": func(s *sim, l simLoad) {
+			s.volume.bytesAt = s.now.Add(3 * time.Second)
+			s.run(l, 3*time.Second)
+		},
+		"burst": func(s *sim, l simLoad) {
+			l.rate = 300e6
+			s.run(l, 8*time.Second)
+		},
+	}
+	for disk, volume := range disks {
+		for cause, congest := range causes {
+			for _, load := range []simLoad{{rate: 100e6, logs: 16, batch: 32_000}, {rate: 60e6, logs: 200, batch: 64_000}, {rate: 140e6, logs: 200}, {rate: 100e6, logs: 1000}} {
+				s := newSim(1, volume.Limits, diskmodel.Limits{}, simWriteOnce)
+				s.volume = volume
+				before := s.run(load, time.Second)
+				congest(s, load)
+				s.run(load, 5*time.Second)
+				if cause == "slow" { // The lease has been renewed, as for a throttled disk.
+					s.run(load, 5*time.Second)
+				}
+				if r := s.run(load, 2*time.Second); r.planned > 0 || r.p50 > before.p50*13/10 {
+					t.Errorf("%s, %s, %+v: p50 went from %v to %v, with a plan for %v", disk, cause, load, before.p50, r.p50, r.planned)
+				}
+			}
 		}
 	}
 }

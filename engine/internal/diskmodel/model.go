@@ -1,11 +1,3 @@
-// Package diskmodel decides from a disk's throughput and IOPS which batches are written once, and how often.
-//
-// A batch that goes through the commit log costs its bytes twice, and shares one operation with its whole group. A placed
-// portion costs its bytes once, and an operation of its own. While the disk can write the load twice, only large portions
-// are placed and nothing waits. Above that, the model makes a plan (plan.go): the busiest logs are written once, and take
-// turns at the rate that the IOPS allow. Their portions grow while they wait, but the disk has no queue.
-//
-// The limits are configured, or else estimated (estimate.go). The package is pure: it has no clock, lock or I/O.
 package diskmodel
 
 import (
@@ -71,8 +63,7 @@ type Model struct {
 	queued       int64         // when the window began
 	fastest      time.Duration // of all groups
 	window       usage
-	history      history
-	estimate     estimate
+	lease        lease
 	syncCost     syncCost
 
 	recent, lasting demand // moving averages over loadTime and shareTime
@@ -116,6 +107,19 @@ func LeastBatch(writeOnce int64) int64 { return min(writeOnce/leastBatchDivisor,
 // page, so after a placed portion a smaller one will do.
 type Threshold struct{ Begin, Continued int64 }
 
+// Streak remembers when a log's portion last reached Threshold.Begin. Without it, one stall would leave a log of
+// medium-sized batches placed for good.
+type Streak struct{ reached time.Time }
+
+// Places reports whether a portion is large enough. continues says that the log's previous portion was placed.
+func (s *Streak) Places(t Threshold, bytes int64, continues bool, now time.Time) bool {
+	if bytes >= t.Begin {
+		s.reached = now
+		return true
+	}
+	return continues && bytes >= t.Continued && now.Sub(s.reached) < continuedTime
+}
+
 // Thresholds returns the threshold for a group of the given size, and the one for the logs that the plan writes once.
 func (m *Model) Thresholds(groupBytes int64, now time.Time) (others, once Threshold) {
 	others = Threshold{m.writeOnce, m.writeOnce / continuedDivisor}
@@ -137,8 +141,8 @@ func (m *Model) breakEven(now time.Time) (bytes int64, ok bool) {
 // limits completes the configured limits with the estimated ones.
 func (m *Model) limits(now time.Time) Limits {
 	l := m.configured
-	if l.Throughput == 0 {
-		l.Throughput = int64(m.estimate.throughput)
+	if l.Throughput == 0 && m.lease.valid() {
+		l.Throughput = int64(m.lease.throughput)
 	}
 	if l.IOPS == 0 && l.Throughput > 0 {
 		opBytes, _ := m.syncCost.bytes(now)
@@ -157,47 +161,54 @@ func (m *Model) Observe(g Group) bool {
 		m.syncCost.observe(g)
 	}
 	if g.Began.Sub(m.ended) > noticeAfter { // the load has paused
-		m.began, m.queued, m.window, m.history, m.limited = g.Began, 0, usage{}, history{}, 0
+		m.began, m.queued, m.window, m.lease.backlog, m.limited = g.Began, 0, usage{}, usage{}, 0
 		m.recent, m.lasting, m.status.Needed = demand{}, demand{}, 0
 		m.plan.end()
 	}
 	m.ended = g.Ended
-	m.window.add(usageOf(g, m.showsQueue(g)))
+	m.window.add(m.usageOf(g))
 	if m.window.took = g.Ended.Sub(m.began); m.window.took < window {
 		return false
 	}
-	m.endWindow(g.Queued-m.queued, g.Ended)
+	m.window.windows, m.window.growth = 1, g.Queued-m.queued
+	m.endWindow(g.Ended)
 	m.began, m.queued, m.window = g.Ended, g.Queued, usage{}
 	return true
 }
 
-// showsQueue reports whether a group is large or slow because it waited for the disk. A plan makes groups slower too.
-func (m *Model) showsQueue(g Group) bool {
+// usageOf returns what a group has asked of the disk. Its backlog is the time that the disk needs, at the group's speed,
+// for the group and the queue behind it. That counts as at least another group, because producers that wait for their
+// acknowledgements queue nothing.
+func (m *Model) usageOf(g Group) usage {
 	took := g.Ended.Sub(g.Began)
 	m.fastest = min(m.fastest, took)
-	return g.Bytes >= HeavyGroup || m.plan.interval == 0 && g.Bytes >= slowGroupBytes && took >= max(slowGroup, slowFactor*m.fastest)
+	u := usage{bytes: g.Bytes, large: g.Large, written: 2*g.Bytes - g.Placed + int64(g.Portions)*portionOverhead}
+	backlog := time.Duration(float64(took) * float64(g.Bytes+max(g.Queued, g.Bytes)) / float64(max(g.Bytes, 1)))
+	if g.Bytes+g.Queued >= backlogBytes && backlog >= max(backlogTime, backlogFlushes*m.fastest)+2*m.plan.cycle {
+		u.behind = took
+	}
+	return u
 }
 
-// endWindow takes the growth of the queue too, because the load is what arrives, not what the plan lets through.
-func (m *Model) endWindow(growth int64, now time.Time) {
+func (m *Model) endWindow(now time.Time) {
 	w := m.window
-	sample := demand{load: w.rate(max(w.bytes+growth, 0))}
-	if w.bytes > 0 {
-		sample.small = sample.load * float64(w.bytes-w.large) / float64(w.bytes)
-	}
+	sample := w.demand()
 	m.recent.follow(sample, w.took, loadTime)
 	m.lasting.follow(sample, w.took, shareTime)
 
-	m.history.push(w)
 	if m.configured.Throughput == 0 {
-		m.estimate.update(&m.history, m.plan.over)
+		m.lease.update(w, m.plan.over)
 	}
 	l := m.limits(now)
-	m.plan.update(l, m.recent, m.writeOnce, w.took)
+	ceiling := float64(l.Throughput)
+	if m.configured.Throughput == 0 && m.lease.valid() {
+		ceiling = m.lease.demand
+	}
+	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
 
 	s := Status{At: now, Limits: l, Estimated: m.configured.Throughput == 0 && l.Throughput > 0,
 		Interval: m.plan.interval, Load: int64(m.lasting.load)}
-	if _, n := m.history.congested(); m.plan.over || n >= congestedWindows {
+	if m.plan.over || w.backlogged() {
 		m.limited = min(m.limited+w.took, noticeAfter)
 	} else {
 		m.limited = max(m.limited-w.took, 0)

@@ -37,30 +37,3 @@ func TestTheThresholdFollowsTheCostOfASync(t *testing.T) {
 		t.Errorf("it is %d bytes with configured limits", begin(group, now))
 	}
 }
-
-// A throttled disk with a low latency always seems faster than it is.
-func TestConfirmedEstimatesAreTestedEverMoreRarely(t *testing.T) {
-	for _, c := range []struct {
-		busy time.Duration // of a window under a plan
-		want int           // tests in 2 hours
-	}{{window / 10, 3}, {window / 2, 1}} {
-		var e estimate
-		var h history
-		tests, queued := 0, 0
-		for range 2 * time.Hour / window {
-			planned := e.throughput > 0
-			u := usage{took: window, busy: c.busy, bytes: 10e6}
-			if !planned {
-				u.busy, u.twice, u.queued = window, 5e6, 10e6
-				queued++
-			}
-			h.push(u)
-			if e.update(&h, planned); planned && e.throughput == 0 {
-				tests++
-			}
-		}
-		if tests != c.want || queued != congestedWindows+tests*confirmingWindows || e.throughput != 120e6 {
-			t.Errorf("busy for %v: %d tests, %d windows with a queue, estimate %+v", c.busy, tests, queued, e)
-		}
-	}
-}

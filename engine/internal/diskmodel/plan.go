@@ -11,6 +11,7 @@ import (
 type plan struct {
 	over     bool          // the load is above that limit
 	interval time.Duration // between groups; 0: no log is written once
+	cycle    time.Duration // between two turns of a log
 	turns    float64       // portions per second, for all of those logs together
 
 	tracking bool // the load is near enough to the limit for logs to be worth keeping
@@ -69,19 +70,18 @@ func (m *Model) Turns(since time.Duration) int {
 }
 
 func (p *plan) end() {
-	p.over, p.tracking, p.interval = false, false, 0
+	p.over, p.tracking, p.interval, p.cycle = false, false, 0, 0
 	clear(p.logs)
 }
 
-// update makes the plan for the next window.
-func (p *plan) update(l Limits, d demand, writeOnce int64, took time.Duration) {
-	throughput := float64(l.Throughput)
-	if throughput == 0 || d.throughput() < trackAbove*throughput {
+// update makes the plan for the next window. ceiling is the demand that the disk cannot meet, or 0 if none is known.
+func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took time.Duration) {
+	if ceiling == 0 || d.throughput() < trackAbove*ceiling {
 		p.end()
 		return
 	}
-	p.tracking, p.interval = writeOnce >= 0, 0
-	p.over = d.throughput() > planAbove*throughput || p.over && d.throughput() > plannedShare*throughput
+	p.tracking, p.interval, p.cycle = writeOnce >= 0, 0, 0
+	p.over = d.throughput() > planAbove*ceiling || p.over && d.throughput() > plannedShare*ceiling
 	total, keep := 0.0, decay(took, shareTime)
 	for id, x := range p.logs {
 		x.bytes, x.batches, x.once = keep*x.bytes, keep*x.batches, x.once && p.over
@@ -125,5 +125,6 @@ func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
 	}
 	if chosen > 0 {
 		p.interval = max(time.Duration(min((chosen+groupOps)/(opsShare*iops), longest)*float64(time.Second)), 1)
+		p.cycle = max(p.interval, time.Duration(chosen/p.turns*float64(time.Second)))
 	}
 }

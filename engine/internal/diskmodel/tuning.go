@@ -24,6 +24,9 @@ const (
 	plannedDivisor    = 32 // gives the threshold of the logs that the plan writes once
 	leastBatchDivisor = 4  // gives the smallest mean size of placed batches, up to leastBatchBytes
 	leastBatchBytes   = 8 << 10
+
+	// continuedTime is how long the lower threshold outlasts a log's last large portion.
+	continuedTime = time.Second
 )
 
 // The plan (plan.go). Shares are of the disk's limits; the rest is left to checkpoints, reads and bursts.
@@ -53,33 +56,30 @@ const (
 	forgottenBatches = 0.1
 )
 
-// The throughput of a disk without configured limits (estimate.go).
+// The limits of a disk for which none are configured (lease.go).
 const (
-	// A group that is not heavy shows a queue if it has slowGroupBytes, and takes slowGroup and slowFactor times the
-	// disk's latency.
-	slowGroupBytes = 512 << 10
-	slowGroup      = 6 * time.Millisecond
-	slowFactor     = 4
-	// It is estimated when congestedWindows of the last historyWindows had a queue. One stall is too short for that.
-	historyWindows   = 16
-	congestedWindows = 10
-	// The first estimate needs at least one byte in twiceDivisor to be written twice. It is what the disk wrote, and at
-	// least firstShare of what the load wanted, because a congested disk also idles between its groups.
-	twiceDivisor = 8
-	firstShare   = 0.75
-	// backoff is the least that remains of the estimate when the queue returns under a plan. Its first onsetWindows do not
-	// count, because the disk is still behind, and each log's switch costs I/O.
-	backoff      = 0.85
-	onsetWindows = 8
+	// A queue is a backlog if it has backlogBytes, and takes the disk backlogTime and backlogFlushes of its fastest flushes.
+	backlogBytes   = 1 << 20
+	backlogTime    = 16 * time.Millisecond
+	backlogFlushes = 8
+	// A backlog that stands for backlogWindows starts a lease, unless it shrinks by one in shrinkDivisor of the flushed
+	// bytes, or fewer than one byte in smallDivisor is in batches that a plan could save a write.
+	backlogWindows = 8
+	shrinkDivisor  = 16
+	smallDivisor   = 8
+	// backoff is the least that remains of the throughput when a backlog stands in spite of the lease.
+	backoff = 0.85
 
-	// A test is due after the hold if groups are written fasterFactor times as fast as the estimate, and otherwise after
-	// rarely times the hold. confirmingWindows with a queue end it.
-	minHold           = 15 * time.Second
-	maxHold           = 24 * time.Hour
-	holdGrowth        = 16
-	fasterFactor      = 3
-	rarely            = 240
+	// A lease lasts for firstTerm. If the backlog returns for confirmingWindows, with a throughput that differs by at
+	// most confirmingShare, the next lasts termGrowth times as long.
+	firstTerm         = 2 * time.Second
+	termGrowth        = 8
+	longestTerm       = 20 * time.Minute
 	confirmingWindows = 2
+	confirmingShare   = 0.2
+	// refutedAfter is how long the disk must meet the demand before the backlog is forgotten. The second writes of a
+	// thousand logs begin only after some seconds.
+	refutedAfter = 4 * time.Second
 
 	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
 	// IOPS. Their bursts make syncs seem several times as costly as they are, so the measured cost replaces it only from
@@ -88,7 +88,7 @@ const (
 	seekBytes      = 384 << 10
 )
 
-// The cost of a sync (estimate.go).
+// The cost of a sync (synccost.go).
 const (
 	averaged = 16 // groups
 	// A group has few syncs if it has at least this many bytes for each. That also caps a measurement, so that one stall

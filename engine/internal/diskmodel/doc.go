@@ -1,0 +1,38 @@
+// Package diskmodel decides which batches are written once, and how often. It is pure: it has no clock, lock or I/O.
+//
+// # Two ways to write
+//
+// A batch that goes through the commit log costs its bytes twice, and shares one operation with its whole group. A placed
+// portion costs its bytes once, and an operation of its own. Writing twice has the lower latency, so while the disk can do
+// that, only large portions are placed and nothing waits. Above that, the model makes a plan (plan.go): the busiest logs are
+// written once, and take turns at the rate that the IOPS allow. Their portions grow while they wait, but the disk has no
+// queue. A turn can take a hundred times as long as a flush, so a needless plan is as bad as a missing one.
+//
+// # The feedback rule
+//
+// Configured limits say when a plan is needed. Without them there is one signal, the commit log's backlog, and one rule
+// (lease.go): a backlog that stands for a second grants a lease, under which that load, or a heavier one, gets a plan for
+// the throughput that the disk showed. When the lease expires, the load is written twice again. If the backlog returns at
+// the same throughput, the next lease is eight times as long. Otherwise the backlog is forgotten.
+//
+//	backlog stands ──▶ lease of 2 s ──▶ expires ──▶ no backlog: forgotten
+//	                        ▲              │
+//	                        └──── × 8 ◀────┘ the same backlog
+//
+// Three invariants follow:
+//
+//	M1  Nothing that happens under a plan extends a lease. A plan makes groups large and slow, and keeps the disk busy with
+//	    syncs, so any such evidence would confirm itself.
+//	M2  A lease does not apply to a lighter load than the one that had the backlog. Latency therefore returns as soon as a
+//	    burst, or the catching up after a stall, has ended, even if the throughput was underestimated.
+//	M3  A disk that was slow for some time keeps its plan for at most about eight times as long, and never beyond longestTerm.
+//
+// # Rejected designs
+//
+// A limit that rises steadily until the backlog returns, like a TCP window, would need no terms. But a batch's second write
+// comes up to seconds after its first, so every probe overshoots, and on a throttled volume the probes would set the p99.
+// The disk's utilization cannot replace the probes either: a throttled volume looks idle until it reaches its limit.
+//
+// The cost of a sync (synccost.go) is a measurement that starts no plan. It keeps small portions in the commit log on a disk
+// that seeks.
+package diskmodel
