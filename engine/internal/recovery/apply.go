@@ -23,7 +23,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if p.Refusal != nil {
 		return p.Refusal
 	}
-	a := applier{Plan: p, aside: newAside(p), open: map[uint64]*segment.Segment{}}
+	a := applier{Plan: p, aside: newAside(p), open: map[uint64]*replayWriter{}}
 	defer a.aside.close()
 	if err := a.prepare(); err != nil {
 		return err
@@ -37,9 +37,14 @@ func (p *Plan) Apply(ctx context.Context) error {
 		return err
 	}
 	for _, l := range p.Logs {
-		if err := a.finishLog(l); err != nil {
-			return err
+		if l.Dir != "" && l.Verdict == Remove {
+			if err := a.remove(l); err != nil {
+				return err
+			}
 		}
+	}
+	if err := eachLog(p.Logs, a.finishLog); err != nil {
+		return err
 	}
 	return a.writeCheckpoint()
 }
@@ -48,8 +53,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 type applier struct {
 	*Plan
 	aside *aside
-	open  map[uint64]*segment.Segment // the segment that replay last wrote to, by log
-	dirty []*segment.Segment          // all that it wrote to
+	open  map[uint64]*replayWriter // for the segment that replay last wrote to, by log
+	dirty []*segment.Segment       // all that it wrote to
 }
 
 // prepare creates what a data directory needs, and deletes unfinished logs, because their IDs may be reused.
@@ -124,6 +129,11 @@ func (a *applier) replayFrames(ctx context.Context) error {
 	if err == nil && read.End != a.framesEnd {
 		err = fmt.Errorf("%w: it was readable up to LSN %d, and then only up to LSN %d; check the disk", commit.ErrCorrupt, a.framesEnd, read.End)
 	}
+	for _, l := range a.Logs {
+		if w := a.open[l.State.ID]; w != nil && err == nil {
+			err = w.flush()
+		}
+	}
 	return errors.Join(err, segment.SyncAll(a.o.FS, a.dirty))
 }
 
@@ -136,15 +146,22 @@ func (a *applier) replayEntry(at commit.LSN, e *commit.Entry) error {
 		return a.aside.addBatch(l, e.Batch)
 	}
 	l.relocate(e)
-	seg := a.open[e.Log]
-	if seg == nil || seg.Base != e.Segment {
-		var err error
-		if seg, err = a.openSegment(l, e.Segment); err != nil {
+	w := a.open[e.Log]
+	if w == nil {
+		w = new(replayWriter)
+		a.open[e.Log] = w
+	}
+	if w.seg == nil || w.seg.Base != e.Segment {
+		if err := w.flush(); err != nil {
 			return err
 		}
-		a.open[e.Log], a.dirty = seg, append(a.dirty, seg)
+		seg, err := a.openSegment(l, e.Segment)
+		if err != nil {
+			return err
+		}
+		w.seg, a.dirty = seg, append(a.dirty, seg)
 	}
-	return seg.Write([][]byte{e.Batch}, e.Position)
+	return w.write(e.Batch, e.Position)
 }
 
 // openSegment opens a segment for writing, and creates it if it is missing. An offline log keeps its seals, as evidence.
@@ -201,11 +218,8 @@ func (a *applier) setAside() error {
 
 // finishLog makes a log's files durable, and ends them where the plan says.
 func (a *applier) finishLog(l *LogPlan) error {
-	if l.Dir == "" {
+	if l.Dir == "" || l.Verdict == Remove {
 		return nil
-	}
-	if l.Verdict == Remove {
-		return a.remove(l)
 	}
 	dir, s := a.o.logDir(l.Dir), l.State
 	if err := rewrite(dir, l.unsynced); err != nil {

@@ -3,11 +3,14 @@ package recovery
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/parallel"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -74,10 +77,11 @@ func (s *survey) evict() error {
 		return nil
 	}
 	e := evicter{s.o.FS, s.o.Dir}
-	for _, l := range s.byID {
+	parallel.Each(slices.Collect(maps.Values(s.byID)), concurrentLogs, func(l *LogPlan) error {
 		if l.Dir != "" {
 			l.notEvicted = e.log(l.Dir, l.from)
 		}
-	}
+		return nil
+	})
 	return e.commitLog()
 }

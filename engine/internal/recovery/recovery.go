@@ -20,12 +20,15 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"path"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/parallel"
 )
 
 // Options configures a recovery.
@@ -55,6 +58,24 @@ func (o *Options) file(name string) string       { return path.Join(o.Dir, name)
 // firstLSN is where a new commit log begins. It is above 0 so that LogState.LSN can also name a position before all
 // frames.
 const firstLSN = disk.PageSize
+
+// concurrentLogs is how many logs wait for the disk at once, so that their syncs share its flushes.
+const concurrentLogs = 16
+
+// eachLog calls f for several logs at once, and starts no further call after an error.
+func eachLog(logs []*LogPlan, f func(*LogPlan) error) error {
+	var failed atomic.Bool
+	return cmp.Or(parallel.Each(logs, concurrentLogs, func(l *LogPlan) error {
+		if failed.Load() {
+			return nil
+		}
+		err := f(l)
+		if err != nil {
+			failed.Store(true)
+		}
+		return err
+	})...)
+}
 
 // Survey reads a data directory, and returns the plan for its recovery. Corruption is part of the plan, not an error.
 // Errors: those of ctx, I/O errors, and an unsupported format.
