@@ -313,6 +313,20 @@ benchmark-compare: ## interleaved runs of this tree and the baseline, with a sig
 	@echo 'written: bin/compare/benchstat.txt'
 	@$(GO) run ./tools/benchreport compare -margin $(MARGIN) -detect $(DETECT) $(if $(value REMOVED),-removed '$(value REMOVED)') bin/compare/base.txt bin/compare/new.txt
 
+# RELEASE is the commit of the last release.
+RELEASE ?= e08eeefc
+
+.PHONY: benchmark-release
+benchmark-release: BENCHTIME ?= 1s
+benchmark-release: COUNT ?= 3
+benchmark-release: MIB ?= 3200
+benchmark-release: build ## latency and CPU against the last release, over rates and partition counts after a heavy load, about 15 minutes; fails on a regression; RELEASE=commit BENCHTIME=1s COUNT=3 MIB=3200 SETTLE=2.5s
+	@echo '== this tree against the release $(RELEASE), in interleaved rounds'
+	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive $(RELEASE) | tar -x -C "$$src" && \
+		$(GO) build -C "$$src" -trimpath -tags $(TAGS) -ldflags=$(LDFLAGS) -o $(CURDIR)/bin/streambus-release ./broker/cmd/streambus
+	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers .
+	@bin/peers -loads release -baseline bin/streambus-release -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) none
+
 # The profile targets profile the broker process under the load of BENCH.
 PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$
 PROFILE = mkdir -p bin/profiles && rm -f $(1) && $(GO) test -run '^$$' -bench '$(or $(value BENCH),$(PROFILED))' -benchtime 1x -timeout 10m ./bench -args -profile=$(CURDIR)/$(1) -profile.kind=$(2) -profile.seconds=$(or $(BENCHTIME),10) && \
@@ -474,7 +488,6 @@ lint-workflows: ## check .github/workflows with actionlint
 
 # apidiff exits 0 whatever it finds. It skips internal packages.
 .PHONY: lint-api
-lint-api: RELEASE ?= e08eeefc
 lint-api: ## check that the Go API is compatible with that of the last release, and list what it adds; RELEASE=commit
 	rm -rf bin/api && mkdir -p bin/api/release && git archive $(RELEASE) | tar -x -C bin/api/release
 	$(GO) build -modfile=tools/dev/go.mod -o bin/api/ golang.org/x/exp/cmd/apidiff

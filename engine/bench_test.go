@@ -156,7 +156,7 @@ func (c *writeCase) measure(b *testing.B) {
 	}
 }
 
-// variant is the same load on other logs of the same engine.
+// variant is the same load on other logs.
 type variant struct {
 	name string
 	load *load
@@ -174,6 +174,12 @@ func (c *writeCase) others(b *testing.B, e *engine.Engine, l *load) (out []varia
 	}
 	if c.cached {
 		add("page-cache", "cached", c.partitions, engine.LogOptions{Durability: engine.PageCache})
+	}
+	if c.way == "io=uring" {
+		// Separate cases run minutes apart, and the disk varies more than the two backends do.
+		e = backEnd("io=sync").open(b, b.TempDir(), new(counts))
+		settle(b, e)
+		add("system-calls", "bench", c.partitions, engine.LogOptions{Durability: c.durability})
 	}
 	return out
 }

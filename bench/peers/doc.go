@@ -17,6 +17,7 @@
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	sweep.go       latency against throughput, drawn by `loadscript sweep`; it runs only if -loads names it
 //	replicated.go  three brokers against three Kafka nodes; it runs only as -loads replicated
+//	release.go     a grid of rates and partition counts against -baseline; it runs only as -loads release
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
 //	bareserver.go  the baseline that adds the network to the device

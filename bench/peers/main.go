@@ -69,7 +69,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
-	optional := []string{codecsLoad, sweepLoad, replicatedLoad}
+	optional := []string{codecsLoad, sweepLoad, replicatedLoad, releaseLoad}
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+strings.Join(optional, ", "))
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
 	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
@@ -89,6 +89,9 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	if slices.Contains(p.loads, replicatedLoad) && (len(p.loads) > 1 || p.baseline != "") {
 		return nil, errors.New("the load replicated starts clusters of its own: run it without other loads and without -baseline")
+	}
+	if slices.Contains(p.loads, releaseLoad) && (len(p.loads) > 1 || p.baseline == "") {
+		return nil, errors.New("the load release compares two builds: run it without other loads, and name the older build with -baseline")
 	}
 	if slices.Contains(p.baselineLoads, historyLoad) || slices.Contains(p.baselineLoads, codecsLoad) {
 		return nil, errors.New("the loads history and codecs have no baseline: select the other build with -bin")
@@ -163,6 +166,9 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 			return err
 		}
 	}
+	if p.only(releaseLoad) {
+		return s.release(ctx, out)
+	}
 	measure := s.sustained
 	if p.only(replicatedLoad) {
 		measure = s.replicated
@@ -225,6 +231,8 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 		loads, warmUp = replicatedSettings, replicatedWarmUp
 	case p.only(sweepLoad):
 		loads = sweepSettings
+	case p.only(releaseLoad):
+		loads, warmUp = "steady loads of 16 KB batches with acks=all, and a consumer at the tail", "a bulk load precedes each partition count"
 	}
 	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", loads)
 	if p.fill {
