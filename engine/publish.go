@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"cmp"
+	"runtime"
+
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/parallel"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
@@ -44,12 +48,25 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 		t.enlist(s, group, 0)
 	}
 	t.e.writeBehind.add(t.portions)
-	for i := range t.portions {
-		if err := t.e.vol.Retry(never, t.portions[i].log.writeOut); err != nil {
+	if err := t.writeOutPortions(len(group)); err != nil {
+		return err
+	}
+	return t.syncByCount()
+}
+
+// writeOutPortions writes the pending batches of a group's logs. Large batches take the kernel longer to copy than they take
+// the connections to receive, so several goroutines write those.
+func (t *publisher) writeOutPortions(batches int) error {
+	write := func(s portion) error { return t.e.vol.Retry(never, s.log.writeOut) }
+	if len(t.portions) > 1 && t.bytes > int64(batches)*hotBytes {
+		return cmp.Or(parallel.Each(t.portions, min(runtime.GOMAXPROCS(0), maxUnloggedWriters), write)...)
+	}
+	for _, s := range t.portions {
+		if err := write(s); err != nil {
 			return err
 		}
 	}
-	return t.syncByCount()
+	return nil
 }
 
 // Flushed makes a group readable and notifies the observers (E1). Batches in the frame enter the write-behind queue;

@@ -25,6 +25,9 @@ const (
 // Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
 const minPlacedPortions, maxPlacedPortions = 16, 512
 
+// maxUnloggedWriters is how many goroutines write one unlogged group at most.
+const maxUnloggedWriters = 4
+
 // leastStagedEarly keeps tiny batches from taking a page each, however small Options.WriteOnceBytes is.
 const leastStagedEarly = disk.PageSize / 4
 

@@ -19,7 +19,18 @@ type waiter struct {
 
 // fits reports whether the queue has space for a batch of n bytes. The caller holds mu.
 func (c *Committer) fits(n int) bool {
+	if !c.logged() && n >= largeBatch && c.large >= unloggedLargeBytes {
+		return false
+	}
 	return c.queued == 0 || c.queued+int64(n) <= queueLimit(c.o.QueueBytes, n)
+}
+
+// largeBytes returns what a batch of n bytes adds to Committer.large.
+func largeBytes(n int) int64 {
+	if n < largeBatch {
+		return 0
+	}
+	return int64(n)
 }
 
 // awaitSpace returns when the caller may add n bytes to the queue, or the Committer has stopped. The caller holds mu.

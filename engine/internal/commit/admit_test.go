@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -38,4 +39,19 @@ func TestLargeBatchIsAdmittedUnderSteadyLoad(t *testing.T) {
 			t.Errorf("%d bytes are queued, want the %d of the admitted batch", got, large)
 		}
 	})
+}
+
+func TestAnUnloggedQueueHoldsFewLargeBatches(t *testing.T) {
+	c, full := &Committer{o: Options{QueueBytes: 64 << 20}}, errors.New("it would wait")
+	admit := func(n int) error { return c.Admit(n, func() error { return full }) }
+	if err := admit(2 * unloggedLargeBytes); err != nil {
+		t.Fatalf("a lone batch above the limit: %v", err)
+	}
+	if large, small := admit(largeBatch), admit(largeBatch-1); large != full || small != nil {
+		t.Errorf("behind it, a large batch gets %v and a smaller one %v", large, small)
+	}
+	c.Release(2 * unloggedLargeBytes)
+	if err := admit(largeBatch); err != nil {
+		t.Errorf("after its release: %v", err)
+	}
 }

@@ -80,6 +80,7 @@ type Committer struct {
 	space   sync.Cond // queued fell below QueueBytes, or closing or failed
 	queue   []Entry
 	queued  int64 // bytes admitted and not yet flushed
+	large   int64 // of queued: in large batches
 	waiting waiters
 	plugs   plugs
 	closing bool
@@ -254,6 +255,7 @@ func (c *Committer) Admit(n int, canceled func() error) error {
 		return err
 	}
 	c.queued += int64(n)
+	c.large += largeBytes(n)
 	return nil
 }
 
@@ -261,6 +263,7 @@ func (c *Committer) Admit(n int, canceled func() error) error {
 func (c *Committer) Release(n int) {
 	c.mu.Lock()
 	c.queued -= int64(n)
+	c.large -= largeBytes(n)
 	c.mu.Unlock()
 	c.space.Broadcast()
 }
@@ -528,9 +531,14 @@ func (c *Committer) publish(group []Entry) error {
 		return err
 	}
 	c.durable.Store(uint64(c.at))
+	var large int64
+	for i := range group {
+		large += largeBytes(len(group[i].Batch))
+	}
 	clear(group)
 	c.mu.Lock()
 	c.queued -= size
+	c.large -= large
 	c.reserveForOldest(size)
 	c.mu.Unlock()
 	c.space.Broadcast()

@@ -32,6 +32,13 @@ const (
 	tinyBatch = 4 << 10
 )
 
+// An unlogged queue takes batches of largeBatch or more only up to unloggedLargeBytes (admit.go). They gain nothing from a
+// larger group, and would leave the CPU's cache before they are written.
+const (
+	largeBatch         = 256 << 10
+	unloggedLargeBytes = 4 << 20
+)
+
 // HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
 const HeavyGroup = diskmodel.HeavyGroup
 
