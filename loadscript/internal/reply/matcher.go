@@ -4,9 +4,8 @@
 //	loadscript --request--> topic --> the user's application --> topic --reply--> loadscript
 //
 // A request is tracked from its send until the timeout after its intended send time. In that window the first reply
-// with its ID answers it, and further ones are repeats. A request without a reply by then is missing, and a reply that
-// finds no tracked request is unmatched. Memory therefore depends on rate × timeout, never on the length of the run,
-// and it has a fixed limit.
+// with its ID answers it, and a request without a reply by then is missing. Further replies are repeats, also after the
+// timeout (history.go), and any other reply is unmatched. Memory has a fixed limit, whatever the length of the run.
 package reply
 
 import (
@@ -119,6 +118,7 @@ type Matcher struct {
 	order    []ID           // the keys of requests, oldest first
 	probes   map[ID]int     // unanswered probes
 	saved    int            // bytes in all requests
+	history  history
 	started  bool
 	result   Result
 }
@@ -166,7 +166,7 @@ func (m *Matcher) Request(r Request, now int64) ID {
 	defer m.mu.Unlock()
 	m.expire(now)
 	if len(m.order) >= m.limit && m.requests[m.order[0]].state != pending {
-		m.removeOldest() // a repeat of its reply would now count as unmatched
+		m.removeOldest()
 	}
 	switch earlier, reused := m.requests[key]; {
 	case r.Filtered && (len(id) == 0 || reused):
@@ -257,13 +257,18 @@ func (m *Matcher) match(reply *Reply, now int64) (_ request, first bool) {
 	key := m.hash(reply.ID)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch r, tracked := m.requests[key]; {
+	r, tracked := m.requests[key]
+	if !tracked {
+		r.state = answered
+		r.slot, tracked = m.history.find(key)
+	}
+	switch {
 	case len(reply.ID) == 0:
 		m.result.Anonymous++
 	case m.probes[key] > 0:
 		m.probes[key]--
 	case !m.started:
-	case !tracked || r.state == cancelled || now-r.intended > m.timeout:
+	case !tracked || r.state == cancelled || (r.state != answered && now-r.intended > m.timeout):
 		m.result.Unmatched++
 	case r.state == answered:
 		m.result.Slots[r.slot].Repeated++
@@ -295,7 +300,11 @@ func (m *Matcher) expire(now int64) {
 
 func (m *Matcher) removeOldest() {
 	key := m.order[0]
-	if r := m.requests[key]; r.state == pending {
+	m.history.remove(key)
+	switch r := m.requests[key]; r.state {
+	case answered:
+		m.history.add(key, r.slot)
+	case pending:
 		m.result.Slots[r.slot].Missing++
 		if list := &m.result.Examples.Missing; r.slot > 0 && len(*list) < maxExamples {
 			*list = append(*list, fmt.Sprintf("the request %s, due at %s, got no reply within %s", quote([]byte(r.saved[:r.idLength])),
