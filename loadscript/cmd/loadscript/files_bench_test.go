@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -31,11 +32,24 @@ var fileMB = flag.Int("file-mb", 200, "size of the files of BenchmarkFiles")
 //	cpu-us/record  its CPU time, including the check of the file and the verification
 func BenchmarkFiles(b *testing.B) {
 	dir, records := b.TempDir(), *fileMB*1000
-	c, err := cluster.Start(b.Context(), cluster.Options{Binary: testenv.Program(b, "streambus"), Log: filepath.Join(dir, "broker.log")})
-	if err != nil {
-		b.Fatal(err)
+	// Each load gets a new broker, so that none pays for the deletion of its predecessor's records.
+	var c *cluster.Cluster
+	restart := func(b *testing.B) {
+		if c != nil {
+			c.Stop()
+		}
+		syscall.Sync()
+		var err error
+		c, err = cluster.Start(context.Background(), cluster.Options{Binary: testenv.Program(b, "streambus"), Log: filepath.Join(dir, "broker.log")})
+		if err != nil {
+			b.Fatal(err)
+		}
 	}
-	defer c.Stop()
+	defer func() {
+		if c != nil {
+			c.Stop()
+		}
+	}()
 	loadscript := func(b *testing.B, script string, args ...string) []byte {
 		cmd := exec.CommandContext(b.Context(), testenv.Program(b, "loadscript"), append(args, "--brokers", c.Addrs()[0])...)
 		var stderr strings.Builder
@@ -51,12 +65,14 @@ func BenchmarkFiles(b *testing.B) {
 		return out
 	}
 	send := func(b *testing.B, flow string) (rate float64) {
+		restart(b)
 		script := fmt.Sprintf("t = topic('copy', partitions = 6)\nscenario('s', %s, executor = records(%d))", flow, records)
 		var res report.Results
 		err := json.Unmarshal(loadscript(b, script, "run", "-", "--format", "json"), &res)
 		if err != nil || res.Scenarios[0].Totals.Acked != int64(records) {
 			b.Fatal(err, res.Verdict)
 		}
+		b.Logf("%s: %.0f records/s", flow, res.Scenarios[0].Totals.AckedRate)
 		return res.Scenarios[0].Totals.AckedRate
 	}
 	compare := func(b *testing.B, flow string) {

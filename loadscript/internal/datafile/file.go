@@ -24,6 +24,9 @@ func NewFile(path string, info fs.FileInfo) File {
 	return File{path, info.Size(), info.ModTime().UnixNano()}
 }
 
+// prefetchDistance is how many reads the disk works ahead of a reader.
+const prefetchDistance = 32
+
 // ReadAt implements io.ReaderAt. It fails once the file has changed.
 func (f File) ReadAt(p []byte, at int64) (int, error) {
 	file, err := os.Open(f.Path)
@@ -32,6 +35,8 @@ func (f File) ReadAt(p []byte, at int64) (int, error) {
 	}
 	defer file.Close()
 	n, err := file.ReadAt(p, at)
+	// The kernel tracks sequential reads by descriptor, so it does not read far ahead for a new one.
+	prefetch(file, at+prefetchDistance*int64(n), 2*int64(len(p)))
 	if info, statErr := file.Stat(); statErr != nil || NewFile(f.Path, info) != f {
 		return 0, errors.New("the file has changed while loadscript was using it")
 	}
