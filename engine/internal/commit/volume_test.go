@@ -230,7 +230,7 @@ func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
 			t.Errorf("%d logs, at a load that fits: %+v", logs, r)
 		}
 		s.now = s.now.Add(time.Hour)
-		if r := s.run(load, 5*time.Second); r.congested > 600*ms {
+		if r := s.run(load, 5*time.Second); r.congested > 500*ms {
 			t.Errorf("%d logs, an hour later: %+v", logs, r)
 		}
 	}
@@ -270,8 +270,8 @@ func TestLatencyReturnsAfterCongestion(t *testing.T) {
 				before := s.run(load, time.Second)
 				congest(s, load)
 				s.run(load, 5*time.Second)
-				if cause == "slow" { // The lease has been renewed, as for a throttled disk.
-					s.run(load, 5*time.Second)
+				if cause == "slow" { // The lease has been renewed, as for a throttled disk (M3).
+					s.run(load, 12*time.Second)
 				}
 				if r := s.run(load, 2*time.Second); r.planned > 0 || r.p50 > before.p50*13/10 {
 					t.Errorf("%s, %s, %+v: p50 went from %v to %v, with a plan for %v", disk, cause, load, before.p50, r.p50, r.planned)

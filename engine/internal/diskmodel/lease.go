@@ -39,6 +39,7 @@ func (u usage) draining() bool { return shrinkDivisor*u.growth < -u.bytes }
 // meanwhile, and for how long plans may rely on that.
 type lease struct {
 	demand, throughput float64 // bytes per second; 0: no backlog is remembered
+	margin             float64 // what plans leave unused of the throughput, because the backlog has outlasted them
 
 	term     time.Duration // of the latest grant
 	left     time.Duration // of the term; it runs only while a plan relies on the lease
@@ -74,25 +75,30 @@ func (l *lease) update(w usage, applied bool) {
 	l.stalled = w.backlogged()
 }
 
-// judge acts on a backlog that has stood for long enough. That takes less time if it confirms the previous one.
+// judge acts on a backlog that has stood for long enough. That takes less time if it confirms an expired lease.
 func (l *lease) judge(applied bool) {
 	b := l.backlog
 	wrote, d := b.rate(b.written), b.demand()
-	confirms := !applied && b.windows >= confirmingWindows && math.Abs(wrote-l.throughput) <= confirmingShare*l.throughput
-	if !confirms && b.windows < backlogWindows {
+	shown := max(wrote, leastShare*b.rate(2*b.bytes-b.large))
+	confirms := math.Abs(shown-l.throughput) <= confirmingShare*l.throughput
+	needed := backlogWindows
+	if confirms && !applied && !l.valid() {
+		needed = confirmingWindows
+	}
+	if b.windows < needed {
 		return
 	}
 	l.backlog = usage{}
 	switch {
 	case b.draining() || smallDivisor*d.small < d.load:
 	case applied:
-		l.throughput = max(wrote, backoff*l.throughput)
+		l.margin = l.throughput - max(wrote, backoff*(l.throughput-l.margin))
 	case confirms && l.valid():
 		l.demand = min(l.demand, d.throughput())
 	case confirms:
 		term := min(termGrowth*l.term, longestTerm)
-		*l = lease{demand: d.throughput(), throughput: (wrote + l.throughput) / 2, term: term, left: term}
+		*l = lease{demand: min(l.demand, d.throughput()), throughput: max(shown, l.throughput), term: term, left: term}
 	default:
-		*l = lease{demand: d.throughput(), throughput: wrote, term: firstTerm, left: firstTerm}
+		*l = lease{demand: d.throughput(), throughput: shown, term: firstTerm, left: firstTerm}
 	}
 }

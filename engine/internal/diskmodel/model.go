@@ -124,7 +124,12 @@ func (s *Streak) Places(t Threshold, bytes int64, continues bool, now time.Time)
 func (m *Model) Thresholds(groupBytes int64, now time.Time) (others, once Threshold) {
 	others = Threshold{m.writeOnce, m.writeOnce / continuedDivisor}
 	if even, ok := m.breakEven(now); ok && groupBytes >= HeavyGroup {
-		least := min(max(even, m.writeOnce/heavyDivisor), m.writeOnce)
+		// Small portions can be so slow to place that they sustain the backlog which has formed them (M1).
+		floor := m.writeOnce / heavyDivisor
+		if m.plan.over {
+			floor = m.writeOnce / overloadDivisor
+		}
+		least := min(max(even, floor), m.writeOnce)
 		others = Threshold{least, least / 2}
 	}
 	return others, Threshold{m.writeOnce / plannedDivisor, m.writeOnce / plannedDivisor}
@@ -200,11 +205,7 @@ func (m *Model) endWindow(now time.Time) {
 		m.lease.update(w, m.plan.over)
 	}
 	l := m.limits(now)
-	ceiling := float64(l.Throughput)
-	if m.configured.Throughput == 0 && m.lease.valid() {
-		ceiling = m.lease.demand
-	}
-	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
+	m.replan(l, w)
 
 	s := Status{At: now, Limits: l, Estimated: m.configured.Throughput == 0 && l.Throughput > 0,
 		Interval: m.plan.interval, Load: int64(m.lasting.load)}
@@ -223,4 +224,17 @@ func (m *Model) endWindow(now time.Time) {
 		}
 	}
 	m.status = s
+}
+
+// replan makes the plan for the window after w.
+func (m *Model) replan(l Limits, w usage) {
+	ceiling := float64(l.Throughput)
+	if m.configured.Throughput == 0 && m.lease.valid() {
+		ceiling, l.Throughput = m.lease.demand, int64(m.lease.throughput-m.lease.margin)
+		// The lease's demand lies above the disk's limit, so a backlog would form while the average approaches it.
+		if !m.plan.over && w.demand().throughput() > planAbove*ceiling {
+			m.recent = w.demand()
+		}
+	}
+	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
 }

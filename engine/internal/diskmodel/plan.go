@@ -10,6 +10,7 @@ import (
 // plan says which logs are written once while the disk cannot write the load twice.
 type plan struct {
 	over     bool          // the load is above that limit
+	below    int           // consecutive windows with a load that needs no plan
 	interval time.Duration // between groups; 0: no log is written once
 	cycle    time.Duration // between two turns of a log
 	turns    float64       // portions per second, for all of those logs together
@@ -76,12 +77,16 @@ func (p *plan) end() {
 
 // update makes the plan for the next window. ceiling is the demand that the disk cannot meet, or 0 if none is known.
 func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took time.Duration) {
-	if ceiling == 0 || d.throughput() < trackAbove*ceiling {
+	p.below++
+	if d.throughput() > plannedShare*ceiling {
+		p.below = 0
+	}
+	p.over = d.throughput() > planAbove*ceiling || p.over && p.below < endingWindows
+	if ceiling == 0 || !p.over && d.throughput() < trackAbove*ceiling {
 		p.end()
 		return
 	}
 	p.tracking, p.interval, p.cycle = writeOnce >= 0, 0, 0
-	p.over = d.throughput() > planAbove*ceiling || p.over && d.throughput() > plannedShare*ceiling
 	total, keep := 0.0, decay(took, shareTime)
 	for id, x := range p.logs {
 		x.bytes, x.batches, x.once = keep*x.bytes, keep*x.batches, x.once && p.over

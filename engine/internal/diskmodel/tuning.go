@@ -20,7 +20,8 @@ const (
 // Thresholds. The divisors apply to the configured size from which portions are placed.
 const (
 	continuedDivisor  = 5  // gives the smallest portion that is placed right after a placed one
-	heavyDivisor      = 8  // gives the smallest threshold of a heavy group
+	heavyDivisor      = 2  // gives the smallest threshold of a heavy group
+	overloadDivisor   = 8  // replaces it while the load is above the limit
 	plannedDivisor    = 32 // gives the threshold of the logs that the plan writes once
 	leastBatchDivisor = 4  // gives the smallest mean size of placed batches, up to leastBatchBytes
 	leastBatchBytes   = 8 << 10
@@ -35,6 +36,9 @@ const (
 	planAbove    = 0.9 // a plan begins
 	plannedShare = 0.8 // what a plan aims to use, and below which it ends
 	settledShare = 0.1 // must be spare before a log returns to the commit log
+
+	// A plan ends after endingWindows below plannedShare, because producers behind a backlog send in waves.
+	endingWindows = 4
 
 	opsShare        = 0.85 // of the IOPS: what a plan uses
 	groupShare      = 0.15 // what the groups themselves use, at the longest interval
@@ -67,6 +71,9 @@ const (
 	backlogWindows = 8
 	shrinkDivisor  = 16
 	smallDivisor   = 8
+	// The throughput is at least leastShare of what the flushed bytes would take if written twice, because the syncs of large
+	// portions take time too.
+	leastShare = 0.75
 	// backoff is the least that remains of the throughput when a backlog stands in spite of the lease.
 	backoff = 0.85
 
