@@ -29,6 +29,7 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 		return nil
 	}), "/d")
 	o.CommitFileBytes, o.CommitFiles, o.LargeCacheBytes = 8<<20, 2, 16<<20
+	o.WriteOnceBytes = 96_000 // A heavy group may then place portions of three batches.
 	e = mustOpen(t, o)
 	e.SetNewLogLimit(func() int { return descriptors })
 	for i := range 64 {
@@ -62,8 +63,8 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 
 func TestStockLoadIsWrittenOnceIfThatIsCheaper(t *testing.T) {
 	raceNightly(t)
-	// The first of six rounds measures the frames, and the second announces. Two placed ones reveal a slow disk.
-	for perPortion, want := range map[time.Duration]int64{10 * time.Microsecond: 4, 5 * time.Millisecond: 2} {
+	// The first of six rounds measures the frames, and the second announces. Placing ends within three on a slow disk.
+	for perPortion, want := range map[time.Duration]int64{10 * time.Microsecond: 4, 5 * time.Millisecond: 3} {
 		synctest.Test(t, func(t *testing.T) {
 			const roundBytes = 3 * 64 * 16_000
 			e, _ := stockLoad(t, disk.NewMem(), perPortion, 6, 1000)

@@ -10,7 +10,7 @@ import (
 // plan says which logs are written once while the disk cannot write the load twice.
 type plan struct {
 	over     bool          // the load is above that limit
-	below    int           // consecutive windows with a load that needs no plan
+	below    time.Duration // for how long the load has needed no plan
 	interval time.Duration // between groups; 0: no log is written once
 	cycle    time.Duration // between two turns of a log
 	turns    float64       // portions per second, for all of those logs together
@@ -77,11 +77,11 @@ func (p *plan) end() {
 
 // update makes the plan for the next window. ceiling is the demand that the disk cannot meet, or 0 if none is known.
 func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took time.Duration) {
-	p.below++
+	p.below += took
 	if d.throughput() > plannedShare*ceiling {
 		p.below = 0
 	}
-	p.over = d.throughput() > planAbove*ceiling || p.over && p.below < endingWindows
+	p.over = d.throughput() > planAbove*ceiling || p.over && p.below < endingTime
 	if ceiling == 0 || !p.over && d.throughput() < trackAbove*ceiling {
 		p.end()
 		return

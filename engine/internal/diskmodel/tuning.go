@@ -37,8 +37,8 @@ const (
 	plannedShare = 0.8 // what a plan aims to use, and below which it ends
 	settledShare = 0.1 // must be spare before a log returns to the commit log
 
-	// A plan ends after endingWindows below plannedShare, because producers behind a backlog send in waves.
-	endingWindows = 4
+	// A plan ends after endingTime below plannedShare, because producers behind a backlog send in waves.
+	endingTime = 500 * time.Millisecond
 
 	opsShare        = 0.85 // of the IOPS: what a plan uses
 	groupShare      = 0.15 // what the groups themselves use, at the longest interval
