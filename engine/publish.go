@@ -58,7 +58,7 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 // the connections to receive, so several goroutines write those.
 func (t *publisher) writeOutPortions(batches int) error {
 	write := func(s portion) error { return t.e.vol.Retry(never, s.log.writeOut) }
-	if len(t.portions) > 1 && t.bytes > int64(batches)*hotBytes {
+	if len(t.portions) > 1 && t.bytes > int64(batches)*commit.LargeBatch {
 		return cmp.Or(parallel.Each(t.portions, min(runtime.GOMAXPROCS(0), maxUnloggedWriters), write)...)
 	}
 	for _, s := range t.portions {

@@ -19,7 +19,7 @@ type waiter struct {
 
 // fits reports whether the queue has space for a batch of n bytes. The caller holds mu.
 func (c *Committer) fits(n int) bool {
-	if !c.logged() && n >= largeBatch && c.large >= unloggedLargeBytes {
+	if !c.logged() && n >= LargeBatch && c.large >= unloggedLargeBytes {
 		return false
 	}
 	return c.queued == 0 || c.queued+int64(n) <= queueLimit(c.o.QueueBytes, n)
@@ -27,7 +27,7 @@ func (c *Committer) fits(n int) bool {
 
 // largeBytes returns what a batch of n bytes adds to Committer.large.
 func largeBytes(n int) int64 {
-	if n < largeBatch {
+	if n < LargeBatch {
 		return 0
 	}
 	return int64(n)

@@ -47,11 +47,11 @@ func TestAnUnloggedQueueHoldsFewLargeBatches(t *testing.T) {
 	if err := admit(2 * unloggedLargeBytes); err != nil {
 		t.Fatalf("a lone batch above the limit: %v", err)
 	}
-	if large, small := admit(largeBatch), admit(largeBatch-1); large != full || small != nil {
+	if large, small := admit(LargeBatch), admit(LargeBatch-1); large != full || small != nil {
 		t.Errorf("behind it, a large batch gets %v and a smaller one %v", large, small)
 	}
 	c.Release(2 * unloggedLargeBytes)
-	if err := admit(largeBatch); err != nil {
+	if err := admit(LargeBatch); err != nil {
 		t.Errorf("after its release: %v", err)
 	}
 }

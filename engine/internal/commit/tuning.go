@@ -32,10 +32,10 @@ const (
 	tinyBatch = 4 << 10
 )
 
-// An unlogged queue takes batches of largeBatch or more only up to unloggedLargeBytes (admit.go). They gain nothing from a
+// An unlogged queue takes batches of LargeBatch or more only up to unloggedLargeBytes (admit.go). They gain nothing from a
 // larger group, and would leave the CPU's cache before they are written.
 const (
-	largeBatch         = 256 << 10
+	LargeBatch         = 256 << 10
 	unloggedLargeBytes = 4 << 20
 )
 
