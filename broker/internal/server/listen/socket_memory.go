@@ -169,7 +169,8 @@ func (s *Server) limitSockets(now time.Time) {
 
 // stalledBeyond returns the connections to reset, and reorders conns. Clients that do not read go first. Unread requests
 // are the broker's doing, as when its disk is slow, so their clients stay up to twice the budget. Beyond that the kernel
-// may soon kill the process, and a stall of one sample is enough.
+// may soon kill the process, and a stall of one sample is enough. A connection within an equal share of the budget always
+// stays: a distant client looks stalled while a response is on its way, and its reset would free nearly nothing.
 func stalledBeyond(budget, used int64, conns []*conn, now time.Time) (stalled []*conn) {
 	if used <= budget {
 		return nil
@@ -178,6 +179,9 @@ func stalledBeyond(budget, used int64, conns []*conn, now time.Time) (stalled []
 		return cmp.Or(cmp.Compare(b.socket.memory.Sent, a.socket.memory.Sent), cmp.Compare(b.socket.held(), a.socket.held()))
 	})
 	for _, c := range conns {
+		if c.socket.held() <= budget/int64(len(conns)) {
+			continue
+		}
 		stall := now.Sub(c.socket.progressed)
 		if (used > budget && c.socket.memory.Sent > 0 && stall >= memory.StallTime) || (used > 2*budget && stall > 0) {
 			stalled = append(stalled, c)

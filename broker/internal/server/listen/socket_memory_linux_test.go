@@ -72,11 +72,22 @@ func TestOnlyStalledConnectionsAreReset(t *testing.T) {
 	}
 	const long = memory.StallTime
 	busy, slow, idle := sampled(long, 30, 30, 1), sampled(long, 31, 30, 0), sampled(long, 0, 0, 0)
-	paused, large, small := sampled(time.Second, 25, 25, 0), sampled(long, 10, 10, 0), sampled(long, 5, 5, 0)
+	paused, large, small := sampled(time.Second, 25, 25, 0), sampled(long, 15, 15, 0), sampled(long, 10, 10, 0)
 	waiting := &conn{socket: socketState{memory: sockets.Memory{Received: 40}}} // for the broker
 	for budget, want := range map[int64][]*conn{100: nil, 90: {large}, 50: {large, small}, 1: {paused, large, small, waiting}} {
 		if got := stalledBeyond(budget, 100, []*conn{idle, waiting, small, busy, large, slow, paused}, now); !slices.Equal(got, want) {
 			t.Errorf("a budget of %d resets %d connections, want %d", budget, len(got), len(want))
 		}
+	}
+}
+
+func TestFloodResetsNoConnectionWithinItsShare(t *testing.T) {
+	now := time.Now()
+	holding := func(m sockets.Memory) *conn {
+		return &conn{socket: socketState{memory: m, progressed: now.Add(-50 * time.Millisecond)}}
+	}
+	distant, flooding := holding(sockets.Memory{Sent: 1000}), holding(sockets.Memory{Received: 3 << 20})
+	if got := stalledBeyond(1<<20, 3<<20+1000, []*conn{distant, flooding}, now); !slices.Equal(got, []*conn{flooding}) {
+		t.Errorf("%d connections are reset, want only the flooding one", len(got))
 	}
 }
