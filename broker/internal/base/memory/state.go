@@ -122,6 +122,23 @@ func (s *State) Held(k Kind, holder string) int64 {
 	return s.held[k].Held(holder)
 }
 
+// Dominant returns the holder that has more than three quarters of the limit, if there is one. It visits every holder.
+func (s *State) Dominant() (holder string, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range numKinds {
+		largest, _ := s.held[k].Largest()
+		var bytes int64
+		for each := range numKinds {
+			bytes += s.held[each].Held(largest)
+		}
+		if bytes > s.Limit/4*3 {
+			return largest, true
+		}
+	}
+	return "", false
+}
+
 // Fits reports whether a holder may take that many more bytes. No growth always fits.
 func (s *State) Fits(k Kind, holder string, bytes int64) bool {
 	return s.FitsMeasured(k, holder, 0, bytes)
@@ -160,6 +177,10 @@ func (s *State) standing(of Kind, holder string) (held, used int64) {
 		} else {
 			other += s.UsedBy(k)
 		}
+	}
+	// In turn, what running clients have gained by that must not lock out a holder that has little lasting state.
+	if !kinds[of].transient && held < s.Limit/64 {
+		other -= min(max(used-s.Limit-s.Limit/8, 0), other)
 	}
 	return held, used + min(other, s.Limit+s.Limit/8)
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -50,6 +51,25 @@ func TestFloodOfEveryKindLeavesRoomForOthers(t *testing.T) {
 				t.Fatalf("floods of %v take %d bytes, and leave no room for %s", order, s.Used(), kinds[k].name)
 			}
 		}
+	}
+}
+
+// Topics have no holder, so a user that floods them too counts as two.
+func TestFloodOfTopicsAndGroupsLeavesRoomForOthers(t *testing.T) {
+	s := newState()
+	s.Measure(Metadata, func() int64 { return s.Limit })
+	flood(s, s.FitsExisting, Groups, "careless")
+	flood(s, s.FitsExisting, Members, "careless")
+	for k := Groups; k < numKinds; k++ {
+		if !s.Fits(k, "careful", s.Limit/100) || s.Fits(k, "careless", 1000) {
+			t.Errorf("%s: the careful user is refused, or the careless one admitted", kinds[k].name)
+		}
+	}
+	for n := range 100 {
+		flood(s, s.Fits, Groups, strconv.Itoa(n))
+	}
+	if s.Used() > s.Limit/8*11 {
+		t.Errorf("many users take %d bytes", s.Used())
 	}
 }
 

@@ -95,24 +95,80 @@ func TestReclaim(t *testing.T) {
 		c.Close()
 		c = env.start(t, limit)
 		defer c.Close()
-		want := func(ids string) {
-			t.Helper()
-			var got []string
-			all, _, err := c.List(Filter{MinDurationMs: -1})
-			for _, l := range all {
-				got = append(got, l.ID)
-			}
-			if strings.Join(got, " ") != ids {
-				t.Errorf("the IDs are %v, want %s; %v", got, ids, err)
-			}
-		}
 		Reclaim(t.Context(), []*Coordinator{c}, 2*each)
-		want("job-2 job-3 open recent shop")
+		wantIDs(t, []*Coordinator{c}, "job-2 job-3 open recent shop")
 		Reclaim(t.Context(), []*Coordinator{c}, budget.Limit)
-		want("open recent shop")
+		wantIDs(t, []*Coordinator{c}, "open recent shop")
 		c.expire(t.Context(), []namedIdleID{{id: "open"}, {id: "recent"}}, minIdle) // as if they were used after being chosen
-		want("open recent shop")
+		wantIDs(t, []*Coordinator{c}, "open recent shop")
 		checkErr(t, "the idle producer continues", wait(t, c.AddPartitions("shop", shop, parts, 0)).Err, nil)
+	})
+}
+
+// idleSink returns two coordinators over which the user "sink" has spread the IDs job-0 to job-7, in that order. The budget
+// protects two of them.
+func idleSink(t *testing.T) ([]*Coordinator, *memory.State) {
+	budget := newBudget(2 * protectedDivisor * bytesOfID("job-0"))
+	all := make([]*Coordinator, 2)
+	for i := range all {
+		all[i] = new(fakeEnv).start(t, func(o *Options) { o.Budget = budget })
+		t.Cleanup(all[i].Close)
+	}
+	for n := range 8 {
+		checkErr(t, "init", wait(t, all[n%2].InitProducerID(fmt.Sprint("job-", n), 1000, None, "sink")).Err, nil)
+		time.Sleep(time.Second)
+	}
+	time.Sleep(minIdle)
+	return all, budget
+}
+
+func wantIDs(t *testing.T, all []*Coordinator, ids string) {
+	t.Helper()
+	var got []string
+	listed, _, err := List(all, Filter{MinDurationMs: -1})
+	for _, l := range listed {
+		got = append(got, l.ID)
+	}
+	if strings.Join(got, " ") != ids {
+		t.Errorf("the IDs are %v, want %s; %v", got, ids, err)
+	}
+}
+
+// A sink that restarts from a checkpoint commits its last transactions again.
+func TestReclaimKeepsTheNewestIDsOfAllCoordinators(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, budget := idleSink(t)
+		Reclaim(t.Context(), all, budget.Limit)
+		wantIDs(t, all, "job-6 job-7")
+	})
+}
+
+func TestReclaimSkipsACoordinatorThatCannotWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, _ := idleSink(t)
+		all[0].opts.Log.(*memLog).appendErr = ErrNotAvailable
+		Reclaim(t.Context(), all, 1)
+		wantIDs(t, all[1:], "job-3 job-5 job-7")
+	})
+}
+
+func TestFloodExpiresNoIDsOfOtherUsers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, budget := idleSink(t)
+		var groups memory.Charge
+		budget.Set(memory.Groups, &groups, "ci", budget.Limit)
+		if freed := Reclaim(t.Context(), all, budget.Excess()); freed > 0 {
+			t.Errorf("another user's groups expire %d bytes of IDs", freed)
+		}
+		budget.Set(memory.Groups, &groups, "sink", budget.Limit)
+		if Reclaim(t.Context(), all, 1) == 0 {
+			t.Error("the user's own groups expire no ID")
+		}
+		budget.Set(memory.Groups, &groups, "ci", budget.Limit)
+		budget.Set(memory.TransactionalIDs, new(memory.Charge), "sink", budget.Limit/5)
+		if Reclaim(t.Context(), all, 1) == 0 {
+			t.Error("IDs that would fill the reserve do not expire")
+		}
 	})
 }
 

@@ -45,21 +45,37 @@ func (c *Coordinator) expire(ctx context.Context, ids []namedIdleID, idleFor tim
 	return freed
 }
 
-// The producer of an expired ID fails if it ever continues, so two rules protect IDs from Reclaim.
+// The producer of an expired ID fails if it ever continues, so three rules protect IDs from Reclaim.
 const (
 	// minIdle leaves a producer the time to repeat its last commit, also after it has restarted from a checkpoint.
 	minIdle = time.Hour
 	// A holder whose IDs take less than this fraction of the budget loses none. Only one that does not reuse its IDs has more.
 	protectedDivisor = 256
+	// Beside a dominant holder, another loses no IDs while it may still take this fraction of the budget. Its loss would
+	// only make room for the dominant one.
+	headroomDivisor = 64
 )
 
 // Reclaim expires about that many bytes of idle IDs early, the largest holder's oldest first, and returns how many it has
-// freed. IDs are spread evenly, so each coordinator gives an equal part. The coordinators must have a Budget.
+// freed. The coordinators must share a Budget.
 func Reclaim(ctx context.Context, all []*Coordinator, bytes int64) (freed int64) {
-	for i, c := range all {
-		ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // One partition without an ISR must not stop the others.
-		freed += c.expire(ctx, c.reclaimable((bytes-freed)/int64(len(all)-i)), minIdle)
-		cancel()
+	for working := all; len(working) > 0; {
+		chosen := reclaimable(working, bytes-freed)
+		var succeeded []*Coordinator
+		for _, c := range working {
+			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+			n := c.expire(ctx, chosen[c], minIdle)
+			cancel()
+			freed += n
+			if n > 0 || len(chosen[c]) == 0 {
+				succeeded = append(succeeded, c)
+			}
+		}
+		if len(succeeded) == len(working) {
+			break
+		}
+		// A partition without an ISR soon has all of the oldest IDs, and must not stop the others.
+		working = succeeded
 	}
 	if freed > 0 {
 		all[0].opts.Logger.Info("expired the oldest idle transactional IDs early, because memory is short", "freed_bytes", freed)
@@ -67,23 +83,66 @@ func Reclaim(ctx context.Context, all []*Coordinator, bytes int64) (freed int64)
 	return freed
 }
 
-func (c *Coordinator) reclaimable(bytes int64) (chosen []namedIdleID) {
-	budget, ids := c.opts.Budget, c.idleFor(minIdle)
-	held := map[unique.Handle[string]]int64{}
-	for _, d := range ids {
-		if _, ok := held[d.holder]; !ok {
-			held[d.holder] = budget.Held(memory.TransactionalIDs, d.holder.Value())
+// candidate is an ID that Reclaim may expire.
+type candidate struct {
+	namedIdleID
+	of      *Coordinator
+	surplus int64 // what its holder may lose, in bytes
+}
+
+// reclaimable chooses the IDs to expire. It compares those of all coordinators, because a sink that restarts needs its
+// newest IDs, wherever they are.
+func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID {
+	surplusOf := surpluses(all[0].opts.Budget)
+	// The candidates take memory, which is short.
+	bytes = min(bytes, all[0].opts.Budget.Limit/8)
+	var best []candidate
+	for _, c := range all {
+		for _, d := range c.idleFor(minIdle) {
+			if surplus := surplusOf(d.holder); surplus > 0 {
+				best = append(best, candidate{d, c, surplus})
+			}
 		}
+		best = firstToExpire(best, bytes)
 	}
-	slices.SortFunc(ids, func(a, b namedIdleID) int {
-		return cmp.Or(cmp.Compare(held[b.holder], held[a.holder]), cmp.Compare(a.updatedMs, b.updatedMs))
-	})
-	for _, d := range ids {
-		if bytes > 0 && held[d.holder] > budget.Limit/protectedDivisor {
-			chosen = append(chosen, d)
-			bytes -= bytesOfID(d.id)
-			held[d.holder] -= bytesOfID(d.id)
-		}
+	chosen := map[*Coordinator][]namedIdleID{}
+	for _, d := range best {
+		chosen[d.of] = append(chosen[d.of], d.namedIdleID)
 	}
 	return chosen
+}
+
+// surpluses returns a function that says how many bytes of IDs a holder may lose. Its result for a holder never changes.
+func surpluses(budget *memory.State) func(holder unique.Handle[string]) int64 {
+	const kind = memory.TransactionalIDs
+	dominant, dominated := budget.Dominant()
+	known := map[unique.Handle[string]]int64{}
+	return func(holder unique.Handle[string]) int64 {
+		if surplus, ok := known[holder]; ok {
+			return surplus
+		}
+		name := holder.Value()
+		surplus := budget.Held(kind, name) - budget.Limit/protectedDivisor
+		if dominated && name != dominant && budget.Fits(kind, name, budget.Limit/headroomDivisor) {
+			surplus = 0
+		}
+		known[holder] = surplus
+		return surplus
+	}
+}
+
+// firstToExpire reduces the candidates to that many bytes, in place.
+func firstToExpire(all []candidate, bytes int64) []candidate {
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.surplus, a.surplus), cmp.Compare(a.updatedMs, b.updatedMs))
+	})
+	first, lost := all[:0], map[unique.Handle[string]]int64{}
+	for _, d := range all {
+		if bytes > 0 && lost[d.holder] < d.surplus {
+			first = append(first, d)
+			bytes -= bytesOfID(d.id)
+			lost[d.holder] += bytesOfID(d.id)
+		}
+	}
+	return first
 }
