@@ -2,6 +2,7 @@ package topics
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/base/setaside"
@@ -35,6 +36,10 @@ func (m *Manager) ManageCopies(action string, names []string) (all []setaside.Co
 		}
 		if err != nil {
 			out.Error = err.Error()
+		}
+		// The operator does not know the broker's working directory.
+		if absolute, err := filepath.Abs(c.Dir); err == nil {
+			out.Path = absolute
 		}
 		all = append(all, out)
 	}
