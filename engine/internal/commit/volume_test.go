@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/diskmodel"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // These tests run the grouper, the delays and the model of the disk against a simulated volume, in simulated time.
@@ -186,6 +187,7 @@ func (s *sim) flush(group []Entry) (portions int) {
 const ms = time.Millisecond
 
 func TestConfiguredLimitsPreventCongestion(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for seed, c := range []struct {
 		load     simLoad
 		p50, p99 time.Duration
@@ -212,6 +214,7 @@ func TestConfiguredLimitsPreventCongestion(t *testing.T) {
 }
 
 func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, logs := range []int{16, 200} {
 		s, load := newSim(1, cloudLimits, diskmodel.Limits{}, simWriteOnce), simLoad{rate: 80e6, logs: logs}
 		if r := s.run(load, 45*time.Second); r.congested > 5*time.Second { // the estimate and its first two tests
@@ -238,6 +241,7 @@ func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
 
 // No log waits for a turn five seconds after the disk can write the load twice again.
 func TestLatencyReturnsAfterCongestion(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	disks := map[string]simVolume{
 		"fast":         {Limits: diskmodel.Limits{Throughput: 2e9, IOPS: 100_000}, latency: 300 * time.Microsecond},
 		"costly syncs": {Limits: diskmodel.Limits{Throughput: 480e6, IOPS: 4000}, latency: 5 * ms},
@@ -283,6 +287,7 @@ func TestLatencyReturnsAfterCongestion(t *testing.T) {
 
 // A plan must not cost throughput, whether the queue is full or the producers wait for their acknowledgements.
 func TestAPlanKeepsTheThroughput(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	seeks := diskmodel.Limits{Throughput: 150e6, IOPS: 150}
 	for _, c := range []struct {
 		limits diskmodel.Limits
@@ -311,6 +316,7 @@ func TestAPlanKeepsTheThroughput(t *testing.T) {
 }
 
 func TestTheStatusSaysWhatThroughputIsNeeded(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, c := range []struct {
 		load       simLoad
 		configured diskmodel.Limits
