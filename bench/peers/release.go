@@ -25,7 +25,8 @@ func gridLoad(mbps, partitions int) load {
 		shape: shape{producers: 12, partitions: partitions, records: 16, batches: 8}}
 }
 
-// gridMeasures are compared in each cell. A median ratio above the tolerance is a regression if every round was worse.
+// gridMeasures are compared in each cell. A median ratio above the tolerance is a regression if all of at least three
+// rounds were worse.
 var gridMeasures = []struct {
 	key, name string
 	scale     float64
@@ -71,7 +72,7 @@ func reportRelease(out io.Writer, all results) error {
 				ratios, verdict := divided(ours, released), ""
 				switch {
 				case median(ratios) <= m.tolerance:
-				case slices.Min(ratios) > 1:
+				case slices.Min(ratios) > 1 && len(ratios) >= 3:
 					verdict = "REGRESSION"
 					regressions = append(regressions, fmt.Sprintf("%s at %s is %.2f times the release's", m.name, name, median(ratios)))
 				default:

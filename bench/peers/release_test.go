@@ -13,6 +13,7 @@ func TestTheGridNamesRegressions(t *testing.T) {
 	}{
 		{[]float64{1.1, 1.2, 40}, ""},
 		{[]float64{0.9, 20, 20}, "inconclusive"},
+		{[]float64{20}, "inconclusive"},
 		{[]float64{1.1, 20, 20}, "REGRESSION"},
 		{[]float64{2, math.Inf(1), math.Inf(1)}, "REGRESSION"},
 	} {
