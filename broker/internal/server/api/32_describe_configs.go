@@ -69,7 +69,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			described = len(entries)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
-		out.Configs = slices.Grow(out.Configs, len(entries))
+		out.Configs, lists.spare = slices.Grow(lists.spare, len(entries)), nil
 		for _, e := range entries {
 			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" { // tools find the registry by it
 				e.Value = actual
@@ -108,6 +108,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 // and most topics have the same settings.
 type settingLists struct {
 	byHash      map[[sha256.Size]byte][]wire.DescribeConfigsResponseConfig
+	spare       []wire.DescribeConfigsResponseConfig // the memory of the last list that share has replaced
 	encoded     []byte
 	sharedBytes int
 }
@@ -125,7 +126,7 @@ func (l *settingLists) share(out *wire.DescribeConfigsResponseResult, version in
 		l.byHash[hash] = out.Configs
 		return false
 	}
-	out.Configs = earlier
+	l.spare, out.Configs = out.Configs[:0], earlier
 	l.sharedBytes += wire.Measure(alone, version).Arrays
 	return true
 }
