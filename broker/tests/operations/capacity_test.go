@@ -3,8 +3,10 @@ package operations
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/broker"
@@ -170,4 +172,45 @@ func TestProducerCapacity(t *testing.T) {
 	if _, text := harness.HTTPGet(t, b.HTTPAddr(), "/metrics"); harness.Sample(t, text, `streambus_capacity_used{resource="producers"}`) != fmt.Sprint(admitted) {
 		t.Errorf("the metric does not count %d producers", admitted)
 	}
+}
+
+// The controller tells users apart, whichever broker they ask and however they create a topic.
+func TestFloodOfTopicsSparesOtherUsers(t *testing.T) {
+	t.Parallel()
+	testenv.SkipSlowRace(t)
+	c := harness.NewCluster(t, harness.MemDir, "auto.create.topics.enable=true", "num.partitions=1", "default.replication.factor=3")
+	c.Capacities = map[int]meta.Capacity{0: {Descriptors: 500}} // 323 replicas, of which 20 are the reserve
+	adm, ctx := kadm.NewClient(c.StartAll().Client()), harness.Context(t)
+	_, err := adm.CreateTopic(ctx, 308, 3, nil, "flood")
+	harness.Must(t, err)
+	autoCreate := func(conn *harness.RawConn, name string) wire.ErrorCode {
+		var resp wire.MetadataResponse
+		conn.Call(9, &wire.MetadataRequest{AllowAutoTopicCreation: true, Topics: []wire.MetadataRequestTopic{{Name: &name}}}, &resp)
+		return resp.Topics[0].ErrorCode
+	}
+	for i, b := range c.Brokers {
+		if code := autoCreate(harness.Dial(t, b.Endpoint), "more"); code != wire.CodePolicyViolation {
+			t.Errorf("the same user on broker %d: %v", i+1, code)
+		}
+		if code := autoCreate(dialAsAnotherUser(t, b.Endpoint), fmt.Sprint("shop-", i)); code != wire.CodeNone {
+			t.Errorf("another user on broker %d: %v", i+1, code)
+		}
+	}
+	if grown, _ := adm.CreatePartitions(ctx, 1, "flood"); !strings.Contains(grown["flood"].ErrMessage, "reserved for other users") {
+		t.Errorf("another partition: %+v", grown)
+	}
+	if _, err := adm.CreateTopic(ctx, 9, 2, nil, "pairs"); err != nil {
+		t.Errorf("a topic that fits on the other brokers: %v", err)
+	}
+}
+
+// dialAsAnotherUser connects from another address, by which anonymous clients count.
+func dialAsAnotherUser(t *testing.T, endpoint string) *harness.RawConn {
+	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", endpoint)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		t.Skip("this system has only one loopback address")
+	}
+	harness.Must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return &harness.RawConn{Conn: conn, T: t}
 }

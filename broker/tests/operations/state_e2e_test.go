@@ -4,7 +4,6 @@ package operations
 
 import (
 	"fmt"
-	"net"
 	"os/exec"
 	"strings"
 	"sync"
@@ -129,10 +128,7 @@ func TestFloodOfState(t *testing.T) {
 	if ids*30_000 < cgroupLimit/3 || max(ids, groups, members) == endless {
 		t.Error("a lone user must get a third of the memory, and then be refused")
 	}
-	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", p.Endpoint)
-	harness.Must(t, err)
-	defer conn.Close()
-	careful := &harness.RawConn{Conn: conn, T: t}
+	careful := dialAsAnotherUser(t, p.Endpoint)
 	for i, k := range []stateKind{groupState, idState, memberState, topicState} {
 		if n := k.fill(careful, "shop-%d", 20); n != 20 {
 			t.Errorf("kind %d: another user gets only %d", i, n)

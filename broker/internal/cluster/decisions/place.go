@@ -19,7 +19,11 @@ func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, see
 		return nil, fmt.Errorf("%w: %d replicas requested, but the limit is %d and the cluster has %d brokers",
 			ErrFactor, factor, meta.MaxReplicas, len(i.Registered))
 	}
-	p, minISR, out := planner(i, r.candidates(i, factor), seed, of), r.MinISR(of), make([]meta.Placement, partitions)
+	all := r.candidates(i, factor)
+	for n := range all { // A broker's reserve may be closed to this client, while other brokers have room.
+		all[n].MaxReplicas = meta.UnreservedReplicas(all[n].MaxReplicas)
+	}
+	p, minISR, out := planner(i, all, seed, of), r.MinISR(of), make([]meta.Placement, partitions)
 	for n := range out {
 		brokers, err := p.Place(of.Name, 0, factor, minISR)
 		if err != nil {

@@ -1,11 +1,13 @@
 package meta
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/base/memory"
@@ -204,23 +206,41 @@ type Admission struct {
 	// so the controller assumes the same of every broker.
 	OtherState func() int64
 	OnRefused  func(error)
+
+	claims *claims
 }
 
 // SetAdmission limits further changes.
-func (s *Store) SetAdmission(a Admission) { s.admission.Store(&a) }
+func (s *Store) SetAdmission(a Admission) {
+	a.claims = new(claims)
+	s.admission.Store(&a)
+}
 
 // CheckPartitions checks that new partitions fit, without creating them. placed is nil on a standalone broker. Errors:
 // ErrCapacity.
-func (s *Store) CheckPartitions(topic string, partitions int, placed []Placement) error {
+func (s *Store) CheckPartitions(ctx context.Context, topic string, partitions int, placed []Placement) error {
 	recs := []record{{kind: topicCreated, name: topic, partitions: uint32(partitions)}, {kind: replicasSet, placed: placed}}
-	return s.admission.Load().check(s.Image(), recs)
+	_, err := s.admission.Load().check(s.Image(), holderOf(ctx), recs)
+	return err
 }
 
-// check checks the records of one change. A nil Admission admits everything. Errors: ErrCapacity.
-func (a *Admission) check(i *Image, recs []record) error {
+// admit checks a change that is about to be written. The caller holds the write lock. Errors: ErrCapacity.
+func (a *Admission) admit(i *Image, holder string, recs []record) error {
+	reserved, err := a.check(i, holder, recs)
+	if err != nil {
+		a.OnRefused(err)
+	} else if reserved != nil {
+		a.claims.add(i, *reserved)
+	}
+	return err
+}
+
+// check checks the records of one change, and returns its claim if it reaches into a reserve. A nil Admission admits everything.
+// Errors: ErrCapacity.
+func (a *Admission) check(i *Image, holder string, recs []record) (reserved *claim, err error) {
 	first := recs[0].kind
 	if a == nil || first == topicCreated && a.Essential(recs[0].name) {
-		return nil
+		return nil, nil
 	}
 	var bytes int64
 	var partitions int
@@ -229,29 +249,41 @@ func (a *Admission) check(i *Image, recs []record) error {
 		bytes, partitions = bytes+b, partitions+p
 	}
 	if bytes <= 0 {
-		return nil
+		return nil, nil
 	}
-	added := map[int32]int{}
+	added := claim{holder, recs[0].id, withCopies(bytes, int(bit(first == topicCreated)), partitions), map[int32]int{}}
 	for n := range recs {
 		for _, p := range recs[n].placed {
 			for _, id := range p.Brokers {
-				added[id]++
+				added.replicas[id]++
 			}
 		}
 	}
-	bytes = withCopies(bytes, int(bit(first == topicCreated)), partitions)
-	fits := func(broker string, id int32, c Capacity, replicas int) error {
-		if err := c.checkReplicas(broker, i.ReplicasOn(id), replicas, a.Overflow.Of(id)); err != nil {
+	// Only a change that reaches into a reserve needs the holder's earlier claims.
+	earlier := sync.OnceValue(func() claim {
+		reserved = &added
+		return a.claims.total(i, holder)
+	})
+	fits := func(broker string, id int32, c Capacity) error {
+		if err := a.checkReplicas(i, broker, id, c, added.replicas[id], earlier); err != nil {
 			return err
 		}
-		limit, has, more := memory.StateBytes(c.MemoryBytes), i.StateOn(id), bytes+int64(replicas)*replicaBytes
-		// Metadata has no owner, so all of it counts as one holder's.
-		held, other := has, a.OtherState()
-		if first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet {
+		limit, has, more, other := memory.StateBytes(c.MemoryBytes), i.StateOn(id), added.bytesOn(id), a.OtherState()
+		var ok bool
+		switch {
+		case partitions > 0:
+			// The reserve begins where fair.Admits would refuse a holder of all metadata, and ends where it refuses everyone.
+			r := reserve{limit - other/5*4, limit + limit/4 - other}
+			ok = has+more <= r.from || r.admits(earlier().bytesOn(id)+more, has+more)
+		case first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet:
 			// An operator needs these to stop the client that has filled the rest.
-			held, other = held/2, 0
+			ok = fair.Admits(has/2, has, more, limit)
+		default:
+			// ACLs and settings count as one holder, apart from the topics.
+			ofTopics := int64(i.ByID.Len())*topicBytes + int64(i.partitions)*partitionBytes + int64(i.ReplicasOn(id))*replicaBytes
+			ok = fair.Admits(has-ofTopics, has+other, more, limit)
 		}
-		if fair.Admits(held, has+other, more, limit) {
+		if ok {
 			return nil
 		}
 		return fmt.Errorf("%w: topics, ACLs, users, quotas and settings take %d KiB and would take %d KiB more, beside %d KiB "+
@@ -259,12 +291,29 @@ func (a *Admission) check(i *Image, recs []record) error {
 			"delete some", ErrCapacity, has>>10, (more+1023)>>10, other>>10, broker, c.MemoryBytes>>20, limit>>10)
 	}
 	if !i.clustered {
-		return fits("the broker", NoBroker, a.Own, partitions)
+		added.replicas[NoBroker] = partitions
+		err = fits("the broker", NoBroker, a.Own)
+		return reserved, err
 	}
 	for _, id := range sortedKeys(i.Registered) {
-		if err := fits(fmt.Sprint("broker ", id), id, i.Registered[id].Capacity(), added[id]); err != nil {
-			return err
+		if err := fits(fmt.Sprint("broker ", id), id, i.Registered[id].Capacity()); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return reserved, nil
+}
+
+// checkReplicas checks that a broker has room for a holder's added replicas. Errors: ErrCapacity.
+func (a *Admission) checkReplicas(i *Image, broker string, id int32, c Capacity, added int, earlier func() claim) error {
+	has, overflow := i.ReplicasOn(id), a.Overflow.Of(id)
+	if err := c.checkReplicas(broker, has, added, overflow); err != nil {
+		return err
+	}
+	most, limit := c.Replicas(overflow)
+	r, used := reserve{int64(UnreservedReplicas(most)), int64(most)}, int64(has+added)
+	if added == 0 || used <= r.from || r.admits(int64(earlier().replicas[id]+added), used) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has %d replicas and would get %d more, but its %s allows %d, the last of which are reserved for "+
+		"other users; raise that limit, add brokers, or delete topics", ErrCapacity, broker, has, added, limit, most)
 }

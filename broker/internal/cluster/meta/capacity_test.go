@@ -82,3 +82,62 @@ func TestDeletionNeedsNoSpaceCheck(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFloodOfTopicsLeavesRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		Capacity
+		other int64
+		alone int
+	}{
+		"descriptors":        {Capacity{Descriptors: 1000}, 0, 798 * 95 / 100},
+		"memory":             {Capacity{MemoryBytes: 16 << 20}, 0, 500},
+		"beside other state": {Capacity{MemoryBytes: 32 << 20}, 12 << 20, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, next := open(t, &memJournal{}), 0
+			admission := Admission{Own: c.Capacity, Essential: func(string) bool { return false },
+				OtherState: func() int64 { return c.other }, OnRefused: func(error) {}}
+			create := func(holder string, most int) (created []*Topic) {
+				ctx := WithHolder(t.Context(), holder)
+				for len(created) < most {
+					next++
+					name := fmt.Sprintf("%04d", next)
+					validated := s.CheckPartitions(ctx, name, 1, nil)
+					topic, err := s.Topics().Create(ctx, name, 1, nil)
+					if (err == nil) != (validated == nil) {
+						t.Fatalf("validation: %v, but creation: %v", validated, err)
+					}
+					if err != nil {
+						break
+					}
+					created = append(created, topic)
+				}
+				return created
+			}
+			s.SetAdmission(admission)
+			flood := create("ci", 1000)
+			if len(flood) < c.alone || len(flood) == 1000 {
+				t.Fatalf("a lone user gets %d topics", len(flood))
+			}
+			if err := s.Topics().SetPartitions(WithHolder(t.Context(), "ci"), flood[0].ID, 3); !errors.Is(err, ErrCapacity) {
+				t.Errorf("more partitions: %v", err)
+			}
+			if err := s.Topics().Delete(t.Context(), flood[0].ID); err != nil || len(create("ci", 2)) != 1 {
+				t.Errorf("a deleted topic does not make room for exactly one: %v", err)
+			}
+			for range 50 {
+				if own := create("shop", 1); len(own) != 1 || s.Topics().Delete(t.Context(), own[0].ID) != nil {
+					t.Fatal("another user's deleted topics count against it")
+				}
+			}
+			s.SetAdmission(admission) // A new controller knows no claims.
+			create("ci", 1000)
+			if n := len(create("shop", 5)); n != 5 {
+				t.Errorf("after a failover, another user gets %d topics", n)
+			}
+			if err := s.CreateACLs(t.Context(), rulesOf(1)); err != nil {
+				t.Errorf("an ACL against the flood: %v", err)
+			}
+		})
+	}
+}

@@ -98,9 +98,7 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 	if err != nil || len(recs) == 0 {
 		return err
 	}
-	admission := w.admission.Load()
-	if err := admission.check(w.Image(), recs); err != nil {
-		admission.OnRefused(err)
+	if err := w.admission.Load().admit(w.Image(), holderOf(ctx), recs); err != nil {
 		return err
 	}
 	if err := w.checkSpace(recs); err != nil {

@@ -1,15 +1,19 @@
 package topics
 
-import "github.com/streambus/streambus/broker/internal/cluster/meta"
+import (
+	"context"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
 
 // CheckCapacity checks that a valid topic would fit, for a request that only validates. The metadata checks that itself
 // when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, decisions.ErrFactor.
-func (m *Manager) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
-	return m.checkRoom(&meta.Topic{Name: name}, partitions, factor, assignments)
+func (m *Manager) CheckCapacity(ctx context.Context, name string, partitions, factor int, assignments [][]int32) error {
+	return m.checkRoom(ctx, &meta.Topic{Name: name}, partitions, factor, assignments)
 }
 
 // CheckGrowth is CheckCapacity for growing a topic to total partitions. A nil topic fits.
-func (m *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error {
+func (m *Manager) CheckGrowth(ctx context.Context, t *Topic, total int, assignments [][]int32) error {
 	if t == nil || total <= t.Partitions {
 		return nil
 	}
@@ -17,10 +21,10 @@ func (m *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error 
 	if t.Replicas.Len() > 0 {
 		factor = targetFactor(t.Topic)
 	}
-	return m.checkRoom(t.Topic, total-t.Partitions, factor, assignments)
+	return m.checkRoom(ctx, t.Topic, total-t.Partitions, factor, assignments)
 }
 
-func (m *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
+func (m *Manager) checkRoom(ctx context.Context, of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
 	i := m.store.Image()
 	placed := assigned(i, of.Partitions, assignments)
 	if b, clustered := m.backend.(*clusterBackend); clustered && assignments == nil {
@@ -28,7 +32,7 @@ func (m *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments 
 			return err
 		}
 	}
-	return m.store.CheckPartitions(of.Name, partitions, placed)
+	return m.store.CheckPartitions(ctx, of.Name, partitions, placed)
 }
 
 // targetFactor returns the replication factor of a topic in a cluster; during a reassignment, the target.

@@ -70,6 +70,7 @@ type Spec struct {
 	Settings   map[string]string
 	Internal   bool      // requested by the broker itself
 	Assigned   [][]int32 // explicit replica assignment, instead of Partitions and Replicas; may be nil
+	Holder     string    // the client that asks (meta.WithHolder)
 }
 
 // CollisionError is an ErrName that names another topic, which the client may not be authorized to know about.
@@ -147,7 +148,7 @@ func (m *Manager) Create(ctx context.Context, s Spec) (*Topic, error) {
 		return nil, err
 	}
 	capped := m.capped(s)
-	t, err := m.backend.create(ctx, capped)
+	t, err := m.backend.create(meta.WithHolder(ctx, s.Holder), capped)
 	if err == nil && capped.Replicas != s.Replicas {
 		m.Configs.log.Info("topic has fewer replicas than requested, because there are not enough brokers (replication.factor.cap.enable)",
 			"topic", s.Name, "replicas", capped.Replicas)

@@ -168,7 +168,7 @@ func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.Metad
 	if t := r.s.metadata.latestTopic(*in.Name); t != nil {
 		return r.s.metadata.describe(t)
 	}
-	spec := topics.Spec{Name: *in.Name}
+	spec := topics.Spec{Name: *in.Name, Holder: r.holder}
 	err := r.s.Topics.Check(&spec)
 	if mayCreate && r.s.AutoCreate && !r.allowed(acl.Create, acl.Cluster, acl.ClusterName) {
 		if denied := r.authorize(acl.Create, acl.Topic, *in.Name); denied != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -83,6 +84,7 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	if err != nil {
 		return err
 	}
+	spec.Holder = r.holder
 	if err := r.s.Topics.Check(&spec); err != nil {
 		return err
 	}
@@ -91,7 +93,7 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 		return err
 	}
 	if validateOnly { // validation is not charged to the quota
-		if err := r.s.Topics.CheckCapacity(spec.Name, spec.Partitions, factor, spec.Assigned); err != nil {
+		if err := r.s.Topics.CheckCapacity(meta.WithHolder(r.ctx, r.holder), spec.Name, spec.Partitions, factor, spec.Assigned); err != nil {
 			return err
 		}
 	} else {

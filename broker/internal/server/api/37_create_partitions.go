@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
@@ -41,15 +42,16 @@ func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool
 		return err
 	}
 	old := r.s.Topics.Topic(in.Name) // nil if it was just deleted
+	ctx := meta.WithHolder(r.ctx, r.holder)
 	if validateOnly {
-		return r.s.Topics.CheckGrowth(old, int(in.Count), assignments)
+		return r.s.Topics.CheckGrowth(ctx, old, int(in.Count), assignments)
 	}
 	if old != nil {
 		if err := r.chargeMutations(max(int(in.Count)-old.Partitions, 0), 3); err != nil {
 			return err
 		}
 	}
-	t, err := r.s.Topics.AddPartitions(r.ctx, in.Name, int(in.Count), assignments)
+	t, err := r.s.Topics.AddPartitions(ctx, in.Name, int(in.Count), assignments)
 	if err == nil {
 		r.auditChange("partitions created", "topic", t.Name, "partitions", t.Partitions)
 	}

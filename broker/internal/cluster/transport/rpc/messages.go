@@ -174,6 +174,7 @@ type TopicSpec struct {
 	Settings   map[string]string `json:"Settings"`
 	Internal   bool              `json:"Internal"`
 	Assigned   [][]int32         `json:"Assigned"`
+	Holder     string            `json:"Holder"` // empty from an older broker
 }
 
 // Leaderships lists partitions, each in one leader epoch.

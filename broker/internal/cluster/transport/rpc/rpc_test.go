@@ -50,7 +50,7 @@ var (
 	}
 	spec = TopicSpec{
 		Name: "__consumer_offsets", Partitions: 1, Replicas: 3, Settings: map[string]string{"cleanup.policy": "compact"},
-		Internal: true, Assigned: [][]int32{{1, 2, 3}},
+		Internal: true, Assigned: [][]int32{{1, 2, 3}}, Holder: "User:alice",
 	}
 	index       = MetadataIndex{42}
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromLeaderships(terms), Shut: true}
