@@ -25,7 +25,10 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.ListGroups(ctx)
-	if err != nil {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && errors.Is(shards.Errs[0].Err, kerr.PolicyViolation) {
+		return nil, fmt.Errorf("list groups: broker %d has more than its memory limit allows in one response; raise that limit, "+
+			"or lower offsets.retention.minutes", shards.Errs[0].Broker.NodeID)
+	} else if err != nil {
 		return nil, c.explain("list groups", err)
 	}
 	rows := []Group{}

@@ -164,3 +164,66 @@ func TestDescribeAsManyTopicsAsFit(t *testing.T) {
 		t.Errorf("%d of %d topics are described", n, len(req.Resources))
 	}
 }
+
+// A listing that exceeds the memory of one request gets an error code, and its connection stays open.
+func TestOversizedListings(t *testing.T) {
+	t.Parallel()
+	cmd := harness.BrokerCommand(t, testenv.MemDir(t), "listeners=PLAINTEXT://127.0.0.1:0")
+	cmd.Env = append(cmd.Environ(), "GOMEMLIMIT=64MiB")
+	p := harness.SpawnCommand(t, cmd)
+	p.WaitReady()
+	c := startCoordinators(t, p)
+	refused := func(what string, code wire.ErrorCode) {
+		t.Helper()
+		if code != wire.CodePolicyViolation {
+			t.Errorf("%s: %v", what, code)
+		}
+	}
+
+	// The lists grow across the limit in small steps, so that no size falls between an answer and a refusal.
+	var ids wire.ListTransactionsResponse
+	var groups wire.ListGroupsResponse
+	for step, n := 0, 130; step < 15; step, n = step+1, 1 {
+		format := fmt.Sprint(step, "-%030000d")
+		idState.fill(c, format, n)
+		groupState.fill(c, format, n)
+		c.Call(0, new(wire.ListTransactionsRequest), &ids)
+		c.Call(4, new(wire.ListGroupsRequest), &groups)
+		if step == 0 && (len(ids.TransactionStates) != 180 || len(groups.Groups) != 180) {
+			t.Errorf("%d IDs and %d groups are listed", len(ids.TransactionStates), len(groups.Groups))
+		}
+	}
+	refused("all IDs", ids.ErrorCode)
+	refused("all groups", groups.ErrorCode)
+	c.Call(2, &wire.ListTransactionsRequest{DurationFilterMs: -1, TransactionalIDPattern: new("first-.*")}, &ids)
+	if ids.ErrorCode != wire.CodeNone || len(ids.TransactionStates) != 50 {
+		t.Errorf("with a filter: %v, %d IDs", ids.ErrorCode, len(ids.TransactionStates))
+	}
+	for command, want := range map[string]string{"group list": "raise that limit", "cluster": "request less at once"} {
+		out, _ := exec.Command(cmd.Path, append(strings.Fields(command), "--brokers", p.Endpoint)...).CombinedOutput()
+		if !strings.Contains(string(out), want) {
+			t.Errorf("%s names no remedy: %.500s", command, out)
+		}
+	}
+
+	var fetch wire.OffsetFetchRequest
+	for n := range 100 {
+		commit := groupState.request(fmt.Sprint("verbose-", n)).(*wire.OffsetCommitRequest)
+		for i := range commit.Topics[0].Partitions {
+			commit.Topics[0].Partitions[i].CommittedMetadata = new(strings.Repeat("m", 4000))
+		}
+		c.Call(8, commit, new(wire.OffsetCommitResponse))
+		fetch.Groups = append(fetch.Groups, wire.OffsetFetchRequestGroup{GroupID: commit.GroupID, MemberEpoch: -1})
+	}
+	var offsets wire.OffsetFetchResponse
+	c.Call(8, &fetch, &offsets)
+	refused("the last group's offsets", offsets.Groups[99].ErrorCode)
+	if len(offsets.Groups[75].Topics) != 1 {
+		t.Errorf("offsets that fit: %v", offsets.Groups[75].ErrorCode)
+	}
+
+	memberState.fill(c, "%030000d", 145)
+	var described wire.ConsumerGroupDescribeResponse
+	c.Call(0, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"000"}}, &described)
+	refused("a group's members", described.Groups[0].ErrorCode)
+}

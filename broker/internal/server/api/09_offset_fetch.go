@@ -88,10 +88,14 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed
 		return nil, r.s.codeOf(err)
 	}
 	if ask.All {
-		return allCommitted(r, fetched), wire.CodeNone
+		out = allCommitted(r, fetched)
 	}
-	for i, f := range fetched {
-		*slots[i] = fetchedPartition(r.s, f)
+	for i, slot := range slots {
+		*slot = fetchedPartition(r.s, fetched[i])
+	}
+	// The version selects one of the two fields.
+	if err := r.admitListed(&wire.OffsetFetchResponse{Topics: out, Groups: []wire.OffsetFetchResponseGroup{{Topics: out}}}); err != nil {
+		return nil, r.s.codeOf(err)
 	}
 	return out, wire.CodeNone
 }

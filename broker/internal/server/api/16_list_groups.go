@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
@@ -17,22 +16,24 @@ func listGroups(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	local, err := r.s.Groups.All(r.ctx)
-	var all []group.Listed
-	for _, c := range local {
+	seesAll := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
+	parts := make([][]wire.ListGroupsResponseGroup, len(local))
+	for i, c := range local {
 		some, closed := c.Admin.List(req.StatesFilter, req.TypesFilter)
 		if closed != nil {
 			err = closed
 		}
-		all = append(all, some...)
-	}
-	slices.SortFunc(all, func(a, b group.Listed) int { return strings.Compare(a.Group, b.Group) })
-	resp := &wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err), Groups: make([]wire.ListGroupsResponseGroup, 0, len(all))}
-	seesAll := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
-	for _, g := range all {
-		if seesAll || r.allowed(acl.Describe, acl.Group, g.Group) {
-			resp.Groups = append(resp.Groups,
-				wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
+		for _, g := range some {
+			if seesAll || r.allowed(acl.Describe, acl.Group, g.Group) {
+				parts[i] = append(parts[i],
+					wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
+			}
+		}
+		if err := r.admitListed(&wire.ListGroupsResponse{Groups: parts[i]}); err != nil {
+			return r.respond(&wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err)}), nil
 		}
 	}
-	return r.respond(resp), nil
+	all := slices.Concat(parts...)
+	slices.SortFunc(all, func(a, b wire.ListGroupsResponseGroup) int { return strings.Compare(a.GroupID, b.GroupID) })
+	return r.respond(&wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err), Groups: all}), nil
 }

@@ -51,5 +51,8 @@ func describeACLs(r *request) (listen.Pending, error) {
 		last.ACLs = append(last.ACLs, wire.DescribeACLsResponseACL{Principal: a.Principal, Host: a.Host,
 			Operation: int8(a.Op), PermissionType: int8(a.Permission)})
 	}
+	if err := r.admitListed(resp); err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Resources = r.s.codeOf(err), message(err), nil
+	}
 	return r.respond(resp), nil
 }

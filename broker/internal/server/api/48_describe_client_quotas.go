@@ -39,5 +39,8 @@ func describeClientQuotas(r *request) (listen.Pending, error) {
 		}
 		resp.Entries = append(resp.Entries, out)
 	}
+	if err := r.admitListed(resp); err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Entries = r.s.codeOf(err), message(err), nil
+	}
 	return r.respond(resp), nil
 }

@@ -45,6 +45,10 @@ func describeProducers(r *request) (listen.Pending, error) {
 				continue
 			}
 			part.ActiveProducers = producersOf(p)
+			one := []wire.DescribeProducersResponseTopic{{Partitions: out.Partitions[j : j+1]}}
+			if err := r.admitListed(&wire.DescribeProducersResponse{Topics: one}); err != nil {
+				part.ErrorCode, part.ErrorMessage, part.ActiveProducers = r.s.codeOf(err), message(err), nil
+			}
 		}
 	}
 	return r.respond(resp), nil

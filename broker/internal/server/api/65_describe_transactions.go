@@ -41,6 +41,10 @@ func describeTransactions(r *request) (listen.Pending, error) {
 			last := &out.Topics[len(out.Topics)-1]
 			last.Partitions = append(last.Partitions, p.Partition)
 		}
+		one := []wire.DescribeTransactionsResponseTransaction{out}
+		if err := r.admitListed(&wire.DescribeTransactionsResponse{TransactionStates: one}); err != nil {
+			out.ErrorCode, out.Topics = r.s.codeOf(err), nil
+		}
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
 	return r.respond(resp), nil

@@ -30,14 +30,18 @@ func listTransactions(r *request) (listen.Pending, error) {
 	if err == nil {
 		err = loading
 	}
-	if err := r.reserve(len(all) * listedTransactionBytes); err != nil { // This refuses a list that f.Max has cut short.
-		return nil, err
+	if len(all) == f.Max {
+		all, err = nil, r.refuseListing()
 	}
 	resp := &wire.ListTransactionsResponse{ErrorCode: r.s.codeOf(err), UnknownStateFilters: unknown}
+	resp.TransactionStates = make([]wire.ListTransactionsResponseTransaction, 0, len(all))
 	for _, t := range all {
 		resp.TransactionStates = append(resp.TransactionStates, wire.ListTransactionsResponseTransaction{
 			TransactionalID: t.ID, ProducerID: int64(t.ProducerID), TransactionState: t.State.String(),
 		})
+	}
+	if err := r.admitListed(resp); err != nil {
+		resp.ErrorCode, resp.TransactionStates = r.s.codeOf(err), nil
 	}
 	return r.respond(resp), nil
 }

@@ -26,6 +26,9 @@ func consumerGroupDescribe(r *request) (listen.Pending, error) {
 		if req.IncludeAuthorizedOperations && out.ErrorCode == wire.CodeNone {
 			out.AuthorizedOperations = r.operations(acl.Group, id)
 		}
+		if err := r.admitListed(&wire.ConsumerGroupDescribeResponse{Groups: resp.Groups[i : i+1]}); err != nil {
+			out.ErrorCode, out.ErrorMessage, out.Members = r.s.codeOf(err), message(err), nil
+		}
 	}
 	return r.respond(resp), nil
 }

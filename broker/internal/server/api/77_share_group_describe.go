@@ -24,6 +24,9 @@ func shareGroupDescribe(r *request) (listen.Pending, error) {
 		} else if req.IncludeAuthorizedOperations {
 			out.AuthorizedOperations = r.operations(acl.Group, id)
 		}
+		if err := r.admitListed(&wire.ShareGroupDescribeResponse{Groups: resp.Groups[i : i+1]}); err != nil {
+			out.ErrorCode, out.ErrorMessage, out.Members = r.s.codeOf(err), message(err), nil
+		}
 	}
 	return r.respond(resp), nil
 }

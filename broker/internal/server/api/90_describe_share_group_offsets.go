@@ -30,6 +30,10 @@ func describeShareGroupOffsets(r *request) (listen.Pending, error) {
 		topics, err := describeShareOffsets(r, g, lags)
 		resp.Groups[i] = wire.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID, Topics: topics,
 			ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
+		if err := r.admitListed(&wire.DescribeShareGroupOffsetsResponse{Groups: resp.Groups[i : i+1]}); err != nil {
+			out := &resp.Groups[i]
+			out.ErrorCode, out.ErrorMessage, out.Topics = r.s.codeOf(err), message(err), nil
+		}
 	}
 	if r.version >= 1 {
 		lags.fill(r)

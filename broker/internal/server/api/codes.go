@@ -172,6 +172,7 @@ var codes = []struct {
 	{errTxnDenied, wire.CodeTransactionalIDAuthorizationFailed},
 	{acl.ErrRule, wire.CodeInvalidRequest},
 	{meta.ErrCapacity, wire.CodePolicyViolation},
+	{errListTooLarge, wire.CodePolicyViolation},
 	{meta.ErrOverlap, wire.CodePolicyViolation},
 	{errNoAuthorizer, wire.CodeSecurityDisabled},
 	{errQuota, wire.CodeThrottlingQuotaExceeded},

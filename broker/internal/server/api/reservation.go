@@ -243,6 +243,8 @@ var explained = func() map[wire.Key]bool {
 	for _, c := range wire.Codecs() {
 		keys[c.Key] = inArray(reflect.TypeOf(wire.NewResponse(c.Key)).Elem(), false)
 	}
+	// Tools describe all groups in one request, and these handlers measure each result (admitListed).
+	keys[wire.KeyDescribeGroups], keys[wire.KeyConsumerGroupDescribe], keys[wire.KeyShareGroupDescribe] = false, false, false
 	return keys
 }()
 
@@ -267,6 +269,31 @@ func listsState(m wire.Message) bool {
 		return true
 	}
 	return false
+}
+
+var errListTooLarge = errors.New("the response needs too much memory; request less at once, or raise the broker's memory limit")
+
+// admitListed counts a part of a listing, given as a response that holds only that part. If the whole would no longer fit, the
+// handler must send the error in place of the part. A closed connection would make the client retry until it times out.
+func (r *request) admitListed(part wire.Message) error {
+	bytes, _ := r.memory.footprint(part, r.version)
+	// decode has reserved elementBytes for each part that the request names. The margin covers the parts that it does not name.
+	bytes = max(bytes-elementBytes, 0)
+	if bytes > 0 && r.memory.bytes+r.listed+bytes > r.largest()-r.largest()/64 {
+		return r.refuseListing()
+	}
+	r.listed += bytes
+	return nil
+}
+
+// refuseListing reports the refusal to the operator, because few of the responses carry a message.
+func (r *request) refuseListing() error {
+	if !r.listingRefused {
+		r.listingRefused = true
+		r.noteTooLarge()
+		r.s.Memory.Refused()
+	}
+	return errListTooLarge
 }
 
 // maxListings is how many responses of one key may list the broker's state before they are measured and reserved.

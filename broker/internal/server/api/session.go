@@ -56,8 +56,10 @@ type request struct {
 	frame        *listen.Frame
 	throttleTime time.Duration // from the mutation quota
 
-	memory  reservation
-	listing bool // it holds a listing slot
+	memory         reservation
+	listing        bool // it holds a listing slot
+	listed         int  // bytes that admitListed has counted
+	listingRefused bool
 
 	waitDeadline time.Time     // shared by all calls of wait; zero until the first
 	waited       time.Duration // not charged to the request quota
