@@ -35,6 +35,9 @@ func (l *Ledger) Used() int64 { return l.used }
 // Held returns what a holder has.
 func (l *Ledger) Held(holder string) int64 { return l.held[holder] }
 
+// Holders returns how many holders have anything.
+func (l *Ledger) Holders() int { return len(l.held) }
+
 // Largest returns the holder that has the most, and how much. It visits every holder.
 func (l *Ledger) Largest() (holder string, held int64) {
 	for h, n := range l.held {

@@ -122,6 +122,13 @@ func (s *State) Held(k Kind, holder string) int64 {
 	return s.held[k].Held(holder)
 }
 
+// Holders returns how many holders have state of one kind.
+func (s *State) Holders(k Kind) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.held[k].Holders()
+}
+
 // Dominant returns the holder that has more than three quarters of the limit, if there is one. It visits every holder.
 func (s *State) Dominant() (holder string, ok bool) {
 	s.mu.Lock()

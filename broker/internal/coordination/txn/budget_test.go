@@ -143,6 +143,49 @@ func TestReclaimKeepsTheNewestIDsOfAllCoordinators(t *testing.T) {
 	})
 }
 
+// One user runs a sink, a sink that has stopped, and a producer that is rarely used.
+func TestReclaimSparesShortSeries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := newBudget(2 * seriesDivisor * bytesOfID("stopped-0"))
+		c := new(fakeEnv).start(t, func(o *Options) { o.Budget = budget })
+		defer c.Close()
+		take := func(format string, n int) {
+			for i := range n {
+				initID(t, c, fmt.Sprintf(format, i))
+				time.Sleep(time.Second)
+			}
+		}
+		take("billing-%d", 2)
+		take("stopped-%d", 9)
+		take("sink-%x", 200)
+		time.Sleep(minIdle)
+		Reclaim(t.Context(), []*Coordinator{c}, budget.Limit)
+		for id, kept := range map[string]bool{"billing-0": true, "stopped-6": false, "stopped-7": true, "sink-a": false, "sink-c7": true} {
+			if _, err := c.Describe(id); (err == nil) != kept {
+				t.Errorf("%s: %v, want kept=%v", id, err, kept)
+			}
+		}
+	})
+}
+
+// Each pod of an anonymous sink is a holder. The IDs have no common pattern either.
+func TestReclaimFromManyHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pods, ids = 300, 1500
+		budget := newBudget(ids * bytesOfID("12345678"))
+		c := new(fakeEnv).start(t, func(o *Options) { o.Budget = budget })
+		defer c.Close()
+		for n := range ids {
+			id := strings.Map(func(digit rune) rune { return digit - '0' + 'g' }, fmt.Sprintf("%08d", n))
+			checkErr(t, "init", wait(t, c.InitProducerID(id, 1000, None, fmt.Sprint("pod-", n%pods))).Err, nil)
+		}
+		time.Sleep(minIdle)
+		if freed := Reclaim(t.Context(), []*Coordinator{c}, budget.Excess()); freed < budget.Limit/8 {
+			t.Errorf("%d of %d bytes are freed", freed, budget.Limit)
+		}
+	})
+}
+
 func TestReclaimSkipsACoordinatorThatCannotWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, _ := idleSink(t)

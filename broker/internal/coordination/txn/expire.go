@@ -45,12 +45,15 @@ func (c *Coordinator) expire(ctx context.Context, ids []namedIdleID, idleFor tim
 	return freed
 }
 
-// The producer of an expired ID fails if it ever continues, so three rules protect IDs from Reclaim.
+// The producer of an expired ID fails if it ever continues, so four rules protect IDs from Reclaim.
 const (
 	// minIdle leaves a producer the time to repeat its last commit, also after it has restarted from a checkpoint.
 	minIdle = time.Hour
 	// A holder whose IDs take less than this fraction of the budget loses none. Only one that does not reuse its IDs has more.
+	// Many holders share a quarter of the budget instead.
 	protectedDivisor = 256
+	// Likewise, each series keeps this fraction. That spares an idle producer which shares its holder with a sink.
+	seriesDivisor = 4096
 	// Beside a dominant holder, another loses no IDs while it may still take this fraction of the budget. Its loss would
 	// only make room for the dominant one.
 	headroomDivisor = 64
@@ -96,6 +99,13 @@ func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID
 	surplusOf := surpluses(all[0].opts.Budget)
 	// The candidates take memory, which is short.
 	bytes = min(bytes, all[0].opts.Budget.Limit/8)
+	var ofSeries seriesBytes
+	for s := range ofSeries {
+		ofSeries[s] = -all[0].opts.Budget.Limit / seriesDivisor
+	}
+	for _, c := range all {
+		c.countSeries(&ofSeries)
+	}
 	var best []candidate
 	for _, c := range all {
 		for _, d := range c.idleFor(minIdle) {
@@ -103,7 +113,7 @@ func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID
 				best = append(best, candidate{d, c, surplus})
 			}
 		}
-		best = firstToExpire(best, bytes)
+		best = firstToExpire(best, bytes, ofSeries)
 	}
 	chosen := map[*Coordinator][]namedIdleID{}
 	for _, d := range best {
@@ -116,13 +126,14 @@ func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID
 func surpluses(budget *memory.State) func(holder unique.Handle[string]) int64 {
 	const kind = memory.TransactionalIDs
 	dominant, dominated := budget.Dominant()
+	protected := budget.Limit / int64(max(protectedDivisor, 4*budget.Holders(kind)))
 	known := map[unique.Handle[string]]int64{}
 	return func(holder unique.Handle[string]) int64 {
 		if surplus, ok := known[holder]; ok {
 			return surplus
 		}
 		name := holder.Value()
-		surplus := budget.Held(kind, name) - budget.Limit/protectedDivisor
+		surplus := budget.Held(kind, name) - protected
 		if dominated && name != dominant && budget.Fits(kind, name, budget.Limit/headroomDivisor) {
 			surplus = 0
 		}
@@ -131,16 +142,17 @@ func surpluses(budget *memory.State) func(holder unique.Handle[string]) int64 {
 	}
 }
 
-// firstToExpire reduces the candidates to that many bytes, in place.
-func firstToExpire(all []candidate, bytes int64) []candidate {
+// firstToExpire reduces the candidates to that many bytes, in place. ofSeries is what each series may lose.
+func firstToExpire(all []candidate, bytes int64, ofSeries seriesBytes) []candidate {
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.surplus, a.surplus), cmp.Compare(a.updatedMs, b.updatedMs))
 	})
 	first, lost := all[:0], map[unique.Handle[string]]int64{}
 	for _, d := range all {
-		if bytes > 0 && lost[d.holder] < d.surplus {
+		if bytes > 0 && lost[d.holder] < d.surplus && ofSeries[d.series] > 0 {
 			first = append(first, d)
 			bytes -= bytesOfID(d.id)
+			ofSeries[d.series] -= bytesOfID(d.id)
 			lost[d.holder] += bytesOfID(d.id)
 		}
 	}

@@ -18,6 +18,7 @@ type idleID struct {
 	timeoutMs            int32
 	epoch, lastEpoch     batch.ProducerEpoch
 	version              int16
+	series               series
 	state                State
 }
 
@@ -37,11 +38,11 @@ func (t *Txn) idle() bool {
 		!t.fresh && !t.restored && t.pending == nil && t.lost == nil && len(t.parked) == 0
 }
 
-func (c *Coordinator) newIdleID(t *Txn) *idleID {
+func (c *Coordinator) newIdleID(id string, t *Txn) *idleID {
 	m := &t.meta
 	return &idleID{holder: unique.Make(t.holder), producer: m.ID, previous: m.PreviousID, updatedMs: m.UpdatedMs,
 		startedMs: m.StartedMs, updated: t.updated.Sub(c.opened), timeoutMs: m.TimeoutMs, epoch: m.Epoch, lastEpoch: m.LastEpoch,
-		version: m.Version, state: m.State}
+		version: m.Version, series: seriesOf(id), state: m.State}
 }
 
 // retire replaces an entry with an idleID, if it is still idle. The idleID takes over its charge.
@@ -55,7 +56,7 @@ func (c *Coordinator) retire(e *entry) {
 	}
 	e.retired = true
 	delete(c.txns, e.id)
-	c.idle[e.id] = c.newIdleID(e.t)
+	c.idle[e.id] = c.newIdleID(e.id, e.t)
 }
 
 // activate undoes retire. The caller holds c.mu, and then runs a step on the entry.

@@ -27,7 +27,7 @@ func (c *Coordinator) load() error {
 			}
 		}
 		if t.idle() && !c.opts.Restored {
-			c.idle[id] = c.newIdleID(t)
+			c.idle[id] = c.newIdleID(id, t)
 		} else {
 			c.addEntry(id, t)
 		}
