@@ -63,7 +63,7 @@ func (c *Client) OldCopies(ctx context.Context, brokers ...int32) (all []OldCopy
 			errs = append(errs, fmt.Errorf("the old copies on broker %d are unknown, because it is down; --broker selects the others", n.ID))
 			continue
 		}
-		some, err := c.manageCopies(ctx, n.ID, setaside.List)
+		some, err := c.describeCopies(ctx, n.ID, setaside.List)
 		errs = append(errs, err)
 		for _, x := range some {
 			all = append(all, OldCopy{n.ID, x.Name, x.Partition, x.State, x.Bytes, formatKnownTime(x.Since), formatKnownTime(x.Expires)})
@@ -74,7 +74,7 @@ func (c *Client) OldCopies(ctx context.Context, brokers ...int32) (all []OldCopy
 
 // InspectOldCopy has a broker read the batch headers of one of its old copies.
 func (c *Client) InspectOldCopy(ctx context.Context, broker int32, name string) (OldCopyContents, error) {
-	found, err := c.manageCopies(ctx, broker, setaside.Inspect, name)
+	found, err := c.describeCopies(ctx, broker, setaside.Inspect, name)
 	if err != nil {
 		return OldCopyContents{}, err
 	}
@@ -93,12 +93,31 @@ func (c *Client) InspectOldCopy(ctx context.Context, broker int32, name string) 
 // DeleteOldCopy deletes an old copy in any state, even the last copy of its records. It succeeds if there is no such copy. The
 // broker frees the space in the background.
 func (c *Client) DeleteOldCopy(ctx context.Context, broker int32, name string) error {
-	_, err := c.manageCopies(ctx, broker, setaside.Delete, name)
-	return err
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	what := fmt.Sprintf("delete the old copy %s on broker %d", name, broker)
+	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: setaside.DeleteDir,
+		Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: name, Partitions: []int32{0}}}}}
+	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(broker))})
+	if err != nil {
+		return c.explain(what, err)
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return c.explain(what, kafka.ErrOmitted)
+	}
+	switch err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); {
+	case errors.Is(err, kerr.LogDirNotFound):
+		return fmt.Errorf("%s: %w; it runs an older release, or is not StreamBus", what, ErrUnsupported)
+	case errors.Is(err, kerr.KafkaStorageError):
+		return fmt.Errorf("%s: %w; the broker's log has the cause", what, err)
+	default:
+		return c.explain(what, err)
+	}
 }
 
-// manageCopies sends one broker a request of package setaside.
-func (c *Client) manageCopies(ctx context.Context, broker int32, action string, names ...string) ([]setaside.Copy, error) {
+// describeCopies sends one broker a request of package setaside.
+func (c *Client) describeCopies(ctx context.Context, broker int32, action string, names ...string) ([]setaside.Copy, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	what := fmt.Sprintf("%s old copies on broker %d", action, broker)

@@ -3,6 +3,9 @@
 // The client sends DescribeConfigs for ResourceType, because that request is not forwarded to the controller. The resource's
 // name is an action, and the keys name the copies. Each entry of the response is a Copy in JSON. Clients and brokers of
 // different releases meet, so the JSON names and values never change.
+//
+// A deletion is an AlterReplicaLogDirs request, which is not forwarded either. It moves partition 0 of a topic with the copy's name
+// to DeleteDir.
 package setaside
 
 import "time"
@@ -10,11 +13,13 @@ import "time"
 // ResourceType is far above those of Kafka.
 const ResourceType int8 = 102
 
-// The actions. All but List apply to the named copies, and ignore names that the broker does not have.
+// DeleteDir is no absolute path, so Kafka and older releases answer LOG_DIR_NOT_FOUND.
+const DeleteDir = "streambus:delete-old-copy"
+
+// The actions. Inspect applies to the named copies, and ignores names that the broker does not have.
 const (
 	List    = "list"
 	Inspect = "inspect"
-	Delete  = "delete"
 )
 
 // The values of Copy.State.

@@ -3,6 +3,7 @@ package topics
 import (
 	"errors"
 	"log/slog"
+	"path"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
@@ -188,13 +189,16 @@ func (m *Manager) ExpireCopies() {
 	}
 }
 
-// deleteCopy carries out an operator's decision, which needs no evidence.
-func (m *Manager) deleteCopy(c enginectl.Copy) error {
-	err := m.engine.Control().DeleteCopy(c.Dir)
-	if err == nil {
-		m.notices.log.Warn("deleting an old copy on an operator's request", "partition", c.Log, "dir", c.Dir, "bytes", c.Bytes)
+// DeleteCopy carries out an operator's decision, which needs no evidence.
+func (m *Manager) DeleteCopy(name string) (found bool, err error) {
+	for _, c := range m.engine.Control().Copies() {
+		if path.Base(c.Dir) == name {
+			m.notices.log.Warn("deleting an old copy on an operator's request", "partition", c.Log, "dir", c.Dir, "bytes", c.Bytes,
+				"state", copyStates[c.State])
+			return true, m.engine.Control().DeleteCopy(c.Dir)
+		}
 	}
-	return err
+	return false, nil
 }
 
 // dropLogs deletes the logs of the partitions [lo, hi) of a deleted topic, or of ones that were never visible (T2), and their

@@ -18,8 +18,8 @@ var copyStates = map[enginectl.CopyState]string{
 	enginectl.LastCopy:        setaside.LastCopy,
 }
 
-// ManageCopies carries out an action of package setaside.
-func (m *Manager) ManageCopies(action string, names []string) (all []setaside.Copy) {
+// DescribeCopies carries out an action of package setaside.
+func (m *Manager) DescribeCopies(action string, names []string) (all []setaside.Copy) {
 	names = slices.Sorted(slices.Values(names))
 	for _, c := range m.engine.Control().Copies() {
 		out := setaside.Copy{Name: path.Base(c.Dir), Path: c.Dir, Partition: c.Log, State: copyStates[c.State], Bytes: c.Bytes,
@@ -29,8 +29,6 @@ func (m *Manager) ManageCopies(action string, names []string) (all []setaside.Co
 		switch {
 		case action == setaside.Inspect && named:
 			err = m.inspectCopy(&out)
-		case action == setaside.Delete && named:
-			err = m.deleteCopy(c)
 		case action != setaside.List:
 			continue
 		}

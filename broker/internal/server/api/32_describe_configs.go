@@ -54,7 +54,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			entries = describeBucket(r.s.Bucket)
 			described = len(entries)
 		} else if err == nil && in.ResourceType == setaside.ResourceType {
-			entries, err = manageCopies(r, in)
+			entries = describeCopies(r, in)
 			described = len(entries)
 		} else if err == nil && isVerification(in) {
 			entries, err = describeVerification(r, in)

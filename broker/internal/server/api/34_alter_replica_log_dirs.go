@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"github.com/streambus/streambus/broker/internal/base/setaside"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/server/listen"
@@ -11,6 +12,7 @@ import (
 )
 
 // alterReplicaLogDirs accepts only the directory that the replica is already in, since a broker has one data directory.
+// It also deletes old copies (package setaside).
 func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 	var req wire.AlterReplicaLogDirsRequest
 	if err := r.decode(&req); err != nil {
@@ -28,6 +30,8 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 				code := wire.CodeLogDirNotFound
 				if denied != nil {
 					code = r.s.codeOf(denied)
+				} else if dir.Path == setaside.DeleteDir {
+					code = deleteCopy(r, t.Name)
 				} else if here {
 					code = r.hostsReplica(t.Name, p)
 				}
