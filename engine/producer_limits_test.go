@@ -138,3 +138,25 @@ func TestCopiedProducersGiveWayOnlyIfOld(t *testing.T) {
 		})
 	}
 }
+
+// ReclaimProducers expires the longest idle producers first, and never one that may still retry.
+func TestReclaimProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
+		l := mustLog(t, e, "t-0", LogOptions{})
+		flood(t, l, 0, 10)
+		time.Sleep(4 * MinProducerExpiration)
+		flood(t, l, 10, 10)
+		time.Sleep(MinProducerExpiration)
+		flood(t, l, 20, 10)
+		time.Sleep(MinProducerExpiration / 2)
+		for _, step := range []struct{ keep, want int64 }{{30, 30}, {25, 20}, {1, 10}} {
+			e.Control().ReclaimProducers(step.keep)
+			synctest.Wait()
+			if got := e.Control().ProducerPool().Used; got != step.want {
+				t.Errorf("keeping %d leaves %d producers, want %d", step.keep, got, step.want)
+			}
+			wantDuplicate(t, l, producedBy(batch.ProducerID(30-step.want), 0, false))
+		}
+	})
+}

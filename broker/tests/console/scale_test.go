@@ -11,10 +11,13 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // populated starts a broker with n topics, and a group that reads each.
@@ -123,5 +126,27 @@ func BenchmarkScale_Lists(b *testing.B) {
 				})
 			}
 		})
+	}
+}
+
+func TestConsoleSaysThatItOmitsGroups(t *testing.T) {
+	t.Parallel()
+	const warning = "more groups than its memory limit allows"
+	b := harness.StartOverridden(t, override.Parts{Capacity: &meta.Capacity{MemoryBytes: 1 << 20}}, broker.Options{},
+		harness.MemDir(t), harness.AnyWeb)
+	b.CreatePartitionedTopic("t", 10)
+	var offsets kadm.Offsets
+	for p := range int32(10) {
+		offsets.AddOffset("t", p, 0, -1)
+	}
+	adm, v := b.Admin(), b.Visitor()
+	for n := range 50 {
+		harness.Must(t, adm.CommitAllOffsets(harness.Context(t), fmt.Sprint("reader-", n), offsets))
+		if n == 0 && strings.Contains(v.Shows("/groups", "reader-0").Body, warning) {
+			t.Error("a complete list has the warning")
+		}
+	}
+	if rows := strings.Count(v.Shows("/groups", warning).Body, ">reader-"); rows == 0 || rows >= 50 {
+		t.Errorf("the list has %d groups", rows)
 	}
 }
