@@ -189,8 +189,8 @@ func (m *Manager) ExpireCopies() {
 	}
 }
 
-// DeleteCopy carries out an operator's decision, which needs no evidence.
-func (m *Manager) DeleteCopy(name string) (found bool, err error) {
+// DeleteNamedCopy carries out an operator's decision, which needs no evidence.
+func (m *Manager) DeleteNamedCopy(name string) (found bool, err error) {
 	for _, c := range m.engine.Control().Copies() {
 		if path.Base(c.Dir) == name {
 			m.notices.log.Warn("deleting an old copy on an operator's request", "partition", c.Log, "dir", c.Dir, "bytes", c.Bytes,

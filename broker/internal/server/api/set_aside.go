@@ -16,7 +16,7 @@ func describeCopies(r *request, in wire.DescribeConfigsRequestResource) (entries
 
 // deleteCopy serves setaside.DeleteDir. A missing copy is no error, so that the client may retry.
 func deleteCopy(r *request, name string) wire.ErrorCode {
-	found, err := r.s.Topics.DeleteCopy(name)
+	found, err := r.s.Topics.DeleteNamedCopy(name)
 	if err != nil {
 		r.s.Logger.Warn("cannot delete an old copy", "copy", name, "err", err)
 		return wire.CodeKafkaStorageError
