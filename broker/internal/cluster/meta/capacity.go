@@ -252,7 +252,8 @@ func (a *Admission) check(i *Image, holder string, recs []record) (reserved *cla
 		return nil, nil
 	}
 	added := claim{holder, recs[0].id, withCopies(bytes, int(bit(first == topicCreated)), partitions), map[int32]int{}}
-	for n := range recs {
+	// A reassignment that pins its topic places replicas too, but Image.CheckReplicas has admitted those that are new.
+	for n := 0; partitions > 0 && n < len(recs); n++ {
 		for _, p := range recs[n].placed {
 			for _, id := range p.Brokers {
 				added.replicas[id]++
