@@ -151,6 +151,7 @@ func TestReclaimProducers(t *testing.T) {
 		flood(t, l, 20, 10)
 		time.Sleep(MinProducerExpiration / 2)
 		for _, step := range []struct{ keep, want int64 }{{30, 30}, {25, 20}, {1, 10}} {
+			time.Sleep(crowdedExpiryInterval)
 			e.Control().ReclaimProducers(step.keep)
 			synctest.Wait()
 			if got := e.Control().ProducerPool().Used; got != step.want {

@@ -142,11 +142,11 @@ func TestConsoleSaysThatItOmitsGroups(t *testing.T) {
 	adm, v := b.Admin(), b.Visitor()
 	for n := range 50 {
 		harness.Must(t, adm.CommitAllOffsets(harness.Context(t), fmt.Sprint("reader-", n), offsets))
-		if n == 0 && strings.Contains(v.Shows("/groups", "reader-0").Body, warning) {
+		if n == 0 && strings.Contains(v.Shows("/console/groups", "reader-0").HTML, warning) {
 			t.Error("a complete list has the warning")
 		}
 	}
-	if rows := strings.Count(v.Shows("/groups", warning).Body, ">reader-"); rows == 0 || rows >= 50 {
+	if rows := strings.Count(v.Shows("/console/groups", warning).HTML, ">reader-"); rows == 0 || rows >= 50 {
 		t.Errorf("the list has %d groups", rows)
 	}
 }
