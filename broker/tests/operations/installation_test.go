@@ -45,8 +45,8 @@ type machine struct {
 }
 
 // install starts three brokers, and creates the super user admin.
-func install(t *testing.T, program string, settings ...string) *installation {
-	in := &installation{t: t, dir: testenv.MemDir(t), settings: settings}
+func install(t *testing.T, dir, program string, settings ...string) *installation {
+	in := &installation{t: t, dir: dir, settings: settings}
 	for range 3 {
 		in.founders = append(in.founders, in.addMachine().Member)
 	}

@@ -38,11 +38,11 @@ const (
 	serviceInstances = 300
 )
 
-// The nightly sizes are those of sinks that checkpoint every ten seconds, and of a new producer every four.
+// The nightly sizes are those of sinks that checkpoint every three minutes, and of a new producer every minute.
 var (
-	checkpointsPerDay = testenv.Size(40, 8640)
-	testsPerDay       = testenv.Size(200, 10_000)
-	producersPerDay   = testenv.Size(100, 21_600)
+	checkpointsPerDay = testenv.Size(40, 480)
+	testsPerDay       = testenv.Size(200, 1000)
+	producersPerDay   = testenv.Size(100, 1440)
 	topicsPerDay      = testenv.Size(2, 60)
 	eventsPartitions  = testenv.Size[int32](12, 500)
 )
@@ -119,7 +119,6 @@ func (a *applications) redeploy() {
 
 // runSinks takes a new transactional ID for each checkpoint, as Flink does. Each sink has a record for its day's first checkpoint.
 func (a *applications) runSinks() {
-	ctx := a.t.Context()
 	idOf := func(i int) string {
 		return fmt.Sprintf("orders-sink-%d-%d", i%sinks, a.workdays*checkpointsPerDay+i/sinks)
 	}
@@ -130,12 +129,34 @@ func (a *applications) runSinks() {
 		}
 		sink := a.connect(kgo.TransactionalID(idOf(i)))
 		defer sink.Close()
-		record := &kgo.Record{Topic: ledgerTopic, Value: []byte(idOf(i)), Timestamp: a.now()}
-		return errors.Join(sink.BeginTransaction(), sink.ProduceSync(ctx, record).FirstErr(), sink.EndTransaction(ctx, kgo.TryCommit))
+		return a.commit(sink, idOf(i))
 	})
 	for i := range sinks {
 		a.committed = append(a.committed, idOf(i))
 	}
+}
+
+// runLargeSink adds a quarter of three brokers' state budgets. That takes two million ordinary IDs, so each of these is as large
+// as a hundred.
+func (a *applications) runLargeSink() {
+	padding := strings.Repeat("x", 16_000)
+	a.each("a large sink's checkpoint", 18_000, func(cl *kgo.Client, i int) error {
+		_, err := a.initProducer(cl, new(fmt.Sprintf("clicks-sink-%d-%d-%s", a.workdays, i, padding)))
+		return err
+	})
+}
+
+// commit writes one transaction to the ledger.
+func (a *applications) commit(cl *kgo.Client, value string) error {
+	ctx, record := a.t.Context(), &kgo.Record{Topic: ledgerTopic, Value: []byte(value), Timestamp: a.now()}
+	return errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, record).FirstErr(), cl.EndTransaction(ctx, kgo.TryCommit))
+}
+
+// bill uses a producer with a fixed transactional ID, which is idle in between.
+func (a *applications) bill(cl *kgo.Client) {
+	value := fmt.Sprint("invoice-", a.workdays)
+	harness.Must(a.t, a.commit(cl, value))
+	a.committed = append(a.committed, value)
 }
 
 func (a *applications) initProducer(cl *kgo.Client, transactionalID *string) (batch.ProducerID, error) {

@@ -19,15 +19,16 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const day = 24 * time.Hour
 
-// acceleratedTimers shortens the intervals that follow the monotonic clock, which the test cannot move. It must hold no limit.
+// acceleratedTimers shortens the intervals that follow the monotonic clock, which the test cannot move. It must hold no limit on clients.
 var acceleratedTimers = []string{
 	"log.retention.check.interval.ms=500", "offsets.retention.check.interval.ms=2000",
 	"transaction.remove.expired.transaction.cleanup.interval.ms=2000",
-	"leader.imbalance.check.interval.seconds=1", "autopilot.delay.ms=1000",
+	"leader.imbalance.check.interval.seconds=1", "autopilot.delay.ms=1000", "autopilot.rate=1000000000",
 }
 
 // month is an installation with its applications.
@@ -35,28 +36,35 @@ type month struct {
 	*installation
 	program string
 	apps    *applications
+
+	hasPromtool bool
 }
 
 // TestOrdinaryMonth runs an installation through 30 days of ordinary use and ordinary faults, without an operator. No client may
 // be refused for capacity, no page may outlast its fault, and the health check must pass after each event. A guard that fails
 // this test blocks innocent users: change the guard, and not the test.
 //
-// The short form skips the days without an event, and has less traffic. It begins on the last release only if that binary is at hand.
+// The short form skips the days without an event, has less traffic, and does not fill the state budget. It begins on the last release
+// only if that binary is at hand.
 func TestOrdinaryMonth(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("promtool is not installed")
-	}
 	t.Parallel()
 	m := &month{program: testenv.Program(t, "streambus")}
+	t.Run("promtool", func(t *testing.T) {
+		if _, err := exec.LookPath("promtool"); err != nil {
+			t.Skip("promtool is not installed, so the month runs without its alerts")
+		}
+		m.hasPromtool = true
+	})
 	first := m.program
 	if testenv.Nightly() || os.Getenv("TEST_BINARY_"+lastRelease()) != "" {
 		first = releasedProgram(t, lastRelease())
 	}
-	m.installation = install(t, first, acceleratedTimers...)
+	m.installation = install(t, monthDir(t), first, acceleratedTimers...)
 	m.mustRun(first, "user create apps --password-file password")
 	m.mustRun(first, "acl create --allow apps --topic * --group * --transactional-id * --operation all")
 	m.apps = startApplications(m.installation)
 	m.apps.work()
+	billing := m.apps.connect(kgo.TransactionalID("billing"))
 	events := map[int]struct {
 		name   string
 		happen func()
@@ -87,8 +95,13 @@ func TestOrdinaryMonth(t *testing.T) {
 		}
 		m.awaitHealthy(m.program)
 		m.apps.work()
+		if testenv.Nightly() {
+			m.peakSeason(n, billing)
+		}
 		m.checkNoRefusals()
-		m.await("no page fires", m.pages)
+		if m.hasPromtool {
+			m.await("no page fires", m.pages)
+		}
 		t.Logf("day %d took %v", n, time.Since(began).Round(100*time.Millisecond))
 	}
 	m.apps.verify()
@@ -99,6 +112,31 @@ func TestOrdinaryMonth(t *testing.T) {
 		return nil
 	})
 	m.awaitHealthy(m.program)
+}
+
+// monthDir returns the directory of the installation. The nightly form writes 14 GB, which few machines have in memory.
+func monthDir(t *testing.T) string {
+	if testenv.Nightly() {
+		return t.TempDir()
+	}
+	return testenv.MemDir(t)
+}
+
+// peakSeason fills the state budgets in the days before a disk is replaced. The billing producer has the oldest ID meanwhile.
+func (m *month) peakSeason(today int, billing *kgo.Client) {
+	const first, last = 15, 19
+	if today == first {
+		m.apps.bill(billing)
+	}
+	if today >= first && today <= last {
+		m.apps.runLargeSink()
+	}
+	if today == last {
+		for _, b := range m.machines {
+			harness.Must(m.t, b.process.AwaitLog(harness.Context(m.t), "expired the oldest idle transactional IDs early"))
+		}
+		m.apps.bill(billing)
+	}
 }
 
 // upgrade follows the manual's procedure.

@@ -110,7 +110,7 @@ func withoutIncidentals(text string) string {
 
 // runSteps runs all steps against a new cluster.
 func runSteps(t *testing.T, command, brokers, format string) (results []result) {
-	in := install(t, brokers, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3")
+	in := install(t, testenv.MemDir(t), brokers, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3")
 	bucket := "file://" + filepath.Join(in.dir, "bucket")
 	harness.Must(t, os.Mkdir(filepath.Join(in.dir, "bucket"), 0o700))
 	single := harness.SpawnCommand(t, launch.Broker(brokers, filepath.Join(in.dir, "single"), "listeners=PLAINTEXT://127.0.0.1:0",
