@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -133,8 +134,9 @@ func TestRequestsBeyondTheMemoryLimitAreRefused(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, err := f.session.Serve(t.Context(), listen.NewFrame(body))
 		runtime.ReadMemStats(&after)
+		// The race detector makes sync.Pool drop items at random, which more than doubles the allocations.
 		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, memory.ErrTooLarge) ||
-			allocated > 2*pool || f.Memory.Stats().Used != 0 {
+			allocated > 2*pool && !testenv.Race || f.Memory.Stats().Used != 0 {
 			t.Errorf("key %d: %v; allocated %d bytes; %+v", body[1], err, allocated, f.Memory.Stats())
 		}
 	}
