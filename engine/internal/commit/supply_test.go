@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -66,6 +67,24 @@ func TestFailedSyncIsFatal(t *testing.T) {
 	}
 }
 
+// checkpointer is a recorder that takes a checkpoint whenever the committer asks for one, as the engine does.
+type checkpointer struct {
+	*recorder
+	checkpoint func()
+	// lags makes Flushed return only after the test has seen the group. Durable advances after that, so the test's own
+	// checkpoints miss the group.
+	lags bool
+}
+
+func (c checkpointer) Full() { c.checkpoint() }
+
+func (c checkpointer) Flushed(at LSN, group []Entry) error {
+	if c.lags {
+		defer time.Sleep(time.Nanosecond)
+	}
+	return c.recorder.Flushed(at, group)
+}
+
 func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 	var (
 		mu    sync.Mutex
@@ -84,6 +103,11 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 		last = Checkpoint{LSN: r.c.Durable(), File: r.c.File()}
 		known = r.numFlushed()
 		r.c.Recycle(&last)
+	}
+	checkpoint := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		recycle()
 	}
 	inner := newDisk(t)
 	cut := func() {
@@ -124,7 +148,7 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 		return causes[op]
 	})
 	c, err := Start(Options{FS: fs, Dir: testDir, InitialBytes: 64 << 10, FileBytes: 64 << 10 << rng.IntN(3), Files: 3,
-		GroupBytes: 8 << 10, QueueBytes: 1 << 20, Target: r}, 0)
+		GroupBytes: 8 << 10, QueueBytes: 1 << 20, Target: checkpointer{r, checkpoint, rng.IntN(2) == 0}}, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -139,12 +163,10 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 			return refused, errors.Join(err, c.Close())
 		}
 		if i%8 == 7 {
-			if err := r.waitFor(i - 6); err != nil { // the entries in flight fit in the existing files
+			if err := r.waitFor(i - 6); err != nil {
 				return refused, errors.Join(err, c.Close())
 			}
-			mu.Lock()
-			recycle()
-			mu.Unlock()
+			checkpoint()
 		}
 	}
 	if err := errors.Join(r.waitFor(len(put)), c.Close()); err != nil {
