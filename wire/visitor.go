@@ -33,6 +33,8 @@ type visitor struct {
 	splicing bool  // encoding for AppendShareFetchFrame
 	cuts     []Cut // where it left out records
 
+	generated *Generated // until its array is reached
+
 	measuring bool // encoding only to count the bytes (Measure)
 	measured  Footprint
 	scratch   []byte // reusable dst for Measure
@@ -317,6 +319,10 @@ func arrayOf[T any](v *visitor, p *[]T, minSize int, nullable bool, each func(*T
 		return
 	}
 	s := *p
+	if v.generated != nil {
+		generateArray(v, &s[0], each)
+		return
+	}
 	if s == nil && nullable {
 		v.dst = prim.AppendLen(v.dst, -1, v.flexible)
 		return

@@ -37,13 +37,17 @@ func (a *readyResponse) throttle(d time.Duration) { a.throttleTime = d }
 
 func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
 	defer a.work.Since(listen.Now())
+	fields := a.m
+	if g, ok := a.m.(*wire.Generated); ok {
+		fields = g.Message
+	}
 	if a.throttleTime > 0 {
-		if at := throttleOf(a.m); at != nil {
+		if at := throttleOf(fields); at != nil {
 			*at = max(*at, throttleMs(a.throttleTime))
 		}
 	}
 	o.SetBytes(wire.AppendResponseFrame(slices.Grow(o.Bytes(), a.size), a.corr, a.m, a.version))
-	a.s.Requests.Response(a.m.Key(), a.m)
+	a.s.Requests.Response(a.m.Key(), fields)
 	a.m = nil
 	a.memory.tryResize(a.size) // only the encoding is left
 	a.memory.stallsAfter(memory.StallTime)

@@ -245,6 +245,8 @@ var explained = func() map[wire.Key]bool {
 	}
 	// Tools describe all groups in one request, and these handlers measure each result (admitListed).
 	keys[wire.KeyDescribeGroups], keys[wire.KeyConsumerGroupDescribe], keys[wire.KeyShareGroupDescribe] = false, false, false
+	// They look up all coordinators first. That response's long messages are the same string for every key.
+	keys[wire.KeyFindCoordinator] = false
 	return keys
 }()
 

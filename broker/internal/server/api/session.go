@@ -165,6 +165,9 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if err == nil {
 		err = r.settleMemory(p)
 	}
+	if errors.Is(err, memory.ErrTooLarge) && c.proxyTo == nil {
+		p, err = r.refuseEach(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%v %d: %w", r.key, r.version, err)
 	}
