@@ -173,6 +173,9 @@ func (i *Image) growth(r *record) (bytes int64, partitions int) {
 			return int64(partitions) * partitionBytes, partitions
 		}
 	case brokerSettings:
+		if r.node == claimsNode {
+			return 0, 0
+		}
 		return bytesOfSettings("", r.settings) - bytesOfSettings("", i.BrokerSettings[r.node]), 0
 	case groupSettings:
 		return bytesOfSettings(r.name, r.settings) - bytesOfSettings(r.name, i.GroupSettings.Get(r.name)), 0
@@ -224,15 +227,44 @@ func (s *Store) CheckPartitions(ctx context.Context, topic string, partitions in
 	return err
 }
 
-// admit checks a change that is about to be written. The caller holds the write lock. Errors: ErrCapacity.
-func (a *Admission) admit(i *Image, holder string, recs []record) error {
+// admit checks a change that is about to be written, and appends a record if it changes the holders' totals. The caller holds
+// the write lock, and calls written once the records are applied. Errors: ErrCapacity.
+func (a *Admission) admit(i *Image, holder string, recs []record) (all []record, written func(), err error) {
 	reserved, err := a.check(i, holder, recs)
-	if err != nil {
+	switch {
+	case err != nil:
 		a.OnRefused(err)
-	} else if reserved != nil {
-		a.claims.add(i, *reserved)
+		return nil, nil, err
+	case reserved != nil:
+		return append(recs, a.claims.recordWith(i, *reserved)), func() { a.claims.stored(i, *reserved) }, nil
+	case a != nil && len(i.claimed) > 0 && recs[0].kind == topicCreated && !a.usesReserve(i):
+		return append(recs, record{kind: brokerSettings, node: claimsNode}), a.claims.reset, nil
 	}
-	return err
+	return recs, func() {}, nil
+}
+
+// usesReserve reports whether any broker's usage is within a reserve.
+func (a *Admission) usesReserve(i *Image) bool {
+	uses := func(id int32, c Capacity) bool {
+		most, _ := c.Replicas(a.Overflow.Of(id))
+		return i.ReplicasOn(id) > UnreservedReplicas(most) || i.StateOn(id) > stateReserve(c, a.OtherState()).from
+	}
+	if !i.clustered {
+		return uses(NoBroker, a.Own)
+	}
+	for id, b := range i.Registered {
+		if uses(id, b.Capacity()) {
+			return true
+		}
+	}
+	return false
+}
+
+// stateReserve begins where fair.Admits would refuse a holder of all metadata, and ends where it refuses everyone. other is
+// Admission.OtherState.
+func stateReserve(c Capacity, other int64) reserve {
+	limit := memory.StateBytes(c.MemoryBytes)
+	return reserve{limit - other/5*4, limit + limit/4 - other}
 }
 
 // check checks the records of one change, and returns its claim if it reaches into a reserve. A nil Admission admits everything.
@@ -273,8 +305,7 @@ func (a *Admission) check(i *Image, holder string, recs []record) (reserved *cla
 		var ok bool
 		switch {
 		case partitions > 0:
-			// The reserve begins where fair.Admits would refuse a holder of all metadata, and ends where it refuses everyone.
-			r := reserve{limit - other/5*4, limit + limit/4 - other}
+			r := stateReserve(c, other)
 			ok = has+more <= r.from || r.admits(earlier().bytesOn(id)+more, has+more)
 		case first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet:
 			// An operator needs these to stop the client that has filled the rest.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -94,7 +95,8 @@ func TestFloodOfTopicsLeavesRoom(t *testing.T) {
 		"beside other state": {Capacity{MemoryBytes: 32 << 20}, 12 << 20, 200},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, next := open(t, &memJournal{}), 0
+			journal := new(memJournal)
+			s, next := open(t, journal), 0
 			admission := Admission{Own: c.Capacity, Essential: func(string) bool { return false },
 				OtherState: func() int64 { return c.other }, OnRefused: func(error) {}}
 			create := func(holder string, most int) (created []*Topic) {
@@ -130,13 +132,27 @@ func TestFloodOfTopicsLeavesRoom(t *testing.T) {
 					t.Fatal("another user's deleted topics count against it")
 				}
 			}
-			s.SetAdmission(admission) // A new controller knows no claims.
-			create("ci", 1000)
+			s = open(t, journal)
+			s.SetAdmission(admission)
+			if n := len(create("ci", 1000)); n > 0 {
+				t.Errorf("after a restart, the flood gets %d more topics", n)
+			}
 			if n := len(create("shop", 5)); n != 5 {
-				t.Errorf("after a failover, another user gets %d topics", n)
+				t.Errorf("after a restart, another user gets %d topics", n)
 			}
 			if err := s.CreateACLs(t.Context(), rulesOf(1)); err != nil {
 				t.Errorf("an ACL against the flood: %v", err)
+			}
+			if !slices.ContainsFunc(s.Image().records(), func(r record) bool { return r.node == claimsNode && len(r.settings) == 2 }) {
+				t.Error("a snapshot lacks the claims")
+			}
+			for _, topic := range flood[1:] {
+				if err := s.Topics().Delete(t.Context(), topic.ID); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if len(create("ci", 1)) != 1 || s.Image().claimed != nil {
+				t.Errorf("below the reserve, the claims are %v", s.Image().claimed)
 			}
 		})
 	}

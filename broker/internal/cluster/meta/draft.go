@@ -87,6 +87,12 @@ func (d *draft) apply(r record) error {
 		}
 		d.NextProducerID = int64(r.next)
 	case brokerSettings:
+		if r.node == claimsNode { // Among the BrokerSettings, each change would make every broker visit all topics.
+			if d.claimed = nil; len(r.settings) > 0 {
+				d.claimed = r.settings
+			}
+			break
+		}
 		own(d, &d.BrokerSettings)
 		if delete(d.BrokerSettings, r.node); len(r.settings) > 0 {
 			d.BrokerSettings[r.node] = r.settings

@@ -38,7 +38,8 @@ type Image struct {
 	ReplicaCounts map[int32]ReplicaCount // of each broker that has replicas; derived from Topics
 	Tiers         Tiers
 
-	features  map[string]int16 // levels that were set explicitly
+	features  map[string]int16  // levels that were set explicitly
+	claimed   map[string]string // what each holder has drawn on the reserves; see claimsNode
 	starts    int
 	clustered bool
 	index     uint64

@@ -1,16 +1,23 @@
 package meta
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 )
 
 // The end of each limit on topics is a reserve, of which one holder (package fair) may take a quarter of what the others have
 // left. So a flood of topics stops while there is room for other users.
 //
-// The metadata does not say who has created a topic. Only the controller remembers who has drawn on a reserve, and after a
-// failover each holder gets a quarter of the remainder again.
+// The metadata does not say who has created a topic. It has only the total that each holder has drawn on the reserves, which
+// changes atomically with the topic. The controller that has admitted a topic refunds it after its deletion. Another
+// controller cannot, so all totals are removed once no reserve is in use.
 
 type holderKey struct{}
 
@@ -45,31 +52,94 @@ type claim struct {
 
 func (c claim) bytesOn(broker int32) int64 { return c.bytes + int64(c.replicas[broker])*replicaBytes }
 
-// claims are the changes that have reached into a reserve. Each ends with its topic. It is safe for concurrent use.
+// add adds another claim's amounts, or subtracts them if sign is -1. No amount becomes negative.
+func (c *claim) add(other claim, sign int) {
+	c.bytes = max(c.bytes+int64(sign)*other.bytes, 0)
+	for broker, n := range other.replicas {
+		if c.replicas[broker] += sign * n; c.replicas[broker] <= 0 {
+			delete(c.replicas, broker)
+		}
+	}
+}
+
+// claimsNode is the broker ID whose settings record holds Image.claimed. As with autopilotNode, earlier releases keep the
+// record without reading it. Each key is a claimKey, and each value is "BYTES BROKER:REPLICAS ...".
+const claimsNode int32 = -3
+
+// maxClaimants bounds that record. Beyond it, the smallest total is forgotten.
+const maxClaimants = 128
+
+// claimKey has a fixed length, which a principal does not.
+func claimKey(holder string) string {
+	sum := sha256.Sum256([]byte(holder))
+	return hex.EncodeToString(sum[:8])
+}
+
+func formatTotal(c claim) string {
+	text := strconv.AppendInt(nil, c.bytes, 10)
+	for _, broker := range sortedKeys(c.replicas) {
+		text = fmt.Appendf(text, " %d:%d", broker, c.replicas[broker])
+	}
+	return string(text)
+}
+
+// parseTotal reads what it cannot parse as 0, because a lost claim only grants its holder more.
+func parseTotal(text string) claim {
+	bytes, rest, _ := strings.Cut(text, " ")
+	c := claim{replicas: map[int32]int{}}
+	c.bytes, _ = strconv.ParseInt(bytes, 10, 64)
+	for field := range strings.FieldsSeq(rest) {
+		id, n, _ := strings.Cut(field, ":")
+		broker, _ := strconv.ParseInt(id, 10, 32)
+		c.replicas[int32(broker)], _ = strconv.Atoi(n)
+	}
+	return c
+}
+
+// claims are those parts of the stored totals that this process has admitted, and can refund. It is safe for concurrent use.
 type claims struct {
 	mu  sync.Mutex
 	all []claim
 }
 
-// add records a change that is about to be applied to the Image. The caller holds the write lock.
-func (x *claims) add(i *Image, c claim) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.all = append(slices.DeleteFunc(x.all, func(old claim) bool { return i.ByID.Get(old.topic) == nil }), c)
-}
-
-// total returns the sum of a holder's claims.
+// total returns a holder's stored total, less the claims whose topics have been deleted since.
 func (x *claims) total(i *Image, holder string) claim {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	sum := claim{replicas: map[int32]int{}}
+	sum := parseTotal(i.claimed[claimKey(holder)])
 	for _, c := range x.all {
-		if c.holder == holder && i.ByID.Get(c.topic) != nil {
-			sum.bytes += c.bytes
-			for broker, n := range c.replicas {
-				sum.replicas[broker] += n
-			}
+		if c.holder == holder && i.ByID.Get(c.topic) == nil {
+			sum.add(c, -1)
 		}
 	}
 	return sum
+}
+
+// recordWith returns the record of the totals with a further claim, and with its holder's refunds.
+func (x *claims) recordWith(i *Image, c claim) record {
+	sum, totals, key := x.total(i, c.holder), cloneSettings(i.claimed), claimKey(c.holder)
+	sum.add(c, 1)
+	if _, known := totals[key]; !known && len(totals) >= maxClaimants {
+		delete(totals, slices.MinFunc(sortedKeys(totals), func(a, b string) int {
+			return cmp.Compare(parseTotal(totals[a]).bytes, parseTotal(totals[b]).bytes)
+		}))
+	}
+	totals[key] = formatTotal(sum)
+	return record{kind: brokerSettings, node: claimsNode, settings: totals}
+}
+
+// stored notes that recordWith(i, c) has been written.
+func (x *claims) stored(i *Image, c claim) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.all = append(slices.DeleteFunc(x.all, func(old claim) bool {
+		return old.holder == c.holder && i.ByID.Get(old.topic) == nil
+	}), c)
+}
+
+// reset notes that the stored totals have been removed.
+func (x *claims) reset() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.all = nil
 }

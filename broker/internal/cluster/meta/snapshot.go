@@ -55,6 +55,9 @@ func (i *Image) records() []record {
 		func(a, b *Topic) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) }) {
 		topic(t, true)
 	}
+	if len(i.claimed) > 0 {
+		out = append(out, record{kind: brokerSettings, node: claimsNode, settings: i.claimed})
+	}
 	for _, node := range sortedKeys(i.BrokerSettings) {
 		out = append(out, record{kind: brokerSettings, node: node, settings: i.BrokerSettings[node]})
 	}

@@ -98,7 +98,8 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 	if err != nil || len(recs) == 0 {
 		return err
 	}
-	if err := w.admission.Load().admit(w.Image(), holderOf(ctx), recs); err != nil {
+	recs, written, err := w.admission.Load().admit(w.Image(), holderOf(ctx), recs)
+	if err != nil {
 		return err
 	}
 	if err := w.checkSpace(recs); err != nil {
@@ -107,6 +108,7 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 	if err := write(term, recs); err != nil {
 		return err
 	}
+	written()
 	w.maybeSnapshot()
 	return nil
 }
