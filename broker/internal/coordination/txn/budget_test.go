@@ -168,6 +168,32 @@ func TestReclaimSparesShortSeries(t *testing.T) {
 	})
 }
 
+// The sink's IDs have no pattern, and some have the same hash as the idle producer's.
+func TestReclaimSparesAnIDOfAnotherLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := newBudget(2 * seriesDivisor * bytesOfID("billing"))
+		c := new(fakeEnv).start(t, func(o *Options) { o.Budget = budget })
+		defer c.Close()
+		initID(t, c, "billing")
+		var sink []string
+		for n := 0; len(sink) < 100; n++ {
+			id := strings.Map(func(digit rune) rune { return digit - '0' + 'g' }, fmt.Sprintf("%08d", n))
+			if seriesOf(id) == seriesOf("billing") {
+				time.Sleep(time.Second)
+				initID(t, c, id)
+				sink = append(sink, id)
+			}
+		}
+		time.Sleep(minIdle)
+		Reclaim(t.Context(), []*Coordinator{c}, budget.Limit)
+		for id, kept := range map[string]bool{"billing": true, sink[0]: false} {
+			if _, err := c.Describe(id); (err == nil) != kept {
+				t.Errorf("%s: %v, want kept=%v", id, err, kept)
+			}
+		}
+	})
+}
+
 // Each pod of an anonymous sink is a holder. The IDs have no common pattern either.
 func TestReclaimFromManyHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

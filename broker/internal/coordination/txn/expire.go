@@ -99,10 +99,7 @@ func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID
 	surplusOf := surpluses(all[0].opts.Budget)
 	// The candidates take memory, which is short.
 	bytes = min(bytes, all[0].opts.Budget.Limit/8)
-	var ofSeries seriesBytes
-	for s := range ofSeries {
-		ofSeries[s] = -all[0].opts.Budget.Limit / seriesDivisor
-	}
+	ofSeries := newSeriesBytes(-all[0].opts.Budget.Limit / seriesDivisor)
 	for _, c := range all {
 		c.countSeries(&ofSeries)
 	}
@@ -149,10 +146,10 @@ func firstToExpire(all []candidate, bytes int64, ofSeries seriesBytes) []candida
 	})
 	first, lost := all[:0], map[unique.Handle[string]]int64{}
 	for _, d := range all {
-		if bytes > 0 && lost[d.holder] < d.surplus && ofSeries[d.series] > 0 {
+		if bytes > 0 && lost[d.holder] < d.surplus && ofSeries.of(d.namedIdleID) > 0 {
 			first = append(first, d)
 			bytes -= bytesOfID(d.id)
-			ofSeries[d.series] -= bytesOfID(d.id)
+			ofSeries.add(d.namedIdleID, -bytesOfID(d.id))
 			lost[d.holder] += bytesOfID(d.id)
 		}
 	}

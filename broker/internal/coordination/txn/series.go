@@ -19,14 +19,42 @@ func seriesOf(id string) series {
 	return series(hash % numSeries)
 }
 
-// seriesBytes has a number of bytes for each series.
-type seriesBytes [numSeries]int64
+// numLengths is how many lengths of IDs are told apart.
+const numLengths = 256
+
+// seriesBytes has a number of bytes for each series, and for each length of ID. The length tells a fixed ID from a long series
+// with the same hash, and from random IDs, which have every hash.
+type seriesBytes struct {
+	byHash   [numSeries]int64
+	byLength [numLengths]int64
+}
+
+// newSeriesBytes returns totals that all begin at the same number.
+func newSeriesBytes(each int64) (b seriesBytes) {
+	for s := range b.byHash {
+		b.byHash[s] = each
+	}
+	for n := range b.byLength {
+		b.byLength[n] = each
+	}
+	return b
+}
+
+func (b *seriesBytes) add(d namedIdleID, bytes int64) {
+	b.byHash[d.series] += bytes
+	b.byLength[len(d.id)%numLengths] += bytes
+}
+
+// of returns the smaller of the two totals that an ID belongs to.
+func (b *seriesBytes) of(d namedIdleID) int64 {
+	return min(b.byHash[d.series], b.byLength[len(d.id)%numLengths])
+}
 
 // countSeries adds the Coordinator's idle IDs to the totals.
 func (c *Coordinator) countSeries(totals *seriesBytes) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, d := range c.idle {
-		totals[d.series] += bytesOfID(id)
+		totals.add(namedIdleID{id, d}, bytesOfID(id))
 	}
 }
