@@ -149,4 +149,7 @@ func TestConsoleSaysThatItOmitsGroups(t *testing.T) {
 	if rows := strings.Count(v.Shows("/console/groups", warning).HTML, ">reader-"); rows == 0 || rows >= 50 {
 		t.Errorf("the list has %d groups", rows)
 	}
+	if strings.Contains(v.Shows("/console/", warning).HTML, "its leader did not report it") {
+		t.Error("the listed groups have no lag")
+	}
 }

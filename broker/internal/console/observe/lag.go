@@ -94,15 +94,16 @@ func (g *Group) total() {
 // absent. Errors: ErrDenied, only for a group in q.IDs.
 func (c Client) Groups(ctx context.Context, q GroupsQuery) (groups []Group, missing []Missing, err error) {
 	reports, missing, err := c.askAll(ctx, &Query{Groups: &q})
+	var incomplete []Missing // these brokers respond, so they are still asked for the positions in their partitions
 	for id, r := range reports {
 		for _, g := range r.Groups {
 			groups = append(groups, Group{GroupReport: g, Partitions: make([]PartitionLag, len(g.Commits))})
 		}
 		if r.GroupsCut {
-			missing = append(missing, Missing{id, "it has more groups than its memory limit allows in one list"})
+			incomplete = append(incomplete, Missing{id, "it has more groups than its memory limit allows in one list"})
 		}
 		if r.Loading {
-			missing = append(missing, Missing{id, "its group coordinator is loading"})
+			incomplete = append(incomplete, Missing{id, "its group coordinator is loading"})
 		}
 	}
 	slices.SortFunc(groups, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
@@ -113,7 +114,7 @@ func (c Client) Groups(ctx context.Context, q GroupsQuery) (groups []Group, miss
 		groups[i].total()
 		groups[i].Diagnosis = Diagnose(&groups[i])
 	}
-	return groups, missing, err
+	return groups, append(incomplete, missing...), err
 }
 
 // locate fills the groups' Partitions, and adds the leaders that did not respond to missing.
