@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
@@ -212,13 +213,15 @@ func (x *drops) vacate(name string) error {
 	return nil
 }
 
-// sweep deletes a dropped log's directory in the background. It first shrinks those of the given segments that have no
+// sweep deletes a dropped log's directory in the background. It shrinks each of the given segments once it has no
 // reader left, because freeing a large file at once delays every flush. The next Open deletes whatever remains at Close.
 func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 	e := x.e
 	for _, seg := range segments {
 		e.deleteLater(seg.Size(), func() {
-			if seg.Released() {
+			if seg.TryAcquire() {
+				_ = seg.Retire(func(f disk.File) { x.discard(f, seg.Size()) }) // unmapping an index does not fail
+			} else {
 				x.shrink(dir, seg.Base)
 			}
 		})
@@ -234,6 +237,14 @@ func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 func (x *drops) shrink(dir logdir.Dir, base batch.Offset) {
 	if !x.e.vol.IsStopped() {
 		_ = segment.Shrink(dir.FS, dir.File(base), x.e.paceDeletion) // delete reports what it cannot remove
+	}
+}
+
+// discard queues the file of a segment whose last reader outlasted the drop. Closing it would free its space at once, and
+// block that reader meanwhile, which may be a checkpoint that the commit log waits for.
+func (x *drops) discard(f disk.File, size int64) {
+	if !x.e.deleteLater(size, func() { _ = segment.Discard(f, x.e.paceDeletion) }) { // its data is no longer needed
+		_ = f.Close()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,15 +28,19 @@ type pacedLog struct {
 }
 
 func newPacedLog(t *testing.T, mem *disk.Mem, o LogOptions) *pacedLog {
+	return newPacedLogIn(t, mem, "/d", o)
+}
+
+func newPacedLogIn(t *testing.T, fs disk.FS, dir string, o LogOptions) *pacedLog {
 	p := &pacedLog{t: t, w: newWatcher(), ops: map[disk.Op][]time.Time{}}
-	eo := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+	eo := smallOptions(disk.Inject(fs, func(op disk.Op, name string) error {
 		if strings.Contains(name, ".log") {
 			p.counted.Lock()
 			defer p.counted.Unlock()
 			p.ops[op] = append(p.ops[op], time.Now())
 		}
 		return nil
-	}), "/d")
+	}), dir)
 	eo.CommitFileBytes, eo.WriteOnceBytes, o.Observer = 16<<20, -1, p.w
 	p.Log = mustLog(t, mustOpen(t, eo), "t-0", o)
 	return p
@@ -139,6 +144,35 @@ func TestDropLeavesAReadersSegmentWhole(t *testing.T) {
 			t.Errorf("read %d bytes: %v", len(b), err)
 		}
 	})
+}
+
+// The last reader of a dropped log may be a checkpoint, which must not have to free the space.
+func TestDropFreesAReadersSegmentInSteps(t *testing.T) {
+	for _, linked := range []bool{false, true} {
+		dir, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+		synctest.Test(t, func(t *testing.T) {
+			p := newPacedLogIn(t, disk.OS{}, dir, LogOptions{})
+			p.fill(3e6, 0)
+			must(t, p.writeOut())
+			held := p.segments.acquireUnsealed(nil)
+			if linked {
+				must(t, os.Link(p.dir.File(0), backup))
+			}
+			must(t, p.e.Drop("t-0"))
+			time.Sleep(time.Minute)
+			p.take("truncate")
+			release(held)
+			time.Sleep(time.Minute)
+			steps, freed := len(p.take("truncate")), p.e.Stats().Background[pace.Delete].Bytes
+			if !linked {
+				if freed < 3e6 || steps == 0 && os.Getpagesize() == disk.PageSize {
+					t.Errorf("the pacer has freed %d bytes in %d steps", freed, steps)
+				}
+			} else if b, err := os.ReadFile(backup); err != nil || len(b) < 3e6 {
+				t.Errorf("a hard link has %d bytes left: %v", len(b), err)
+			}
+		})
+	}
 }
 
 // The kernel reports a lost write once. If a seal gets the error, however late, a concurrent checkpoint must not

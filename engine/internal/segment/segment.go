@@ -200,6 +200,16 @@ func (s *Segment) Release() error {
 // Released reports whether the last reference is gone, which is final.
 func (s *Segment) Released() bool { return s.refs.Load() == 0 }
 
+// TryAcquire is Acquire for a caller without a reference. It returns false if the segment is released.
+func (s *Segment) TryAcquire() bool {
+	for n := s.refs.Load(); n > 0; n = s.refs.Load() {
+		if s.refs.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
+}
+
 // Append makes the batch at position Size, which was just written, readable; h needs to hold its header only, size is
 // the whole batch's.
 func (s *Segment) Append(h batch.Batch, size int64) {
