@@ -88,6 +88,8 @@ type Committer struct {
 	delay   delay // of the next group
 	err     error // the first error (C4)
 
+	delayTimer *time.Timer // reused, because a fast disk delays up to a thousand groups per second
+
 	newest   atomic.Uint32 // see File
 	durable  atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
 	covered  atomic.Uint64 // LSN of the last checkpoint passed to Recycle

@@ -116,13 +116,20 @@ func (c *Committer) awaitDelay() bool {
 		return false
 	}
 	c.count.delayed.Add(1)
-	defer time.AfterFunc(left, func() {
-		c.mu.Lock() // so that the committer is not between its check and its Wait
-		defer c.mu.Unlock()
-		c.work.Signal()
-	}).Stop()
+	if c.delayTimer == nil {
+		c.delayTimer = time.AfterFunc(left, c.endDelay)
+	}
+	c.delayTimer.Reset(left)
+	defer c.delayTimer.Stop()
 	for !c.delay.over(len(c.queue), c.queued) && c.state() == nil && time.Now().Before(c.delay.until) {
 		c.work.Wait()
 	}
 	return true
+}
+
+// endDelay wakes awaitDelay.
+func (c *Committer) endDelay() {
+	c.mu.Lock() // so that the committer is not between its check and its Wait
+	defer c.mu.Unlock()
+	c.work.Signal()
 }
