@@ -285,6 +285,28 @@ func TestLatencyReturnsAfterCongestion(t *testing.T) {
 	}
 }
 
+func TestNoLogTakesTurnsOnAFastDisk(t *testing.T) {
+	testenv.SkipSlowRace(t)
+	disk := diskmodel.Limits{Throughput: 480e6, IOPS: 4000}
+	for _, c := range []struct {
+		load simLoad
+		p99  time.Duration
+	}{
+		{simLoad{rate: 300e6, logs: 16}, 40 * ms},
+		{simLoad{rate: 300e6, logs: 200}, 200 * ms},
+		{simLoad{rate: 300e6, logs: 200, batch: 64_000}, 200 * ms},
+	} {
+		s := newSim(1, disk, diskmodel.Limits{}, simWriteOnce)
+		if r := s.run(c.load, 6*time.Second); r.planned > 0 || r.p99 > c.p99 || r.rate < 0.95*float64(c.load.rate) {
+			t.Errorf("%+v: %+v", c.load, r)
+		}
+		s.model.Configure(disk)
+		if r := s.run(c.load, 2*time.Second); r.planned == 0 {
+			t.Errorf("%+v: configured limits start no plan: %+v", c.load, r)
+		}
+	}
+}
+
 // A plan must not cost throughput, whether the queue is full or the producers wait for their acknowledgements.
 func TestAPlanKeepsTheThroughput(t *testing.T) {
 	testenv.SkipSlowRace(t)

@@ -27,6 +27,12 @@
 //	    burst, or the catching up after a stall, has ended, even if the throughput was underestimated.
 //	M3  A disk that was slow for some time keeps its plan for at most about eight times as long, and never beyond longestTerm.
 //
+// # Fast disks
+//
+// Turns spend operations to save bytes. That pays on a throttled volume, whose IOPS would go unused. On a fast disk, the
+// write and the sync of a small portion take longer than its second write, so an estimate above fastDisk starts no turns.
+// The backlog then limits itself: as it grows, so do the portions, until enough of them are large enough to be placed.
+//
 // # Rejected designs
 //
 // A limit that rises steadily until the backlog returns, like a TCP window, would need no terms. But a batch's second write

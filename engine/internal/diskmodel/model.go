@@ -126,7 +126,7 @@ func (m *Model) Thresholds(groupBytes int64, now time.Time) (others, once Thresh
 	if even, ok := m.breakEven(now); ok && groupBytes >= HeavyGroup {
 		// Small portions can be so slow to place that they sustain the backlog which has formed them (M1).
 		floor := m.writeOnce / heavyDivisor
-		if m.plan.over {
+		if m.plan.interval > 0 {
 			floor = m.writeOnce / overloadDivisor
 		}
 		least := min(max(even, floor), m.writeOnce)
@@ -228,13 +228,16 @@ func (m *Model) endWindow(now time.Time) {
 
 // replan makes the plan for the window after w.
 func (m *Model) replan(l Limits, w usage) {
-	ceiling := float64(l.Throughput)
+	ceiling, writeOnce := float64(l.Throughput), m.writeOnce
 	if m.configured.Throughput == 0 && m.lease.valid() {
+		if m.configured.IOPS == 0 && m.lease.throughput > fastDisk {
+			writeOnce = -1 // no log takes turns
+		}
 		ceiling, l.Throughput = m.lease.demand, int64(m.lease.throughput-m.lease.margin)
 		// The lease's demand lies above the disk's limit, so a backlog would form while the average approaches it.
 		if !m.plan.over && w.demand().throughput() > planAbove*ceiling {
 			m.recent = w.demand()
 		}
 	}
-	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
+	m.plan.update(l, ceiling, m.recent, writeOnce, w.took)
 }

@@ -14,7 +14,7 @@ func TestTheThresholdFollowsTheCostOfASync(t *testing.T) {
 		m.Observe(Group{Began: now.Add(-took), Ended: now, Bytes: group, Portions: portions})
 	}
 	begin := func(bytes int64, at time.Time) int64 {
-		m.plan.over = true
+		m.plan.interval = longestInterval
 		others, _ := m.Thresholds(bytes, at)
 		return others.Begin
 	}

@@ -21,7 +21,7 @@ const (
 const (
 	continuedDivisor  = 5  // gives the smallest portion that is placed right after a placed one
 	heavyDivisor      = 2  // gives the smallest threshold of a heavy group
-	overloadDivisor   = 8  // replaces it while the load is above the limit
+	overloadDivisor   = 8  // replaces it while logs take turns
 	plannedDivisor    = 32 // gives the threshold of the logs that the plan writes once
 	leastBatchDivisor = 4  // gives the smallest mean size of placed batches, up to leastBatchBytes
 	leastBatchBytes   = 8 << 10
@@ -87,6 +87,10 @@ const (
 	// refutedAfter is how long the disk must meet the demand before the backlog is forgotten. The second writes of a
 	// thousand logs begin only after some seconds.
 	refutedAfter = 4 * time.Second
+
+	// fastDisk is the throughput, in bytes per second, above which no log takes turns. It is more than twice that of a default
+	// cloud volume, which can show that much until the second writes begin.
+	fastDisk = 256 << 20
 
 	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
 	// IOPS. Their bursts make syncs seem several times as costly as they are, so the measured cost replaces it only from
