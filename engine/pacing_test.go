@@ -175,6 +175,23 @@ func TestDropFreesAReadersSegmentInSteps(t *testing.T) {
 	}
 }
 
+// A checkpoint that has written a queued piece back has paid for it.
+func TestAPieceIsChargedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPacedLog(t, disk.NewMem(), LogOptions{})
+		resume := make(chan struct{})
+		p.e.writeBack.do(func() { <-resume })
+		p.fill(1e6, 0)
+		must(t, p.e.checkpoints.await())
+		before := p.e.Stats().Background[pace.WriteBack].Bytes
+		close(resume)
+		time.Sleep(time.Second)
+		if after := p.e.Stats().Background[pace.WriteBack].Bytes; after != before {
+			t.Errorf("write-back was charged %d bytes with nothing to write", after-before)
+		}
+	})
+}
+
 // The kernel reports a lost write once. If a seal gets the error, however late, a concurrent checkpoint must not
 // supersede the frames that hold those records.
 func TestCheckpointSeesTheErrorOfAConcurrentSync(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
@@ -29,14 +30,18 @@ func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 	}
 }
 
-// placedBytes returns the size of the current group's placed portions.
-func (t *publisher) placedBytes() (n int64) {
+// appends describes the current group to the pacer.
+func (t *publisher) appends() pace.Appends {
+	a := pace.Appends{Bytes: t.bytes}
 	for i := range t.portions {
-		if t.portions[i].placed {
-			n += t.portions[i].bytes
+		switch s := &t.portions[i]; {
+		case s.placed:
+			a.Placed += s.bytes
+		case t.unlogged && s.log.opts().Durability == PageCache && s.log.opts().FlushRecords == 0:
+			a.Unsynced += s.bytes
 		}
 	}
-	return n
+	return a
 }
 
 // split divides a group into portions.

@@ -75,7 +75,7 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return err
 	}
-	t.e.pacer.AppendedPartlyPlaced(t.bytes, t.placedBytes())
+	t.e.pacer.Appended(t.appends())
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
 	t.e.reader.Appended(t.bytes)

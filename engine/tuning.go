@@ -11,7 +11,10 @@ import (
 const (
 	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
 	writeBackPiece = 256 << 10
-	// urgentPiece replaces it while the work is urgent, so that a disk with a high latency reaches its full throughput.
+	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
+	// at least that much of the load. Otherwise it would fall behind, and become urgent.
+	pieceTime = 8 * time.Millisecond
+	// urgentPiece replaces both while the work is urgent, so that a disk with a high latency reaches its throughput.
 	urgentPiece = 64 * writeBackPiece
 	// syncBytes is what the pacer charges for syncing a file or a directory, besides its dirty bytes.
 	syncBytes = writeBackPiece / 8

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/pace"
@@ -27,17 +28,30 @@ func (p *logSegment) wholePieces() int64 { return p.seg.Size() &^ (writeBackPiec
 
 // writeBackLater queues the segment if it has a whole piece to write back. The caller holds the log's lock.
 func (p *logSegment) writeBackLater() {
-	if !p.writingBack && p.writtenBack < p.wholePieces() {
-		p.writingBack = p.log.e.writeBack.do(p.writeBackOnce)
+	if e := p.log.e; !p.writingBack && p.hasPiece() {
+		e.pacer.AddBacklog(pace.WriteBack, writeBackPiece)
+		p.writingBack = e.writeBack.do(p.writeBackOnce)
 	}
 }
+
+// hasPiece reports whether the segment has a whole piece to write back. The caller holds the log's lock.
+func (p *logSegment) hasPiece() bool { return p.writtenBack < p.wholePieces() }
 
 // writeBackOnce writes back one piece, and queues the segment behind the others for the next.
 func (p *logSegment) writeBackOnce() {
 	l, e := p.log, p.log.e
+	defer e.pacer.AddBacklog(pace.WriteBack, -writeBackPiece)
+	l.mu.Lock()
+	due := p.hasPiece() // false if a checkpoint has written it, which has charged the pacer for it
+	p.writingBack = due
+	l.mu.Unlock()
+	if !due {
+		return
+	}
 	ok := e.pacer.Wait(pace.WriteBack, writeBackPiece, e.vol.Failed())
 	l.mu.Lock()
-	if p.writingBack = false; !ok || !slices.Contains(l.segments.list, p) {
+	p.writingBack = false
+	if !ok || !p.hasPiece() || !slices.Contains(l.segments.list, p) {
 		l.mu.Unlock()
 		return
 	}
@@ -45,16 +59,12 @@ func (p *logSegment) writeBackOnce() {
 	p.writeBackLater()
 	p.seg.Acquire()
 	l.mu.Unlock()
-	switch {
-	case n == 0:
-	case l.opts().Durability == Fsync:
+	if l.opts().Durability == Fsync {
 		// The commit log admits no more than the disk takes, so the pieces cannot pile up. Waiting would also consume a
 		// write error that the checkpoint's sync must see before the commit log is recycled.
 		disk.StartWriteBack(p.seg.File(), off, n)
-	default:
-		if err := p.seg.WriteBack(off, n); err != nil {
-			_ = e.vol.Fail(err)
-		}
+	} else if err := p.seg.WriteBack(off, n); err != nil {
+		_ = e.vol.Fail(err)
 	}
 	_ = p.seg.Release() // a sync reports any write error
 }
@@ -88,5 +98,5 @@ func (e *Engine) pieceBytes() int64 {
 	if e.urgency.of(pace.WriteBack) {
 		return urgentPiece
 	}
-	return writeBackPiece
+	return min(max(e.pacer.Load()/int64(time.Second/pieceTime), writeBackPiece), urgentPiece)
 }

@@ -206,7 +206,7 @@ func TestFillWaitsForALightLoad(t *testing.T) {
 		s := supply{o: Options{Pacer: pace.New(nil, nil)}}
 		for _, load := range []int64{maxFillLoad / 2, 2 * maxFillLoad, 0} {
 			for range 300 {
-				s.o.Pacer.Appended(load / 100)
+				s.o.Pacer.Appended(pace.Appends{Bytes: load / 100})
 				time.Sleep(10 * time.Millisecond)
 			}
 			if s.busy() != (load > maxFillLoad) {

@@ -16,7 +16,7 @@ func drive(s *schedule, task Task, load int64, now *time.Duration, d time.Durati
 		if *now%(10*time.Millisecond) == 0 {
 			done = append(done, 0)
 		}
-		s.note(load/1000, *now)
+		s.note(Appends{Bytes: load / 1000}, *now)
 		for s.admit(task, piece, *now, false) == 0 {
 			done[len(done)-1] += piece
 		}
@@ -56,6 +56,36 @@ func TestAStallEarnsNoBurst(t *testing.T) {
 	}
 }
 
+// On busy CPUs, a task runs only every few milliseconds.
+func TestOnlyABacklogEarnsCredit(t *testing.T) {
+	const load, rate = 2e8, 2e8 * 5 / 4
+	s, now := new(schedule), time.Duration(0)
+	run := func(after time.Duration) (bytes float64) {
+		for end := now + after; now < end; now += time.Millisecond {
+			s.note(Appends{Bytes: load / 1000}, now)
+		}
+		for s.admit(WriteBack, piece, now, false) == 0 {
+			bytes += piece
+		}
+		return bytes
+	}
+	drive(s, Seal, load, &now, 3*time.Second)
+	s.addBacklog(WriteBack, piece, now)
+	if got := run(0); got > 3*piece {
+		t.Errorf("a burst of %.0f bytes after an idle time", got)
+	}
+	var total float64
+	for range 125 {
+		total += run(8 * time.Millisecond)
+	}
+	if total < 0.95*rate || total > 1.05*rate {
+		t.Errorf("%.0f bytes per second when it runs late, want %.0f", total, rate)
+	}
+	if got := run(time.Second); got > rate*maxCredit.Seconds()+3*piece {
+		t.Errorf("a burst of %.0f bytes after a stall", got)
+	}
+}
+
 func TestALargeBacklogRaisesTheRate(t *testing.T) {
 	s, now := new(schedule), time.Duration(0)
 	s.tasks[Delete].backlog = 1e12
@@ -78,7 +108,7 @@ func TestWhenPacingStops(t *testing.T) {
 	} {
 		var s schedule
 		s.tasks[Delete].limit = c.limit
-		s.note(1000, 0)
+		s.note(Appends{Bytes: 1000}, 0)
 		if wait := s.admit(Delete, 1<<40, c.after, c.urgent); wait > 0 != c.waits || wait > recheck && c.limit == 0 {
 			t.Errorf("%s: a wait of %v", name, wait)
 		}
@@ -91,7 +121,7 @@ func TestWaitsEnd(t *testing.T) {
 			var urgent atomic.Bool
 			stopped, canceled, results := make(chan struct{}), make(chan struct{}), make(chan bool, 2)
 			p := New(func(Task) bool { return urgent.Load() }, stopped)
-			p.Appended(1000)
+			p.Appended(Appends{Bytes: 1000})
 			for range 2 { // the second waits for its turn
 				go func() { results <- p.Wait(Delete, 1<<40, canceled) }()
 			}
@@ -122,10 +152,32 @@ func TestWaitsEnd(t *testing.T) {
 
 func TestWriteBackIgnoresPlacedBytes(t *testing.T) {
 	p := New(func(Task) bool { return false }, nil)
-	p.AppendedPartlyPlaced(1e9, 9e8)
+	p.Appended(Appends{Bytes: 1e9, Placed: 9e8})
 	s := &p.schedule
 	writeBack, seal := s.rate(WriteBack, s.appended, false)/rates[WriteBack].ofLoad, s.rate(Seal, s.appended, false)/rates[Seal].ofLoad
 	if share := writeBack / seal; share < 0.099 || share > 0.101 {
 		t.Errorf("write-back follows %.3f of the load, want a tenth", share)
+	}
+}
+
+func TestThePageCacheAbsorbsAnUnsyncedBurst(t *testing.T) {
+	const load = 4e8
+	for _, c := range []struct {
+		synced      int64 // bytes per second beside the load
+		least, most float64
+	}{{0, 2.5, 3.5}, {1e6, 2.5, 3.5}, {5e7, 0, 0.5}} {
+		var s schedule
+		var dirty, peak float64
+		for now := time.Duration(0); now < 30*time.Second; now += time.Millisecond {
+			a := Appends{Bytes: (load + c.synced) / 1000, Unsynced: load / 1000}
+			s.note(a, now)
+			for dirty += float64(a.Bytes); dirty >= piece && s.admit(WriteBack, piece, now, false) == 0; {
+				dirty -= piece
+			}
+			peak = max(peak, dirty)
+		}
+		if seconds := peak / load; seconds < c.least || seconds > c.most || dirty > 4*piece {
+			t.Errorf("beside %d synced bytes per second, %.1f s of the load were dirty, and %.0f bytes remain", c.synced, seconds, dirty)
+		}
 	}
 }

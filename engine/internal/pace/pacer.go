@@ -47,6 +47,7 @@ type Pacer struct {
 	urgent  func(Task) bool
 	stopped <-chan struct{}
 	turns   [Tasks]chan struct{} // holds a value while a goroutine sleeps for the task; the others queue in order
+	timers  [Tasks]*time.Timer   // each belongs to the goroutine whose turn it is
 
 	mu       lock.Mutex
 	schedule schedule
@@ -58,19 +59,24 @@ func New(urgent func(Task) bool, stopped <-chan struct{}) *Pacer {
 	p := &Pacer{began: time.Now(), urgent: urgent, stopped: stopped}
 	for t := range p.turns {
 		p.turns[t] = make(chan struct{}, 1)
+		p.timers[t] = time.NewTimer(time.Hour)
+		p.timers[t].Stop()
 	}
 	return p
 }
 
-// Appended adds bytes that clients have appended to the load.
-func (p *Pacer) Appended(bytes int64) { p.AppendedPartlyPlaced(bytes, 0) }
+// Appends describes the bytes of a group commit.
+type Appends struct {
+	Bytes    int64
+	Placed   int64 // of Bytes: on the disk already, so they need no write-back
+	Unsynced int64 // of Bytes: in logs that only checkpoints and seals sync
+}
 
-// AppendedPartlyPlaced is Appended for bytes of which some are in their segments on disk already, and need no write-back.
-func (p *Pacer) AppendedPartlyPlaced(bytes, placed int64) {
+// Appended adds what clients have appended to the load.
+func (p *Pacer) Appended(a Appends) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.schedule.note(bytes, time.Since(p.began))
-	p.schedule.placed += float64(placed) / loadWindow.Seconds()
+	p.schedule.note(a, time.Since(p.began))
 }
 
 // Load returns the recent rate of appends, in bytes per second.
@@ -91,7 +97,7 @@ func (p *Pacer) SetLimit(t Task, bytesPerSecond int64) {
 func (p *Pacer) AddBacklog(t Task, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.schedule.tasks[t].backlog += n
+	p.schedule.addBacklog(t, n, time.Since(p.began))
 }
 
 // Totals returns the totals of every task.
@@ -141,8 +147,9 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 		if wait == 0 {
 			return true
 		}
+		p.timers[t].Reset(wait)
 		select {
-		case <-time.After(wait):
+		case <-p.timers[t].C:
 			slept = wait
 		case <-p.stopped:
 			return false

@@ -9,26 +9,45 @@ import (
 type schedule struct {
 	load     float64       // bytes appended per second, as of appended; a moving average
 	placed   float64       // the part of load that needs no write-back
+	unsynced float64       // the part of load that is Appends.Unsynced
+	lasting  float64       // the same, but averaged over burstWindow
 	appended time.Duration // when the last append was noted
 	tasks    [Tasks]struct {
 		limit   int64         // bytes per second, as configured; 0: the rate follows the load
 		backlog int64         // bytes of work that is queued
+		since   time.Duration // when the backlog began
 		last    time.Duration // when the last piece was due
 	}
 }
 
 // note adds appended bytes to the load.
-func (s *schedule) note(bytes int64, now time.Duration) {
-	left := s.left(now)
-	s.load, s.placed, s.appended = left*s.load+float64(bytes)/loadWindow.Seconds(), left*s.placed, now
+func (s *schedule) note(a Appends, now time.Duration) {
+	left := s.left(now, loadWindow)
+	s.load = left*s.load + float64(a.Bytes)/loadWindow.Seconds()
+	s.placed = left*s.placed + float64(a.Placed)/loadWindow.Seconds()
+	s.unsynced = left*s.unsynced + float64(a.Unsynced)/loadWindow.Seconds()
+	s.lasting = s.left(now, burstWindow)*s.lasting + float64(a.Unsynced)/burstWindow.Seconds()
+	s.appended = now
 }
 
-// left returns how much of the moving averages remains.
-func (s *schedule) left(now time.Duration) float64 {
-	return math.Exp(-float64(now-s.appended) / float64(loadWindow))
+// left returns how much of a moving average with the given time constant remains.
+func (s *schedule) left(now, window time.Duration) float64 {
+	return math.Exp(-float64(now-s.appended) / float64(window))
 }
 
-func (s *schedule) loadAt(now time.Duration) float64 { return s.load * s.left(now) }
+func (s *schedule) loadAt(now time.Duration) float64 { return s.load * s.left(now, loadWindow) }
+
+// dirtyLoadAt returns the load that write-back follows. It follows unsynced logs slowly, so that the page cache absorbs their
+// bursts, for which write-back would take a quarter of the CPU. Beside a load of other logs it does not, because their
+// checkpoints and syncs would have to wait for the burst.
+func (s *schedule) dirtyLoadAt(now time.Duration) float64 {
+	left := s.left(now, loadWindow)
+	unsynced := s.lasting * s.left(now, burstWindow)
+	if left*(s.load-s.unsynced) > rates[WriteBack].floor {
+		unsynced = max(unsynced, left*s.unsynced)
+	}
+	return left*(s.load-s.placed-s.unsynced) + unsynced
+}
 
 // rate returns a task's bytes per second. It is infinite if no client would gain from waiting, or the task is urgent.
 func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
@@ -38,11 +57,29 @@ func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
 	case urgent, s.load == 0, now-s.appended >= idleAfter:
 		return math.Inf(1)
 	}
-	load := s.load
+	load := s.loadAt(now)
 	if t == WriteBack {
-		load -= s.placed
+		load = s.dirtyLoadAt(now)
 	}
-	return max(rates[t].floor, rates[t].ofLoad*load*s.left(now), float64(s.tasks[t].backlog)/backlogTime.Seconds())
+	return max(rates[t].floor, rates[t].ofLoad*load, float64(s.tasks[t].backlog)/backlogTime.Seconds())
+}
+
+// addBacklog adds n bytes to a task's backlog.
+func (s *schedule) addBacklog(t Task, n int64, now time.Duration) {
+	x := &s.tasks[t]
+	if x.backlog == 0 {
+		x.since = now
+	}
+	x.backlog += n
+}
+
+// credit returns how much lost time a task may make up for. Idle time earns none, so it ends in no burst. Time with a
+// backlog does: on busy CPUs every piece starts late, and the task would otherwise fall further and further behind.
+func (s *schedule) credit(t Task, now time.Duration) time.Duration {
+	if x := &s.tasks[t]; x.backlog > 0 {
+		return min(max(now-x.since, slack), maxCredit)
+	}
+	return slack
 }
 
 // turn returns how many of n bytes one goroutine may wait for before the others of its task get their turn. Under a low
@@ -54,8 +91,7 @@ func (s *schedule) turn(t Task, n int64) int64 {
 	return n
 }
 
-// admit returns 0 if a piece of n bytes may start now, and otherwise how long to wait before asking again. A task that
-// has fallen behind gets no credit beyond the timer's slack, so a stall is not followed by a burst.
+// admit returns 0 if a piece of n bytes may start now, and otherwise how long to wait before asking again.
 func (s *schedule) admit(t Task, n int64, now time.Duration, urgent bool) (wait time.Duration) {
 	x := &s.tasks[t]
 	left := float64(n)/s.rate(t, now, urgent)*float64(time.Second) - float64(now-x.last)
@@ -66,6 +102,6 @@ func (s *schedule) admit(t Task, n int64, now time.Duration, urgent bool) (wait 
 		}
 		return time.Duration(min(left, float64(longest)))
 	}
-	x.last = now + time.Duration(max(left, -float64(slack)))
+	x.last = now + time.Duration(max(left, -float64(s.credit(t, now))))
 	return 0
 }

@@ -22,12 +22,17 @@ var rates = [Tasks]struct {
 const (
 	// loadWindow is the time constant of the load's moving average.
 	loadWindow = 500 * time.Millisecond
+	// burstWindow replaces it for the write-back of unsynced logs. When a lasting load begins, about three seconds of it
+	// accumulate, which are written back within half a minute.
+	burstWindow = 5 * time.Second
 	// A task is at least fast enough to do its backlog in backlogTime, so freeing a terabyte does not take hours.
 	backlogTime = 5 * time.Minute
 	// idleAfter is the time without appends after which tasks run at full speed.
 	idleAfter = time.Second
 	// slack is how early or late a piece may start without shifting the next. Go's timers are no finer on an idle CPU.
 	slack = time.Millisecond
+	// maxCredit is the most lost time that a task with a backlog makes up for, so a stall is followed by a short burst only.
+	maxCredit = 10 * time.Millisecond
 	// recheck is the longest sleep, after which a new limit, a shortage or the end of the load takes effect.
 	recheck = 100 * time.Millisecond
 )
