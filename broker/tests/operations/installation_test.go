@@ -146,17 +146,19 @@ func (in *installation) await(what string, check func() error) {
 // awaitHealthy waits until the manual's health check passes, and no partition is being reassigned.
 func (in *installation) awaitHealthy(program string) {
 	in.t.Helper()
-	in.await("the health check passes", func() error {
-		var overview struct {
-			Remarks []string
-			Moving  int
-		}
-		out := in.run(program, "cluster --format json --data-dir data-1", "")
-		if json.Unmarshal([]byte(out.stdout), &overview) != nil || overview.Remarks == nil || len(overview.Remarks)+overview.Moving > 0 {
-			return fmt.Errorf("streambus cluster: %+v %s", overview, out.stderr)
-		}
-		return nil
-	})
+	in.await("the health check passes", func() error { return in.checkHealth(program) })
+}
+
+func (in *installation) checkHealth(program string) error {
+	var overview struct {
+		Remarks []string
+		Moving  int
+	}
+	out := in.run(program, "cluster --format json --data-dir data-1", "")
+	if json.Unmarshal([]byte(out.stdout), &overview) != nil || overview.Remarks == nil || len(overview.Remarks)+overview.Moving > 0 {
+		return fmt.Errorf("streambus cluster: %+v %s", overview, out.stderr)
+	}
+	return nil
 }
 
 func (m *machine) get(t *testing.T, path string) string {

@@ -77,7 +77,7 @@ func TestOrdinaryMonth(t *testing.T) {
 		17: {"a redeployment", m.apps.redeploy},
 		20: {"a replaced disk", m.replaceDisk},
 		23: {"kafka-topics.sh --describe", m.apps.describeTopics},
-		26: {"a fourth broker", func() { m.start(m.program, m.addMachine()) }},
+		26: {"a fourth broker", m.addBroker},
 		30: {"a redeployment", m.apps.redeploy},
 	}
 	for n := 1; n <= 30; n++ {
@@ -214,6 +214,24 @@ func (m *month) replaceDisk() {
 		}
 		return nil
 	})
+}
+
+// addBroker waits while the autopilot fills a new broker. In the nightly form that takes minutes, so only a time without a new
+// replica counts as a hang.
+func (m *month) addBroker() {
+	b := m.addMachine()
+	m.start(m.program, b)
+	for most, healthy := 0, false; !healthy; {
+		m.await("the new broker gets another replica, or the health check passes", func() error {
+			err := m.checkHealth(m.program)
+			healthy = err == nil
+			if entries, _ := os.ReadDir(b.dir); len(entries) > most {
+				most = len(entries)
+				return nil
+			}
+			return err
+		})
+	}
 }
 
 var refusalCounter = regexp.MustCompile(`^\w+_refus\w+_total\b`)
