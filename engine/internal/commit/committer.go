@@ -88,7 +88,7 @@ type Committer struct {
 	delay   delay // of the next group
 	err     error // the first error (C4)
 
-	delayTimer *time.Timer // reused, because a fast disk delays up to a thousand groups per second
+	waitTimer *time.Timer // reused, because on a fast disk up to a thousand groups per second wait
 
 	newest   atomic.Uint32 // see File
 	durable  atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed

@@ -54,17 +54,7 @@ func (c *Committer) awaitPlugs() {
 	if x.fresh == 0 || c.queued >= HeavyGroup {
 		return
 	}
-	round := x.round + 1
-	*x = plugs{round: round, awaited: x.fresh}
-	defer time.AfterFunc(maxPlugTime, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if x.round == round {
-			x.awaited = 0
-			c.work.Signal()
-		}
-	}).Stop()
-	for x.awaited > 0 {
-		c.work.Wait()
-	}
+	*x = plugs{round: x.round + 1, awaited: x.fresh}
+	c.waitFor(time.Now().Add(maxPlugTime), func() bool { return x.awaited == 0 })
+	x.awaited = 0
 }

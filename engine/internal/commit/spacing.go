@@ -111,24 +111,27 @@ func (c *Committer) awaitDelay() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer func() { c.delay = delay{} }()
-	left := time.Until(c.delay.until)
-	if left <= 0 {
+	if time.Until(c.delay.until) <= 0 {
 		return false
 	}
 	c.count.delayed.Add(1)
-	if c.delayTimer == nil {
-		c.delayTimer = time.AfterFunc(left, c.endDelay)
-	}
-	c.delayTimer.Reset(left)
-	defer c.delayTimer.Stop()
-	for !c.delay.over(len(c.queue), c.queued) && c.state() == nil && time.Now().Before(c.delay.until) {
-		c.work.Wait()
-	}
+	c.waitFor(c.delay.until, func() bool { return c.delay.over(len(c.queue), c.queued) || c.state() != nil })
 	return true
 }
 
-// endDelay wakes awaitDelay.
-func (c *Committer) endDelay() {
+// waitFor waits on c.work until done is true or the deadline has passed. Only the commit goroutine calls it, with mu held.
+func (c *Committer) waitFor(deadline time.Time, done func() bool) {
+	if c.waitTimer == nil {
+		c.waitTimer = time.AfterFunc(time.Until(deadline), c.endWait)
+	}
+	c.waitTimer.Reset(time.Until(deadline))
+	defer c.waitTimer.Stop()
+	for !done() && time.Now().Before(deadline) {
+		c.work.Wait()
+	}
+}
+
+func (c *Committer) endWait() {
 	c.mu.Lock() // so that the committer is not between its check and its Wait
 	defer c.mu.Unlock()
 	c.work.Signal()
