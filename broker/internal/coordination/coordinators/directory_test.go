@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -217,6 +218,30 @@ func testLoadBelowMinISR(t *testing.T) {
 	}
 	for _, d := range all {
 		d.Close()
+	}
+}
+
+// A load that clients notice is logged with its duration, and a quick one is not.
+func TestSlowLoadIsLogged(t *testing.T) {
+	for took, want := range map[time.Duration]bool{loadTimeout / 2: false, 40 * time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			d := New(Options[*fake]{Logger: slog.New(slog.NewTextHandler(&out, nil)),
+				Open: func(context.Context, partition.Leadership) (*fake, error) {
+					time.Sleep(took)
+					c := &fake{open: new(sync.Mutex)}
+					c.open.Lock()
+					return c, nil
+				}})
+			defer d.Close()
+			d.Update(0, openLeader(t))
+			if err := d.AwaitLoaded(); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Contains(out.String(), "log=p-0 took="+took.String()+" waited_for_replicas=0s"); got != want {
+				t.Errorf("a load of %v logged %q", took, out.String())
+			}
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package coordinators
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -74,8 +75,19 @@ func (t *instance[C]) open(d *Directory[C]) (c C, err error) {
 	if d.BelowMinISR {
 		await = t.log.AwaitReadable
 	}
+	began := time.Now()
 	if err := await(t.ctx); err != nil {
 		return c, err
 	}
-	return d.Open(t.ctx, t.log)
+	waited := time.Since(began)
+	if c, err = d.Open(t.ctx, t.log); err != nil {
+		return c, err
+	}
+	level, took := slog.LevelDebug, time.Since(began)
+	if took > loadTimeout { // clients may have got COORDINATOR_LOAD_IN_PROGRESS
+		level = slog.LevelInfo
+	}
+	d.Logger.Log(t.ctx, level, "coordinator loaded its state", "log", t.log.Log().Name(),
+		"took", took.Round(time.Millisecond), "waited_for_replicas", waited.Round(time.Millisecond))
+	return c, nil
 }
