@@ -284,7 +284,8 @@ func withDataDirHint(err error, dir string) error {
 		return fmt.Errorf("%w; cannot create %s: choose another directory with --data-dir", err, dir)
 	case errors.Is(err, syscall.EROFS) && os.Getenv("INVOCATION_ID") != "": // set by systemd
 		return fmt.Errorf("%w; under systemd, the data directory %s must be in the unit's ReadWritePaths=", err, dir)
-	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, fs.ErrPermission) && !namesFile(err): // of io_uring or a privileged port
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w; the data directory %s must be writable for this user: choose another with --data-dir, or change its owner", err, dir)
 	case disk.SyncFailed(err): // ENOSPC too: a thin volume can be full under a file system that has free space
 		return fmt.Errorf("%w; the disk of %s failed a write: check the kernel log (dmesg), the device and its free space, then restart", err, dir)
@@ -294,6 +295,10 @@ func withDataDirHint(err error, dir string) error {
 		return fmt.Errorf("%w; the data directory %s must be a directory: choose another with --data-dir", err, dir)
 	}
 	return err
+}
+
+func namesFile(err error) bool {
+	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError))
 }
 
 // reloadOnHangup reloads the broker's certificates on each SIGHUP until the caller calls end. Closing a terminal also

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +20,18 @@ func TestJoinDistinct(t *testing.T) {
 	}
 	if err := joinDistinct(nil, nil); err != nil {
 		t.Errorf("got %v, want nil", err)
+	}
+}
+
+func TestOnlyAFilesPermissionsBlameTheDataDirectory(t *testing.T) {
+	for cause, want := range map[error]bool{
+		&fs.PathError{Op: "mkdir", Path: "/data", Err: syscall.EACCES}: true,
+		fmt.Errorf("io_uring_setup: %w", syscall.EPERM):                false,
+		os.NewSyscallError("bind", syscall.EACCES):                     false,
+	} {
+		if err := withDataDirHint(cause, "/data"); strings.Contains(err.Error(), "must be writable") != want {
+			t.Errorf("%v: got %q", cause, err)
+		}
 	}
 }
 
