@@ -85,8 +85,8 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,base/immutable cluster/decisions cluster/transport/rpc cluster/placement config console/content) \
 	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
 	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
-	$(addprefix broker/internal/,replicas/inflight replicas/topics/admit security/acl security/aclclient security/certs) \
-	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format tier/restore) \
+	$(addprefix broker/internal/,replicas/inflight replicas/topics/admit security/acl console/aclclient security/certs) \
+	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format recovery/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/authn"
-	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
+	"github.com/streambus/streambus/broker/internal/security/jwks"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/authn"
 )
 
 // authentication sets up SASL for the listeners.

@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 )
 
 // openAuthorizer returns the ACL authorizer, or nil if the settings leave authorization off. It runs after metadata

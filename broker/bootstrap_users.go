@@ -11,7 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/server/authn"
 	"github.com/streambus/streambus/internal/textfile"
 )
 

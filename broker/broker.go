@@ -10,30 +10,30 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/base/loglevel"
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/periodic"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/config/loglevel"
 	"github.com/streambus/streambus/broker/internal/coordination"
+	"github.com/streambus/streambus/broker/internal/recovery/metalog"
+	"github.com/streambus/streambus/broker/internal/recovery/repair"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
-	"github.com/streambus/streambus/broker/internal/replicas/repair"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/backups"
 	"github.com/streambus/streambus/broker/internal/server/descriptors"
 	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/broker/internal/server/health"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/broker/internal/server/override"
-	"github.com/streambus/streambus/broker/internal/server/quota"
-	"github.com/streambus/streambus/broker/internal/tier/service"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -88,7 +88,7 @@ type Broker struct {
 	memberFile   *metalog.MemberFile // likewise
 	topics       *topics.Manager
 	tiering      tiering
-	backups      *service.Service // nil without tiered storage
+	backups      *backups.Service // nil without tiered storage
 	coordinators coordination.Coordinators
 	schemas      *registry.Registry
 

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/console/web"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/security/authn"
 	"github.com/streambus/streambus/broker/internal/server/api"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/server/authn"
 )
 
 // console returns the handler of the web console. Everything that it can reach acts as the client of the request.

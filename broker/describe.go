@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
+	"github.com/streambus/streambus/broker/internal/security/jwks"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 )
 
 // Describe returns one line for each listener of a configuration: its address, encryption, authentication and

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 )
 
 // openHTTP starts the HTTP listener, or returns nil if it is disabled. If the default address is in use, the broker

@@ -18,9 +18,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 	"github.com/streambus/streambus/wire"
 )
 

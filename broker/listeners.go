@@ -13,9 +13,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 

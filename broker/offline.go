@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/cluster/metalog"
+	"github.com/streambus/streambus/broker/internal/recovery/metalog"
 )
 
 // StalePartition is a partition whose latest records are only on other brokers.

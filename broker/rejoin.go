@@ -10,12 +10,12 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/recovery/metalog"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"github.com/streambus/streambus/broker/internal/replicas/repair"
+	"github.com/streambus/streambus/broker/internal/recovery/repair"
 )
 
 // startRepair repairs corrupt replicas from now on.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
 	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/security/jwks"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 

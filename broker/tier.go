@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -15,10 +16,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/backups"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/service"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -79,7 +79,7 @@ func (b *Broker) openBackups() {
 	if !on {
 		return
 	}
-	b.backups = service.Start(&backup.Controller{
+	b.backups = backups.Start(&backup.Controller{
 		Store: backup.Retrying(b.tiering.bucket), Metadata: b.topics.Store(), Settings: b.topics.Live().View,
 		Clock: b.engine.Clock(), Logger: b.o.Logger,
 		Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,

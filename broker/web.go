@@ -12,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/security/authn"
-	"github.com/streambus/streambus/broker/internal/security/listenertls"
 	"github.com/streambus/streambus/broker/internal/server/api"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/server/authn"
+	"github.com/streambus/streambus/broker/internal/server/listenertls"
 )
 
 // WebAddr returns the address of the console and the schema registry, or nil if the web listener is not running.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/replicas/repair"
+	"github.com/streambus/streambus/broker/internal/recovery/repair"
 	"github.com/streambus/streambus/engine"
 )
 

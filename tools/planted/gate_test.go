@@ -47,7 +47,7 @@ var gate = []plan{
 	{simulation("broker/sim", "TestLosses"), []bug{
 		{"a restarted replica is a witness", []edit{{unconfirmed, " && m.Since <= first", ""}}},
 	}},
-	{unit("broker/internal/replicas/repair", "TestFollowerIsKeptWithoutEvidence"), []bug{
+	{unit("broker/internal/recovery/repair", "TestFollowerIsKeptWithoutEvidence"), []bug{
 		{"a corrupt replica is replaced before the leader has verified its log", []edit{{repairCore,
 			"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"}}},
 	}},

@@ -78,7 +78,7 @@ var recovery = slices.Concat(
 		guard{"a repair writes batches that the checksums do not confirm", "TestRepairRefusesOtherRecords",
 			always("patch.Accepts(batches)")},
 	),
-	guardsOf("broker/internal/cluster/metalog/rebuild.go",
+	guardsOf("broker/internal/recovery/metalog/rebuild.go",
 		guard{"repair rebuilds intact metadata", "broker/tests/durability.TestIntactMetadataIsNotRebuilt",
 			never("Topics.Len(); «n > 0»")},
 		guard{"repair deletes an intact metadata log", "broker/tests/durability.TestIntactMetadataIsNotRebuilt",

@@ -16,7 +16,7 @@ const (
 	sessions         = "broker/internal/cluster/decisions/sessions.go"
 	autopilotCore    = "broker/internal/cluster/decisions/autopilot.go"
 	autopilotPlan    = "broker/internal/cluster/decisions/autopilot_plan.go"
-	repairCore       = "broker/internal/replicas/repair/core.go"
+	repairCore       = "broker/internal/recovery/repair/core.go"
 	receive          = "broker/internal/replicas/partition/receive.go"
 	fetcherCore      = "broker/internal/replicas/replication/core.go"
 	responses        = "broker/internal/replicas/replication/response.go"
@@ -303,7 +303,7 @@ const (
 	backupGarbage = "broker/internal/tier/backup/garbage.go"
 	backupCollect = "broker/internal/tier/backup/collect.go"
 	backupClaim   = "broker/internal/tier/backup/claim.go"
-	restorePlan   = "broker/internal/tier/restore/plan.go"
+	restorePlan   = "broker/internal/recovery/restore/plan.go"
 )
 
 // plantedBackup are bugs of backups, garbage collection and restore.
@@ -389,7 +389,7 @@ var simulations = []plan{
 	{simulation("broker/internal/coordination/share/window", "TestOrderAgainstModel"), plantedOrder},
 	{simulation("broker/internal/coordination/share/window", "TestOrderAgainstModel"), plantedRebuild},
 	{simulation("broker/internal/tier", "TestTiering"), plantedTier},
-	{simulation("broker/internal/tier/restore", "TestModel"), plantedBackup},
+	{simulation("broker/internal/recovery/restore", "TestModel"), plantedBackup},
 }
 
 // unsimulated are bugs that broker/sim finds rarely or never, each with the unit test of its condition.

@@ -1,5 +1,5 @@
 // Package scram authenticates clients with SASL/SCRAM. It wraps franz-go's mechanisms to limit the iteration count that
-// a server can demand. The server side is in broker/internal/security/authn.
+// a server can demand. The server side is in broker/internal/server/authn.
 package scram
 
 import (

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/console/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/security/aclclient"
 )
 
 func aclCommand() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/console/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/security/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/internal/columns"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/cluster/metalog"
 	"github.com/streambus/streambus/broker/internal/coordination"
+	"github.com/streambus/streambus/broker/internal/recovery/metalog"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"

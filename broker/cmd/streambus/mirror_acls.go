@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/security/aclclient"
+	"github.com/streambus/streambus/broker/internal/console/aclclient"
 )
 
 func (m *mirrorFlags) aclsCommand() *cobra.Command {

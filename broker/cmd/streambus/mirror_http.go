@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/recovery/restore"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/text"

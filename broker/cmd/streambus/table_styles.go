@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/tier/restore"
+	"github.com/streambus/streambus/broker/internal/recovery/restore"
 	"github.com/streambus/streambus/engine/repair"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
+	"github.com/streambus/streambus/broker/internal/security/jwks"
 )
 
 // Mechanisms are the supported SASL mechanisms.

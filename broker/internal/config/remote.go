@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 const (

@@ -3,11 +3,11 @@ package coordination
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/share/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/wire"
 )

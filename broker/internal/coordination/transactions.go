@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/coordination/txn/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/audit"

@@ -7,10 +7,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"

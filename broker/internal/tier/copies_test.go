@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/enginectl"

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/internal/sleep"

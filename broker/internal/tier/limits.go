@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/internal/sleep"
 )

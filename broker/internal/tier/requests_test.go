@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 )
 
 // TestRequestsPerUpload pins the counts in docs/operations/tiered-storage.md, from which users estimate their bill.

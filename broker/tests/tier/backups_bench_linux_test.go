@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/recovery/restore"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
-	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 )
 
 func TestBackupToAStoreThatDeniesMissingObjects(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"

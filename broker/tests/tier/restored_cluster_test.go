@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/recovery/restore"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
-	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"

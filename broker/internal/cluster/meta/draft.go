@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 )
 
 // draft is an Image under construction. It must not be modified once its Image is published (M5).

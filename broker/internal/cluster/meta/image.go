@@ -2,7 +2,7 @@ package meta
 
 import (
 	"github.com/streambus/streambus/broker/internal/base/immutable"
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/engine/batch"
 )
 

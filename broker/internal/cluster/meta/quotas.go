@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 )
 
 // QuotaChange is the requested change to one entity's quotas.

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/engine/batch"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/engine/batch"
 )
 

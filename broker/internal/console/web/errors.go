@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/console/observe"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

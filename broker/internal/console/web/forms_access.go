@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/console/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/security/aclclient"
 )
 
 var passwordField = field{Name: "password", Label: "Password", Kind: "password", Required: true,

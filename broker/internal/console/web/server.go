@@ -16,10 +16,10 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
 )
 
 // Options connect the console to its broker. Each function gets the context of an HTTP request, and acts as that

@@ -25,7 +25,7 @@ var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard
 
 // outsideTheGate lists the other calls of those methods, and why each destroys no committed record that exists nowhere else.
 var outsideTheGate = map[string]string{
-	"internal/cluster/metalog/rebuild.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
+	"internal/recovery/metalog/rebuild.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
 
 	"internal/replicas/verify/inquiries.go inquire SettleCopy":      "it passes the evidence to the gate",
 	"internal/replicas/verify/witnesses.go askWitnesses SettleCopy": "likewise",
@@ -35,9 +35,9 @@ var outsideTheGate = map[string]string{
 	"internal/replicas/partition/follower.go UpdateLogStart Trim":          "likewise",
 	"internal/replicas/partition/receive.go Receive Restart":               "the log is empty",
 	"internal/replicas/partition/mirror.go AppendMirrored RestartAsLeader": "the log is empty, which the engine checks",
-	"internal/tier/restore/logs.go append Restart":                         "a restore fills a new data directory",
-	"internal/tier/restore/logs.go reachEnd Restart":                       "likewise",
-	"internal/tier/restore/offsets.go lowerShare Truncate":                 "it is a share partition's window, not a log",
+	"internal/recovery/restore/logs.go append Restart":                     "a restore fills a new data directory",
+	"internal/recovery/restore/logs.go reachEnd Restart":                   "likewise",
+	"internal/recovery/restore/offsets.go lowerShare Truncate":             "it is a share partition's window, not a log",
 
 	"internal/coordination/share/persist.go open Truncate":  "it is a share partition's window, not a log",
 	"internal/coordination/share/acquire.go prepare Trim":   "likewise",

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/wire"
 )
 

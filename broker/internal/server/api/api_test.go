@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
@@ -24,6 +23,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/share/remote"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	txnremote "github.com/streambus/streambus/broker/internal/coordination/txn/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/server/listen"

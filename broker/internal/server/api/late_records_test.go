@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine/batch"

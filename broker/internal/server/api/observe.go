@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/security/acl"
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"
-	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/wire"
 )
 

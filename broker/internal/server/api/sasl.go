@@ -13,7 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/server/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"

@@ -21,9 +21,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/txn/remote"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/wire"
 )

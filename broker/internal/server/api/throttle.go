@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )

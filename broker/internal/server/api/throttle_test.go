@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/console/search"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/server/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/internal/sleep"
 )

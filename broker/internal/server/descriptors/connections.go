@@ -7,8 +7,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/periodic"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/broker/internal/server/listen"
-	"github.com/streambus/streambus/broker/internal/server/quota"
 )
 
 // Connections applies the current connection limits to the server. It leaves file descriptors for the logs, which

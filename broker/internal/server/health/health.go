@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/broker/internal/server/httpd"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"

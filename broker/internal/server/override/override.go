@@ -5,8 +5,8 @@ package override
 import (
 	"context"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 )
 
 // Parts are the replacements. A nil field replaces nothing.

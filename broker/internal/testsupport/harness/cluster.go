@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/twmb/franz-go/pkg/kgo"

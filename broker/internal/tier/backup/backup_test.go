@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
-	"github.com/streambus/streambus/broker/internal/tier/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
 

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 	"golang.org/x/sync/errgroup"

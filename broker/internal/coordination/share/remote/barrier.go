@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 )
 
 // barrier is one round of asking the other brokers whether they have applied the metadata.

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 )
 
 const (

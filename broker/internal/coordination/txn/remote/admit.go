@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/wire"
 )
 

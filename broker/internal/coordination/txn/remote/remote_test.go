@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
+	"github.com/streambus/streambus/broker/internal/replicas/dispatch"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 // Op is a set of a Store's methods.

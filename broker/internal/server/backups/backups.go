@@ -1,5 +1,5 @@
-// Package service runs a broker's backups in the background, and reports on its bucket to operators.
-package service
+// Package backups runs a broker's backups in the background, and reports on its bucket to operators.
+package backups
 
 import (
 	"context"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 // Memory is a Store without I/O or goroutines, for simulations. The zero value is empty.

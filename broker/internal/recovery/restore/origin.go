@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
 

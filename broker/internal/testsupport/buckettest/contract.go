@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 // Contract tests an empty store. It lists many objects, which should exceed a page of the store's listings.

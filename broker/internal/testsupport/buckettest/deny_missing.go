@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/streambus/streambus/broker/internal/tier/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
 // DenyMissing returns a store that denies access to missing objects, as older Ceph does if its policy limits listings

@@ -68,7 +68,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	if err != nil || len(files) < 10 {
 		t.Fatal(files, err)
 	}
-	for _, name := range append(files, "../../server/httpd/guard.go", "../../../../wire/scram/scram.go") {
+	for _, name := range append(files, "../../base/httpd/guard.go", "../../../../wire/scram/scram.go") {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
