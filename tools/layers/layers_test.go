@@ -45,6 +45,8 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		"loadscript/internal/measure/x.go":     {Module + "/loadscript/internal/evaluate", "measure may import"},
 		"broker/x.go":                          {Module + "/loadscript/internal/plan", "broker may import"},
 		"newplace/x.go":                        {Module + "/engine", "no rule"},
+		"broker/internal/tier/x.go":            {Module + "/broker/internal/server/api", "the layer tier is below server"},
+		"broker/internal/newplace/x.go":        {Module + "/broker/internal/base/clock", "add the new folder"},
 		"broker/internal/server/api/x.go":      {"github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},
 		"broker/internal/server/api/y.go":      {"github.com/twmb/franz-go/pkg/kgo", "may be imported only in"},
 		"engine/internal/commit/x.go":          {"github.com/pawelgaczynski/giouring", "may be imported only in"},

@@ -20,11 +20,12 @@ const Module = "github.com/streambus/streambus"
 type Policy struct {
 	allowed map[string][]string // directory, or "*" -> directories it may import; "test:DIR" in test files only
 	only    map[string][]string // third-party path -> directories that may import it; "test" means any test file
+	layers  map[string][]string // directory -> its folders, from the lowest
 }
 
 // ParsePolicy parses the format described in policy.txt.
 func ParsePolicy(text string) (*Policy, error) {
-	p := &Policy{allowed: map[string][]string{}, only: map[string][]string{}}
+	p := &Policy{allowed: map[string][]string{}, only: map[string][]string{}, layers: map[string][]string{}}
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimSpace(line)
@@ -34,10 +35,12 @@ func ParsePolicy(text string) (*Policy, error) {
 		into, sep := p.allowed, "->"
 		if rest, ok := strings.CutPrefix(line, "only "); ok {
 			line, into, sep = rest, p.only, ":"
+		} else if rest, ok := strings.CutPrefix(line, "layers "); ok {
+			line, into, sep = rest, p.layers, ":"
 		}
 		left, right, ok := strings.Cut(line, sep)
 		if left = strings.TrimSpace(left); !ok || left == "" || into[left] != nil {
-			return nil, fmt.Errorf("policy line %d: want DIR -> DIR... or only MODULE : DIR..., once each: %q", i+1, line)
+			return nil, fmt.Errorf("policy line %d: want DIR -> DIR..., layers DIR : A B... or only MODULE : DIR..., once each: %q", i+1, line)
 		}
 		into[left] = append([]string{}, strings.Fields(right)...)
 	}
@@ -98,6 +101,9 @@ func (p *Policy) checkFile(rel string, src []byte) (violations []string, err err
 // forbids returns the reason why a file in dir may not import a path, or "" if it may.
 func (p *Policy) forbids(dir string, test bool, imported string) string {
 	if inside, ok := strings.CutPrefix(imported, Module+"/"); ok {
+		if why := p.importsUpward(dir, inside); why != "" && !test {
+			return why
+		}
 		ruleDir, rule := longest(p.allowed, dir)
 		if rule == nil {
 			return "tools/layers/policy.txt has no rule for " + dir
@@ -115,6 +121,24 @@ func (p *Policy) forbids(dir string, test bool, imported string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s may be imported only in %v", module, dirs)
+}
+
+// importsUpward returns the reason why an import violates the order of the layers, or "".
+func (p *Policy) importsUpward(dir, imported string) string {
+	root, order := longest(p.layers, dir)
+	if order == nil || !under(imported, root) {
+		return ""
+	}
+	layerOf := func(name string) int {
+		return slices.IndexFunc(order, func(folder string) bool { return under(name, root+"/"+folder) })
+	}
+	switch from, to := layerOf(dir), layerOf(imported); {
+	case from < 0 || to < 0:
+		return fmt.Sprintf("add the new folder to the layers of %s in tools/layers/policy.txt", root)
+	case to > from:
+		return fmt.Sprintf("the layer %s is below %s", order[from], order[to])
+	}
+	return ""
 }
 
 // longest returns the rule with the longest path that contains name.
