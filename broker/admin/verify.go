@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/replicas/verify/status"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,7 +49,7 @@ func (c *Client) VerifyReplicas(ctx context.Context, progress func(VerifyProgres
 	if err := v.list(ctx, topics); err != nil {
 		return nil, err
 	}
-	for interval := pollInterval / 4; len(v.pendingTopics()) > 0; interval = min(2*interval, time.Second) {
+	for interval := pollInterval / 4; len(v.pendingTopics()) > 0; interval = backoff.Next(interval, 0, time.Second) {
 		if err := v.poll(ctx); err != nil {
 			return nil, err
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/launch"
 )
 
@@ -213,7 +214,7 @@ func (c *Cluster) connect() *admin.Client {
 func (c *Cluster) await(what string, done func(context.Context, *admin.Client) (bool, error)) {
 	c.t.Helper()
 	deadline := time.Now().Add(timeout)
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	for pause := time.Millisecond; ; pause = backoff.Next(pause, 0, 100*time.Millisecond) {
 		ok, err := func() (bool, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 500*pause)
 			defer cancel()

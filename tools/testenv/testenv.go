@@ -13,6 +13,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // Nightly reports whether this is a long run with fresh seeds.
@@ -75,7 +77,7 @@ const hangTimeout = 2 * time.Minute
 func Eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(hangTimeout)
-	for pause := time.Millisecond; !cond(); pause = min(2*pause, 50*time.Millisecond) {
+	for pause := time.Millisecond; !cond(); pause = backoff.Next(pause, 0, 50*time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting until %s", what)
 		}

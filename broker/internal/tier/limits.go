@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/sleep"
 )
 
@@ -29,7 +30,7 @@ func (r *Reader) retry(ctx context.Context, f func() error) error {
 
 // backoff returns the pause after consecutive failures, with jitter.
 func (r *Reader) backoff(failures int) time.Duration {
-	d := min(20*time.Millisecond<<min(failures, 10), 10*time.Second)
+	d := backoff.After(failures, 20*time.Millisecond, 10*time.Second)
 	return d/2 + time.Duration(r.random()%uint64(d/2))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 )
@@ -39,7 +40,7 @@ func (c Config) Opts(name string) []kgo.Opt {
 		// Kafka's Java client backs off for 50 ms to 1 s. franz-go's default reaches 2.5 s, which would be measured as
 		// broker recovery time.
 		kgo.RetryBackoffFn(func(tries int) time.Duration {
-			return min(50*time.Millisecond<<min(tries, 5), time.Second)
+			return backoff.After(tries, 50*time.Millisecond, time.Second)
 		}),
 	}
 	list = append(list, c.Security.Opts()...)

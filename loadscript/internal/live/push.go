@@ -16,6 +16,7 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
@@ -139,7 +140,7 @@ func (p *Pusher) send(ctx context.Context) bool {
 			return false // Close sends it
 		}
 		if p.err = err; err != nil && retriable {
-			p.retry = min(max(2*p.retry, firstRetry), lastRetry)
+			p.retry = backoff.Next(p.retry, firstRetry, lastRetry)
 			return false
 		}
 		p.queue, p.retry = p.queue[1:], 0

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/sleep"
 )
 
@@ -32,7 +33,7 @@ func (l *Lifecycle) ShouldBootstrap(ctx context.Context) (bool, error) {
 	}
 	since := time.Now()
 	defer l.setWaiting(since, "")
-	for backoff := 2 * time.Millisecond; ; backoff = min(2*backoff, bootstrapBackoff) { // brokers often start together
+	for delay := 2 * time.Millisecond; ; delay = backoff.Next(delay, 0, bootstrapBackoff) { // brokers often start together
 		bootstrap, join, reason := l.meet(ctx)
 		if g, _, _ := l.heard(); g != nil && !join {
 			l.o.Logger.Warn("the data directory is empty, but a cluster has a member at this address; joining it",
@@ -43,7 +44,7 @@ func (l *Lifecycle) ShouldBootstrap(ctx context.Context) (bool, error) {
 			return bootstrap, nil
 		}
 		l.setWaiting(since, "cannot bootstrap or join a cluster yet: "+reason)
-		if sleep.For(ctx, backoff) != nil {
+		if sleep.For(ctx, delay) != nil {
 			return false, fmt.Errorf("wait for a cluster: %w; %s", context.Cause(ctx), reason)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // DeadLetterSink writes to dead-letter topics, on any broker.
@@ -96,7 +97,7 @@ func (l *letterWriter) backOff(s *settings, err error) {
 			p.logArgs("dead_letter_topic", s.DeadLetterTopic, "err", err)...)
 	}
 	p.sleep(l.pause, nil)
-	l.pause = min(2*l.pause, maxRetry)
+	l.pause = backoff.Next(l.pause, minRetry, maxRetry)
 }
 
 // write writes the letters of the first offsets of dead, or sets them aside. It fails if the topic does.

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // SaveTimeout is how long an acknowledgement waits for its Save. A share partition keeps trying after that, and
@@ -170,7 +171,7 @@ const (
 // openEventually retries open until it succeeds or p is dropped. Fetches return no records meanwhile: clients treat a
 // coordinator's error in a fetch response as fatal.
 func (p *sharePartition) openEventually() (last state.Save, ok bool) {
-	for pause, warned := minRetry, false; ; pause = min(2*pause, maxRetry) {
+	for pause, warned := minRetry, false; ; pause = backoff.Next(pause, minRetry, maxRetry) {
 		last, err := p.open()
 		if err == nil {
 			return last, true

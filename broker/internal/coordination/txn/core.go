@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // Limits holds the coordinator's limits and intervals. A zero value selects the default shown.
@@ -369,7 +370,7 @@ func (t *Txn) writeTombstone(then func(err error)) {
 // scheduleRetry schedules a retry with exponential backoff.
 func (t *Txn) scheduleRetry() {
 	if t.retryAt.IsZero() {
-		t.retryAt = t.now.Add(t.limits.RetryBackoff << min(t.failures, maxDoublings))
+		t.retryAt = t.now.Add(backoff.After(int(t.failures), t.limits.RetryBackoff, t.limits.RetryBackoff<<maxDoublings))
 		t.failures++
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // Damaged is a local replica that has corrupt records, or whose log does not open because it is corrupt.
@@ -109,7 +110,7 @@ func (r *retry) start(now time.Time) bool {
 }
 
 func (r *retry) end(now time.Time) {
-	r.backoff = min(max(2*r.backoff, minBackoff), maxBackoff)
+	r.backoff = backoff.Next(r.backoff, minBackoff, maxBackoff)
 	r.running, r.next = false, now.Add(r.backoff)
 }
 

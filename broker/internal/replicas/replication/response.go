@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -124,16 +125,16 @@ const fullBackoff = 5 * time.Second
 
 // backOff delays a replica after an error.
 func (c *Core) backOff(now time.Time, r *replica, err error) {
-	backoff := c.Backoff
+	delay := c.Backoff
 	exhausted := errors.Is(err, engine.ErrFull) || errors.Is(err, engine.ErrResourceExhausted)
 	if exhausted && r.full && !c.inSync(r) {
-		backoff = max(backoff, fullBackoff)
+		delay = max(delay, fullBackoff)
 	}
 	if errors.Is(err, errLeaderNotReady) { // clients are waiting for this
-		r.notReadyBackoff = min(max(2*r.notReadyBackoff, initialBackoff), backoff)
-		backoff, r.firstFetch = r.notReadyBackoff, 0
+		r.notReadyBackoff = backoff.Next(r.notReadyBackoff, initialBackoff, delay)
+		delay, r.firstFetch = r.notReadyBackoff, 0
 	}
-	r.delayedUntil, r.rate, r.pipelined = now.Add(backoff), -1, false
+	r.delayedUntil, r.rate, r.pipelined = now.Add(delay), -1, false
 	c.pending = slices.DeleteFunc(c.pending, func(x *replica) bool { return x == r })
 	if exhausted && !r.full && r.realign == nil {
 		r.full = true

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/enginectl"
 )
 
@@ -79,7 +80,7 @@ func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e rec
 	}
 	x.ticket = a.Ticket
 	if a.Refusal != "" {
-		x.backoff = min(max(2*x.backoff, minBackoff), maxInquiryBackoff)
+		x.backoff = backoff.Next(x.backoff, minBackoff, maxInquiryBackoff)
 		x.ticket, x.retry = "", now.Add(x.backoff)
 	}
 	return reconcile.NoEvidence, a.Refusal, x.backoff

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 const (
@@ -179,7 +180,8 @@ func (t *task) finish(now time.Time, r Result, compact bool) (o *outcome, news b
 			t.agreed = r.End
 		}
 	} else {
-		if t.backoff = min(max(2*t.backoff, minBackoff), max(t.interval, maxBackoff)); r.Differs() {
+		t.backoff = backoff.Next(t.backoff, minBackoff, max(t.interval, maxBackoff))
+		if r.Differs() {
 			t.backoff = max(t.backoff, differenceBackoff)
 		}
 		wait = min(wait, t.backoff)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/sleep"
 )
 
@@ -126,7 +127,7 @@ func (s *Server) accept(d *acceptor) {
 			if sleep.For(s.ctx, wait) != nil {
 				return
 			}
-			wait = min(2*wait, maxWait)
+			wait = backoff.Next(wait, minWait, maxWait)
 			continue
 		}
 		wait = minWait

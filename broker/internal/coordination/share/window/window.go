@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/backoff"
 )
 
 // State is the state of an offset. The values are stored.
@@ -241,10 +242,7 @@ func (w *Window) reject(r *Run, p *Policy, cause State) {
 
 // backoff doubles with each attempt. Up to 20 % of jitter spreads the retries of runs that failed together.
 func (p *Policy) backoff(r *Run, now time.Time) time.Duration {
-	d := p.Backoff
-	for i := int16(1); i < r.Count && d < p.MaxBackoff; i++ {
-		d *= 2
-	}
+	d := backoff.After(int(r.Count)-1, p.Backoff, p.MaxBackoff)
 	hash := (uint64(r.First) ^ uint64(now.UnixNano())) * 0x9e3779b97f4a7c15
 	return min(d+d/5/256*time.Duration(hash>>56), p.MaxBackoff)
 }
