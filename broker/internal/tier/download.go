@@ -10,10 +10,10 @@ import (
 	"math/rand/v2"
 	"sort"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -34,8 +34,8 @@ type Reader struct {
 	logger    *slog.Logger
 	cache     *cache
 	downloads *throttle
-	counters  sync.Map     // *counters by topic ID
-	warnedAt  atomic.Int64 // Unix seconds
+	counters  sync.Map // *counters by topic ID
+	warnings  loglimit.Interval
 	outage    outage
 	known     *checkpoint
 	onDefect  func(end batch.Offset, names ...string) // told of each object that a download finds missing or corrupt
@@ -84,8 +84,7 @@ func (r *Reader) download(d download) {
 
 // mayWarn limits the warnings that readers and rounds would repeat.
 func (r *Reader) mayWarn() bool {
-	now, last := time.Now().Unix(), r.warnedAt.Load()
-	return r.ctx.Err() == nil && now >= last+10 && r.warnedAt.CompareAndSwap(last, now)
+	return r.ctx.Err() == nil && r.warnings.Due(time.Now(), 10*time.Second)
 }
 
 // request makes one request for about size bytes.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/base/clock"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -56,13 +57,14 @@ type Manager struct {
 	schemasLate atomic.Bool           // the last wait for the upload of _schemas was long, and has not succeeded
 
 	// Only run uses these.
-	tiered    bool // whether the topics reflect an image with tiered storage enabled
-	queue     []*task
-	refilling map[*partition.Refill]bool
-	active    int
-	checked   time.Time // the last retention check
-	failing   int       // leaders whose last round failed
-	warned    time.Time // about them; zero while there are none
+	tiered         bool // whether the topics reflect an image with tiered storage enabled
+	queue          []*task
+	refilling      map[*partition.Refill]bool
+	active         int
+	checked        time.Time // the last retention check
+	failing        int       // leaders whose last round failed
+	warned         bool      // about them
+	uploadWarnings loglimit.Interval
 
 	mu    sync.Mutex // for Stats; only run changes tasks
 	tasks map[*partition.Partition]*task
@@ -309,8 +311,8 @@ func (m *Manager) settle(t *task, now time.Time) {
 		// these only mean that the partition or its pointer has changed, unless they persist
 		changed := errors.Is(err, decisions.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange) ||
 			errors.Is(err, errUnsettled) || errors.Is(err, errChanged)
-		if (!changed || t.failures > 3) && now.Sub(m.warned) > time.Minute {
-			m.warned = now
+		if (!changed || t.failures > 3) && m.uploadWarnings.Due(now, time.Minute) {
+			m.warned = true
 			t.logger.Warn("cannot upload to tiered storage; retrying. Records stay on the local disk until they are uploaded", "err", err)
 		}
 		m.setFailures(t, t.failures+1)
@@ -322,8 +324,9 @@ func (m *Manager) setFailures(t *task, n int) {
 	if t.failures == 0 && n > 0 {
 		m.failing++
 	} else if t.failures > 0 && n == 0 {
-		if m.failing--; m.failing == 0 && !m.warned.IsZero() {
-			m.warned = time.Time{}
+		m.failing--
+		if m.failing == 0 && m.warned {
+			m.warned = false
 			m.logger.Info("no upload to tiered storage is failing any more")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 )
 
@@ -63,9 +64,10 @@ type State struct {
 	charged  [numKinds]atomic.Int64 // copies of held's totals for reading without mu
 	measured [numKinds]atomic.Pointer[func() int64]
 
-	mu              sync.Mutex
-	held            [numKinds]fair.Ledger
-	refused, warned [numKinds]time.Time
+	mu       sync.Mutex
+	held     [numKinds]fair.Ledger
+	refused  [numKinds]time.Time
+	warnings [numKinds]loglimit.Interval
 }
 
 // Charge is what one item takes of a State. The zero value is nothing. The item's lock guards it.
@@ -213,11 +215,10 @@ func (s *State) Refuse(k Kind, cause error, holder string, attrs ...any) error {
 	s.mu.Lock()
 	now := time.Now()
 	s.refused[k] = now
-	if now.Sub(s.warned[k]) < refusalLogInterval {
+	if !s.warnings[k].Due(now, refusalLogInterval) {
 		s.mu.Unlock()
 		return err
 	}
-	s.warned[k] = now
 	largest, bytes := s.held[s.largestKind()].Largest()
 	s.mu.Unlock()
 	if bytes > 0 {

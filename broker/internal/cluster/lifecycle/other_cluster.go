@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
@@ -32,7 +33,7 @@ type callers struct {
 	member  *rpc.Greeting // from a cluster that has a member at this address, while this broker had no cluster
 	suspect string        // describes a call that suggests such a cluster, but gave no address to join
 	yielded error         // why this broker has given way to another cluster
-	logged  time.Time
+	logged  loglimit.Interval
 }
 
 // Heard takes a greeting from another broker. It evicts this broker if its cluster has taken the address of an older one's
@@ -78,10 +79,7 @@ func (l *Lifecycle) compareClusters(own, g rpc.Greeting) {
 	if g.Cluster == (meta.UUID{}) || g.Cluster == own.Cluster {
 		return
 	}
-	l.callers.mu.Lock()
-	defer l.callers.mu.Unlock()
-	if now := time.Now(); now.Sub(l.callers.logged) >= otherClusterLogInterval {
-		l.callers.logged = now
+	if l.callers.logged.Due(time.Now(), otherClusterLogInterval) {
 		l.o.Logger.Error("two clusters have met, and clients may write to either. "+chooseOneAdvice,
 			"cluster", own.Cluster, "other_cluster", g.Cluster, "other_broker", g.Node, "other_address", g.Address)
 	}

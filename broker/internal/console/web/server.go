@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/base/fair"
 	"github.com/streambus/streambus/broker/internal/base/httpd"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -56,9 +56,9 @@ const (
 // console serves all paths below prefix.
 type console struct {
 	Options
-	slots     *fair.Slots  // one per request in progress
-	downloads *fair.Slots  // one per file that is being built or sent
-	warned    atomic.Int64 // the minute of the last warning about slots
+	slots     *fair.Slots       // one per request in progress
+	downloads *fair.Slots       // one per file that is being built or sent
+	warned    loglimit.Interval // about slots
 }
 
 // New returns the handler of the console.
@@ -116,7 +116,7 @@ func (r *request) run(handle func(*request) (any, error)) (data any, err error) 
 		return nil, invalid("The request is malformed.")
 	}
 	if !r.console.slots.TryAcquire(r.holder) {
-		if now := time.Now().Unix() / 60; r.console.warned.Swap(now) != now {
+		if r.console.warned.Due(time.Now(), time.Minute) {
 			r.console.Logger.Warn("refusing console requests: too many are in progress", "refused", r.holder,
 				"largest_holder", r.console.slots.Largest())
 		}

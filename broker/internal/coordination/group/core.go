@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
@@ -21,9 +22,9 @@ type core struct {
 	emptySince time.Time // when a consumer group's last member left; zero if it has members
 	peakSize   int       // the most members that it has had under this coordinator
 
-	reported       phase     // as of the last call of transitions
-	rebalanceBegan time.Time // of the rebalance in progress
-	warned         time.Time // when tooLarge last logged
+	reported       phase             // as of the last call of transitions
+	rebalanceBegan time.Time         // of the rebalance in progress
+	warned         loglimit.Interval // by tooLarge
 }
 
 // updateEmptySince tracks when a consumer group became empty, which consumer.Group does not record.

@@ -66,8 +66,7 @@ func (c *core) admitRecord(members int) error {
 // tooLarge warns of a group that cannot be stored, and returns the error for its clients.
 func (c *core) tooLarge(cause error) error {
 	err := fmt.Errorf("%w: %v; raise max.message.bytes of __consumer_offsets, or use fewer members or topics", ErrMaxSize, cause)
-	if now := time.Now(); now.Sub(c.warned) >= logWindow {
-		c.warned = now
+	if c.warned.Due(time.Now(), logWindow) {
 		c.limits.Log.warn("refusing requests of a group that is too large to store", c.id, err)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/coordination/share/window"
@@ -77,8 +78,8 @@ type Manager struct {
 	mu            sync.Mutex
 	sessions      map[SessionID]*Session
 	partitions    map[state.Key]*sharePartition
-	held, entries fair.Ledger // the sessions and their partitions, by principal
-	warned        time.Time   // of the last warning about them
+	held, entries fair.Ledger       // the sessions and their partitions, by principal
+	warned        loglimit.Interval // about them
 	lastOwner     window.Owner
 	draining      bool
 	closed        bool

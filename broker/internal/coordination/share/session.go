@@ -110,8 +110,7 @@ func (m *Manager) displacedBy(principal string) (newest *Session) {
 
 // warnOfLimit logs the largest holder of a full pool, once a minute. The caller holds mu.
 func (m *Manager) warnOfLimit(pool *fair.Ledger) {
-	if time.Since(m.warned) >= time.Minute {
-		m.warned = time.Now()
+	if m.warned.Due(time.Now(), time.Minute) {
 		largest, _ := pool.Largest()
 		m.o.Logger.Warn("share sessions have reached a limit", "largest_holder", largest, "sessions", m.held.Held(largest),
 			"partitions", m.entries.Held(largest))

@@ -80,7 +80,7 @@ type Coordinator struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	warnings map[string]warning // owned by run
+	warnings map[string]*warning // owned by run
 
 	mu     sync.Mutex
 	txns   map[string]*entry
@@ -112,7 +112,7 @@ func Open(o Options) (*Coordinator, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{opts: o, opened: time.Now(), txns: map[string]*entry{}, idle: map[string]*idleID{}, warnings: map[string]warning{}}
+	c := &Coordinator{opts: o, opened: time.Now(), txns: map[string]*entry{}, idle: map[string]*idleID{}, warnings: map[string]*warning{}}
 	c.inbox.wake, c.timers = make(chan struct{}, 1), timerqueue.New[*entry]()
 	if err := c.load(); err != nil {
 		return nil, err

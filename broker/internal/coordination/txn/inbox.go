@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 )
 
 // run delivers the completions in the inbox to their state machines until the Coordinator closes.
@@ -43,19 +45,22 @@ func (c *Coordinator) inspect(p completion) Event {
 
 // warning is the rate-limiting state of one log message.
 type warning struct {
-	loggedAt time.Time
-	count    int // occurrences since loggedAt
+	logged loglimit.Interval
+	count  int // occurrences since the last line
 }
 
 // warn logs a message at most once a minute, because one fault can affect every open transaction. Only run may call it.
 func (c *Coordinator) warn(msg string, args ...any) {
-	last := c.warnings[msg]
-	last.count++
-	if now := time.Now(); now.Sub(last.loggedAt) >= time.Minute {
-		c.opts.Logger.Warn(msg, append(args, "times", last.count)...)
-		last = warning{loggedAt: now}
+	w := c.warnings[msg]
+	if w == nil {
+		w = new(warning)
+		c.warnings[msg] = w
 	}
-	c.warnings[msg] = last
+	w.count++
+	if w.logged.Due(time.Now(), time.Minute) {
+		c.opts.Logger.Warn(msg, append(args, "times", w.count)...)
+		w.count = 0
+	}
 }
 
 // inbox queues completions for run. The number of effects in flight bounds its size.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -29,7 +30,7 @@ type fetchSessions struct {
 	byID            map[int32]*fetchSession
 	sessions, parts fair.Ledger // by principal
 	logger          *slog.Logger
-	logged          logInterval
+	logged          loglimit.Interval
 }
 
 // maxSessionParts bounds the cache to about 100 MB. A low memory limit lowers it.
@@ -150,7 +151,7 @@ func (s *fetchSessions) makeSpace(pool *fair.Ledger, limit int, owner string, n 
 		if oldest == nil {
 			return false
 		}
-		if now.Sub(oldest.used) < sessionIdle && s.logged.due(time.Minute) {
+		if now.Sub(oldest.used) < sessionIdle && s.logged.Due(time.Now(), time.Minute) {
 			s.logger.Warn("the fetch session cache is full, so the largest holder loses sessions and sends full fetches",
 				"largest_holder", largest, "sessions", s.sessions.Held(largest), "partitions", s.parts.Held(largest))
 		}

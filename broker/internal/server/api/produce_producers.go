@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/fair"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -22,7 +23,7 @@ type newProducers struct {
 	mu                sync.Mutex
 	current, previous fair.Ledger // producers that each holder has added to partitions
 	began             time.Time   // of current, which lasts engine.MinProducerExpiration
-	warned            time.Time
+	warned            loglimit.Interval
 }
 
 // admitProducer checks a batch that may be its producer's first in a log. Error: engine.ErrTooManyProducers.
@@ -49,8 +50,7 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 		r.s.Refusals.Add("new idempotent producers", why)
 		err = fmt.Errorf("%w: %s", engine.ErrTooManyProducers, why)
 	}
-	if now.Sub(x.warned) >= time.Minute {
-		x.warned = now
+	if x.warned.Due(now, time.Minute) {
 		largest, added := x.largest()
 		r.s.Logger.Warn("refusing new producers", "partition", log.Name(), "refused", r.holder,
 			"largest_holder", largest, "added_recently", added, "err", err)

@@ -371,7 +371,7 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 
 // evict closes a connection whose response has stalled. It logs at most one line a second; the metric counts all.
 func (s *Server) evict(peer listen.Peer, bytes int64) {
-	if s.evictionLogged.due(time.Second) {
+	if s.evictionLogged.Due(time.Now(), time.Second) {
 		s.Logger.Warn("closing a connection whose unsent response holds memory that other requests wait for; the client reads too slowly",
 			"remote", peer.Remote, "listener", peer.Listener, "bytes", bytes)
 	}

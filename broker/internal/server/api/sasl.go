@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/authn"
 	"github.com/streambus/streambus/broker/internal/server/listen"
@@ -239,10 +240,8 @@ type authFailures struct {
 	logger  *slog.Logger
 	console *Console // may be nil
 
-	mu     sync.Mutex
-	minute int64
-	hosts  map[string]int      // by client address
-	kinds  map[authFailure]int // for rate-limiting the log
+	hosts loglimit.Counter[string]      // by client address
+	kinds loglimit.Counter[authFailure] // for rate-limiting the log
 }
 
 // authFailure is one kind of failure in the log.
@@ -263,14 +262,8 @@ const (
 // add records a failure, and returns how long to delay its response.
 func (f *authFailures) add(r *request, user, reason string) time.Duration {
 	f.log(r, user, reason)
-	host := r.clientHost()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, ok := f.hosts[host]; !ok && len(f.hosts) >= maxHosts {
-		host = ""
-	}
-	f.hosts[host]++
-	return delayOf(r.session.sasl.Delay, f.hosts[host])
+	_, times := f.hosts.Add(time.Now(), r.clientHost(), maxHosts)
+	return delayOf(r.session.sasl.Delay, times)
 }
 
 // delayOf returns the delay of the nth failure in a minute.
@@ -281,33 +274,19 @@ func delayOf(first time.Duration, n int) time.Duration {
 // log logs the reason for a failure, which the client is not told.
 func (f *authFailures) log(r *request, user, reason string) {
 	f.console.authFailed(r, user, reason)
-	k := authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), reason}
-	now := time.Now().Unix() / 60
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now != f.minute || f.hosts == nil {
-		f.minute, f.hosts, f.kinds = now, map[string]int{}, map[authFailure]int{}
-	}
-	if _, ok := f.kinds[k]; !ok && len(f.kinds) >= maxKinds {
-		k = authFailure{reason: "many other clients also failed to authenticate"}
-	}
-	f.kinds[k]++
-	if !powerOfTen(f.kinds[k]) {
+	k, times := f.kinds.Add(time.Now(), authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), reason}, maxKinds)
+	if !loglimit.PowerOfTen(times) {
 		return
 	}
+	if k == (authFailure{}) {
+		k.reason = "many other clients also failed to authenticate"
+	}
 	f.logger.Warn("authentication failed", "why", k.reason, "user", k.user, "listener", k.listener, "remote", k.host,
-		"client_id", k.client, "times_this_minute", f.kinds[k])
+		"client_id", k.client, "times_this_minute", times)
 }
 
 // clip truncates a client-supplied string, and copies it so that it does not pin a larger one.
 func clip(s string) string { return strings.Clone(s[:min(len(s), 100)]) }
-
-func powerOfTen(n int) bool {
-	for n%10 == 0 {
-		n /= 10
-	}
-	return n == 1
-}
 
 // userConns tracks the connections of users with stored credentials, so that deleting a user closes them.
 type userConns struct {

@@ -33,7 +33,4 @@ func TestAuthFailures(t *testing.T) {
 	if lines := strings.Count(log.String(), "\n"); lines < maxKinds || lines > 2*(maxKinds+4) || log.Len() > 1000*lines {
 		t.Errorf("%d lines, %d bytes", lines, log.Len())
 	}
-	if len(f.kinds) > maxKinds+1 {
-		t.Errorf("%d kinds are tracked", len(f.kinds))
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	members "github.com/streambus/streambus/broker/internal/cluster"
@@ -108,8 +109,8 @@ type Server struct {
 	forwards       *memory.Budget             // of requests in flight to the controller
 	listings       map[wire.Key]chan struct{} // slots for listing the broker's state
 	waitingBytes   atomic.Int64               // of requests that wait for response memory
-	evictionLogged logInterval
-	gaveWayLogged  logInterval
+	evictionLogged loglimit.Interval
+	gaveWayLogged  loglimit.Interval
 	// Not a package variable, because its objects hold a channel and a timer, which must not leave a test's synctest bubble.
 	pendingProduces sync.Pool
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 )
 
 // linesPerSecond limits log lines about misbehaving clients, so that they cannot fill a disk.
@@ -24,17 +26,16 @@ type logLimiter struct {
 	lines   int
 	skipped int
 
-	minute int64
-	kinds  map[string]int // occurrences in this minute
+	kinds loglimit.Counter[string]
 }
 
 func (l *logLimiter) warn(kind, msg string, args ...any) {
-	now := time.Now().Unix()
-	times, ok := l.count(now/60, kind)
-	if !ok {
+	now := time.Now()
+	_, times := l.kinds.Add(now, kind, maxKinds)
+	if !loglimit.PowerOfTen(times) {
 		return
 	}
-	if skipped, ok := l.take(now); ok {
+	if skipped, ok := l.take(now.Unix()); ok {
 		if times > 1 {
 			args = append(args, "times_this_minute", times)
 		}
@@ -42,25 +43,6 @@ func (l *logLimiter) warn(kind, msg string, args ...any) {
 			args = append(args, "suppressed_lines", skipped)
 		}
 		l.log.Warn(msg, args...)
-	}
-}
-
-// count counts one occurrence, and reports whether to log it.
-func (l *logLimiter) count(minute int64, kind string) (times int, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.kinds == nil || minute != l.minute {
-		l.minute, l.kinds = minute, map[string]int{}
-	}
-	if _, known := l.kinds[kind]; !known && len(l.kinds) >= maxKinds {
-		kind = ""
-	}
-	l.kinds[kind]++
-	times = l.kinds[kind]
-	for n := times; ; n /= 10 {
-		if n%10 != 0 {
-			return times, n == 1
-		}
 	}
 }
 
