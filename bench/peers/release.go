@@ -6,7 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
+
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // releaseLoad compares this build with -baseline over a grid of steady loads.
@@ -62,8 +63,8 @@ func (s *suite) release(ctx context.Context, out io.Writer) error {
 
 func reportRelease(out io.Writer, all results) error {
 	var regressions []string
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "load\tmeasure\tthis build\trelease\tratio\trange\t")
+	table := columns.Table{Header: []string{"load", "measure", "this build", "release", "ratio", "range", ""}, Right: []int{2, 3, 4}}
+	figure := func(v float64) string { return fmt.Sprintf("%.2f", v) }
 	for _, partitions := range gridPartitions {
 		for _, mbps := range gridRates {
 			name := gridLoad(mbps, partitions).name
@@ -78,12 +79,12 @@ func reportRelease(out io.Writer, all results) error {
 				default:
 					verdict = "inconclusive"
 				}
-				fmt.Fprintf(table, "%s\t%s\t%.2f\t%.2f\t%.2f\t%.2f to %.2f\t%s\n", name, m.name, m.scale*median(ours),
-					m.scale*median(released), median(ratios), slices.Min(ratios), slices.Max(ratios), verdict)
+				table.Add(name, m.name, figure(m.scale*median(ours)), figure(m.scale*median(released)), figure(median(ratios)),
+					figure(slices.Min(ratios))+" to "+figure(slices.Max(ratios)), verdict)
 			}
 		}
 	}
-	if err := table.Flush(); err != nil || len(regressions) == 0 {
+	if _, err := io.WriteString(out, table.Render(columns.Of(out))); err != nil || len(regressions) == 0 {
 		return err
 	}
 	return fmt.Errorf("this build is slower than the release:\n  %s", strings.Join(regressions, "\n  "))

@@ -88,36 +88,25 @@ func fill(text string, columns int) (lines []string) {
 	return append(lines, line)
 }
 
-// table wraps the last column of a table. At least one line must separate that column by two spaces.
-func table(block []string, columns int) (lines []string) {
-	last := 0
+// table parses lines that are laid out in columns, and renders them as a Table of names and descriptions. At least one
+// line must separate the description by two spaces.
+func table(block []string, columns int) []string {
+	start := 0 // of the descriptions, in runes
 	for _, l := range block {
-		text := strings.TrimLeft(l, " ")
-		if i := strings.LastIndex(text, "  "); i >= 0 {
-			last = max(last, len([]rune(l[:len(l)-len(text)+i+2])))
+		if i := strings.LastIndex(l, gap); i >= indentOf(l) {
+			start = max(start, len([]rune(l[:i+len(gap)])))
 		}
 	}
-	var rows []string
-	for i, l := range block {
-		if i > 0 && last > 0 && indentOf(l) == last && len([]rune(block[i-1])) > last && []rune(block[i-1])[last-1] == ' ' {
-			rows[len(rows)-1] += " " + l[last:] // the description continues
-		} else {
-			rows = append(rows, l)
-		}
-	}
-	const below = "          " // indents a description that has no room beside its row
-	for _, l := range rows {
+	t := Table{WrapLast: true}
+	for _, l := range block {
 		switch r := []rune(l); {
-		case len(r) <= max(columns, last) || last == 0 || r[last-1] != ' ':
-			lines = append(lines, l)
-		case columns-last >= minWidth:
-			lines = append(lines, strings.TrimSuffix(Wrap(string(r[:last]), string(r[last:]), columns), "\n"))
-		case columns-len(below) >= minWidth:
-			lines = append(lines, strings.TrimRight(string(r[:last]), " "))
-			lines = append(lines, prefixed(below, string(r[last:]), columns)...)
+		case start == 0 || len(r) <= start || r[start-1] != ' ':
+			t.Add(l)
+		case indentOf(l) == start && len(t.Rows) > 0 && len(t.Rows[len(t.Rows)-1]) == 2: // the description continues
+			t.Rows[len(t.Rows)-1][1] += " " + l[start:]
 		default:
-			lines = append(lines, l)
+			t.Add(strings.TrimRight(string(r[:start]), " "), string(r[start:]))
 		}
 	}
-	return lines
+	return strings.Split(strings.TrimSuffix(t.Render(columns), "\n"), "\n")
 }

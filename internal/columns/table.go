@@ -11,6 +11,9 @@ type Table struct {
 	Rows   [][]string
 	Right  []int  // the columns that are aligned to the right
 	Indent string // before each line
+
+	// WrapLast is for names with their descriptions. Only the description wraps, and it moves below its name if it has no room.
+	WrapLast bool
 }
 
 const (
@@ -26,6 +29,9 @@ func (t *Table) Add(cells ...string) { t.Rows = append(t.Rows, cells) }
 // spaces. If that is not enough, it lists each row's cells beside their headings. It never drops text or splits a word.
 func (t Table) Render(columns int) string {
 	widths, fits := t.fit(columns)
+	if !fits && t.WrapLast {
+		return t.stack(columns)
+	}
 	if fits || t.Header == nil || len(t.Rows) == 0 {
 		return t.layOut(widths)
 	}
@@ -44,6 +50,19 @@ func (t Table) Render(columns int) string {
 		records = append(records, record.Render(columns))
 	}
 	return strings.Join(records, "\n")
+}
+
+// stack puts each description below its name.
+func (t Table) stack(columns int) string {
+	const indent = "          "
+	var out strings.Builder
+	for _, row := range t.Rows {
+		out.WriteString(t.Indent + row[0] + "\n")
+		for _, cell := range row[1:] {
+			out.WriteString(Wrap(t.Indent+indent, cell, columns))
+		}
+	}
+	return out.String()
 }
 
 func (t Table) all() [][]string {
@@ -66,6 +85,10 @@ func (t Table) fit(columns int) (widths []int, fits bool) {
 				least[i] = max(least[i], Width(word))
 			}
 		}
+	}
+	if last := len(widths) - 1; t.WrapLast && last >= 0 {
+		copy(least, widths[:last])
+		least[last] = minWidth
 	}
 	total := len(t.Indent) - len(gap)
 	for _, w := range widths {
