@@ -152,7 +152,7 @@ KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$
 
 ##@ Benchmarks
 .PHONY: benchmark
-benchmark: ## the storage, protocol, client, load and peers suites and a report, about an hour; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+benchmark: ## the storage, protocol, client, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
 	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
@@ -237,7 +237,7 @@ benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/insta
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 45 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 90 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
 	sh bench/peers/install.sh
 	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)

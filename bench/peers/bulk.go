@@ -38,6 +38,7 @@ func (s shape) firstPartition(i int) int { return i * s.partitions / s.producers
 // bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
 	shape
+	topic     string
 	requests  int64         // in total
 	limit     time.Duration // if positive, run sends no more after it, and lowers requests; not with consumers
 	bulk      []*producer
@@ -92,6 +93,7 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 	if err != nil {
 		return nil, err
 	}
+	f.topic = topic
 	for i := range l.producers {
 		requests, err := l.requests(ctx, b, topic, i)
 		if err != nil {

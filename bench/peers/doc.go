@@ -10,8 +10,9 @@
 //	driver.go      full clients in this process: franz-go and nats.go
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
-//	sustained.go   sustained loads for StreamBus, for Kafka as it ships and flushing, and for the baseline
+//	sustained.go   sustained loads for StreamBus and Kafka, each with and without flushing, and for the baseline
 //	steady.go      latency at a steady rate, with rolls and retention, and the floor that the disk sets for it
+//	catchup.go     a consumer that reads a backlog from the disk
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it

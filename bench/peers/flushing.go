@@ -5,27 +5,34 @@ import (
 	"slices"
 )
 
+// Each broker is also measured with the other's durability. That side is the same warm process, with a topic setting.
 const (
-	kafkaFlush   = "kafka-flush"
-	flushSetting = "flush.messages=1"
+	kafkaFlush     = "kafka-flush"
+	flushSetting   = "flush.messages=1"
+	noFlushSetting = "flush.messages=9223372036854775807"
 
-	// flushingRounds ends a bulk load of the flushing side early, in units of -round. With a flush for each small batch
-	// it would take minutes on a network volume. That side has no dirty pages that could flatter a shorter run.
+	// flushingRounds ends a bulk load of kafkaFlush early, in units of -round. With a flush for each small batch it would
+	// take minutes on a network volume. That side has no dirty pages that could flatter a shorter run.
 	flushingRounds = 6
-
-	flushingSettings = "the processes of the side kafka, with the topic setting " + flushSetting
 )
 
-// withFlushing adds the side kafka-flush if Kafka is among the brokers. It is the same warm JVM with topics that flush
-// each batch, so it must not be closed.
-func withFlushing(brokers []*broker) []*broker {
-	i := slices.IndexFunc(brokers, func(b *broker) bool { return b.name == "kafka" })
+// withTopicSetting adds a side that shares the processes of the side base, if that is among the brokers. It must not be closed.
+func withTopicSetting(brokers []*broker, name, base, setting string) []*broker {
+	i := slices.IndexFunc(brokers, func(b *broker) bool { return b.name == base })
 	if i < 0 {
 		return brokers
 	}
-	kafka := brokers[i]
-	return append(slices.Clone(brokers), &broker{side: &side{name: kafkaFlush}, Process: kafka.Process, nodes: kafka.nodes,
-		d: kafka.d, topicSettings: []string{flushSetting}})
+	b := brokers[i]
+	return append(slices.Clone(brokers), &broker{side: &side{name: name}, Process: b.Process, nodes: b.nodes,
+		d: b.d, topicSettings: []string{setting}})
+}
+
+func withFlushing(brokers []*broker) []*broker {
+	return withTopicSetting(brokers, kafkaFlush, "kafka", flushSetting)
+}
+
+func withUnflushed(brokers []*broker) []*broker {
+	return withTopicSetting(brokers, pageCache, streambus, noFlushSetting)
 }
 
 // warmFlushing has the JVM compile Kafka's flush path, which the other warm-ups do not reach.

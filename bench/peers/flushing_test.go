@@ -18,14 +18,14 @@ func (c *creations) create(_ context.Context, _ string, _ int, settings ...strin
 	return nil
 }
 
-func TestOnlyTheFlushingSidesTopicsFlush(t *testing.T) {
+func TestOnlyTheAddedSidesChangeTheDurability(t *testing.T) {
 	c := &creations{}
-	for _, b := range withFlushing([]*broker{{side: &side{name: streambus}, d: c}, {side: &side{name: "kafka"}, d: c}}) {
+	for _, b := range withUnflushed(withFlushing([]*broker{{side: &side{name: streambus}, d: c}, {side: &side{name: "kafka"}, d: c}})) {
 		if _, err := b.topic(t.Context(), 1, "a=b"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"a=b", "a=b", "flush.messages=1 a=b"}; !slices.Equal(c.settings, want) {
+	if want := []string{"a=b", "a=b", "flush.messages=1 a=b", "flush.messages=9223372036854775807 a=b"}; !slices.Equal(c.settings, want) {
 		t.Errorf("got %q, want %q", c.settings, want)
 	}
 }

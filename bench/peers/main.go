@@ -62,7 +62,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	p, all := &plan{}, append([]string{shortLoads}, loadNames()...)
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(errs)
-	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 4 to 16 times as long")
+	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 30 times as long")
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle; 0 skips that measurement")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
@@ -225,16 +225,16 @@ func (p *paths) kafkaMissing() error {
 
 // describe prints settings and versions as comments, which do not keep benchstat from comparing two runs.
 func (p *plan) describe(out io.Writer, sides []side, backed int64) {
-	loads, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured", p.warmBytes()>>20)
+	described, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured", p.warmBytes()>>20)
 	switch {
 	case p.only(replicatedLoad):
-		loads, warmUp = replicatedSettings, replicatedWarmUp
+		described, warmUp = replicatedSettings, replicatedWarmUp
 	case p.only(sweepLoad):
-		loads = sweepSettings
+		described = sweepSettings
 	case p.only(releaseLoad):
-		loads, warmUp = "steady loads of 16 KB batches with acks=all, and a consumer at the tail", "a bulk load precedes each partition count"
+		described, warmUp = "steady loads of 16 KB batches with acks=all, and a consumer at the tail", "a bulk load precedes each partition count"
 	}
-	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", loads)
+	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", described)
 	if p.fill {
 		fmt.Fprintf(out, "# memory-before: %d MiB of free memory are touched first and stay backed by the host\n", backed>>20)
 	}
@@ -244,7 +244,10 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	for _, s := range sides {
 		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)
 		if s.name == "kafka" && !p.only(sweepLoad) && !p.only(codecsLoad) {
-			fmt.Fprintf(out, "# settings-sustained-%s: %s\n", kafkaFlush, flushingSettings)
+			fmt.Fprintf(out, "# settings-sustained-%s: the same, with %s on its topics\n", kafkaFlush, flushSetting)
+		}
+		if s.name == streambus && slices.ContainsFunc(loads, func(l load) bool { return p.runs(pageCache, l) }) {
+			fmt.Fprintf(out, "# settings-sustained-%s: the same, with %s on its topics\n", pageCache, noFlushSetting)
 		}
 	}
 	if jars, _ := filepath.Glob(filepath.Join(p.jars, "kafka_2.13-*.jar")); len(jars) > 0 { // the pattern is valid

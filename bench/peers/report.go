@@ -51,7 +51,7 @@ var shortMeasures = []struct {
 
 // sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
-	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
+	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"consume", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
 	{"ack-p99", "us", "less"}, {"delivered", "MB_s", "more"},
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
@@ -79,7 +79,7 @@ func reportShort(out io.Writer, all results) error {
 }
 
 // reportSustained prints a line for each metric of each load and each peer that has it, or with peer=none if no peer
-// does.
+// does. The family Unflushed compares StreamBus and Kafka when neither flushes.
 func reportSustained(out io.Writer, all results) error {
 	all.derive()
 	var text strings.Builder
@@ -87,6 +87,10 @@ func reportSustained(out io.Writer, all results) error {
 		for _, m := range sustainedMeasures {
 			for _, c := range compareAll(all, streambus, []string{"kafka", kafkaFlush, device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
+					l.name, m.name, m.unit, m.better, c.peer, c.line)
+			}
+			for _, c := range compareAll(all, pageCache, []string{"kafka"}, m.name+"/"+l.name) {
+				fmt.Fprintf(&text, "BenchmarkUnflushed/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
 					l.name, m.name, m.unit, m.better, c.peer, c.line)
 			}
 		}

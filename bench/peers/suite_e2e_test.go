@@ -17,7 +17,7 @@ func TestSustainedLoads(t *testing.T) {
 	var out, errs bytes.Buffer
 	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
 	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","),
-		"-mib", "16", "-round", "10ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
+		"-mib", "16", "-round", "3ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
 	if err := run(t.Context(), args, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
@@ -29,11 +29,14 @@ func TestSustainedLoads(t *testing.T) {
 		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",
 		"load=steady/measure=e2e-p99.9-us/better=less/peer=device", "load=steady/measure=over-floor-ratio/",
 		"load=steady-wide/measure=e2e-p99w-us/better=less/peer=device", "load=steady-wide/measure=cores-cores/",
-		"load=history-1KB/measure=produce-MB_s/better=more/peer=new",
+		"load=history-1KB/measure=produce-MB_s/better=more/peer=new", "load=catch-up/measure=consume-MB_s/",
 	} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
+	}
+	if !strings.Contains(out.String(), "\nBenchmarkUnflushed/load=stock/measure=produce-MB_s/") {
+		t.Errorf("no results without flushing in\n%s", out.String())
 	}
 }
 

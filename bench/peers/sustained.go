@@ -34,6 +34,9 @@ type load struct {
 const (
 	sustainedRate  = 10_000 // records/s
 	ratePartitions = 4
+
+	// steadyRounds makes a run outlast several checkpoints, and the 30 s for which Linux leaves pages dirty.
+	steadyRounds = 30
 )
 
 // Names of loads that are run or reported in a way of their own.
@@ -42,6 +45,7 @@ const (
 	mixedLoad     = "mixed"
 	javaLoad      = "stock-java"
 	memoryLoad    = "memory"
+	catchUpLoad   = "catch-up"
 	historyLoad   = "history" // stands for historyLoads
 )
 
@@ -59,11 +63,12 @@ var loads = []load{
 	{name: mixedLoad, shape: largeBatches, divisor: 2, small: 1},
 	{name: "stock", shape: stockBatches, small: 64},
 	{name: javaLoad, divisor: 2},
-	{name: "rate-1KiB", bytes: 1 << 10, rounds: 4},
-	{name: "rate-10KiB", bytes: 10 << 10, rounds: 12},
-	{name: "steady-light", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 20, rounds: 6},
-	{name: "steady", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 100, cycle: 512 << 20, rounds: 16},
-	{name: "steady-wide", shape: shape{producers: 12, partitions: 200, records: 16, batches: 20}, mbps: 200, rounds: 8},
+	{name: catchUpLoad, shape: stockBatches, divisor: 2},
+	{name: "rate-1KiB", bytes: 1 << 10, rounds: steadyRounds},
+	{name: "rate-10KiB", bytes: 10 << 10, rounds: steadyRounds},
+	{name: "steady-light", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 20, rounds: steadyRounds},
+	{name: "steady", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 100, cycle: 512 << 20, rounds: steadyRounds},
+	{name: "steady-wide", shape: shape{producers: 12, partitions: 200, records: 16, batches: 20}, mbps: 200, rounds: steadyRounds},
 	{name: memoryLoad, shape: largeBatches},
 }
 
@@ -77,7 +82,7 @@ func loadNames() (names []string) {
 
 // runs reports whether a side takes part in a load.
 func (p *plan) runs(side string, l load) bool {
-	if side == kafkaFlush && l.name == memoryLoad { // it has no process of its own
+	if (side == kafkaFlush || side == pageCache) && (l.name == memoryLoad || l.name == catchUpLoad) { // durability does not matter
 		return false
 	}
 	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
@@ -85,7 +90,7 @@ func (p *plan) runs(side string, l load) bool {
 
 // running returns the brokers that take part in a load, in the order of a round.
 func (s *suite) running(l load, round int) []*broker {
-	return slices.DeleteFunc(interleaved(withFlushing(s.brokers), round), func(b *broker) bool { return !s.runs(b.name, l) })
+	return slices.DeleteFunc(interleaved(withUnflushed(withFlushing(s.brokers)), round), func(b *broker) bool { return !s.runs(b.name, l) })
 }
 
 // sustained runs the sustained loads. In a round the limits come first, and then each load on all sides.
@@ -191,7 +196,7 @@ func (s *suite) limits(ctx context.Context, round int) error {
 
 // synced reports whether the load is about the cost of writing: it ends with a sync and is compared with the device.
 func (l load) synced() bool {
-	return l.records > 0 && l.mbps == 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
+	return l.records > 0 && l.mbps == 0 && l.consumers == 0 && !slices.Contains([]string{mixedLoad, memoryLoad, catchUpLoad}, l.name)
 }
 
 // measure runs a load on one side. A warm-up passes fewer bytes than -mib, which also shortens a load of fixed duration.
@@ -208,6 +213,8 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		switch bytes /= max(l.divisor, 1); {
 		case l.name == javaLoad:
 			got, err = s.java(ctx, b, bytes)
+		case l.name == catchUpLoad:
+			got, err = s.catchUp(ctx, b, l, bytes)
 		case l.mbps > 0:
 			got, err = s.steady(ctx, b, l, d)
 		case l.records > 0:
