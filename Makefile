@@ -154,7 +154,7 @@ KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$
 .PHONY: benchmark
 benchmark: ## the storage, protocol, client, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
-	$(MAKE) benchmark-storage
+	$(MAKE) benchmark-storage FULL=1
 	$(MAKE) benchmark-protocol
 	$(MAKE) benchmark-client
 	$(MAKE) benchmark-load
@@ -165,10 +165,10 @@ benchmark: ## the storage, protocol, client, load and peers suites and a report,
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
 benchmark-storage: export FILL ?= 0
-benchmark-storage: ## the storage engine beside bare programs, about 5 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside bare programs, about 2 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
 	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
-		-bench '$(or $(value BENCH),^BenchmarkStorage_)' -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
+		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms

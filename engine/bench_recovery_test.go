@@ -32,8 +32,11 @@ func (p *plug) rule(disk.Op, string) error {
 }
 
 // BenchmarkStorage_Recovery measures Open and OpenLog of 1,000 logs after an unclean stop and after a clean one, with
-// warm page cache as after kill -9. An op is the unclean one.
+// warm page cache as after kill -9. An op is the unclean one. -short leaves it out.
 func BenchmarkStorage_Recovery(b *testing.B) {
+	if testing.Short() {
+		return
+	}
 	const logs = 1000
 	b.Run(fmt.Sprintf("partitions=%d", logs), func(b *testing.B) {
 		dir := b.TempDir()

@@ -49,6 +49,7 @@ type writeCase struct {
 	baselines                     []baseline
 	durability                    engine.Durability
 	fewer                         int  // also measure with this many partitions: x-N-partitions
+	main                          bool // also runs with -short
 	cached                        bool // also measured in page-cache mode: x-page-cache
 }
 
@@ -74,20 +75,23 @@ func BenchmarkStorage_Write(b *testing.B) {
 	cases := []writeCase{
 		{writers: 64, inFlight: 1, partitions: 1, records: 1, baselines: []baseline{perRecord, bareGroup}},
 		{writers: 64, inFlight: 1, partitions: 64, records: 1, baselines: []baseline{perRecord, bareGroup}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, baselines: []baseline{bareGroup}, cached: true},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, baselines: []baseline{bareGroup}, cached: true, main: true},
 		{writers: 1000, inFlight: 1, partitions: 1000, records: 1, baselines: []baseline{bareGroup}, fewer: 10},
-		{writers: 8, inFlight: 5, partitions: 8, records: 64, baselines: []baseline{bareGroup, bareAppend}, cached: true},
+		{writers: 8, inFlight: 5, partitions: 8, records: 64, baselines: []baseline{bareGroup, bareAppend}, cached: true, main: true},
 		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.Interval, baselines: []baseline{bareAppend}},
 		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.PageCache, baselines: []baseline{bareAppend}},
 		{writers: 8, inFlight: 5, partitions: 8, records: 64, durability: engine.PageCache, baselines: []baseline{bareAppend}},
 		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 100, baselines: []baseline{bareGroup}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 10 << 10, baselines: []baseline{bareGroup}},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 10 << 10, baselines: []baseline{bareGroup}, main: true},
 	}
 	for _, way := range backEnds() {
 		cases = append(cases, writeCase{writers: 64, inFlight: 5, partitions: 64, records: 1, way: way, baselines: []baseline{bareGroup}},
 			writeCase{writers: 8, inFlight: 5, partitions: 8, records: 64, way: way, baselines: []baseline{bareGroup}})
 	}
 	for _, c := range cases {
+		if testing.Short() && !c.main {
+			continue
+		}
 		c.baselines = append(c.baselines, device)
 		if c.durability == engine.Fsync && c.way == "" {
 			c.baselines = append(c.baselines, barePartitioned)
