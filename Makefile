@@ -21,10 +21,17 @@ help: ## list the targets
 		/^[a-z0-9-]+:.*## / {list[g] = list[g] wrap($$1, $$2)} \
 		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
+# go build -v names each package that it compiles. The loop counts those lines, and passes the others on.
 .PHONY: build
 build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
 	@echo 'building the programs in bin/'
-	@$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
+	@{ $(GO) build -v -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS) 2>&1 || echo 'the build failed'; } | \
+		while IFS= read -r line; do case $$line in \
+		'the build failed') exit 1 ;; \
+		''|*[!A-Za-z0-9_./~-]*) printf '%s\n' "$$line" >&2 ;; \
+		*) n=$$(($${n:-0} + 1)); [ $$((n % 50)) != 0 ] || \
+			echo "  compiled $$n of up to $${all:=$$($(GO) list -deps -tags $(TAGS) $(PROGRAMS) | wc -l)} packages" ;; \
+		esac; done
 
 .PHONY: demo
 demo: build ## start a broker, run a short spike against it, verify every record, show the verdict (about a minute)
