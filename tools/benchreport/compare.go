@@ -257,7 +257,7 @@ func verdict(changes []change, missing []unmatched, g gate, out io.Writer) error
 		}
 		name := c.name
 		if width > 0 { // lets the name wrap
-			name = strings.NewReplacer("/", " ", "_", " ").Replace(shorten.Replace(name))
+			name = describeName(name)
 		}
 		t.Add(word, name+" "+heading(c.unit), cell(c.old, c.unit), cell(c.new, c.unit),
 			fmt.Sprintf("%+.1f%%", 100*(c.new/nonzero(c.old)-1)), fmt.Sprintf("%.3f", c.p), percent(c.detectable))

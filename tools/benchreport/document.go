@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -26,6 +27,19 @@ func published(dir string) (set, error) {
 // volumeDir is the subdirectory with the results on bench/volume.
 const volumeDir = "volume"
 
+// writeDocs writes benchmarks.md and the README's chart to dir.
+func writeDocs(results, dir string, errs io.Writer) error {
+	text, err := document(results)
+	if err != nil {
+		return err
+	}
+	s, err := published(results)
+	if err != nil {
+		return err
+	}
+	return writeFiles(dir, map[string]string{"benchmarks.md": text, chartFile: readmeChart(s)}, errs)
+}
+
 // document returns benchmarks.md for the results in dir. It leaves out the rows and sections that have no results.
 func document(dir string) (string, error) {
 	s, err := published(dir)
@@ -44,12 +58,14 @@ func document(dir string) (string, error) {
 	d.paragraph("Brokers and clients shared one machine: %s. Its speed varies, so compare only figures of the same run. "+
 		"Each run links to its result file by the commit that it measured.", machines(s))
 	d.paragraph("`make docs` generates this page, and `make benchmark-report FROM=bench/results` renders the full tables.")
-	d.sweep()
+	required, stretch := checkTargets(s)
+	d.specification(required)
 	d.kafka()
+	d.sweep()
 	d.failover()
+	d.hardware()
+	d.stretchGoals(stretch)
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
-	d.storage()
-	d.targets()
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
 	d.preflight()
 	return d.b.String(), nil
@@ -65,7 +81,7 @@ func (d *doc) preflight() {
 	}
 	if items != "" {
 		d.section("Failed preflight checks", "These checks failed just before a run, so its figures may be noisy. Each requirement is in parentheses.")
-		d.b.WriteString("\n" + items)
+		d.collapsed("The checks", func() { d.b.WriteString("\n" + items) })
 	}
 }
 
@@ -80,6 +96,13 @@ func (d *doc) paragraph(format string, args ...any) { fmt.Fprintf(&d.b, "\n"+for
 
 func (d *doc) section(title, introduction string) {
 	d.paragraph("## %s\n\n%s", title, introduction)
+}
+
+// collapsed writes what a reader opens on demand.
+func (d *doc) collapsed(summary string, write func()) {
+	d.paragraph("<details><summary>%s</summary>", summary)
+	write()
+	d.paragraph("</details>")
 }
 
 // tableRow is a row of the page with the result that it shows.
@@ -143,7 +166,7 @@ func (d *doc) sweep() {
 		return
 	}
 	newest := slices.MaxFunc(points, func(a, b result) int { return cmp.Compare(a.config["date"], b.config["date"]) })
-	d.section("Latency against throughput", "![End-to-end p50 and p99 latency against throughput, for StreamBus and Apache Kafka](../sweep.svg)")
+	d.paragraph("### Latency against throughput\n\n![End-to-end p50 and p99 latency against throughput, for StreamBus and Apache Kafka](../sweep.svg)")
 	d.paragraph("One broker of each kind receives records of 1 KiB with `acks=all` %s. Run: %s.", method("sweep"), source(newest))
 }
 
@@ -154,39 +177,24 @@ var failoverEvents = []labelled{
 	{"shutdown", "Controlled shutdown"},
 }
 
-func (d *doc) failover() {
-	var rows []tableRow
+const failoverNote = "This is the median time for which a partition with three replicas accepts no writes after its leader fails. " +
+	"Both clusters have their default session timeouts: 3 s for StreamBus and 9 s for Kafka"
+
+var failoverHeadings = []string{"Fault of the leader", "StreamBus", "Kafka", "Trials"}
+
+func failoverRows(s set) (rows []tableRow) {
 	for _, e := range failoverEvents {
-		if r, ok := d.results.find("Failover/event=" + e.name); ok {
+		if r, ok := s.find("Failover/event=" + e.name); ok {
 			trials := number(r.values["times"]) + " and " + number(r.values["kafka-times"])
 			rows = append(rows, tableRow{r, []string{e.title, r.format("p50-ms"), r.format("kafka-p50-ms"), trials}})
 		}
 	}
-	if len(rows) > 0 {
-		d.section("Failover", "This is the median time for which a partition with three replicas accepts no writes after its leader fails "+
-			method("failover")+". Both clusters have their default session timeouts: 3 s for StreamBus and 9 s for Kafka.")
-		d.table([]string{"Fault of the leader", "StreamBus", "Kafka", "Trials"}, rows)
-	}
+	return rows
 }
 
-// storageRows are the rows of the storage table: the engine's figure, the baseline's, and what the baseline does.
-var storageRows = []struct{ title, bench, own, bare, baseline string }{
-	{"Append 1 KiB records", "Storage_Write/durability=fsync/record=1KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "in a group commit"},
-	{"Append 10 KiB records", "Storage_Write/durability=fsync/record=10KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "in a group commit"},
-	{"Append at half load, p50", "Storage_Write/durability=fsync/record=1KiB/rate=half", "p50-us", "fdatasync-p50-us", "for one `fdatasync`"},
-	{"Cold sequential reads", "Storage_Sequential/cold/readers=64/io=uring", "MB/s", "bare-MB/s", ""},
-	{"Cold random reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "records/s", "bare-reads/s", ""},
-}
-
-func (d *doc) storage() {
-	var rows []tableRow
-	for _, w := range storageRows {
-		if r, ok := d.results.find(w.bench); ok {
-			rows = append(rows, tableRow{r, []string{w.title, r.format(w.own), strings.TrimSpace(r.format(w.bare) + " " + w.baseline)}})
-		}
-	}
-	if len(rows) > 0 {
-		d.section("Storage engine", "The engine runs without a network, and flushes each append "+method("read-a-result")+".")
-		d.table([]string{"Load", "Engine", "Bare program"}, rows)
+func (d *doc) failover() {
+	if rows := failoverRows(d.results); len(rows) > 0 {
+		d.paragraph("### Failover\n\n%s %s.", failoverNote, method("failover"))
+		d.table(failoverHeadings, rows)
 	}
 }

@@ -25,6 +25,11 @@ func TestDocumentIsCurrent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if want := readmeChart(s); filepath.Base(dir) != volumeDir {
+			if got, err := os.ReadFile("../../docs/reference/" + chartFile); err != nil || string(got) != want {
+				t.Errorf("%s does not match bench/results (%v): run make docs", chartFile, err)
+			}
+		}
 		runs, _ := filepath.Glob(dir + "/*.txt") // the pattern is valid
 		for _, name := range runs {
 			if !slices.ContainsFunc(s, func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
@@ -83,6 +88,22 @@ func record(t *testing.T, dir, file, date string, lines ...string) string {
 	return name
 }
 
+func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
+	s, err := published("../../bench/results")
+	dir := t.TempDir()
+	if err := errors.Join(err, writeReport(s, dir, io.Discard)); err != nil {
+		t.Fatal(err)
+	}
+	html, err := os.ReadFile(filepath.Join(dir, "benchmarks.html"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*Both flushing.*How near is the hardware.*Stretch goals`)
+	if !order.Match(html) || !order.MatchString(pageOf(t, "../../bench/results")) {
+		t.Errorf("the report or the page does not match %s", order)
+	}
+}
+
 func TestTargetsUseNewestRun(t *testing.T) {
 	dir := t.TempDir()
 	const bench = "BenchmarkE2E_Latency/durability=fsync/record=100B/rate=10000/partitions=4-2 7 "
@@ -91,7 +112,7 @@ func TestTargetsUseNewestRun(t *testing.T) {
 		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
 		"BenchmarkFailover/event=throughput-2 1 90000 p50-records/s")
 	text := pageOf(t, dir)
-	wantAll(t, text, "meets 3 of 5 performance targets", "| end-to-end p50 | 6 ms | < 5 ms |",
+	wantAll(t, text, "meets 3 of 5 targets of its specification", "| end-to-end p50 | 6 ms | < 5 ms |",
 		"| MISSED | Three replicas | throughput | 90,000 records/s | > 100,000 records/s |", "results/a-new.txt")
 	if strings.Contains(text, "b-old") {
 		t.Error("the older run is still shown")

@@ -101,7 +101,7 @@ func (s set) groups() (all []group) {
 	slices.SortStableFunc(families, func(a, b string) int { return cmp.Compare(place(a), place(b)) })
 	for _, family := range families {
 		rest := s.under(family)
-		if family == "Sustained" || family == "Peer" {
+		if family == "Sustained" || family == "Unflushed" || family == "Peer" {
 			all = append(all, peerGroups(sustainedOrder(rest))...)
 			continue
 		}
@@ -128,7 +128,11 @@ func (s set) groups() (all []group) {
 func peerGroups(s set) (all []group) {
 	for _, r := range s {
 		_, title := label(sustainedLoads, r, "load")
-		title = cmp.Or(title, "Short loads (driver="+part(r.name, "driver")+" durability="+part(r.name, "streambus")+")")
+		if title == "" {
+			title = "Short loads (" + describe([]string{"driver=" + part(r.name, "driver"), "durability=" + part(r.name, "streambus")}) + ")"
+		} else if strings.HasPrefix(r.name, "Unflushed/") {
+			title += ", not flushed"
+		}
 		i := slices.IndexFunc(all, func(g group) bool { return g.title == title })
 		if i < 0 {
 			i, all = len(all), append(all, group{title: title})
@@ -136,38 +140,4 @@ func peerGroups(s set) (all []group) {
 		all[i].results = append(all[i].results, r)
 	}
 	return all
-}
-
-// shorten drops the keys whose values speak for themselves, and abbreviates partitions.
-var shorten = strings.NewReplacer("durability=", "", "record=", "", "client=", "", "api=", "", "event=", "", "scenario=", "",
-	"broker=", "", "partitions=", "p=", "codec=none", "uncompressed", "codec=", "")
-
-// labels returns the name of each result without the parts that all of them have, and the title with those parts.
-func (g *group) labels() (title string, labels []string) {
-	if g.columns == nil {
-		for _, r := range g.results {
-			labels = append(labels, measureTitle(r))
-		}
-		return g.title, labels
-	}
-	var common []string
-	for i, r := range g.results {
-		var own []string
-		for p := range strings.SplitSeq(r.tail(), "/") {
-			if p == "s" { // of a rate such as 1k/s
-				continue
-			}
-			lacks := func(other result) bool { return !strings.Contains(other.name+"/", "/"+p+"/") }
-			if len(g.results) == 1 || slices.ContainsFunc(g.results, lacks) {
-				own = append(own, shorten.Replace(p))
-			} else if i == 0 {
-				common = append(common, p)
-			}
-		}
-		labels = append(labels, cmp.Or(strings.Join(own, " "), "default")+strings.TrimPrefix(r.title(), r.tail()))
-	}
-	if len(common) == 0 {
-		return g.title, labels
-	}
-	return g.title + " (" + strings.Join(common, " ") + ")", labels
 }

@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 
 	"github.com/streambus/streambus/internal/columns"
@@ -33,7 +32,7 @@ Usage:
   benchreport plan [-count 8] [-alpha 0.05] BASE
       Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
-      Write the manual's benchmarks.md. Default: -results bench/results -o docs/reference.
+      Write the manual's benchmarks.md and the README's chart. Default: -results bench/results -o docs/reference.
   benchreport compare [-margin 0.05] [-alpha 0.05] [-detect 0.5] [-removed REGEXP] BASE NEW
       Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
       -alpha is the probability of any false positive over all comparisons. The samples must be good enough to
@@ -110,16 +109,7 @@ func run(args []string, out, errs io.Writer) error {
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		text, err := document(*results)
-		if err != nil {
-			return err
-		}
-		name := filepath.Join(*dir, "benchmarks.md")
-		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-			return err
-		}
-		fmt.Fprintln(errs, "written:", name)
-		return nil
+		return writeDocs(*results, *dir, errs)
 	case "compare":
 		var g gate
 		f.Float64Var(&g.margin, "margin", 0.05, "tolerated change, as a fraction")

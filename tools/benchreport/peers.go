@@ -7,91 +7,167 @@ import (
 	"strings"
 )
 
-// headline is a row of the comparison with Kafka. It names a load and a measure of BenchmarkSustained. SIZE in the title
-// stands for the size of a bulk load.
-type headline struct{ title, load, measure string }
+// headline is a load of bench/peers, with the measures that the comparison with Kafka shows. SIZE in the title stands for the
+// size of a bulk load.
+type headline struct {
+	load, title string
+	measures    []labelled
+}
+
+var (
+	latencyMeasures = []labelled{{"e2e-p50-us", "p50"}, {"e2e-p99-us", "p99"}}
+	steadyMeasures  = append(slices.Clone(latencyMeasures), labelled{"delivered-MB_s", "delivered"})
+	rateMeasures    = append(slices.Clone(latencyMeasures), labelled{"cores-cores", "CPU"})
+	bulkMeasures    = []labelled{{"produce-MB_s", "acknowledged"}, {"synced-MB_s", "on disk"}}
+)
 
 var oneReplica = []headline{
-	{"20 MB/s over 16 partitions: p50", "steady-light", "e2e-p50-us"},
-	{"… p99", "steady-light", "e2e-p99-us"},
-	{"100 MB/s with rolls and retention: p50", "steady", "e2e-p50-us"},
-	{"… p99", "steady", "e2e-p99-us"},
-	{"… delivered", "steady", "delivered-MB_s"},
-	{"200 MB/s over 200 partitions: p50", "steady-wide", "e2e-p50-us"},
-	{"… p99", "steady-wide", "e2e-p99-us"},
-	{"… delivered", "steady-wide", "delivered-MB_s"},
-	{"10,000 records/s of 1 KiB: p50", "rate-1KiB", "e2e-p50-us"},
-	{"… p99", "rate-1KiB", "e2e-p99-us"},
-	{"… broker CPU", "rate-1KiB", "cores-cores"},
-	{"10,000 records/s of 10 KiB: p50", "rate-10KiB", "e2e-p50-us"},
-	{"… p99", "rate-10KiB", "e2e-p99-us"},
-	{"SIZE in 1 MB batches: acknowledged", "1MB", "produce-MB_s"},
-	{"… on disk", "1MB", "synced-MB_s"},
-	{"64 producers with default batches: acknowledged", "stock", "produce-MB_s"},
-	{"… on disk", "stock", "synced-MB_s"},
-	{"Resident memory after a bulk load", "memory", "RSS-loaded-MB"},
+	{"rate-1KiB", "10,000 records/s of 1 KiB", rateMeasures},
+	{"rate-10KiB", "10,000 records/s of 10 KiB", latencyMeasures},
+	{"steady-light", "20 MB/s over 16 partitions", latencyMeasures},
+	{"steady", "100 MB/s with rolls and retention", steadyMeasures},
+	{"steady-wide", "200 MB/s over 200 partitions", steadyMeasures},
+	{"stock", "64 producers with default batches", bulkMeasures},
+	{"1MB", "SIZE in 1 MB batches", bulkMeasures},
+	{"catch-up", "Catch-up reads from the disk", []labelled{{"consume-MB_s", "throughput"}}},
+	{"memory", "After a bulk load", []labelled{{"RSS-loaded-MB", "resident memory"}}},
 }
 
 var threeReplicas = []headline{
-	{"500 records/s of 1 KiB: p50", "replicated-rate", "e2e-p50-us"},
-	{"… p99", "replicated-rate", "e2e-p99-us"},
-	{"… CPU of all brokers", "replicated-rate", "cores-cores"},
-	{"SIZE at full speed: acknowledged", "replicated-bulk", "produce-MB_s"},
-	{"… on disk", "replicated-bulk", "synced-MB_s"},
+	{"replicated-rate", "500 records/s of 1 KiB", rateMeasures},
+	{"replicated-bulk", "SIZE at full speed", bulkMeasures},
+}
+
+// durability is one way to compare StreamBus with Kafka. family and peer select its results.
+type durability struct{ title, note, family, peer string }
+
+var durabilities = []durability{
+	{"With their defaults", "StreamBus flushes each record before it acknowledges it, and Kafka does not.", "Sustained", "kafka"},
+	{"Both flushing", "Kafka has flush.messages=1.", "Sustained", "kafka-flush"},
+	{"Neither flushing", "StreamBus acknowledges from the page cache, as Kafka does.", "Unflushed", "kafka"},
+}
+
+const (
+	kafkaTitle = "How does it compare with Kafka?"
+	ratioNote  = "A ratio is the median of the ratios within rounds, so it can differ from the ratio of the two medians."
+	kafkaNote  = "Both are warm, and latencies are end-to-end. Figures are medians of interleaved rounds. " + ratioNote +
+		" Their range is in parentheses. A side is better only if it won every round, and overloaded if it fell 4 s behind."
+)
+
+var comparisonHeadings = []string{"", "StreamBus", "Kafka", "StreamBus / Kafka", "Better"}
+
+// rows compares the two brokers under the loads that have results.
+func (w durability) rows(s set, loads []headline) (rows []tableRow) {
+	for _, h := range loads {
+		prefix := h.title + ": "
+		for _, m := range h.measures {
+			for _, r := range s.under(w.family + "/load=" + h.load + "/measure=" + m.name) {
+				if part(r.name, "peer") == w.peer {
+					title := strings.Replace(prefix, "SIZE", r.config["sustained"], 1) + m.title
+					rows = append(rows, tableRow{r, []string{title, r.format("streambus"), r.format("peer"), ratioCell(r, "x-peer"), winner(r)}})
+					prefix = "… "
+				}
+			}
+		}
+	}
+	return rows
+}
+
+// ratioCell formats a ratio with its range. It is empty if a side was overloaded.
+func ratioCell(r result, unit string) string {
+	x, ok := r.values[unit]
+	if !ok || math.IsInf(r.values["peer"]+r.values["streambus"], 1) {
+		return ""
+	}
+	if lo, ranged := r.values[unit+":min"]; ranged {
+		return fmt.Sprintf("%s (%s–%s)", number(x), number(lo), number(r.values[unit+":max"]))
+	}
+	return number(x)
+}
+
+// winner names the side that won every round, if any. A difference below 1% is a tie, as between two sides that both
+// deliver the offered rate.
+func winner(r result) string {
+	lo, ranged := r.values["x-peer:min"]
+	switch {
+	case !ranged || lo <= 1.01 && r.values["x-peer:max"] >= 0.99:
+		return ""
+	case peerWins(r):
+		return "Kafka"
+	}
+	return "StreamBus"
 }
 
 // kafka writes the main comparisons with Kafka, whichever side wins them.
 func (d *doc) kafka() {
-	one, three := headlines(d.results, oneReplica), headlines(d.results, threeReplicas)
-	remote, remoteThree := headlines(d.volume, oneReplica), headlines(d.volume, threeReplicas)
-	all := slices.Concat(one, remote, three, remoteThree)
+	rowsOf := func(s set, loads []headline) (all []tableRow) {
+		for _, w := range durabilities {
+			all = append(all, w.rows(s, loads)...)
+		}
+		return all
+	}
+	all := rowsOf(slices.Concat(d.results, d.volume), slices.Concat(oneReplica, threeReplicas))
 	if len(all) == 0 {
 		return
 	}
 	_, version, _ := strings.Cut(all[0].from.config["version-kafka"], "-")
-	d.section("Comparison with Kafka", "StreamBus flushes each record before it acknowledges it. Apache Kafka "+version+
-		" does not as it ships, and does with `flush.messages=1`. All sides are warm, and latencies are end-to-end. Figures are "+
-		"medians of interleaved rounds. Bold marks StreamBus if it beat both other sides in every round, and a Kafka side if it "+
-		"beat StreamBus in every round. The parentheses hold the range of StreamBus / that side over the rounds. "+
-		"An overloaded side fell seconds behind the offered rate "+method("sustained-load")+".")
-	cluster := "Three brokers share the cores and the disk, with `acks=all` " + method("three-replicas") + "."
-	if len(one) > 0 {
-		d.comparison("One replica", "The brokers use the machine's own disk.", one)
+	d.section(kafkaTitle, "StreamBus runs beside Apache Kafka "+version+" "+method("sustained-load")+". "+kafkaNote)
+	if rows := rowsOf(d.results, oneReplica); len(rows) > 0 {
+		d.comparison("###", d.results, oneReplica)
 		d.otherMetrics()
+		d.collapsed("Settings and commands", func() { d.settings(rows) })
 	}
-	if len(remote) > 0 {
-		d.comparison("One replica on a network volume", volumeNote(remote), remote)
+	cluster := "Three brokers share the cores and the disk, with `acks=all` " + method("three-replicas") + "."
+	for _, c := range []struct {
+		title, note string
+		results     set
+		loads       []headline
+	}{
+		{"One replica on a network volume", "", d.volume, oneReplica},
+		{"Three replicas", cluster, d.results, threeReplicas},
+		{"Three replicas on a network volume", cluster, d.volume, threeReplicas},
+	} {
+		rows := rowsOf(c.results, c.loads)
+		if len(rows) == 0 {
+			continue
+		}
+		if rows[0].from.config["volume"] != "" {
+			c.note = strings.TrimSpace(c.note + " " + volumeNote(rows))
+		}
+		d.paragraph("### %s\n\n%s", c.title, c.note)
+		d.collapsed("Results and settings", func() {
+			d.comparison("####", c.results, c.loads)
+			d.settings(rows)
+		})
 	}
-	if len(three) > 0 {
-		d.comparison("Three replicas", cluster, three)
-		d.shrunkenISRs(d.results)
-	}
-	if len(remoteThree) > 0 {
-		d.comparison("Three replicas on a network volume", cluster+" "+volumeNote(remoteThree), remoteThree)
-		d.shrunkenISRs(d.volume)
-	}
+	d.shrunkenISRs(slices.Concat(d.results, d.volume))
 }
 
 func volumeNote(rows []tableRow) string {
-	return fmt.Sprintf("The brokers use a simulated cloud volume, a %s %s. Kafka as it ships can exceed those limits for as long as "+
+	return fmt.Sprintf("The brokers use a simulated cloud volume, a %s %s. Without flushing, Kafka can exceed those limits for as long as "+
 		"the page cache absorbs the load.", rows[0].from.config["volume"], method("measure-on-a-network-volume"))
 }
 
-// sideSettings are the facts of a run that hold each side's settings, in the order of the columns.
-var sideSettings = []labelled{
-	{"settings-streambus-fsync", "StreamBus"}, {"settings-kafka", "Kafka as it ships"}, {"settings-sustained-kafka-flush", "Kafka, flushing"},
+// comparison writes a table for each durability that has results, below a heading of that level.
+func (d *doc) comparison(level string, s set, loads []headline) {
+	for _, w := range durabilities {
+		if rows := w.rows(s, loads); len(rows) > 0 {
+			d.paragraph("%s %s\n\n%s", level, w.title, w.note)
+			d.table(comparisonHeadings, rows)
+		}
+	}
 }
 
-// comparison writes a table of the three sides, and the settings of its runs.
-func (d *doc) comparison(title, introduction string, rows []tableRow) {
-	d.paragraph("### %s\n\n%s", title, introduction)
-	headings := []string{""}
-	for _, side := range sideSettings {
-		headings = append(headings, side.title)
-	}
-	d.table(headings, rows)
+// runFacts are the facts of a run that say how to repeat it.
+var runFacts = []labelled{
+	{"settings-streambus-fsync", "StreamBus"}, {"settings-sustained-streambus-page-cache", "StreamBus, not flushing"},
+	{"settings-kafka", "Kafka"}, {"settings-sustained-kafka-flush", "Kafka, flushing"}, {"command", "Command"},
+}
+
+// settings lists the settings and commands of the runs that the rows come from.
+func (d *doc) settings(rows []tableRow) {
 	var items []string
-	for _, fact := range slices.Concat(sideSettings, []labelled{{"command", "Command"}}) {
+	for _, fact := range runFacts {
 		for _, w := range rows {
 			value := w.from.config[fact.name]
 			if item := fmt.Sprintf("* **%s:** `%s`", fact.title, value); value != "" && !slices.Contains(items, item) {
@@ -103,44 +179,6 @@ func (d *doc) comparison(title, introduction string, rows []tableRow) {
 		d.paragraph("%s", strings.Join(items, "\n"))
 	}
 	d.unfilledNote(rows)
-}
-
-func headlines(s set, list []headline) (rows []tableRow) {
-	for _, h := range list {
-		for _, r := range s.under("Sustained/load=" + h.load + "/measure=" + h.measure) {
-			if part(r.name, "peer") != "kafka" {
-				continue
-			}
-			kafka, won := peerCell(r)
-			flushing, wonToo := "not measured", true
-			if f, ok := s.find(r.name + "-flush"); ok && f.file == r.file {
-				flushing, wonToo = peerCell(f)
-			}
-			own := r.format("streambus")
-			if won && wonToo {
-				own = "**" + own + "**"
-			}
-			title := strings.Replace(h.title, "SIZE", r.config["sustained"], 1)
-			rows = append(rows, tableRow{r, []string{title, own, kafka, flushing}})
-		}
-	}
-	return rows
-}
-
-// peerCell formats the peer's figure with the range of the ratio, and reports whether StreamBus won every round. A
-// difference below 1% is a tie, as between two sides that both deliver the offered rate.
-func peerCell(r result) (text string, won bool) {
-	lo, ranged := r.values["x-peer:min"]
-	hi := r.values["x-peer:max"]
-	unanimous := ranged && (lo > 1.01 || hi < 0.99)
-	text = r.format("peer")
-	if unanimous && peerWins(r) {
-		text = "**" + text + "**"
-	}
-	if ranged && !math.IsInf(r.values["peer"]+r.values["streambus"], 1) {
-		text += " (" + number(lo) + "–" + number(hi) + ")"
-	}
-	return text, unanimous && !peerWins(r)
 }
 
 // unfilledNote names a run on memory that the host may not have backed.
@@ -172,7 +210,7 @@ func (d *doc) otherMetrics() {
 		return fmt.Sprintf("%d of %d", len(slices.DeleteFunc(all, func(r result) bool { return !peerWins(r) })), n), from
 	}
 	var sides []string
-	for _, peer := range []labelled{{"kafka", "Kafka as it ships"}, {"kafka-flush", "flushing Kafka"}} {
+	for _, peer := range []labelled{{"kafka", "Kafka with its defaults"}, {"kafka-flush", "flushing Kafka"}} {
 		if lost, _ := count("Sustained", func(r result) bool {
 			return part(r.name, "peer") == peer.name && !strings.HasPrefix(part(r.name, "load"), "replicated")
 		}); lost != "" {

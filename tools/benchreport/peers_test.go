@@ -20,10 +20,10 @@ func TestComparisonShowsWinsAndLosses(t *testing.T) {
 		bench+"replicated-bulk/measure=ISR-replicas"+more+"2 streambus 3 peer 0.67 x-peer",
 		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats-sync/streambus=fsync 3 4 streambus 1 peer 4 x-peer",
 		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats/streambus=fsync 3 4 streambus 1 peer 4 x-peer")
-	wantAll(t, pageOf(t, dir), ": p50 | 2 ms | **1 ms** (1.5–3) | not measured |\n| … p99 | 20 ms | 150 ms (0.08–1.2) | not measured |\n"+
-		"| … on disk | **400 MB/s** | 320 MB/s (1.1–1.3) | not measured |\n\nRun: [c-p.txt](../../bench/results/p.txt).",
-		"Kafka as it ships is better in 1 of 3 metrics", "NATS JetStream is better in 1 of 1",
-		"| 1024 MiB at full speed: acknowledged | 100 MB/s | **200 MB/s** (0.4–0.6) | not measured |",
+	wantAll(t, pageOf(t, dir), ": p50 | 2 ms | 1 ms | 2 (1.5–3) | Kafka |\n| … p99 | 20 ms | 150 ms | 0.1 (0.08–1.2) |  |\n"+
+		"| 1024 MiB in 1 MB batches: on disk | 400 MB/s | 320 MB/s | 1.25 (1.1–1.3) | StreamBus |\n\nRun: [c-p.txt](../../bench/results/p.txt).",
+		"Kafka with its defaults is better in 1 of 3 metrics", "NATS JetStream is better in 1 of 1",
+		"| 1024 MiB at full speed: acknowledged | 100 MB/s | 200 MB/s | 0.5 (0.4–0.6) | Kafka |",
 		"smallest ISR had 2 replicas in StreamBus and 3 in Kafka")
 }
 
@@ -35,11 +35,12 @@ func TestPartialRunKeepsOtherLoadsAndNamesItsMethod(t *testing.T) {
 		bench+"memory/measure=RSS-loaded-MB"+kafka+"300 streambus 1200"+ratios)
 	record(t, dir, "new.txt", "2026-01-02T00:00:00Z", "memory-before: backed",
 		bench+"steady/measure=e2e-p99-us"+kafka+"6000 streambus 24000"+ratios)
-	wantAll(t, pageOf(t, dir), "| **6 ms** | 24 ms (0.2–0.3) | not measured | [c-new.tx](", "| **300 MB** | 1,200 MB (0.2–0.3) | not measured | [c-old.tx](",
+	wantAll(t, pageOf(t, dir), "| 6 ms | 24 ms | 0.25 (0.2–0.3) | StreamBus | [c-new.tx](",
+		"| 300 MB | 1,200 MB | 0.25 (0.2–0.3) | StreamBus | [c-old.tx](",
 		"old.txt) did not touch the memory")
 }
 
-func TestBothDisksShowThreeSides(t *testing.T) {
+func TestBothDisksShowEachDurability(t *testing.T) {
 	dir := t.TempDir()
 	volume := filepath.Join(dir, volumeDir)
 	if err := os.Mkdir(volume, 0o755); err != nil {
@@ -48,10 +49,12 @@ func TestBothDisksShowThreeSides(t *testing.T) {
 	const bench = sustainedBench + "steady-wide/measure=e2e-p50-us/better=less/peer="
 	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "# settings-kafka: defaults, a=1",
 		bench+"kafka 3 2000 streambus 4000 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
-		bench+"kafka-flush 3 2000 streambus 2000 peer 1 x-peer 0.9 x-peer:min 1.1 x-peer:max")
+		bench+"kafka-flush 3 2000 streambus 2000 peer 1 x-peer 0.9 x-peer:min 1.1 x-peer:max",
+		"BenchmarkUnflushed/load=steady-wide/measure=e2e-p50-us/better=less/peer=kafka 3 1000 streambus 4000 peer 0.25 x-peer")
 	record(t, volume, "p.txt", "2026-01-02T00:00:00Z", "# volume: model with 125 MB/s", "# preflight: swap is on (off)",
 		bench+"kafka 3 8000 streambus 4000 peer 2 x-peer 1.5 x-peer:min 3 x-peer:max",
 		bench+"kafka-flush 3 8000 streambus +Inf peer 0 x-peer 0 x-peer:min 0 x-peer:max")
-	wantAll(t, pageOf(t, dir), "| 2 ms | 4 ms (0.4–0.6) | 2 ms (0.9–1.1) |", "| 8 ms | **4 ms** (1.5–3) | overloaded |",
-		"**Kafka as it ships:** `defaults, a=1`", "a model with 125 MB/s", "results/volume/p.txt): `swap is on (off)`")
+	wantAll(t, pageOf(t, dir), "| 2 ms | 4 ms | 0.5 (0.4–0.6) | StreamBus |", "| 2 ms | 2 ms | 1 (0.9–1.1) |  |",
+		"### Neither flushing", "| 1 ms | 4 ms | 0.25 |  |", "| 8 ms | 4 ms | 2 (1.5–3) | Kafka |", "| 8 ms | overloaded |  | StreamBus |",
+		"**Kafka:** `defaults, a=1`", "a model with 125 MB/s", "results/volume/p.txt): `swap is on (off)`")
 }

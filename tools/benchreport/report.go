@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,8 +28,16 @@ func writeReport(s set, dir string, errs io.Writer) error {
 		return err
 	}
 	view.markdown(&md)
-	for name, text := range map[string]string{"benchmarks.html": html.String(), "benchmarks.md": md.String()} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+	return writeFiles(dir, map[string]string{"benchmarks.html": html.String(), "benchmarks.md": md.String()}, errs)
+}
+
+// writeFiles writes the files that have content, by their names.
+func writeFiles(dir string, files map[string]string, errs io.Writer) error {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if files[name] == "" {
+			continue
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(files[name]), 0o644); err != nil {
 			return err
 		}
 		fmt.Fprintln(errs, "written:", filepath.Join(dir, name))
@@ -40,10 +49,53 @@ func writeReport(s set, dir string, errs io.Writer) error {
 type view struct {
 	CSS         template.CSS
 	Tally       string
-	Missed, Met []targetCheck
+	Missed, Met []targetCheck // of the specification
+	Answers     []answer
+	Stretch     []targetCheck
+	StretchNote string
 	Warnings    []string
 	Sections    []section
 	Runs        []origin
+}
+
+// answer is the part of the report that answers one of a user's questions.
+type answer struct {
+	Question, Note string
+	Parts          []answerPart
+}
+
+type answerPart struct {
+	Note      string
+	Table     table
+	Collapsed bool
+}
+
+// answers compares the results with Kafka, and then with the hardware's limit.
+func answers(s set) []answer {
+	kafka, hardware := answer{Question: kafkaTitle, Note: kafkaNote}, answer{Question: hardwareTitle, Note: hardwareNote + "."}
+	for _, w := range durabilities {
+		kafka.add(w.title, w.note, comparisonHeadings, w.rows(s, oneReplica), false)
+	}
+	for _, w := range durabilities {
+		kafka.add("Three replicas: "+strings.ToLower(w.title), w.note, comparisonHeadings, w.rows(s, threeReplicas), true)
+	}
+	kafka.add("Failover", failoverNote+".", failoverHeadings, failoverRows(s), false)
+	hardware.add("Beside bare programs", "", hardwareHeadings, hardwareRows(s), false)
+	return slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
+}
+
+func (a *answer) add(title, note string, headings []string, rows []tableRow, collapsed bool) {
+	if len(rows) > 0 {
+		a.Parts = append(a.Parts, answerPart{note, tableOf(title, headings, rows), collapsed})
+	}
+}
+
+func tableOf(title string, headings []string, rows []tableRow) table {
+	t := table{Title: title, Header: headings}
+	for _, w := range rows {
+		t.Rows = append(t.Rows, w.cells)
+	}
+	return t
 }
 
 type origin struct {
@@ -53,7 +105,6 @@ type origin struct {
 
 // section shows one group of results.
 type section struct {
-	Name      string
 	Charts    []chart
 	Main, All table
 }
@@ -64,9 +115,10 @@ type chart struct {
 }
 
 func newView(s set) view {
-	checks := checkTargets(s)
-	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(checks), Warnings: s.warnings()}
-	v.Missed, v.Met = byVerdict(checks)
+	required, stretch := checkTargets(s)
+	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(required, stretch), Answers: answers(s), Stretch: stretch,
+		StretchNote: tally(nil, stretch) + " " + stretchNote, Warnings: s.warnings()}
+	v.Missed, v.Met = byVerdict(required)
 	for _, r := range s.runs() {
 		one := origin{File: r.file}
 		for _, k := range configKeys {
@@ -77,7 +129,7 @@ func newView(s set) view {
 		v.Runs = append(v.Runs, one)
 	}
 	for _, g := range s.groups() {
-		one := section{Name: g.title, Main: g.table(), All: allFigures(g.results)}
+		one := section{Main: g.table(), All: allFigures(g.results)}
 		for _, p := range g.plots() {
 			if len(p.bars) > 1 || (len(p.bars) == 1 && p.line > 0) { // a bar needs something to be compared with
 				one.Charts = append(one.Charts, chart{p.title, p.hint(), template.HTML(p.svg())})
@@ -113,7 +165,7 @@ func (g *group) plots() (all []plot) {
 	}
 	if g.columns == nil {
 		for _, peer := range g.sides().Header[2:] {
-			add("StreamBus relative to "+peer, "x-peer", 1, func(r result) bool { return part(r.name, "peer") == peer })
+			add("StreamBus relative to "+peer, "x-peer", 1, func(r result) bool { return peerTitle(r) == peer })
 		}
 		return all
 	}
@@ -148,17 +200,26 @@ func allFigures(s set) table {
 
 func (v *view) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "# Benchmarks\n\n%s\n", v.Tally)
-	targets := table{Header: []string{"", "Load", "Metric", "Result", "Target"}}
-	for _, c := range slices.Concat(v.Missed, v.Met) {
-		targets.Rows = append(targets.Rows, []string{c.Verdict(), c.Load, c.What, c.Result, c.Limit})
+	tableOf("", targetHeadings, targetRows(slices.Concat(v.Missed, v.Met))).markdown(b)
+	for _, a := range v.Answers {
+		fmt.Fprintf(b, "\n## %s\n\n%s\n", a.Question, a.Note)
+		for _, p := range a.Parts {
+			fmt.Fprintf(b, "\n### %s\n\n%s\n", p.Table.Title, p.Note)
+			p.Table.markdown(b)
+		}
 	}
-	targets.markdown(b)
+	if len(v.Stretch) > 0 {
+		fmt.Fprintf(b, "\n## Stretch goals\n\n%s\n", v.StretchNote)
+		tableOf("", targetHeadings, targetRows(v.Stretch)).markdown(b)
+	}
+	b.WriteString("\n## All results\n")
 	for _, s := range v.Sections {
-		fmt.Fprintf(b, "\n## %s\n", s.Main.Title)
+		fmt.Fprintf(b, "\n<details><summary>%s</summary>\n", template.HTMLEscapeString(s.Main.Title))
 		for _, c := range s.Charts {
 			fmt.Fprintf(b, "\n**%s** %s\n\n%s", c.Title, c.Hint, c.SVG)
 		}
 		s.All.markdown(b)
+		b.WriteString("\n</details>\n")
 	}
 	b.WriteString("\n## Runs\n")
 	for _, r := range v.Runs {

@@ -33,25 +33,13 @@ func writeSummary(s set, width int, out io.Writer) error {
 		note += " A ratio divides the two columns before it within each round: higher is better for throughput, and " +
 			"lower for time. A wide range means that the machine was busy."
 	}
-	if strings.Contains(text.String(), " p=") {
-		note += " p is the number of partitions."
-	}
 	text.WriteString(columns.Wrap("Note: ", note, width))
 	for _, warning := range s.warnings() {
 		text.WriteString(columns.Wrap("Warning: ", warning, width))
 	}
-	checks := checkTargets(s)
-	if len(checks) > 0 {
-		t := columns.Table{Header: []string{"Targets", "result", "target", ""}}
-		for i, c := range checks {
-			if i == 0 || c.Load != checks[i-1].Load {
-				t.Add(c.Load)
-			}
-			t.Add("  "+c.What, c.Result, c.Limit, c.Verdict())
-		}
-		text.WriteString("\n" + t.Render(width))
-	}
-	_, err := io.WriteString(out, text.String()+"\n"+tally(checks)+"\n")
+	required, stretch := checkTargets(s)
+	text.WriteString(renderTargets("Targets", required, width) + renderTargets("Stretch goals", stretch, width))
+	_, err := io.WriteString(out, text.String()+"\n"+columns.Wrap("", tally(required, stretch), width))
 	return err
 }
 
@@ -66,6 +54,21 @@ func (s set) warnings() (all []string) {
 		}
 	}
 	return all
+}
+
+// renderTargets lists targets below their loads.
+func renderTargets(title string, checks []targetCheck, width int) string {
+	if len(checks) == 0 {
+		return ""
+	}
+	t := columns.Table{Header: []string{title, "result", "target", ""}}
+	for i, c := range checks {
+		if i == 0 || c.Load != checks[i-1].Load {
+			t.Add(c.Load)
+		}
+		t.Add("  "+c.What, c.Result, c.Limit, c.Verdict())
+	}
+	return "\n" + t.Render(width)
 }
 
 func (t table) render(width int) string {
@@ -110,7 +113,7 @@ func (g *group) table() table {
 func (g *group) sides() table {
 	t := table{Title: g.title, Header: []string{"", "StreamBus"}}
 	for _, r := range g.results {
-		if peer := part(r.name, "peer"); peer != "none" && !slices.Contains(t.Header, peer) {
+		if peer := peerTitle(r); peer != "none" && !slices.Contains(t.Header, peer) {
 			t.Header = append(t.Header, peer)
 		}
 	}
@@ -121,7 +124,7 @@ func (g *group) sides() table {
 			i = len(t.Rows)
 			t.Rows = append(t.Rows, append([]string{what, r.figure("streambus")}, make([]string, len(t.Header)-2)...))
 		}
-		if j := slices.Index(t.Header, part(r.name, "peer")); j >= 0 {
+		if j := slices.Index(t.Header, peerTitle(r)); j >= 0 {
 			t.Rows[i][j] = r.figure("peer")
 		}
 	}
@@ -144,7 +147,7 @@ func backEnds(s set) table {
 			}
 			return number(ring.values[unit] / calls.values[unit])
 		}
-		name = strings.ReplaceAll(shorten.Replace(strings.TrimPrefix(name, "Storage_")), "/", " ")
+		name = describeName(strings.TrimPrefix(name, "Storage_"))
 		t.Rows = append(t.Rows, []string{name, ring.figure("MB/s"), calls.figure("MB/s"), ratio("MB/s"), ratio("CPU-s/GB")})
 	}
 	return t

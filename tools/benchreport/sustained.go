@@ -16,6 +16,7 @@ var (
 	sustainedLoads = []labelled{
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches with two consumers"},
 		{"mixed", "1 MB batches with a small producer"}, {"stock", "64 producers with default batches"},
+		{"catch-up", "Catch-up reads from the disk"},
 		{"stock-java", "One Java producer with default settings"}, {"steady-light", "20 MB/s over 16 partitions"},
 		{"rate-1KiB", "10,000 records/s of 1 KiB"},
 		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"steady", "100 MB/s with rolls and retention"},
@@ -25,7 +26,8 @@ var (
 		{"replicated-rate", "Three replicas at 500 records/s"}, {"replicated-bulk", "Three replicas at full speed"},
 	}
 	sustainedMeasures = []labelled{
-		{"produce-MB_s", "throughput"}, {"synced-MB_s", "throughput to disk"}, {"disk-written-B_B", "disk writes per byte"},
+		{"produce-MB_s", "throughput"}, {"synced-MB_s", "throughput to disk"}, {"consume-MB_s", "read throughput"},
+		{"disk-written-B_B", "disk writes per byte"},
 		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "throughput relative to no consumers"},
 		{"disk-read-MB", "read from disk"}, {"small-p50-us", "small producer p50"},
 		{"small-p99-us", "small producer p99"}, {"delivered-MB_s", "delivered"}, {"cores-cores", "CPU"},
@@ -114,6 +116,7 @@ func checkSustained(r result) (c targetCheck, ok bool) {
 		switch {
 		case t.peer == "" && (peer == "kafka" || peer == "none"): // check each absolute value in one row only
 			x = r.values["streambus"]
+			c.required = t.load == "rate-10KiB" // the specification's latencies, over a longer run
 			c.Result, c.Limit = r.format("streambus"), withUnit(t.limit, r.unitOf("streambus"))
 		case t.peer == peer && hasRatio:
 			c.Limit = number(t.limit) + "×"

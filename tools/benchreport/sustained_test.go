@@ -17,10 +17,11 @@ func TestSustainedTargets(t *testing.T) {
 		bench+"history-64KB"+history+"80 streambus 100 peer 0.8 x-peer",
 		bench+"history-1KB"+history+"90 streambus 100 peer 0.9 x-peer")
 	for _, text := range []string{pageOf(t, dir), reportOf(t, file)} {
-		wantAll(t, text, "meets 3 of 10 performance targets",
-			"| MISSED | 1 MB batches | throughput to disk | 0.8× Kafka's | ≥ 1.2× |",
+		wantAll(t, text, "meets 0 of 2 targets of its specification", "3 of 8 stretch goals",
+			"| not yet | 1 MB batches | throughput to disk | 0.8× Kafka's | ≥ 1.2× |",
 			"| met | 1 MB batches | throughput to disk | 0.89× the device's | ≥ 0.85× |",
-			"| MISSED | 200 MB/s over 200 partitions | p99 | overloaded |", "| p95 | 30 ms | ≤ 20 ms |",
-			"| MISSED | 1 MB batches after other loads | throughput | 1.3× a new broker's | 0.85–1.15× |")
+			"| not yet | 200 MB/s over 200 partitions | p99 | overloaded |",
+			"| MISSED | 10,000 records/s of 10 KiB | p95 | 30 ms | ≤ 20 ms |",
+			"| not yet | 1 MB batches after other loads | throughput | 1.3× a new broker's | 0.85–1.15× |")
 	}
 }

@@ -25,7 +25,8 @@ const (
 	clustered = "Failover/event=throughput"
 )
 
-var targets = []target{
+// specification has the targets that StreamBus must meet.
+var specification = []target{
 	{"10,000 records/s of SIZE: end-to-end p50", endToEnd, "p50-us", 5, false, 1e-3, "ms"},
 	{"10,000 records/s of SIZE: end-to-end p95", endToEnd, "p95-us", 20, false, 1e-3, "ms"},
 	{"10,000 records/s of SIZE: end-to-end p99", endToEnd, "p99-us", 50, false, 1e-3, "ms"},
@@ -37,6 +38,10 @@ var targets = []target{
 	{"Three replicas: throughput", clustered, "p50-records/s", 100_000, true, 1, "records/s"},
 	{"SIZE records: produce network overhead", producing, "overhead-%", 10, false, 1, "%"},
 	{"SIZE records: consume network overhead", consuming, "overhead-%", 10, false, 1, "%"},
+}
+
+// stretchGoals, like most of sustainedTargets, are what we aim for beyond that.
+var stretchGoals = []target{
 	{"200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", 90, true, 1, "%"},
 	{"Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", 0.7, true, 1, "ratio"},
 	{"Random reads: ratio to bare reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "x-bare-reads", 0.6, true, 1, "ratio"},
@@ -57,14 +62,18 @@ type targetCheck struct {
 	from                      result
 	Load, What, Result, Limit string
 	Met                       bool
+	required                  bool // by the specification
 }
 
-// Verdict returns "met" or "MISSED".
+// Verdict returns whether the target is met. Only a miss of the specification is in capitals.
 func (c targetCheck) Verdict() string {
-	if c.Met {
+	switch {
+	case c.Met:
 		return "met"
+	case c.required:
+		return "MISSED"
 	}
-	return "MISSED"
+	return "not yet"
 }
 
 // check compares the result for a record size with the target. ok is false if there is none.
@@ -81,11 +90,13 @@ func (t *target) check(s set, size labelled) (c targetCheck, ok bool) {
 	return c, ok && (size == sizes[0] || strings.Contains(t.bench, "SIZE"))
 }
 
-// checkTargets returns the targets that the results measure, the missed ones first.
-func checkTargets(s set) (all []targetCheck) {
+// checkTargets returns the specification's targets and the stretch goals that the results measure, the missed ones first.
+func checkTargets(s set) (required, stretch []targetCheck) {
+	var all []targetCheck
 	for _, size := range sizes {
-		for _, t := range targets {
+		for i, t := range slices.Concat(specification, stretchGoals) {
 			if c, ok := t.check(s, size); ok {
+				c.required = i < len(specification)
 				all = append(all, c)
 			}
 		}
@@ -96,10 +107,17 @@ func checkTargets(s set) (all []targetCheck) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b targetCheck) int { return btoi(a.Met) - btoi(b.Met) })
-	return all
+	for _, c := range all {
+		if c.required {
+			required = append(required, c)
+		} else {
+			stretch = append(stretch, c)
+		}
+	}
+	return required, stretch
 }
 
-// byVerdict splits the result of checkTargets.
+// byVerdict splits a result of checkTargets.
 func byVerdict(all []targetCheck) (missed, met []targetCheck) {
 	if i := slices.IndexFunc(all, func(c targetCheck) bool { return c.Met }); i >= 0 {
 		return all[:i], all[i:]
@@ -107,25 +125,49 @@ func byVerdict(all []targetCheck) (missed, met []targetCheck) {
 	return all, nil
 }
 
-// tally says how many targets are met.
-func tally(all []targetCheck) string {
-	if len(all) == 0 {
+// tally says how many targets and goals are met.
+func tally(required, stretch []targetCheck) string {
+	var parts []string
+	add := func(checks []targetCheck, what string) {
+		if _, met := byVerdict(checks); len(checks) > 0 {
+			parts = append(parts, fmt.Sprintf("%d of %d %s", len(met), len(checks), what))
+		}
+	}
+	add(required, "targets of its specification")
+	add(stretch, "stretch goals")
+	if len(parts) == 0 {
 		return "These benchmarks have no targets."
 	}
-	_, met := byVerdict(all)
-	return fmt.Sprintf("StreamBus meets %d of %d performance targets.", len(met), len(all))
+	return "StreamBus meets " + strings.Join(parts, ", and ") + "."
 }
 
-// targets writes the missed and the met targets.
-func (d *doc) targets() {
-	all := checkTargets(d.results)
-	if len(all) == 0 {
-		return
-	}
-	d.section("Targets", tally(all)+" They apply to the local disk, and to Kafka as it ships.")
-	var rows []tableRow
-	for _, c := range all {
+var targetHeadings = []string{"", "Load", "Metric", "Result", "Target"}
+
+func targetRows(checks []targetCheck) (rows []tableRow) {
+	for _, c := range checks {
 		rows = append(rows, tableRow{c.from, []string{c.Verdict(), c.Load, c.What, c.Result, c.Limit}})
 	}
-	d.table([]string{"", "Load", "Metric", "Result", "Target"}, rows)
+	return rows
 }
+
+// specification writes the missed targets, and the met ones collapsed.
+func (d *doc) specification(required []targetCheck) {
+	if len(required) == 0 {
+		return
+	}
+	d.section("Are the targets met?", tally(required, nil)+" They apply to the local disk.")
+	missed, met := byVerdict(required)
+	d.table(targetHeadings, targetRows(missed))
+	if len(met) > 0 {
+		d.collapsed("The targets that are met", func() { d.table(targetHeadings, targetRows(met)) })
+	}
+}
+
+func (d *doc) stretchGoals(stretch []targetCheck) {
+	if len(stretch) > 0 {
+		d.section("Stretch goals", tally(nil, stretch)+" "+stretchNote)
+		d.collapsed("All goals", func() { d.table(targetHeadings, targetRows(stretch)) })
+	}
+}
+
+const stretchNote = "They go beyond the specification. Kafka has its defaults, and does not flush. " + ratioNote
