@@ -49,14 +49,14 @@ Examples:
       'one word for the shell'
 
 Available Commands:
-  longer-name Does what it says
-  short       Does much more than it says,
-              and takes a while
+  longer-name  Does what it says
+  short        Does much more than it says,
+               and takes a while
 
 Flags:
-      --all    everything that there is, and
-               what is still to come
-  -h, --help   help for do
+      --all   everything that there is, and
+              what is still to come
+  -h, --help  help for do
 `
 
 func TestHelp(t *testing.T) {

@@ -55,6 +55,9 @@ func (t Table) Render(columns int) string {
 // stack puts each description below its name.
 func (t Table) stack(columns int) string {
 	const indent = "          "
+	if columns-len(t.Indent+indent) < minWidth {
+		return t.Render(0)
+	}
 	var out strings.Builder
 	for _, row := range t.Rows {
 		out.WriteString(t.Indent + row[0] + "\n")
