@@ -80,7 +80,7 @@ func describeName(name string) string {
 
 // labels describes each result without what all of them have in common, which it adds to the title.
 func (g *group) labels() (title string, labels []string) {
-	if g.columns == nil {
+	if g.columns == nil || len(g.results) == 0 {
 		for _, r := range g.results {
 			labels = append(labels, measureTitle(r))
 		}
