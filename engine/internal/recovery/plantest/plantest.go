@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Prediction is a plan, and what the files must look like after it.
@@ -77,6 +78,11 @@ func (p *Prediction) record(dir string) error {
 	}
 	i := slices.IndexFunc(p.Logs, func(l *recovery.LogPlan) bool { return l.Dir != "" && path.Join(p.dir, l.Dir) == dir })
 	if i >= 0 && p.Logs[i].Verdict == recovery.Remove {
+		return nil
+	}
+	// The engine resumes the interrupted deletion of an old copy in the background, so its files may be gone at any time.
+	if k, ok, _ := (logdir.Dir{FS: p.fs, Path: dir}).ReadKeep(); ok && p.Refusal == nil && enginectl.CopyState(k.State) == enginectl.NoCopy &&
+		path.Dir(dir) == path.Join(p.dir, logdir.SetAsideDir) {
 		return nil
 	}
 	for _, e := range entries {
