@@ -35,7 +35,7 @@ func (p *plug) rule(disk.Op, string) error {
 // warm page cache as after kill -9. An op is the unclean one. -short leaves it out.
 func BenchmarkStorage_Recovery(b *testing.B) {
 	if testing.Short() {
-		return
+		b.Skip("it takes minutes")
 	}
 	const logs = 1000
 	b.Run(fmt.Sprintf("partitions=%d", logs), func(b *testing.B) {
