@@ -172,7 +172,7 @@ benchmark: ## the storage, protocol, client, load and peers suites and a report,
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
 benchmark-storage: export FILL ?= 0
-benchmark-storage: ## the storage engine beside bare programs, about 2 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside bare programs, under 3 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
 	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
 		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
