@@ -28,7 +28,7 @@ func readmeChart(s set) string {
 	}
 	const (
 		title                 = "Acknowledged throughput of 64 producers with default batches"
-		left, longest, rowGap = 230, 330, 32 // px
+		left, longest, rowGap = 250, 320, 32 // px
 	)
 	most := max(bars[0].value, bars[1].value, bars[2].value)
 	var b strings.Builder
