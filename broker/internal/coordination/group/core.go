@@ -22,9 +22,9 @@ type core struct {
 	emptySince time.Time // when a consumer group's last member left; zero if it has members
 	peakSize   int       // the most members that it has had under this coordinator
 
-	reported       phase             // as of the last call of transitions
-	rebalanceBegan time.Time         // of the rebalance in progress
-	warned         loglimit.Interval // by tooLarge
+	reported       phase              // as of the last call of transitions
+	rebalanceBegan time.Time          // of the rebalance in progress
+	warned         *loglimit.Interval // by tooLarge; nil until then
 }
 
 // updateEmptySince tracks when a consumer group became empty, which consumer.Group does not record.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/engine"
 )
@@ -66,6 +67,9 @@ func (c *core) admitRecord(members int) error {
 // tooLarge warns of a group that cannot be stored, and returns the error for its clients.
 func (c *core) tooLarge(cause error) error {
 	err := fmt.Errorf("%w: %v; raise max.message.bytes of __consumer_offsets, or use fewer members or topics", ErrMaxSize, cause)
+	if c.warned == nil {
+		c.warned = new(loglimit.Interval)
+	}
 	if c.warned.Due(time.Now(), logWindow) {
 		c.limits.Log.warn("refusing requests of a group that is too large to store", c.id, err)
 	}
