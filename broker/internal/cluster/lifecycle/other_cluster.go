@@ -79,6 +79,8 @@ func (l *Lifecycle) compareClusters(own, g rpc.Greeting) {
 	if g.Cluster == (meta.UUID{}) || g.Cluster == own.Cluster {
 		return
 	}
+	l.callers.mu.Lock()
+	defer l.callers.mu.Unlock()
 	if l.callers.logged.Due(time.Now(), otherClusterLogInterval) {
 		l.o.Logger.Error("two clusters have met, and clients may write to either. "+chooseOneAdvice,
 			"cluster", own.Cluster, "other_cluster", g.Cluster, "other_broker", g.Node, "other_address", g.Address)
