@@ -20,13 +20,17 @@ func number(v float64) string {
 		digits = 4
 	}
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64) // parses what was just formatted
-	text := strconv.FormatFloat(rounded, 'f', -1, 64)
-	if math.Abs(rounded) >= 1000 {
-		for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
-			text = text[:i] + "," + text[i:]
+	return grouped(strconv.FormatFloat(rounded, 'f', -1, 64))
+}
+
+// grouped adds thousands separators to an integer, and returns other text unchanged.
+func grouped(value string) string {
+	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
+		for i := len(value) - 3; i > 0 && value[i-1] != '-'; i -= 3 {
+			value = value[:i] + "," + value[i:]
 		}
 	}
-	return text
+	return value
 }
 
 // duration formats nanoseconds in the largest unit that leaves a value of at least 1. bench/peers reports the

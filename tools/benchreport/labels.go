@@ -49,16 +49,6 @@ func counted(n, plural string) string {
 	return grouped(n) + " " + plural
 }
 
-// grouped adds thousands separators to an integer, and returns other text unchanged.
-func grouped(value string) string {
-	if _, err := strconv.ParseUint(value, 10, 64); err == nil {
-		for i := len(value) - 3; i > 0; i -= 3 {
-			value = value[:i] + "," + value[i:]
-		}
-	}
-	return value
-}
-
 // components returns the parts of a name, without the "s" of a rate such as 1k/s.
 func components(name string) []string {
 	return slices.DeleteFunc(strings.Split(name, "/"), func(p string) bool { return p == "s" })
