@@ -22,14 +22,18 @@ const (
 )
 
 var (
-	crash     = regexp.MustCompile(`^(panic|fatal error): `)
-	testFrame = regexp.MustCompile(`^\t(\S+_test\.go:\d+)`)
-	summary   = regexp.MustCompile(`^(\s*--- FAIL: |FAIL\b|exit status )`)
+	crash      = regexp.MustCompile(`^(panic|fatal error): `)
+	testFrame  = regexp.MustCompile(`^\t(\S+_test\.go:\d+)`)
+	raceReport = regexp.MustCompile(`(?s)WARNING: DATA RACE\n.*?\n==================\n`)
+	summary    = regexp.MustCompile(`^(\s*--- FAIL: |FAIL\b|exit status )`)
 )
 
-// excerpt returns the panic message and the tests' stack positions, or else the first and last lines of output. The
-// first lines usually hold the cause, and the rest is logs.
+// excerpt returns the two accesses of a data race, the panic message and the tests' stack positions, or else the first
+// and last lines of output. The first lines usually hold the cause, and the rest is logs.
 func excerpt(output []string) []string {
+	if race := raceReport.FindString(strings.Join(output, "")); race != "" {
+		return racingAccesses(race)
+	}
 	lines := slices.DeleteFunc(slices.Collect(strings.Lines(strings.Join(output, ""))), func(l string) bool {
 		return verboseOnly.MatchString(l) || summary.MatchString(l)
 	})
@@ -41,6 +45,16 @@ func excerpt(output []string) []string {
 		return slices.Concat(lines[:maxExcerpt/2], []string{"…"}, lines[len(lines)-maxExcerpt/2:])
 	}
 	return lines
+}
+
+// racingAccesses returns the innermost frames of the first two stacks in a report of the race detector.
+func racingAccesses(report string) (out []string) {
+	stacks := strings.Split(report, "\n\n")
+	for _, stack := range stacks[:min(len(stacks), 2)] {
+		lines := strings.Split(stack, "\n")
+		out = append(out, lines[:min(len(lines), maxExcerpt/2)]...)
+	}
+	return out
 }
 
 // truncateMessages keeps the first maxMessage lines of each message. `go test` indents continuation lines.

@@ -84,6 +84,10 @@ func (r *report) finish(id test, action string) {
 	if action == "fail" {
 		r.failed(id, output)
 		r.print(output)
+	} else if races := raceReport.FindAllString(strings.Join(output, ""), -1); races != nil {
+		// go test attributes a report to the test that has printed last, which need not be the one that fails.
+		whole := test{Package: id.Package}
+		r.output[whole] = append(r.output[whole], races...)
 	}
 }
 
