@@ -195,7 +195,12 @@ public class Clients {
             all.putAll(Map.of("group.id", prefix + group, "max.poll.records", 20));
             c = consumer(all);
             this.times = times;
-            c.subscribe(List.of(prefix + group));
+            // With a listener, a revocation waits for the next poll. Without one, the background thread of 3.9's new consumer
+            // can revoke a partition between poll and commitSync, which then succeeds without its offset (KAFKA-20332).
+            c.subscribe(List.of(prefix + group), new ConsumerRebalanceListener() {
+                @Override public void onPartitionsRevoked(Collection<TopicPartition> partitions) {}
+                @Override public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
+            });
             start();
         }
 
