@@ -285,19 +285,21 @@ func TestLatencyReturnsAfterCongestion(t *testing.T) {
 	}
 }
 
-func TestNoLogTakesTurnsOnAFastDisk(t *testing.T) {
+func TestOnlyBusyLogsTakeTurnsOnAFastDisk(t *testing.T) {
 	testenv.SkipSlowRace(t)
 	disk := diskmodel.Limits{Throughput: 480e6, IOPS: 4000}
 	for _, c := range []struct {
-		load simLoad
-		p99  time.Duration
+		load  simLoad
+		turns bool
+		p99   time.Duration
 	}{
-		{simLoad{rate: 300e6, logs: 16}, 40 * ms},
-		{simLoad{rate: 300e6, logs: 200}, 200 * ms},
-		{simLoad{rate: 300e6, logs: 200, batch: 64_000}, 200 * ms},
+		{simLoad{rate: 300e6, logs: 200}, true, 200 * ms},
+		{simLoad{rate: 300e6, logs: 200, batch: 64_000}, true, 200 * ms},
+		{simLoad{rate: 240e6, logs: 1000}, false, 400 * ms},
 	} {
 		s := newSim(1, disk, diskmodel.Limits{}, simWriteOnce)
-		if r := s.run(c.load, 6*time.Second); r.planned > 0 || r.p99 > c.p99 || r.rate < 0.95*float64(c.load.rate) {
+		s.run(c.load, 5*time.Second)
+		if r := s.run(c.load, 4*time.Second); r.planned > 0 != c.turns || r.p99 > c.p99 || r.rate < 0.95*float64(c.load.rate) {
 			t.Errorf("%+v: %+v", c.load, r)
 		}
 		s.model.Configure(disk)

@@ -30,8 +30,9 @@
 // # Fast disks
 //
 // Turns spend operations to save bytes. That pays on a throttled volume, whose IOPS would go unused. On a fast disk, the
-// write and the sync of a small portion take longer than its second write, so an estimate above fastDisk starts no turns.
-// The backlog then limits itself: as it grows, so do the portions, until enough of them are large enough to be placed.
+// write and the sync of a small portion take longer than its second write, so above an estimate of fastDisk, a log
+// takes turns only if it can gather a large portion within longestCycle. Such a log needs them: otherwise the backlog grows
+// until its portions are placed, drains until they are not, and so oscillates at twice the latency.
 //
 // # Rejected designs
 //

@@ -228,10 +228,11 @@ func (m *Model) endWindow(now time.Time) {
 
 // replan makes the plan for the window after w.
 func (m *Model) replan(l Limits, w usage) {
-	ceiling, writeOnce := float64(l.Throughput), m.writeOnce
+	ceiling := float64(l.Throughput)
+	m.plan.leastPortion = 0
 	if m.configured.Throughput == 0 && m.lease.valid() {
 		if m.configured.IOPS == 0 && m.lease.throughput > fastDisk {
-			writeOnce = -1 // no log takes turns
+			m.plan.leastPortion = m.writeOnce
 		}
 		ceiling, l.Throughput = m.lease.demand, int64(m.lease.throughput-m.lease.margin)
 		// The lease's demand lies above the disk's limit, so a backlog would form while the average approaches it.
@@ -239,5 +240,5 @@ func (m *Model) replan(l Limits, w usage) {
 			m.recent = w.demand()
 		}
 	}
-	m.plan.update(l, ceiling, m.recent, writeOnce, w.took)
+	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
 }

@@ -15,6 +15,8 @@ type plan struct {
 	cycle    time.Duration // between two turns of a log
 	turns    float64       // portions per second, for all of those logs together
 
+	leastPortion int64 // bytes that a log must gather within longestCycle to take turns
+
 	tracking bool // the load is near enough to the limit for logs to be worth keeping
 	logs     map[uint64]*logLoad
 	order    []*logLoad // scratch
@@ -121,8 +123,10 @@ func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
 			room -= settledShare * throughput
 		}
 		placeable := batch >= float64(LeastBatch(writeOnce)) && max(batch, rate*longest) >= float64(writeOnce/plannedDivisor)
+		// The rate alone would overstate the few logs that have had a batch since the tracking began.
+		busy := rate >= light && min(x.bytes, rate*longestCycle.Seconds()) >= float64(p.leastPortion)
 		needs := min(batches, 1/longestCycle.Seconds())
-		x.once = placeable && batch < float64(writeOnce) && rate >= light && least+needs <= p.turns &&
+		x.once = placeable && batch < float64(writeOnce) && busy && least+needs <= p.turns &&
 			d.load+twice+min(wanted, p.turns)*portionOverhead > room
 		if x.once {
 			chosen, least, wanted, twice = chosen+1, least+needs, wanted+min(batches, 1/longest), twice-rate

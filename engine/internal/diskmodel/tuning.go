@@ -88,8 +88,8 @@ const (
 	// thousand logs begin only after some seconds.
 	refutedAfter = 4 * time.Second
 
-	// fastDisk is the throughput, in bytes per second, above which no log takes turns. It is more than twice that of a default
-	// cloud volume, which can show that much until the second writes begin.
+	// fastDisk is the throughput, in bytes per second, above which only busy logs take turns. It is more than twice that of a
+	// default cloud volume, which can show that much until the second writes begin.
 	fastDisk = 256 << 20
 
 	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
