@@ -134,7 +134,7 @@ func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
 			continue
 		}
 		var ref tail.Ref
-		if chunk, ok := own.(*tail.Chunk); ok {
+		if chunk := chunkOf(own); chunk != nil {
 			ref = chunk.Ref(b)
 		}
 		l.recent.Add(recentEntry(entry, ref))

@@ -193,6 +193,9 @@ func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
 	if ok {
 		return s, nil
 	}
+	if s, err := r.fileThenCache(); err != nil || s.size > 0 {
+		return s, err
+	}
 	s, err := r.file()
 	if err == nil && r.hasPending(&s) && l.writeOut() == nil {
 		s.Release()
@@ -350,7 +353,7 @@ func (x *segmentList) pin(s *Span, first, last int) {
 	}
 	h := hots.Get().(*tail.Pinned)
 	for i := first; i <= last; i++ {
-		if !h.Pin(l.e.cache, l.recent.Get(i).Ref) {
+		if !h.Pin(l.recent.Get(i).Ref) {
 			releaseHot(h)
 			return
 		}

@@ -17,11 +17,8 @@ import (
 // to read, so that the disk works on all of them at once.
 func (l *Log) Prefetch(from, end batch.Offset, maxBytes int) (bytes int) {
 	l.mu.Lock()
-	held := l.recent.Direct.Holds(from)
+	end = l.recent.Direct.FirstHeld(from, end)
 	l.mu.Unlock()
-	if held {
-		return 0
-	}
 	w, err := l.segments.window(from, end)
 	if err != nil || w.seg == nil {
 		return 0
@@ -33,6 +30,32 @@ func (l *Log) Prefetch(from, end batch.Offset, maxBytes int) (bytes int) {
 		r.cursor.Park(from)
 	}
 	return int(min(r.limit-w.floor, r.maxBytes))
+}
+
+// fileThenCache reads the segments only up to the direct writes that are still cached, and continues with those. The page
+// cache lacks them, so a consumer near the end of the log would otherwise take the disk from the producers for bytes that
+// are in memory. It returns an empty Span if it does not apply.
+func (r readOp) fileThenCache() (Span, error) {
+	l, end := r.l, r.end
+	l.mu.Lock()
+	r.end = l.recent.Direct.FirstHeld(r.from, end)
+	truncations := l.ckpt.truncations
+	l.mu.Unlock()
+	if r.end == end {
+		return Span{}, nil
+	}
+	s, err := r.file()
+	if err != nil || s.hot == nil || s.next != r.end {
+		return s, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ckpt.truncations == truncations {
+		s.hot.Size = s.size
+		s.next = l.recent.Direct.Read(s.hot, s.next, min(end, l.core.Flushed), r.maxBytes)
+		s.size = s.hot.Size
+	}
+	return s, nil
 }
 
 // coldRead is a Read from a window that needs the disk.

@@ -46,6 +46,15 @@ func newColdLog(t *testing.T, e *Engine, name string, o LogOptions, sizes ...int
 }
 
 func (c *coldLog) add(t *testing.T, epoch batch.Epoch, sizes ...int) {
+	c.addCached(t, epoch, sizes...)
+	awaitSealed(t, c.Log)
+	c.mu.Lock()
+	c.recent.Clear()
+	c.mu.Unlock()
+}
+
+// addCached is add, but leaves the batches in the engine's caches.
+func (c *coldLog) addCached(t *testing.T, epoch batch.Epoch, sizes ...int) {
 	for _, size := range sizes {
 		word := fmt.Sprintf("%d/%d ", epoch, len(c.batches))
 		b := makeBatch(strings.Repeat(word, size/2/len(word)), 2, 0)
@@ -55,10 +64,6 @@ func (c *coldLog) add(t *testing.T, epoch batch.Epoch, sizes ...int) {
 		c.batches = append(c.batches, b)
 	}
 	must(t, c.w.wait(c.EndOffset()))
-	awaitSealed(t, c.Log)
-	c.mu.Lock()
-	c.recent.Clear()
-	c.mu.Unlock()
 }
 
 // evict drops the log's segments from the page cache.
@@ -473,6 +478,32 @@ func TestColdReadWhenTheDiskFails(t *testing.T) {
 		failing.Store(true)
 		if err := c.readTo(t, 0, 4, 1<<20); errors.Is(err, ErrCorrupt) != corrupt || (err != nil) != corrupt || e.Err() != nil {
 			t.Errorf("a failed %s: the read returns %v, and the engine %v", failure, err, e.Err())
+		}
+	}
+}
+
+// Only the buffered batches, which no cache holds here, may come from the disk.
+func TestAColdReadContinuesInTheCache(t *testing.T) {
+	o := coldOptions(disk.NewMem(), "/d")
+	o.WriteOnceBytes, o.LargeCacheBytes, o.GroupBytes = 200_000, 16<<20, 1<<20
+	e := mustOpen(t, o)
+	c := newColdLog(t, e, "t-0", LogOptions{SegmentBytes: 8 << 20})
+	for _, size := range []int{300_000, 100, 60_000, 300_000, 300_000, 100, 300_000, 100} {
+		c.addCached(t, 3, size)
+	}
+	c.evict(t)
+	from, end := c.batches[1].BaseOffset(), c.EndOffset()
+	s, err := c.Read(from, end, 2<<20)
+	must(t, err)
+	must(t, c.wrong(s, from, end, 2<<20))
+	if loaded := e.reader.Used(); !s.Cold() || s.Next() != c.batches[4].NextOffset() || loaded > 700_000 {
+		t.Errorf("the read ends at offset %d, and has loaded %d bytes; cold: %v", s.Next(), loaded, s.Cold())
+	}
+	s.Release()
+	for from := range end {
+		for _, maxBytes := range []int{1, 100_000, 400_000, 2 << 20} {
+			c.evict(t)
+			must(t, c.readTo(t, from, min(from+7, end), maxBytes))
 		}
 	}
 }

@@ -100,11 +100,10 @@ func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
 		if n := len(s.extents); n > 0 && s.extents[n-1].Next != b.BaseOffset() {
 			return
 		}
-		chunk, cached := group[i].Owner.(*tail.Chunk)
-		if by, ok := group[i].Owner.(staged); ok {
-			chunk = by.Chunk
-		} else if !cached {
-			if b, chunk, cached = t.e.large.Hold(b); !cached {
+		chunk := chunkOf(group[i].Owner)
+		if chunk == nil {
+			b, chunk, _ = t.e.large.Hold(b)
+			if chunk == nil {
 				return
 			}
 			t.held = append(t.held, chunk)

@@ -22,6 +22,17 @@ import (
 // staged is the Owner of a staged batch.
 type staged struct{ *tail.Chunk }
 
+// chunkOf returns the chunk of either cache that holds an owner's batch, or nil if the batch is in the caller's memory.
+func chunkOf(own Owner) *tail.Chunk {
+	switch by := own.(type) {
+	case *tail.Chunk:
+		return by
+	case staged:
+		return by.Chunk
+	}
+	return nil
+}
+
 // reserveStaged returns the memory for a batch of n bytes at pos. ok is false if the cache has no room.
 func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, ok bool) {
 	lead := int(pos % disk.PageSize)

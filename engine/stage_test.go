@@ -126,3 +126,26 @@ func TestRetriesDoNotPinTheCache(t *testing.T) {
 		t.Errorf("%d bytes found no room in the cache; the log ends at %d", n, l.EndOffset())
 	}
 }
+
+// A consumer that is slightly behind gets direct and buffered batches in one read, and without the disk.
+func TestAReadSpansBothWaysToWrite(t *testing.T) {
+	o := smallOptions(disk.NewMem(), "/d")
+	o.WriteOnceBytes, o.CacheBytes, o.LargeCacheBytes, o.CommitFileBytes, o.GroupBytes = 100_000, 1<<20, 16<<20, 2<<20, 1<<20
+	e := mustOpen(t, o)
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 8 << 20})
+	appendAll(t, l, w, makeBatch(strings.Repeat("x", 100_000), 1, 0)) // The first large batch only announces the others.
+	from, want := l.EndOffset(), []byte(nil)
+	// The batch of 10,000 bytes is staged, and then goes into the frame.
+	for i, size := range []int{50, 100_000, 10_000, 50, 100_000, 50, 20_000, 100_000} {
+		b := makeBatch(strings.Repeat(string(rune('a'+i)), size), 1, 0)
+		b.Stamp(l.EndOffset(), 3)
+		appendAll(t, l, w, b)
+		want = append(want, b...)
+	}
+	s, err := l.Read(from, l.EndOffset(), 1<<20)
+	defer s.Release()
+	if got := slices.Concat(s.Buffers()...); err != nil || s.Cold() || !bytes.Equal(got, want) {
+		t.Errorf("%d of %d bytes are in memory; cold: %v; error: %v", len(got), len(want), s.Cold(), err)
+	}
+}

@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -9,41 +10,53 @@ import (
 // Extent is consecutive whole batches of one log, back to back in a Cache.
 type Extent struct {
 	Base, Next batch.Offset // [Base, Next)
-	chunk      *Chunk
 	ref        Ref
+	buffered   bool // it was written through the page cache, and is kept only for the direct extent that follows
 }
 
 // Extent describes the batches with offsets [base, next) in bytes that the caller holds in this chunk.
 func (ch *Chunk) Extent(held []byte, base, next batch.Offset) Extent {
-	return Extent{Base: base, Next: next, chunk: ch, ref: ch.Ref(held)}
+	return Extent{Base: base, Next: next, ref: ch.Ref(held)}
 }
-
-// evicted reports whether the extent's chunk has been reused.
-func (x *Extent) evicted() bool { return x.chunk.generation.Load() != x.ref.generation }
 
 // Extents is a list of extents in offset order. There may be gaps between them. The log's lock guards it.
 type Extents []Extent
 
-// Add appends an extent and prunes the list, so that the size of the cache bounds its length.
-func (xs *Extents) Add(x Extent) {
+// Add appends extents and prunes the list, so that the size of the cache bounds its length.
+func (xs *Extents) Add(more ...Extent) {
 	xs.Prune()
-	*xs = append(*xs, x)
+	*xs = append(*xs, more...)
 }
 
-// Prune drops evicted extents from the front, and frees the list if none is left.
+// Prune drops evicted extents from the front, and frees the list if none is left. Buffered extents go with the direct one
+// that follows them, because they can be in another Cache, which evicts nothing while only large batches arrive.
 func (xs *Extents) Prune() {
-	for len(*xs) > 0 && (*xs)[0].evicted() {
-		*xs = (*xs)[1:]
+	for {
+		i := slices.IndexFunc(*xs, func(x Extent) bool { return !x.buffered })
+		if i < 0 || !(*xs)[i].ref.evicted() {
+			break
+		}
+		*xs = (*xs)[i+1:]
 	}
 	if len(*xs) == 0 {
 		*xs = nil
 	}
 }
 
-// Holds reports whether the cache still has the batch that holds offset.
-func (xs Extents) Holds(offset batch.Offset) bool {
-	i := sort.Search(len(xs), func(i int) bool { return xs[i].Next > offset })
-	return i < len(xs) && xs[i].Base <= offset && !xs[i].evicted()
+// FirstHeld returns the first offset in [from, end) whose batch is still cached, or end. It prunes the list.
+func (xs *Extents) FirstHeld(from, end batch.Offset) batch.Offset {
+	xs.Prune()
+	for _, x := range xs.from(from) {
+		if !x.ref.evicted() {
+			return min(max(x.Base, from), end)
+		}
+	}
+	return end
+}
+
+// from returns the extents that end after offset.
+func (xs Extents) from(offset batch.Offset) Extents {
+	return xs[sort.Search(len(xs), func(i int) bool { return xs[i].Next > offset }):]
 }
 
 // Pinned is batches that stay in memory until Release. The zero value is empty.
@@ -54,10 +67,10 @@ type Pinned struct {
 }
 
 // Pin adds the bytes that ref names. It returns false if they have been evicted.
-func (p *Pinned) Pin(c *Cache, ref Ref) bool {
-	b, ok := c.Pin(ref)
+func (p *Pinned) Pin(ref Ref) bool {
+	b, ok := ref.Pin()
 	if ok {
-		p.add(&c.chunks[ref.chunk], b)
+		p.add(ref.chunk, b)
 	}
 	return ok
 }
@@ -76,14 +89,16 @@ func (p *Pinned) Release() {
 	p.Bufs, p.chunks, p.Size = p.Bufs[:0], p.chunks[:0], 0
 }
 
-// Read pins batches into the empty p, beginning with the one that holds from: those that end at or below end, up to
-// maxBytes but at least one. It stops at a gap between extents and at an evicted one. It returns the offset after the
+// Read adds batches to p, beginning with the one that holds from: those that end at or below end, until p has maxBytes,
+// but at least one if p is empty. It stops at a gap between extents and at an evicted one. It returns the offset after the
 // last batch pinned.
 func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next batch.Offset) {
 	next = from
-	for i := sort.Search(len(xs), func(i int) bool { return xs[i].Next > from }); i < len(xs) && xs[i].Base <= next; i++ {
-		x := &xs[i]
-		b, ok := x.chunk.cache.Pin(x.ref)
+	for _, x := range xs.from(from) {
+		if x.Base > next {
+			break
+		}
+		b, ok := x.ref.Pin()
 		if !ok {
 			break
 		}
@@ -92,10 +107,10 @@ func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next ba
 			b, last = slice(b, next, end, maxBytes-p.Size, p.Size == 0)
 		}
 		if len(b) == 0 {
-			x.chunk.unpin()
+			x.ref.Unpin()
 			break
 		}
-		p.add(x.chunk, b)
+		p.add(x.ref.chunk, b)
 		if next = last; next < x.Next {
 			break
 		}

@@ -61,3 +61,27 @@ func TestExtentsRead(t *testing.T) {
 		}
 	})
 }
+
+// The cache of small batches never evicts here, so only the large one can bound the list.
+func TestBufferedExtentsGoWithTheirDirectOne(t *testing.T) {
+	const chunks, kept = 4, 8
+	small := New(make([]byte, 1<<17), 1<<16, nil)
+	large := New(make([]byte, chunks*kept*directBytesPerEntry), kept*directBytesPerEntry, nil)
+	var r Recent
+	var next batch.Offset
+	for range 100 {
+		for range 2 * kept {
+			held, chunk := small.Reserve(10, 1)
+			r.Add(Entry{Base: next, Next: next + 1, Ref: chunk.Ref(held)})
+			chunk.Release()
+			next++
+		}
+		held, chunk := large.Reserve(large.ChunkBytes(), 1)
+		r.AddDirect([]Extent{chunk.Extent(held, next, next+1)})
+		chunk.Release()
+		next++
+	}
+	if want := chunks * (kept + 1); len(r.Direct) != want || r.Direct.FirstHeld(next-1-2*kept, next) != next-1-kept {
+		t.Errorf("%d extents are left, want the newest %d", len(r.Direct), want)
+	}
+}

@@ -9,6 +9,9 @@ import (
 // Length is the number of batches tracked for each log, at 48 bytes each.
 const Length = 128
 
+// directBytesPerEntry bounds the memory of the entries that AddDirect keeps, to a twentieth of the cache.
+const directBytesPerEntry = 1 << 10
+
 // Entry is one batch.
 type Entry struct {
 	Base, Next batch.Offset // [Base, Next)
@@ -25,7 +28,7 @@ type Recent struct {
 	first int // index of the oldest
 	n     int
 
-	Direct Extents // flushed batches that bypassed the page cache
+	Direct Extents // flushed batches that bypassed the page cache, and the buffered ones just before them
 }
 
 // Add records a batch that became readable. A batch that does not follow the last one clears the earlier entries (T4).
@@ -59,12 +62,22 @@ func (r *Recent) at(i int) *Entry { return &r.ring[(r.first+i)%len(r.ring)] }
 func (r *Recent) Clear() { r.n, r.Direct = 0, nil }
 
 // AddDirect records batches that bypassed the page cache. It clears the entries, which imply that the page cache has
-// their bytes.
+// their bytes: a direct write evicts the page that it shares with them.
+//
+// The newest entries become extents. Otherwise a consumer that is slightly behind would get a short read at each switch
+// between the two ways to write, then wait for the disk, and so fall further behind.
 func (r *Recent) AddDirect(xs []Extent) {
-	r.n = 0
+	bytes := 0
 	for _, x := range xs {
-		r.Direct.Add(x)
+		bytes += x.ref.Bytes()
 	}
+	for i := max(r.n-bytes/directBytesPerEntry, 0); i < r.n; i++ {
+		if e := r.at(i); !e.Ref.evicted() {
+			r.Direct = append(r.Direct, Extent{Base: e.Base, Next: e.Next, ref: e.Ref, buffered: true})
+		}
+	}
+	r.n = 0
+	r.Direct.Add(xs...)
 }
 
 // Len returns the number of entries.

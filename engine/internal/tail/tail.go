@@ -54,7 +54,6 @@ type Cache struct {
 type Chunk struct {
 	cache      *Cache
 	mem        []byte
-	index      uint32
 	generation atomic.Uint64 // incremented on each reuse; a Ref records it
 	fill       atomic.Int64  // sizing.fills when it was last filled
 	pins       atomic.Int64  // holders and readers; a pinned chunk is not reused
@@ -64,7 +63,7 @@ type Chunk struct {
 // Ref refers to bytes in a Cache. The zero Ref refers to nothing.
 type Ref struct {
 	generation uint64
-	chunk      uint32
+	chunk      *Chunk
 	off, size  uint32
 }
 
@@ -82,7 +81,7 @@ func New(mem []byte, chunkBytes int, free func()) *Cache {
 	c.chunks = make([]Chunk, len(mem)/chunkBytes)
 	for i := range c.chunks {
 		ch := &c.chunks[i]
-		ch.cache, ch.index = c, uint32(i)
+		ch.cache = c
 		ch.mem = mem[i*chunkBytes : (i+1)*chunkBytes : (i+1)*chunkBytes]
 		c.spare = append(c.spare, ch)
 	}
@@ -167,7 +166,7 @@ func (c *Cache) evict() *Chunk {
 // Ref returns a reference for readers to bytes that the caller still holds.
 func (ch *Chunk) Ref(held []byte) Ref {
 	off := uintptr(unsafe.Pointer(unsafe.SliceData(held))) - uintptr(unsafe.Pointer(unsafe.SliceData(ch.mem)))
-	return Ref{generation: ch.generation.Load(), chunk: ch.index, off: uint32(off), size: uint32(len(held))}
+	return Ref{generation: ch.generation.Load(), chunk: ch, off: uint32(off), size: uint32(len(held))}
 }
 
 // Around widens held bytes to multiples of align, which the caller must have reserved. lead is where they begin in the
@@ -182,22 +181,25 @@ func (ch *Chunk) Around(held []byte, align int) (b []byte, lead int) {
 func (ch *Chunk) Release() { ch.unpin() }
 
 // Pin returns the bytes, read-only, and keeps them until Unpin. ok is false if they have been evicted.
-func (c *Cache) Pin(r Ref) (b []byte, ok bool) {
-	if c == nil || r.size == 0 {
+func (r Ref) Pin() (b []byte, ok bool) {
+	if r.size == 0 {
 		return nil, false
 	}
-	ch := &c.chunks[r.chunk]
+	ch := r.chunk
 	ch.pins.Add(1)
 	if ch.generation.Load() != r.generation {
 		ch.pins.Add(-1)
 		return nil, false
 	}
-	c.size.read(ch.fill.Load())
+	ch.cache.size.read(ch.fill.Load())
 	return ch.mem[r.off:][:r.size:r.size], true
 }
 
 // Unpin undoes a successful Pin.
-func (c *Cache) Unpin(r Ref) { c.chunks[r.chunk].unpin() }
+func (r Ref) Unpin() { r.chunk.unpin() }
+
+// evicted reports whether the bytes were never cached, or their chunk has been reused.
+func (r Ref) evicted() bool { return r.size == 0 || r.chunk.generation.Load() != r.generation }
 
 func (ch *Chunk) unpin() {
 	if n := ch.pins.Add(-1); n < 0 {

@@ -36,23 +36,23 @@ func TestCacheEvictsTheOldest(t *testing.T) {
 		refs = append(refs, r)
 	}
 	for i, r := range refs {
-		b, ok := c.Pin(r)
+		b, ok := r.Pin()
 		if !ok || !bytes.Equal(b, bytes.Repeat([]byte{byte(i)}, 10)) {
 			t.Errorf("%d: %v, %t", i, b, ok)
 			continue
 		}
-		c.Unpin(r)
+		r.Unpin()
 	}
 	if _, ok := put(c, make([]byte, 1)); !ok {
 		t.Fatal("full")
 	}
 	for i, r := range refs {
-		_, ok := c.Pin(r)
+		_, ok := r.Pin()
 		if ok != (i >= 10) {
 			t.Errorf("T2: entry %d is cached: %t", i, ok)
 		}
 		if ok {
-			c.Unpin(r)
+			r.Unpin()
 		}
 	}
 }
@@ -60,24 +60,24 @@ func TestCacheEvictsTheOldest(t *testing.T) {
 func TestPinnedChunksAreSkipped(t *testing.T) {
 	c := New(make([]byte, 2*10), 10, nil)
 	first, _ := put(c, []byte("aaaaaaaaaa"))
-	a, _ := c.Pin(first)
+	a, _ := first.Pin()
 	second, _ := put(c, []byte("bbbbbbbbbb"))
 	if _, ok := put(c, []byte("cccccccccc")); !ok {
 		t.Error("the unpinned chunk was not reused")
 	}
-	if _, ok := c.Pin(second); ok {
+	if _, ok := second.Pin(); ok {
 		t.Error("T2: pinned overwritten bytes")
 	}
 	third, ok := put(c, []byte("dddddddddd"))
 	if !ok || string(a) != "aaaaaaaaaa" {
 		t.Errorf("T1: %q, %t", a, ok)
 	}
-	d, _ := c.Pin(third)
+	d, _ := third.Pin()
 	if _, ok := put(c, []byte("e")); ok {
 		t.Error("put succeeded while all chunks were pinned")
 	}
-	c.Unpin(first)
-	c.Unpin(third)
+	first.Unpin()
+	third.Unpin()
 	if r, ok := put(c, []byte("f")); !ok || string(d) != "dddddddddd" {
 		t.Errorf("%v %t %q", r, ok, d)
 	}
@@ -92,15 +92,15 @@ func TestHeldBytesAreNotEvicted(t *testing.T) {
 			t.Fatal("no space although only one chunk is held")
 		}
 	}
-	if b, ok := c.Pin(ref); !ok || string(b) != "aaaaaaaaaa" || string(held) != "aaaaaaaaaa" {
+	if b, ok := ref.Pin(); !ok || string(b) != "aaaaaaaaaa" || string(held) != "aaaaaaaaaa" {
 		t.Errorf("T1: %q, %q, %t", held, b, ok)
 	}
 	by.Release()
-	c.Unpin(ref)
+	ref.Unpin()
 	for range 3 {
 		put(c, make([]byte, 10))
 	}
-	if _, ok := c.Pin(ref); ok {
+	if _, ok := ref.Pin(); ok {
 		t.Error("T2: released bytes were never evicted")
 	}
 }
@@ -114,7 +114,7 @@ func TestTooLargeOrTooSmall(t *testing.T) {
 		if _, ok := put(c, make([]byte, 10)); ok != (name == "two") {
 			t.Errorf("%s: took one as large as a chunk: %t", name, ok)
 		}
-		if _, ok := c.Pin(Ref{}); ok {
+		if _, ok := (Ref{}).Pin(); ok {
 			t.Errorf("%s: pinned the zero Ref", name)
 		}
 	}
@@ -124,15 +124,15 @@ func TestLastReaderFreesTheMemory(t *testing.T) {
 	freed := 0
 	c := New(make([]byte, 4*10), 10, func() { freed++ })
 	r, _ := put(c, []byte("abc"))
-	b, _ := c.Pin(r)
+	b, _ := r.Pin()
 	c.Close()
-	if _, ok := c.Pin(r); ok || freed != 0 || string(b) != "abc" {
+	if _, ok := r.Pin(); ok || freed != 0 || string(b) != "abc" {
 		t.Errorf("T3: pinned after Close: %t; freed %d times under a reader", ok, freed)
 	}
 	if _, ok := put(c, []byte("d")); ok {
 		t.Error("put after Close")
 	}
-	c.Unpin(r)
+	r.Unpin()
 	c.Close()
 	if freed != 1 {
 		t.Errorf("T3: freed %d times", freed)
@@ -146,14 +146,14 @@ func TestReadersAgainstTheWriter(t *testing.T) {
 	for range 4 {
 		wg.Go(func() {
 			for r := range refs {
-				b, ok := c.Pin(r)
+				b, ok := r.Pin()
 				if !ok {
 					continue
 				}
 				if want := bytes.Repeat(b[:1], len(b)); !bytes.Equal(b, want) {
 					t.Errorf("T1: mixed bytes %v", b)
 				}
-				c.Unpin(r)
+				r.Unpin()
 			}
 		})
 	}
@@ -180,8 +180,8 @@ func TestPutAllocatesNothing(t *testing.T) {
 		r, _ := put(c, b)
 		log.Add(Entry{Base: at, Next: at + 1, Ref: r})
 		at++
-		if _, ok := c.Pin(r); ok {
-			c.Unpin(r)
+		if _, ok := r.Pin(); ok {
+			r.Unpin()
 		}
 	}); n > 0 && !lock.Counted {
 		t.Errorf("%.0f allocations", n)
@@ -245,10 +245,10 @@ func TestMemoryFollowsTheReaders(t *testing.T) {
 		t.Fatalf("%d chunks are used without a reader", len(c.ring))
 	}
 	for next := len(refs) - 1; len(refs)-next < most-2; next++ { // a reader at half the speed of the writer
-		if _, ok := c.Pin(refs[next]); !ok {
+		if _, ok := refs[next].Pin(); !ok {
 			t.Fatalf("the reader misses at a lag of %d chunks, with %d in the ring", len(refs)-next, len(c.ring))
 		}
-		c.Unpin(refs[next])
+		refs[next].Unpin()
 		write()
 		write()
 	}
@@ -266,7 +266,7 @@ func TestMemoryFollowsTheReaders(t *testing.T) {
 		t.Error("an idle cache still holds memory")
 	}
 	write()
-	if _, ok := c.Pin(refs[len(refs)-1]); !ok {
+	if _, ok := refs[len(refs)-1].Pin(); !ok {
 		t.Error("an emptied cache holds nothing new")
 	}
 }
