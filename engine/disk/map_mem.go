@@ -13,11 +13,13 @@ func (m *Mem) Map(name string) (*Mapping, error) {
 	if n == nil || n.dir {
 		return nil, pathError("mmap", name, fs.ErrNotExist)
 	}
-	if len(n.data) > MaxMapBytes {
+	if n.data.size > MaxMapBytes {
 		return nil, pathError("mmap", name, ErrTooLarge)
 	}
 	n.mapped++
-	return newMapping(n.data[:len(n.data):len(n.data)], func() error {
+	view := make([]byte, n.data.size)
+	n.data.read(0, view)
+	return newMapping(view, func() error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		n.mapped--

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
@@ -31,8 +32,8 @@ type Mem struct {
 
 type inode struct {
 	dir       bool
-	data      []byte // live
-	durable   []byte
+	data      contents // live
+	durable   contents
 	writes    []write        // since the last sync, in order
 	stale     map[int64]bool // the pages whose write-back has failed, by number (mem_stale.go)
 	allocated int64
@@ -254,7 +255,7 @@ func (m *Mem) Free(string) (int64, error) {
 func (m *Mem) used() int64 {
 	var sum int64
 	for _, n := range m.live {
-		sum += max(int64(len(n.data)), n.allocated)
+		sum += max(n.data.size, n.allocated)
 	}
 	return sum
 }
@@ -326,41 +327,27 @@ func (n *inode) crash(rng *rand.Rand, keep float64) *inode {
 	if n.dir {
 		return &inode{dir: true}
 	}
-	data := slices.Clone(n.durable)
+	data := n.durable.clone()
 	for _, w := range n.writes {
 		if w.data == nil {
 			if rng.Float64() < keep {
-				data = resize(data, w.off)
+				data.resize(w.off)
 			}
 			continue
 		}
+		// Surviving sectors are written in runs, so that whole pages are shared.
+		run := 0
 		for i := 0; i < len(w.data); {
 			end := min(len(w.data), int((w.off+int64(i))/SectorSize+1)*SectorSize-int(w.off))
-			if rng.Float64() < keep {
-				data = splice(data, w.off+int64(i), w.data[i:end])
+			if rng.Float64() >= keep {
+				data.write(w.off+int64(run), w.data[run:i])
+				run = end
 			}
 			i = end
 		}
+		data.write(w.off+int64(run), w.data[run:])
 	}
-	return &inode{data: data, durable: slices.Clone(data), created: n.created, modified: n.modified}
-}
-
-func resize(b []byte, n int64) []byte {
-	if n <= int64(len(b)) {
-		return b[:n]
-	}
-	if n > int64(cap(b)) { // append grows a large slice by only a quarter
-		b = append(make([]byte, 0, max(n, 2*int64(cap(b)))), b...)
-	}
-	return append(b, make([]byte, n-int64(len(b)))...)
-}
-
-func splice(b []byte, off int64, p []byte) []byte {
-	if end := off + int64(len(p)); end > int64(len(b)) {
-		b = resize(b, end)
-	}
-	copy(b[off:], p)
-	return b
+	return &inode{data: data, durable: data.clone(), created: n.created, modified: n.modified}
 }
 
 type memFile struct {
@@ -372,10 +359,10 @@ type memFile struct {
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if off >= int64(len(f.n.data)) {
+	if off >= f.n.data.size {
 		return 0, io.EOF
 	}
-	n := copy(p, f.n.data[off:])
+	n := f.n.data.read(off, p)
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -385,18 +372,15 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 func (f *memFile) WriteVec(bufs [][]byte, off int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	all := slices.Concat(bufs...)
+	all := bytes.Join(bufs, nil)
 	if len(all) == 0 {
 		return nil
 	}
-	if grow := off + int64(len(all)) - max(int64(len(f.n.data)), f.n.allocated); grow > 0 && f.m.Capacity > 0 &&
+	if grow := off + int64(len(all)) - max(f.n.data.size, f.n.allocated); grow > 0 && f.m.Capacity > 0 &&
 		f.m.used()+grow > f.m.Capacity {
 		return pathError("pwritev", f.name, syscall.ENOSPC)
 	}
-	if f.n.mapped > 0 {
-		f.n.data = slices.Clone(f.n.data)
-	}
-	f.n.data = splice(f.n.data, off, all)
+	f.n.data.write(off, all)
 	f.n.record(write{off: off, data: all})
 	f.n.modified = time.Now()
 	return nil
@@ -407,9 +391,9 @@ func (f *memFile) Sync() error {
 	defer f.m.mu.Unlock()
 	for _, w := range f.n.writes {
 		if w.data == nil {
-			f.n.durable = resize(f.n.durable, w.off)
+			f.n.durable.resize(w.off)
 		} else {
-			f.n.durable = splice(f.n.durable, w.off, w.data)
+			f.n.durable.write(w.off, w.data)
 		}
 	}
 	f.n.writes = nil
@@ -419,7 +403,7 @@ func (f *memFile) Sync() error {
 func (f *memFile) Allocate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if grow := size - max(int64(len(f.n.data)), f.n.allocated); grow > 0 && f.m.Capacity > 0 && f.m.used()+grow > f.m.Capacity {
+	if grow := size - max(f.n.data.size, f.n.allocated); grow > 0 && f.m.Capacity > 0 && f.m.used()+grow > f.m.Capacity {
 		return pathError("fallocate", f.name, syscall.ENOSPC)
 	}
 	f.n.allocated = max(f.n.allocated, size)
@@ -435,10 +419,10 @@ func (f *memFile) Reserve(size int64) (reserved bool, err error) {
 func (f *memFile) Truncate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if f.n.mapped > 0 && size < int64(len(f.n.data)) {
-		panic(fmt.Sprintf("M1: %s is truncated from %d to %d bytes under %d mappings", f.name, len(f.n.data), size, f.n.mapped))
+	if f.n.mapped > 0 && size < f.n.data.size {
+		panic(fmt.Sprintf("M1: %s is truncated from %d to %d bytes under %d mappings", f.name, f.n.data.size, size, f.n.mapped))
 	}
-	f.n.data = resize(f.n.data, size)
+	f.n.data.resize(size)
 	f.n.allocated = min(f.n.allocated, size)
 	maps.DeleteFunc(f.n.stale, func(page int64, _ bool) bool { return page*PageSize >= size })
 	f.n.writes = append(f.n.writes, write{off: size})
@@ -449,7 +433,7 @@ func (f *memFile) Truncate(size int64) error {
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	return int64(len(f.n.data)), nil
+	return f.n.data.size, nil
 }
 
 // Times implements Dated. A Crash does not change them.

@@ -1,7 +1,5 @@
 package disk
 
-import "slices"
-
 // FailWriteBack does to a file of a Mem what a failed write-back does on ext4 (D4). The pages with unsynced writes become
 // stale: reads still return them, but neither those writes nor later ones to these pages become durable, until Evict. It
 // panics for any other file.
@@ -19,14 +17,14 @@ func FailWriteBack(f File) {
 	writes := n.writes
 	n.writes = nil
 	for _, w := range writes {
-		for page := w.off / PageSize; w.data != nil && page*PageSize < min(w.end(), int64(len(n.data))); page++ {
+		for page := w.off / PageSize; w.data != nil && page*PageSize < min(w.end(), n.data.size); page++ {
 			n.stale[page] = true
 		}
 		if w.data == nil {
 			n.writes = append(n.writes, w)
 		}
 	}
-	n.writes = append(n.writes, write{off: int64(len(n.data))}) // the size is metadata
+	n.writes = append(n.writes, write{off: n.data.size}) // the size is metadata
 }
 
 func (w write) end() int64 { return w.off + int64(len(w.data)) }
@@ -42,7 +40,7 @@ func (n *inode) record(w write) {
 			n.writes = append(n.writes, write{off, w.data[off-w.off : min(PageUp(off+1), w.end())-w.off]})
 		}
 	}
-	n.writes = append(n.writes, write{off: int64(len(n.data))})
+	n.writes = append(n.writes, write{off: n.data.size})
 }
 
 // Evict implements Evicter: the stale pages get their durable contents.
@@ -50,16 +48,12 @@ func (f *memFile) Evict(from int64) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	n := f.n
-	if len(n.stale) > 0 {
-		n.data = slices.Clone(n.data) // a Mapping may refer to it
-	}
 	for page := range n.stale {
 		if page < from/PageSize {
 			continue
 		}
 		delete(n.stale, page)
-		cached := n.data[page*PageSize : min((page+1)*PageSize, int64(len(n.data)))]
-		clear(cached)
-		copy(cached, n.durable[min(page*PageSize, int64(len(n.durable))):])
+		off := page * PageSize
+		n.data.write(off, n.durable.page(off)[:min(PageSize, n.data.size-off)])
 	}
 }
