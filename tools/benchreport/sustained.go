@@ -120,6 +120,9 @@ func checkSustained(r result) (c targetCheck, ok bool) {
 			c.Result, c.Limit = r.format("streambus"), withUnit(t.limit, r.unitOf("streambus"))
 		case t.peer == peer && hasRatio:
 			c.Limit = number(t.limit) + "×"
+			if math.IsInf(r.values["peer"], 1) {
+				c.Result = r.format("streambus") + "; the peer is overloaded"
+			}
 		default:
 			continue
 		}

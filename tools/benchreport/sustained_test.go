@@ -25,3 +25,9 @@ func TestSustainedTargets(t *testing.T) {
 			"| not yet | 1 MB batches after other loads | throughput | 1.3× a new broker's | 0.85–1.15× |")
 	}
 }
+
+func TestAnOverloadedPeerGivesNoRatio(t *testing.T) {
+	file := record(t, t.TempDir(), "p.txt", "2026-01-01T00:00:00Z",
+		sustainedBench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 900000 streambus +Inf peer 0 x-peer")
+	wantAll(t, reportOf(t, file), "| met | 200 MB/s over 200 partitions | p99 | 900 ms; the peer is overloaded |")
+}
