@@ -25,7 +25,7 @@ type Span struct {
 	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
 
 	cold  bool         // the disk was read for it
-	loads *cold.Cursor // owns the memory of hot; nil if a cache does
+	loads *cold.Cursor // owns the memory of hot that no cache does; may be nil
 }
 
 var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
@@ -63,7 +63,7 @@ func (s Span) Size() int { return s.size }
 // offset gap that starts there.
 func (s Span) Next() batch.Offset { return s.next }
 
-// Cold reports whether the bytes came from the disk, and not from a cache. See Log.Prefetch.
+// Cold reports whether any of the bytes came from the disk, and not from a cache. See Log.Prefetch.
 func (s Span) Cold() bool { return s.cold }
 
 // File returns the descriptor and the position of the span's first byte, for sendfile. If the bytes are only in memory
@@ -166,7 +166,9 @@ func (s *Span) Release() {
 
 // Read returns whole stored batches, starting with the one that holds from. It returns at most maxBytes, but at least
 // one batch, and only batches entirely below end. Pass the high watermark as end; it is capped at FlushedEnd. If from
-// is at or above end but within the log, the Span is empty. A Span lies within one segment, so more may be available.
+// is at or above end but within the log, the Span is empty. A Span can end with a segment, or with what a cache holds,
+// so more may be available.
+//
 // Bytes from a segment are verified first (E7), and corrupt ones are quarantined. The caller must Release the Span.
 // Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
 func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {

@@ -45,8 +45,13 @@ func (r readOp) fileThenCache() (Span, error) {
 		return Span{}, nil
 	}
 	s, err := r.file()
-	if err != nil || s.hot == nil || s.next != r.end {
+	if err != nil || s.next != r.end {
 		return s, err
+	}
+	// A range of the file cannot continue in memory, and by itself it may be tiny.
+	if s.hot == nil {
+		s.Release()
+		return Span{}, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -149,3 +149,24 @@ func TestAReadSpansBothWaysToWrite(t *testing.T) {
 		t.Errorf("%d of %d bytes are in memory; cold: %v; error: %v", len(got), len(want), s.Cold(), err)
 	}
 }
+
+// A batch that no cache holds does not end a read before the direct write that follows it.
+func TestAReadPassesUncachedBatches(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, o Options) {
+		o.WriteOnceBytes, o.CacheBytes, o.LargeCacheBytes, o.GroupBytes = 200_000, 1<<20, 16<<20, 1<<20
+		c := newColdLog(t, mustOpen(t, o), "t-0", LogOptions{SegmentBytes: 8 << 20}, 300_000)
+		for _, buffered := range [][]int{{10_000, 60_000}, slices.Repeat([]int{100}, 200)} {
+			from := c.EndOffset()
+			c.addCached(t, 3, 10)
+			c.addCached(t, 3, buffered...)
+			c.addCached(t, 3, 400_000)
+			s, err := c.Read(from, c.EndOffset(), 1<<20)
+			must(t, err)
+			must(t, c.wrong(s, from, c.EndOffset(), 1<<20))
+			if s.Next() != c.EndOffset() {
+				t.Errorf("after %d buffered batches, the read ends at offset %d of %d", len(buffered), s.Next(), c.EndOffset())
+			}
+			s.Release()
+		}
+	})
+}

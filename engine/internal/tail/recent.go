@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Length is the number of batches tracked for each log, at 48 bytes each.
+// Length is the number of batches tracked for each log, at 64 bytes each.
 const Length = 128
 
 // directBytesPerEntry bounds the memory of the entries that AddDirect keeps, to a twentieth of the cache.
@@ -64,17 +64,20 @@ func (r *Recent) Clear() { r.n, r.Direct = 0, nil }
 // AddDirect records batches that bypassed the page cache. It clears the entries, which imply that the page cache has
 // their bytes: a direct write evicts the page that it shares with them.
 //
-// The newest entries become extents. Otherwise a consumer that is slightly behind would get a short read at each switch
-// between the two ways to write, then wait for the disk, and so fall further behind.
+// The newest run of cached entries becomes extents. Otherwise a consumer that is slightly behind would get a short read
+// at each switch between the two ways to write, then wait for the disk, and so fall further behind.
 func (r *Recent) AddDirect(xs []Extent) {
 	bytes := 0
 	for _, x := range xs {
 		bytes += x.ref.Bytes()
 	}
-	for i := max(r.n-bytes/directBytesPerEntry, 0); i < r.n; i++ {
-		if e := r.at(i); !e.Ref.evicted() {
-			r.Direct = append(r.Direct, Extent{Base: e.Base, Next: e.Next, ref: e.Ref, buffered: true})
-		}
+	first := r.n
+	for first > max(r.n-bytes/directBytesPerEntry, 0) && !r.at(first-1).Ref.evicted() {
+		first--
+	}
+	for i := first; i < r.n; i++ {
+		e := r.at(i)
+		r.Direct = append(r.Direct, Extent{Base: e.Base, Next: e.Next, ref: e.Ref, buffered: true})
 	}
 	r.n = 0
 	r.Direct.Add(xs...)
