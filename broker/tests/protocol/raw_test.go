@@ -147,6 +147,31 @@ func TestInvalidAcks(t *testing.T) {
 	c.WantClosed()
 }
 
+// A consumer with a backlog does not wait for min bytes where its read is short: at the end of a segment, between direct and
+// buffered writes, or before a batch that does not fit. If it did, this test would hang.
+func TestShortReadsDoNotWaitForMinBytes(t *testing.T) {
+	t.Parallel()
+	b := harness.Start(t, harness.MemDir(t))
+	b.CreateTopic("t", "segment.bytes=1048576")
+	c := harness.Dial(t, b.Endpoint)
+	const rounds, last = 6, 2
+	sizes := []int{100, 10_000, 60_000, 400_000}
+	for range rounds {
+		for _, size := range sizes {
+			c.Call(9, harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, strings.Repeat("x", size))), &wire.ProduceResponse{})
+		}
+	}
+	for offset := range int64((rounds - last) * len(sizes)) {
+		r := harness.FetchRequest("t", 0, offset)
+		r.MinBytes, r.Topics[0].Partitions[0].PartitionMaxBytes, r.MaxWaitMs = 900_000, 900_000, 3_600_000
+		var resp wire.FetchResponse
+		c.Call(11, r, &resp)
+		if p := resp.Topics[0].Partitions[0]; len(p.Records) == 0 {
+			t.Errorf("no records at offset %d: %v", offset, p.ErrorCode)
+		}
+	}
+}
+
 func TestFetchRules(t *testing.T) {
 	t.Parallel()
 	b := harness.Start(t, harness.MemDir(t))
