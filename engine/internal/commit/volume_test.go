@@ -293,6 +293,7 @@ func TestOnlyBusyLogsTakeTurnsOnAFastDisk(t *testing.T) {
 		turns bool
 		p99   time.Duration
 	}{
+		{simLoad{rate: 300e6, logs: 16}, false, 40 * ms}, // Their portions are large enough without turns.
 		{simLoad{rate: 300e6, logs: 200}, true, 200 * ms},
 		{simLoad{rate: 300e6, logs: 200, batch: 64_000}, true, 200 * ms},
 		{simLoad{rate: 240e6, logs: 1000}, false, 400 * ms},
