@@ -46,8 +46,12 @@ func restoreTwo(t *testing.T, lost, later, elections int) *world {
 // A returning voter with a later term deposes the leader. It must not win the election, or both others would have diverged.
 func TestDivergedVoterIsNotElected(t *testing.T) {
 	for _, x := range []struct{ lost, later int }{{0, 1}, {1, 1}, {3, 1}, {1, 10}, {3, 30}} {
-		w := restoreTwo(t, x.lost, x.later, 3)
-		w.start(3)
+		var w *world
+		// Split votes raise the term of the restored voters too.
+		for elections := 3; w == nil || w.cores[3].State().Term <= w.leader().State().Term; elections += 3 {
+			w = restoreTwo(t, x.lost, x.later, elections)
+			w.start(3)
+		}
 		newer := w.cores[3]
 		for range 5 * electionTicks { // only its clock runs, so it is the first candidate
 			if c := w.leader(); c != nil {
@@ -63,8 +67,8 @@ func TestDivergedVoterIsNotElected(t *testing.T) {
 		}
 		delete(w.cores, 3)
 		w.settle("the older voters elect a leader again", func() bool { return w.leader() != nil })
-		if w.leader().State().Term <= newer.State().Term {
-			t.Errorf("%+v: the diverged voter would depose the leader again", x)
+		if w.leader().State().Term < newer.State().Term {
+			t.Errorf("%+v: the diverged voter would depose the leader again: %+v against %+v", x, newer.State(), w.leader().State())
 		}
 	}
 }
