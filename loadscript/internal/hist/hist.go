@@ -96,12 +96,7 @@ func (h *Histogram) Mean() time.Duration {
 }
 
 // Max returns the highest latency, or 0 if the histogram is empty.
-func (h *Histogram) Max() time.Duration {
-	if h.Count() == 0 {
-		return 0
-	}
-	return time.Duration(h.hdr.Max())
-}
+func (h *Histogram) Max() time.Duration { return h.Quantile(1) }
 
 // Min returns the lowest latency, or 0 if the histogram is empty.
 func (h *Histogram) Min() time.Duration {

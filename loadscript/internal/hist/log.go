@@ -50,14 +50,16 @@ func (l *Log) Write(tag string, begin, end time.Time, h *Histogram) error {
 func (h *Histogram) Below(edges []time.Duration) []int64 {
 	counts := make([]int64, len(edges))
 	i := 0
-	for _, bar := range h.hdr.Distribution() {
-		for i < len(edges) && bar.From > int64(edges[i]) {
+	used := hdrhistogram.NewPacked(int64(Lowest), int64(Max), digits) // Distribution would allocate the empty buckets too
+	used.MergeFrom(h.hdr)
+	for from, count := range used.ForEachBucket {
+		for i < len(edges) && from > int64(edges[i]) {
 			i++
 		}
 		if i == len(edges) {
 			break
 		}
-		counts[i] += bar.Count
+		counts[i] += count
 	}
 	for i := 1; i < len(counts); i++ {
 		counts[i] += counts[i-1]
