@@ -192,7 +192,7 @@ func (m *Mem) ReadDir(name string) ([]Entry, error) {
 	}
 	var out []Entry
 	for q, n := range m.live {
-		if q != p && path.Dir(q) == p {
+		if q != p && strings.HasPrefix(q, p) && path.Dir(q) == p {
 			out = append(out, Entry{Name: path.Base(q), Dir: n.dir})
 		}
 	}

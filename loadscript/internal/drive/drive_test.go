@@ -17,7 +17,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 // all lists the invariants that every scenario can verify.
@@ -31,15 +30,13 @@ func load(change ...func(*plan.Scenario)) *plan.Plan {
 			Topic: plan.Topic{Name: "orders", Partitions: 3, Replication: 1}, Producers: 2,
 			Value: plan.Value{Kind: "bytes", Size: 200, Compressible: 0.5}, Key: plan.Key{Kind: "none"},
 			Acks: "all", Idempotent: true, Compression: "none", BatchBytes: 1 << 20,
+			Linger: 20 * time.Millisecond, // in virtual time, each record would otherwise be a request of its own
 		}},
 		Stages: []plan.Stage{
 			{Kind: "hold", Name: "steady", Duration: time.Second, From: 1000, To: 1000},
 			{Kind: "ramp", Name: "down", Duration: 500 * time.Millisecond, From: 1000, To: 1000},
 		},
 		Arrivals: plan.Uniform, Drain: 5 * time.Minute, Verify: all, Seed: 1,
-	}
-	if testenv.Race { // in virtual time each record is a request of its own, which the race detector makes slow
-		sc.Produce[0].Linger = 20 * time.Millisecond
 	}
 	for _, c := range change {
 		c(&sc)
@@ -142,6 +139,7 @@ func TestEveryKindOfFlow(t *testing.T) {
 			sc.Produce[0].Headers = []plan.Header{{Key: "source", Value: plan.Value{Kind: "const", Text: `"test"`}}}
 		},
 		"zstd":          func(sc *plan.Scenario) { sc.Produce[0].Compression = "zstd" },
+		"no linger":     func(sc *plan.Scenario) { sc.Produce[0].Linger = 0 },
 		"lz4, linger":   func(sc *plan.Scenario) { sc.Produce[0].Compression, sc.Produce[0].Linger = "lz4", 5*time.Millisecond },
 		"acks 1":        func(sc *plan.Scenario) { sc.Produce[0].Acks, sc.Produce[0].Idempotent = "1", false },
 		"poisson":       func(sc *plan.Scenario) { sc.Arrivals = plan.Poisson },

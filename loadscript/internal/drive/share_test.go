@@ -26,7 +26,7 @@ func queue(share plan.Share, change ...func(*plan.Scenario)) *plan.Plan {
 			sc.Stages[i].From, sc.Stages[i].To = 200, 200
 		}
 		share.MaxRecords, share.DeliveryLimit = 10, 5 // kfake ignores the group's limit
-		sc.Produce[0].Linger, sc.Drain = 20*time.Millisecond, time.Minute
+		sc.Drain = time.Minute
 		f := &sc.Consume[0]
 		f.Share, f.Commit, f.Fetch.MaxWait = &share, plan.Commit{Kind: "none"}, 100*time.Millisecond
 		sc.Verify = slices.Concat(all, []plan.Invariant{plan.AllFinished, plan.NoRedeliveryAfterAck})

@@ -23,6 +23,9 @@ import (
 
 // diffImages compares Images, treating nil and empty maps as equal.
 func diffImages(a, b *Image) string {
+	if reflect.DeepEqual(a, b) { // many times faster
+		return ""
+	}
 	return cmp.Diff(a, b, cmpopts.EquateEmpty(), unexported)
 }
 

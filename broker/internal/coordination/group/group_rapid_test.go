@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -89,7 +90,8 @@ func (m *model) checkRestore(t *rapid.T) {
 	if m.g.State() != Stable {
 		return
 	}
-	if want, got := m.g.rebalance.value(), again.rebalance.value(); !cmp.Equal(want, got, cmpopts.EquateEmpty()) {
+	want, got := m.g.rebalance.value(), again.rebalance.value()
+	if !reflect.DeepEqual(want, got) && !cmp.Equal(want, got, cmpopts.EquateEmpty()) { // the first is many times faster
 		t.Fatalf("G8: %s", cmp.Diff(want, got))
 	}
 	for _, mem := range again.members.order {

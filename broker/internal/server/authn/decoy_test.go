@@ -13,7 +13,12 @@ import (
 // challenge returns the salt and iteration count sent for a user. It uses a new Authenticator, as after a restart.
 func challenge(t *testing.T, u users, user string, m meta.Mechanism) (salt, rounds string) {
 	t.Helper()
-	c, err := newAuthenticator(u).Begin(m.String())
+	return challengeBy(t, newAuthenticator(u), user, m)
+}
+
+func challengeBy(t *testing.T, a *Authenticator, user string, m meta.Mechanism) (salt, rounds string) {
+	t.Helper()
+	c, err := a.Begin(m.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,6 +30,11 @@ func challenge(t *testing.T, u users, user string, m meta.Mechanism) (salt, roun
 	salt, rounds, _ = strings.Cut(after, ",i=")
 	return unbase64(t, salt), rounds
 }
+
+// fixedImage has verifiers that do not change.
+type fixedImage struct{ image *meta.Image }
+
+func (f fixedImage) Image() *meta.Image { return f.image }
 
 const base36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
@@ -69,11 +79,11 @@ func TestDecoysFollowPopulation(t *testing.T) {
 	}
 	type shown struct{ salt, rounds string }
 	ask := func() map[string]shown {
-		all := map[string]shown{}
+		all, a := map[string]shown{}, New(Options{Verifiers: fixedImage{u.Image()}, Secret: []byte("secret")})
 		for i := range 1000 {
 			name := fmt.Sprint("nobody", i)
-			s256, r256 := challenge(t, u, name, meta.ScramSHA256)
-			s512, r512 := challenge(t, u, name, meta.ScramSHA512)
+			s256, r256 := challengeBy(t, a, name, meta.ScramSHA256)
+			s512, r512 := challengeBy(t, a, name, meta.ScramSHA512)
 			raw := strings.Trim(s512, base36) != ""
 			if r256 != r512 || s256 == s512 || raw != (len(s512) == 24 && r512 == "8192") || raw != (strings.Trim(s256, base36) != "") {
 				t.Fatalf("%s resembles no real user: %q, %s; %q, %s", name, s256, r256, s512, r512)

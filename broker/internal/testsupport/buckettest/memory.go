@@ -51,17 +51,19 @@ func (m *Memory) Get(ctx context.Context, name string, offset, length int64) (io
 
 // List implements bucket.Store. Its order is fixed but not sorted, so that no test passes by relying on one.
 func (m *Memory) List(ctx context.Context, dir string, visit func(bucket.Object) error) error {
-	var found []bucket.Object
+	type ranked struct {
+		bucket.Object
+		rank uint32
+	}
+	var found []ranked
 	for name, b := range m.objects.Range {
 		if name := name.(string); strings.HasPrefix(name, dir) {
-			found = append(found, bucket.Object{Name: name, Size: int64(len(b.([]byte)))})
+			found = append(found, ranked{bucket.Object{Name: name, Size: int64(len(b.([]byte)))}, crc32.ChecksumIEEE([]byte(name))})
 		}
 	}
-	slices.SortFunc(found, func(a, b bucket.Object) int {
-		return cmp.Compare(crc32.ChecksumIEEE([]byte(a.Name)), crc32.ChecksumIEEE([]byte(b.Name)))
-	})
+	slices.SortFunc(found, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
 	for _, o := range found {
-		if err := visit(o); err != nil {
+		if err := visit(o.Object); err != nil {
 			return err
 		}
 	}
