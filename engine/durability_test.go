@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // counting counts operations by kind and directory.
@@ -231,7 +232,7 @@ func TestDurabilityMayChange(t *testing.T) {
 
 // A power cut may cost an unlogged log its newest records, but leaves no gap and no partial batch.
 func TestPageCacheLosesOnlyTheTail(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	lost := false
 	for seed := range uint64(40) {
 		mem := disk.NewMem()

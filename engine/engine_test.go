@@ -85,15 +85,6 @@ func smallOptions(fs disk.FS, dir string) Options {
 		TidyInterval: 1000 * time.Hour}
 }
 
-// raceNightly leaves a test's run under the race detector to the nightly tier. It is for long tests whose concurrency
-// shorter ones have too.
-func raceNightly(t *testing.T) {
-	t.Helper()
-	if testenv.Race && !testenv.Nightly() {
-		t.Skip("slow under the race detector; set TEST_NIGHTLY=1")
-	}
-}
-
 func mustOpen(t *testing.T, o Options) *Engine {
 	t.Helper()
 	e, err := Open(context.Background(), o)

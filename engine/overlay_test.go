@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // overlay is a disk whose lower layer has the directories of seededImage, so that they cannot be renamed. It calls
@@ -95,6 +96,7 @@ func (r removal) check(t *testing.T, e *Engine, mem *disk.Mem, files map[string]
 }
 
 func TestRemovalFromALowerLayerSurvivesACrashAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, r := range removals {
 		t.Run(r.name, func(t *testing.T) {
 			mem, files := seededImage(t)

@@ -158,7 +158,7 @@ func (c copyOf) mustBeIntact(t *testing.T) {
 }
 
 func TestDamageIsNeverServedAndIsRepaired(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(0)
 	t.Log("seed", seed)
 	for name, damage := range damages {

@@ -309,6 +309,7 @@ func TestRefusedPlacementCutAnywhere(t *testing.T) {
 // TestRefusedPlacementNeedsALargerFile refuses the write of a batch that fits no commit log file yet. Its frame is at
 // each of the last pages of a file, or the first in the next.
 func TestRefusedPlacementNeedsALargerFile(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for frames := range 8 {
 		synctest.Test(t, func(t *testing.T) {
 			var armed atomic.Bool
@@ -588,6 +589,7 @@ func (f cachedFile) ReadAt(p []byte, off int64) (int, error) { return f.cached.R
 // TestRecoveryOfATornPortionCutAnywhere tears the first portion of a new segment, and cuts the power at each operation of
 // the recovery.
 func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		var doomed atomic.Bool
 		mem := disk.NewMem()
@@ -621,6 +623,7 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 // TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery adopts the segment after a sealed one,
 // or empties it and removes the empty one after that. No state in between is corruption.
 func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem, w := disk.NewMem(), newWatcher()
 		l := mustLog(t, mustOpen(t, options(mem)), "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})

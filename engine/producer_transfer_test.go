@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // leaderSnapshot is the producer state of a log in which producer 7 wrote the offsets [0, 2) and [2, 4).
@@ -21,6 +22,7 @@ func leaderSnapshot(t *testing.T) []byte {
 // TestRestartTakesOverProducers cuts the power at each operation of a restart. A log that starts at the leader's start
 // offset afterwards recognizes a retry of a batch that it never had.
 func TestRestartTakesOverProducers(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	snapshot := leaderSnapshot(t)
 	for _, old := range []batch.Offset{0, 4, 10} { // where the follower's log started: below, at and above the leader's
 		for n, done := int64(0), false; !done; n++ {

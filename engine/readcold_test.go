@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // coldLog is a log that no cache of the engine holds, and the batches that it should have.
@@ -189,6 +190,7 @@ func TestColdReadOfDirtyPages(t *testing.T) {
 }
 
 func TestColdReadsServeNoCorruptBytes(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	onEachDisk(t, func(t *testing.T, o Options) {
 		e, sizes := mustOpen(t, o), slices.Repeat([]int{50_000}, 24)
 		for i, at := range []int64{100, 200_000, 590_000, 600_000 + 100, 600_000 + 400_000} { // sealed, then active
@@ -205,6 +207,7 @@ func TestColdReadsServeNoCorruptBytes(t *testing.T) {
 
 // A small read is verified without the segment's checksums. It must still notice every bit of a header.
 func TestSmallReadsServeNoCorruptHeader(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for name, segmentBytes := range map[string]int64{"active": 0, "sealed": 20_000} {
 		t.Run(name, func(t *testing.T) {
 			sizes := []int{100, 4200, 100, 100, 4200, 4200, 100, 100}

@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery/plantest"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // openAsPlanned is Open, but also fails if the start differs from its plan, or if unplanned bytes disappear.
@@ -310,7 +311,7 @@ func TestDamageThatReplayHeals(t *testing.T) {
 // One bit of the commit log is flipped, in a frame that was flushed. The start refuses, and a salvage keeps all records
 // that are intact anywhere, also if the power fails during it.
 func TestSalvageOfTheCommitLog(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	const all, gap, ends = "0 1 2 3 4 5 6 7 8 9 10 11", "0 1 2 3 5 6 7 8 9 10 11", "0 1 2 3"
 	for name, c := range map[string]struct {
 		bit     func(record int64) int64 // the byte to flip, given that of record 4

@@ -85,6 +85,7 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 
 // The power is cut at each operation of rebuilding a checkpoint. The rebuild can be repeated, and loses nothing.
 func TestRebuildCheckpointCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	rebuildCutAnywhere(t, "/d/checkpoint")
 	rebuildCutAnywhere(t, "/d/checkpoint", "/d/checkpoint.copy")
 }

@@ -315,6 +315,7 @@ func TestTruncateUncommittedReadsLittle(t *testing.T) {
 
 // TestReplicationOverEveryPowerCut replicates the logs of random histories while the follower loses power repeatedly.
 func TestReplicationOverEveryPowerCut(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(*crashSeed)
 	n := max((*crashStates+199)/200, 10)
 	for i := range uint64(n) {

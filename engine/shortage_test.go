@@ -67,7 +67,7 @@ func (s *scarce) relieve() {
 // memory and disk space. That must never fail the disk: rejected calls can be repeated, mandatory work is retried, and
 // the state after a restart, with or without a power cut, matches the model.
 func TestShortageAnywhere(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(*shortageSeed)
 	n := *shortageStates
 	struck := map[disk.Op]int{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const testReserve = 4 << 20
@@ -66,6 +67,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 
 // Another program takes every free byte, again and again. Retention frees each log all the same.
 func TestRetentionOnADiskThatAnotherProgramHasFilled(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
 		var logs []*Log
 		for i := range 3 {

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // stockLoad queues rounds of 16 KB batches for 64 logs on a disk whose commit log takes 10 ms for a sync, and whose
@@ -62,7 +63,7 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 }
 
 func TestStockLoadIsWrittenOnceIfThatIsCheaper(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	// The first of six rounds measures the frames, and the second announces. Placing ends within three on a slow disk.
 	for perPortion, want := range map[time.Duration]int64{10 * time.Microsecond: 4, 5 * time.Millisecond: 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -89,7 +90,7 @@ func TestPlacingKeepsToTheDescriptorLimit(t *testing.T) {
 
 // The power fails while the portions of many logs are written or synced together.
 func TestPowerCutUnderStockLoad(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	for _, writes := range []int{20, 70, 100} {
 		synctest.Test(t, func(t *testing.T) {
 			mem, cut := disk.NewMem(), new(cutter)

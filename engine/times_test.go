@@ -11,11 +11,12 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestTimes runs random histories of a log with unordered timestamps, and compares timestamp searches with a full scan.
 func TestTimes(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	histories(t, func(rng *rand.Rand, told *strings.Builder) (err error) {
 		mem := disk.NewMem()
 		var e *Engine

@@ -221,7 +221,7 @@ type txnHistory struct {
 // truncations, restarts with and without a power cut, and lost files. A read_committed consumer must see what a naive
 // model predicts.
 func TestReadCommitted(t *testing.T) {
-	raceNightly(t)
+	testenv.SkipSlowRace(t)
 	seen, aborts := 0, 0
 	histories(t, func(rng *rand.Rand, told *strings.Builder) error {
 		s := &txnHistory{rng: rng, told: told, mem: disk.NewMem()}

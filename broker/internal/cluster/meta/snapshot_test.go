@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/quota"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"pgregory.net/rapid"
 )
 
@@ -88,6 +89,7 @@ func change(t *rapid.T, s *Store) error {
 
 // TestCrashAnywhere checks M2 after each write and each trim of random histories with frequent snapshots.
 func TestCrashAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		j := &memJournal{}
 		s := open(t, j)

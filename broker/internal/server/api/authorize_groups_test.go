@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -34,6 +35,7 @@ func (f *fixture) forwarded(t *testing.T, s *session, version int16, m wire.Mess
 
 // For every row of the table, a group's allow and deny rules act like a user's, also when the request is forwarded.
 func TestGroupPermissions(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, r := range Served() {
 		needs := table[r.Key].permissions
 		if len(needs) == 0 {

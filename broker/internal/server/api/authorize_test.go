@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -156,6 +157,7 @@ func TestNothingLeaks(t *testing.T) {
 // TestPermissions checks the handlers against the table. With all listed permissions nothing is denied. Without any one
 // of them, or without both of two alternatives, something is denied or omitted.
 func TestPermissions(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, r := range Served() {
 		needs := table[r.Key].permissions
 		if needs == nil {
