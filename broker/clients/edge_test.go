@@ -168,7 +168,7 @@ func (a responses) of(version int16) string {
 			return s.text
 		}
 	}
-	return "(no response in this version)"
+	return "(no response in this version; CONTRIBUTING.md says how to record a new one)"
 }
 
 // writeRecord writes the selected rows' requests, each followed by the last step's versions and responses:
