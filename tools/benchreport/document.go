@@ -55,8 +55,8 @@ func document(dir string) (string, error) {
 	}
 	d := &doc{results: s, volume: volume}
 	d.b.WriteString("# Benchmarks\n")
-	d.paragraph("Brokers and clients shared one machine: %s. Its speed varies, so compare only figures of the same run. "+
-		"Each run links to its result file by the commit that it measured.", machines(s))
+	d.paragraph("In each run, brokers and clients shared one machine: %s. Speed varies, so compare only figures of the same run. "+
+		"The commit beside a figure links to its result file, which names the machine.", machines(s))
 	d.paragraph("`make docs` generates this page, and `make benchmark-report FROM=bench/results` renders the full tables.")
 	required, stretch := checkTargets(s)
 	d.specification(required)

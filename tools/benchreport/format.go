@@ -87,6 +87,9 @@ func withUnit(v float64, unit string) string {
 	if unit == "s/Mrecord" { // the CPU time of one record
 		return duration(v * 1e3)
 	}
+	if unit == "cores" && v == 1 {
+		unit = "core"
+	}
 	return number(v) + " " + unit
 }
 

@@ -4,7 +4,7 @@ package main
 var limits = []struct{ title, bench, own, bare, ratio string }{
 	{"Broker: 1 MB batches, beside the raw device", "Sustained/load=1MB/measure=synced-MB_s/better=more/peer=device", "streambus", "peer", "x-peer"},
 	{"Broker: default batches, beside the raw device", "Sustained/load=stock/measure=synced-MB_s/better=more/peer=device", "streambus", "peer", "x-peer"},
-	{"Broker: p50 at 100 MB/s, beside paced flushes", "Sustained/load=steady/measure=e2e-p50-us/better=less/peer=device", "streambus", "peer", "x-peer"},
+	{"Broker: p50 at 100 MB/s, beside bare flushes at that rate", "Sustained/load=steady/measure=e2e-p50-us/better=less/peer=device", "streambus", "peer", "x-peer"},
 	{"Engine: 1 KiB records, beside a group commit", "Storage_Write/durability=fsync/record=1KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "x-bare-group"},
 	{"Engine: 10 KiB records, beside a group commit", "Storage_Write/durability=fsync/record=10KiB/writers=64x5/partitions=64", "MB/s", "bare-group-MB/s", "x-bare-group"},
 	{"Engine: 64 KiB batches, beside a group commit", "Storage_Write/durability=fsync/batch=64KiB/writers=8x5/partitions=8", "MB/s", "bare-group-MB/s", "x-bare-group"},

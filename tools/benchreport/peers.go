@@ -51,7 +51,7 @@ const (
 	kafkaTitle = "How does it compare with Kafka?"
 	ratioNote  = "A ratio is the median of the ratios within rounds, so it can differ from the ratio of the two medians."
 	kafkaNote  = "Both are warm, and latencies are end-to-end. Figures are medians of interleaved rounds. " + ratioNote +
-		" Their range is in parentheses. A side is better only if it won every round, and overloaded if it fell 4 s behind."
+		" Their range is in parentheses. A side is better only if it won every round by over 1%, and overloaded if it fell 4 s behind."
 )
 
 var comparisonHeadings = []string{"", "StreamBus", "Kafka", "StreamBus / Kafka", "Better"}
@@ -217,7 +217,7 @@ func (d *doc) otherMetrics() {
 			sides = append(sides, fmt.Sprintf("%s is better in %s metrics", peer.title, lost))
 		}
 	}
-	text := "Over all sustained loads, " + strings.Join(sides, ", and ") + "."
+	text := "In the full tables, which have more loads and metrics, " + strings.Join(sides, ", and ") + "."
 	lead := "In short loads at equal durability,"
 	for _, peer := range []labelled{{"kafka", "Kafka"}, {"nats", "NATS JetStream"}} {
 		if lost, from := count("Peer", func(r result) bool {

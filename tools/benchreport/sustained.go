@@ -31,8 +31,8 @@ var (
 		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "throughput relative to no consumers"},
 		{"disk-read-MB", "read from disk"}, {"small-p50-us", "small producer p50"},
 		{"small-p99-us", "small producer p99"}, {"delivered-MB_s", "delivered"}, {"cores-cores", "CPU"},
-		{"e2e-p50-us", "p50"}, {"e2e-p95-us", "p95"}, {"e2e-p99-us", "p99"}, {"e2e-p99w-us", "windowed p99"},
-		{"e2e-p99.9-us", "p99.9"}, {"over-floor-ratio", "windowed p99 / device p50"},
+		{"e2e-p50-us", "p50"}, {"e2e-p95-us", "p95"}, {"e2e-p99-us", "p99"}, {"e2e-p99w-us", "median p99 of 4 s windows"},
+		{"e2e-p99.9-us", "p99.9"}, {"over-floor-ratio", "median p99 of 4 s windows / p50 of a bare flush"},
 		{"RSS-loaded-MB", "memory"}, {"RSS-idle-MB", "idle memory"},
 	}
 	sustainedPeers = []labelled{{"kafka", "Kafka's"}, {"kafka-flush", "flushing Kafka's"},
@@ -116,7 +116,9 @@ func checkSustained(r result) (c targetCheck, ok bool) {
 		switch {
 		case t.peer == "" && (peer == "kafka" || peer == "none"): // check each absolute value in one row only
 			x = r.values["streambus"]
-			c.required = t.load == "rate-10KiB" // the specification's latencies, over a longer run
+			if c.required = t.load == "rate-10KiB"; c.required { // the specification's latencies, over a longer run
+				c.What += ", sustained after a bulk load"
+			}
 			c.Result, c.Limit = r.format("streambus"), withUnit(t.limit, r.unitOf("streambus"))
 		case t.peer == peer && hasRatio:
 			c.Limit = number(t.limit) + "×"

@@ -21,7 +21,7 @@ func TestSustainedTargets(t *testing.T) {
 			"| not yet | 1 MB batches | throughput to disk | 0.8× Kafka's | ≥ 1.2× |",
 			"| met | 1 MB batches | throughput to disk | 0.89× the device's | ≥ 0.85× |",
 			"| not yet | 200 MB/s over 200 partitions | p99 | overloaded |",
-			"| MISSED | 10,000 records/s of 10 KiB | p95 | 30 ms | ≤ 20 ms |",
+			"| MISSED | 10,000 records/s of 10 KiB | p95, sustained after a bulk load | 30 ms | ≤ 20 ms |",
 			"| not yet | 1 MB batches after other loads | throughput | 1.3× a new broker's | 0.85–1.15× |")
 	}
 }
