@@ -31,11 +31,6 @@ func challengeBy(t *testing.T, a *Authenticator, user string, m meta.Mechanism) 
 	return unbase64(t, salt), rounds
 }
 
-// fixedImage has verifiers that do not change.
-type fixedImage struct{ image *meta.Image }
-
-func (f fixedImage) Image() *meta.Image { return f.image }
-
 const base36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 // An unknown user's challenge has the same form as a real one and is stable across restarts (P2).
@@ -79,7 +74,7 @@ func TestDecoysFollowPopulation(t *testing.T) {
 	}
 	type shown struct{ salt, rounds string }
 	ask := func() map[string]shown {
-		all, a := map[string]shown{}, New(Options{Verifiers: fixedImage{u.Image()}, Secret: []byte("secret")})
+		all, a := map[string]shown{}, New(Options{Verifiers: fixed{u.Image()}, Secret: []byte("secret")})
 		for i := range 1000 {
 			name := fmt.Sprint("nobody", i)
 			s256, r256 := challengeBy(t, a, name, meta.ScramSHA256)
