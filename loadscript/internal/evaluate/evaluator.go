@@ -55,7 +55,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		}
 		for _, t := range ev.monitor.trends {
 			out := t.result()
-			out.Weak = out.Weak || ev.outcome.Interrupted && out.Shown == notMeasured
+			if ev.outcome.Interrupted && out.Shown == notMeasured {
+				out.Weak, out.Detail = true, stoppedEarly
+			}
 			r.Trends = append(r.Trends, out)
 		}
 		for _, t := range ev.plan.Thresholds {

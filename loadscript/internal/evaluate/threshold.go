@@ -52,8 +52,7 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 	stoppedAt := ev.schedule.StoppedAt
 	unfinished := out.Shown == noSamples || out.Shown == notMeasured || t.Metric == "recovery.time" && out.Value < 0
 	if ev.outcome.Interrupted && (stoppedAt > 0 && stoppedAt <= w.w.From || unfinished) {
-		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated",
-			Detail: "the run stopped before it was measured"}
+		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated", Detail: stoppedEarly}
 	}
 	return out
 }
@@ -153,6 +152,9 @@ func (ev *Evaluator) slots(t plan.Threshold) (lo, hi int) {
 	}
 	return lo, hi
 }
+
+// stoppedEarly explains why an interrupted run has no value for a threshold or trend.
+const stoppedEarly = "the run stopped before it was measured"
 
 // unmeasured explains why a metric has no value.
 func unmeasured(metric string) string {

@@ -420,6 +420,16 @@ func TestUnmeasuredTrendSaysWhy(t *testing.T) {
 	}
 }
 
+// An interrupt in the warm-up leaves a trend without samples, although the broker reports its metric.
+func TestInterruptedTrendSaysWhy(t *testing.T) {
+	t.Parallel()
+	run := simRun{interruptedAt: 1, trends: []plan.Trend{{Metric: "broker.memory.rss", Op: "<", Value: 1, Per: time.Hour}}}
+	run.each(1, simSeconds, func(s *simSecond) { s.unmeasured = true })
+	if got := run.evaluate().Trends[0]; got.Failed() || !strings.Contains(got.Detail, "the run stopped") {
+		t.Errorf("%+v", got)
+	}
+}
+
 // After an interrupt, thresholds of stages that never began are skipped, and the drain does not lower the rates.
 func TestInterruptSkipsWhatNeverBegan(t *testing.T) {
 	t.Parallel()
