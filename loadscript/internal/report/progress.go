@@ -112,12 +112,12 @@ func (p *Progress) showPlain(s Snapshot) {
 		return
 	}
 	if s.Alone {
-		p.write(fmt.Sprintf("%s: %s %s of %s, consumed %s, lag %s\n", s.Scenario, where(s), clock(s.Elapsed),
+		p.write(fmt.Sprintf("%s: %s %s of %s, consumed %s, lag %s\n", s.Scenario, where(s), loadTime(s),
 			clock(s.Total), FormatRate(s.Consumed), formatCount(s.Lag)))
 		return
 	}
 	text := fmt.Sprintf("%s: %s %s of %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
-		clock(s.Elapsed), clock(s.Total), FormatRate(s.Offered), FormatRate(s.Achieved),
+		loadTime(s), clock(s.Total), FormatRate(s.Offered), FormatRate(s.Achieved),
 		latency(s.P50), latency(s.P99), formatCount(s.InFlight))
 	if s.Reads {
 		text += ", lag " + formatCount(s.Lag)
@@ -176,14 +176,14 @@ func (p *Progress) lines(s Snapshot) []string {
 		return []string{
 			head,
 			fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full),
-				p.paint.dim(strings.Repeat("░", bar-full)), fraction*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+				p.paint.dim(strings.Repeat("░", bar-full)), fraction*100, loadTime(s), clock(left)),
 			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
 		}
 	}
 	lines := []string{
 		head,
 		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)),
-			fraction*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+			fraction*100, loadTime(s), clock(left)),
 		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
 		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
 	}
@@ -218,6 +218,9 @@ func (p *Progress) achieved(s Snapshot) string {
 	}
 	return text
 }
+
+// loadTime formats how much of the planned load has run. The drain and the verification do not add to it.
+func loadTime(s Snapshot) string { return clock(min(s.Elapsed, s.Total)) }
 
 func clock(d time.Duration) string { return plan.FormatDuration(d.Round(time.Second)) }
 
