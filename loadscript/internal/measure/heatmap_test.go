@@ -11,9 +11,7 @@ import (
 // The heatmap counts every record once, at its time and latency, however long the run.
 func TestHeatmap(t *testing.T) {
 	t.Parallel()
-	if testenv.Race && !testenv.Nightly() {
-		t.Skip("too slow under the race detector; the nightly race run has it")
-	}
+	testenv.SkipSlowRace(t)
 	none, usual, slowest := hist.New(), hist.New(), hist.New()
 	for _, h := range []*hist.Histogram{usual, slowest} {
 		h.Record(2 * time.Millisecond)
