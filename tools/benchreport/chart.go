@@ -27,7 +27,7 @@ func readmeChart(s set) string {
 		{"Kafka, not flushing (its default)", "#c9d0d8", defaults.values["peer"]},
 	}
 	const (
-		title                 = "Acknowledged throughput of 64 producers with default batches"
+		title                 = "Acknowledged throughput: 64 producers, 200 partitions, default batches"
 		left, longest, rowGap = 250, 320, 32 // px
 	)
 	most := max(bars[0].value, bars[1].value, bars[2].value)
