@@ -112,12 +112,12 @@ func (p *Progress) showPlain(s Snapshot) {
 		return
 	}
 	if s.Alone {
-		p.write(fmt.Sprintf("%s: %s %s of %s, consumed %s, lag %s\n", s.Scenario, where(s), loadTime(s),
-			clock(s.Total), FormatRate(s.Consumed), formatCount(s.Lag)))
+		p.write(fmt.Sprintf("%s: %s %s, consumed %s, lag %s\n", s.Scenario, where(s), loadTime(s),
+			FormatRate(s.Consumed), formatCount(s.Lag)))
 		return
 	}
-	text := fmt.Sprintf("%s: %s %s of %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
-		loadTime(s), clock(s.Total), FormatRate(s.Offered), FormatRate(s.Achieved),
+	text := fmt.Sprintf("%s: %s %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
+		loadTime(s), FormatRate(s.Offered), FormatRate(s.Achieved),
 		latency(s.P50), latency(s.P99), formatCount(s.InFlight))
 	if s.Reads {
 		text += ", lag " + formatCount(s.Lag)
@@ -165,25 +165,16 @@ func (p *Progress) lines(s Snapshot) []string {
 	if s.Elapsed == 0 {
 		return []string{head + detail(s)}
 	}
-	left := max(s.Total-s.Elapsed, 0)
-	fraction := 1.0
-	if s.Total > 0 {
-		fraction = min(float64(s.Elapsed)/float64(s.Total), 1)
-	}
-	bar := min(max(p.columns-34, 10), 50)
-	full := int(fraction*float64(bar) + 0.5)
 	if s.Alone {
 		return []string{
 			head,
-			fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full),
-				p.paint.dim(strings.Repeat("░", bar-full)), fraction*100, loadTime(s), clock(left)),
+			p.bar(s),
 			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
 		}
 	}
 	lines := []string{
 		head,
-		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)),
-			fraction*100, loadTime(s), clock(left)),
+		p.bar(s),
 		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
 		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
 	}
@@ -205,6 +196,19 @@ func (p *Progress) lines(s Snapshot) []string {
 	return lines
 }
 
+// bar draws how much of the planned load has run. A load without a planned end has only its time.
+func (p *Progress) bar(s Snapshot) string {
+	if s.Total == 0 {
+		return "  " + clock(s.Elapsed)
+	}
+	done := min(s.Elapsed, s.Total)
+	fraction := float64(done) / float64(s.Total)
+	width := min(max(p.columns-34, 10), 50)
+	full := int(fraction*float64(width) + 0.5)
+	return fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", width-full)),
+		fraction*100, clock(done), clock(s.Total-done))
+}
+
 // achieved formats the achieved rate, in red if it is below 90% of the offered rate.
 func (p *Progress) achieved(s Snapshot) string {
 	text := "achieved " + FormatRate(s.Achieved)
@@ -220,7 +224,12 @@ func (p *Progress) achieved(s Snapshot) string {
 }
 
 // loadTime formats how much of the planned load has run. The drain and the verification do not add to it.
-func loadTime(s Snapshot) string { return clock(min(s.Elapsed, s.Total)) }
+func loadTime(s Snapshot) string {
+	if s.Total == 0 {
+		return clock(s.Elapsed)
+	}
+	return clock(min(s.Elapsed, s.Total)) + " of " + clock(s.Total)
+}
 
 func clock(d time.Duration) string { return plan.FormatDuration(d.Round(time.Second)) }
 

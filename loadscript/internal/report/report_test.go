@@ -321,6 +321,19 @@ func TestPlainProgress(t *testing.T) {
 	}
 }
 
+// The load of a rolling restart lasts as long as the restart does.
+func TestProgressWithoutAPlannedEnd(t *testing.T) {
+	s := snapshot(12*time.Second, "steady")
+	s.Total = 0
+	for width, want := range map[int]string{0: "steady 12s, offered", 80: "steady\n  12s\n"} {
+		var b bytes.Buffer
+		NewProgress(&b, width, false).Show(s)
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("width %d: got %q, want %q in it", width, b.String(), want)
+		}
+	}
+}
+
 func TestTerminalProgressRedrawsItself(t *testing.T) {
 	var b bytes.Buffer
 	p := NewProgress(&b, 60, true)
