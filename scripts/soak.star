@@ -1,4 +1,4 @@
-"""A soak test: 24 hours at a constant rate, to find leaks and gradual degradation.
+"""A soak test: a long run at a constant rate, to find leaks and gradual degradation.
 
 Trends limit the growth of latency and of the broker's memory, file descriptors and goroutines, in the steady state of each
 process lifetime. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker

@@ -1,4 +1,4 @@
-"""A stress test: the cluster's rated peak load for ten minutes, then baseline load.
+"""A stress test: the cluster's rated peak load, then baseline load.
 
 Shows how latency grows at the limit, whether records are dropped or rejected, and whether the cluster recovers. The
 stage "after", at a tenth of the rate, has its own thresholds.

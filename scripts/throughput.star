@@ -1,4 +1,4 @@
-"""Sustained throughput: a constant load for half an hour.
+"""Sustained throughput: a constant load.
 
 Shows whether a rate that looks fine for a minute is sustainable. In every minute, the acknowledged rate must stay
 within 1 % of the offered rate, and the consumers must keep up.
