@@ -307,16 +307,16 @@ func TestPlainProgress(t *testing.T) {
 	faulted := snapshot(12*time.Second, "peak")
 	faulted.Fault = "kill leader(orders/0)"
 	p.Show(faulted)
-	done := snapshot(67*time.Second, "peak")
-	done.Phase, done.P50, done.P99 = "verifying", 0, 0
+	done := snapshot(13*time.Second, "peak")
+	done.Phase, done.Total, done.P50, done.P99 = "verifying", 12*time.Second, 0, 0
 	p.Show(done)
 	p.Note("something happened")
 	p.Done()
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
-	// preparing; 1 s; 6 s (5 s later); 8 s (new stage); 12 s (a fault); 67 s (another phase); the note
+	// preparing; 1 s; 6 s (5 s later); 8 s (new stage); 12 s (a fault); 13 s (another phase); the note
 	if len(lines) != 7 || strings.Contains(b.String(), "\x1b") || !strings.Contains(lines[3], "peak 8s of 1m") ||
 		!strings.HasSuffix(lines[4], ", fault: kill leader(orders/0)") || !strings.Contains(lines[5], "p50 -, p99 -,") ||
-		!strings.Contains(lines[5], "verifying 1m of 1m,") || lines[6] != "loadscript: something happened" {
+		!strings.Contains(lines[5], "verifying 12s of 12s,") || lines[6] != "loadscript: something happened" {
 		t.Errorf("%d lines:\n%s", len(lines), b.String())
 	}
 }
