@@ -123,7 +123,7 @@ var (
 // Every make target that the workflows, .ci/run and the guides use exists.
 func TestMakeTargets(t *testing.T) {
 	there := map[string]bool{}
-	for _, m := range target.FindAllStringSubmatch(text(t, "../Makefile"), -1) {
+	for _, m := range target.FindAllStringSubmatch(text(t, "../Makefile")+text(t, "../bench/suites.mk")+text(t, "../bench/compare.mk"), -1) {
 		there[m[1]] = true
 	}
 	files, err := filepath.Glob("../.github/workflows/*.yml")

@@ -53,7 +53,7 @@ jobs:
           fi
           echo "base=$base" >>"$GITHUB_OUTPUT"
           git worktree add ../base "$base"
-          if ! grep -q '^benchmark-baseline:' ../base/Makefile; then
+          if ! make -C ../base -n benchmark-baseline >/dev/null 2>&1; then
             echo "$base has no such benchmarks: there is nothing to compare with."
             echo skip=true >>"$GITHUB_OUTPUT"
           fi

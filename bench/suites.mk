@@ -1,0 +1,172 @@
+# The benchmark suites and the profiles. The Makefile includes this file.
+
+# BENCHTIME is the duration of one side of a round and COUNT the number of interleaved rounds; results are medians.
+# On a busy machine, prefer many short rounds. BENCH=regexp selects benchmarks. RECORD=1 saves the output in
+# bench/results; the latest output of each suite is always in RESULTS.
+# VOLUME=cloud, or limits such as VOLUME=1000MB/s,16000,1ms, runs a suite on a model of a network volume (bench/volume),
+# of VOLUME_SIZE with VOLUME_FS. Its results stay apart from those of the machine's own disk.
+RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
+ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
+SUMMARY := $(GO) run ./tools/benchreport summary
+KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+
+##@ Benchmarks
+.PHONY: benchmark
+benchmark: ## the storage, protocol, client, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
+	$(MAKE) benchmark-storage FULL=1
+	$(MAKE) benchmark-protocol
+	$(MAKE) benchmark-client
+	$(MAKE) benchmark-load
+	$(MAKE) benchmark-peers
+	$(MAKE) benchmark-report
+
+.PHONY: benchmark-storage
+benchmark-storage: BENCHTIME ?= 300ms
+benchmark-storage: COUNT ?= 5
+benchmark-storage: export FILL ?= 0
+benchmark-storage: ## the storage engine beside bare programs, under 3 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+	@echo '== storage: appends and reads against I/O baselines and the raw device'
+	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
+		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
+
+.PHONY: benchmark-protocol
+benchmark-protocol: BENCHTIME ?= 200ms
+benchmark-protocol: COUNT ?= 5
+benchmark-protocol: ## Kafka protocol encoding, decoding and compression, about a minute; BENCHTIME=200ms COUNT=5 BENCH=regexp RECORD=1
+	@echo '== protocol: encoding, decoding and compression; no I/O'
+	@$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
+
+.PHONY: benchmark-client
+benchmark-client: BENCHTIME ?= 500ms
+benchmark-client: COUNT ?= 5
+benchmark-client: build ## a broker process against a baseline server, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
+	@echo '== client: produce, consume and end-to-end latency against a baseline server'
+	@$(KEPT) -name client -- -run '^$$' -bench '$(or $(value BENCH),.)' -benchtime $(COUNT)x -timeout 60m ./bench -args -round=$(BENCHTIME)
+
+.PHONY: benchmark-load
+benchmark-load: BENCHTIME ?= 20s
+benchmark-load: COUNT ?= 1
+benchmark-load: build ## short runs of the bundled load scripts, in Go benchmark format, about 3 minutes; BENCHTIME=20s COUNT=1 SCRIPTS='spike latency' RECORD=1
+	@echo '== load: each script against its own broker for $(BENCHTIME)'
+	@$(KEPT) -name load -exec -- $(GO) run ./bench/load -duration $(BENCHTIME) -count $(COUNT) $(SCRIPTS)
+
+.PHONY: benchmark-loadscript
+benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about 2 minutes; RECORD=1
+	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test'
+	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
+	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
+		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
+
+.PHONY: benchmark-failover
+benchmark-failover: FAULTS ?= 100
+benchmark-failover: PEER_FAULTS ?= 10
+benchmark-failover: PARTITIONS ?= 1000
+benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; EVENTS=leader,silent FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 KAFKA_JARS=dir RECORD=1
+	@echo '== failover: three StreamBus brokers, then Apache Kafka'
+	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
+	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(abspath $(or $(KAFKA_JARS),bin/clients/kafka-4))" $(KEPT) -name failover -- \
+		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
+
+.PHONY: benchmark-degraded
+benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, 3 runs of about 2 minutes; OTHER=path/streambus RECORD=1
+	@echo '== degraded: one broker of three has a slow disk or a backlog; then full load'
+	@$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
+		-args -degraded $(if $(OTHER),-degraded.other=$(abspath $(OTHER)))
+
+# FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
+FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(2)' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
+
+.PHONY: benchmark-features
+benchmark-features: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier ## the five suites below; COUNT=3 RECORD=1
+benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier: COUNT ?= 3
+
+.PHONY: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier
+benchmark-brokertest: ## an embedded broker's time to the first record against kfake, and its memory
+	@$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
+benchmark-console: ## the console's pages, its search, and what both cost producers
+	@$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker/tests/console ./broker/internal/console/search)
+benchmark-queues: ## share groups: throughput against a consumer group, pools of workers, and the pause of a failover
+	@$(call FEATURE,queues,^BenchmarkShare_,1x,./broker/tests/groups ./broker/internal/coordination/group)
+benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
+	@$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
+benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
+	@$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker/tests/tier -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
+
+.PHONY: benchmark-peers
+benchmark-peers: BENCHTIME ?= 1s
+benchmark-peers: COUNT ?= 3
+benchmark-peers: MIB ?= 3200
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 90 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
+	sh bench/peers/install.sh
+	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
+
+.PHONY: benchmark-replicated
+benchmark-replicated: BENCHTIME ?= 1s
+benchmark-replicated: COUNT ?= 3
+benchmark-replicated: MIB ?= 1024
+benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 5 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds'
+	sh bench/peers/install.sh
+	@$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
+
+.PHONY: benchmark-share
+benchmark-share: COUNT ?= 5
+benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
+	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
+	sh bench/peers/install.sh
+	@$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
+		-args -kafka=$(abspath $(or $(KAFKA_JARS),bin/peers-kafka)) -share.rounds=$(COUNT)
+
+.PHONY: benchmark-codecs
+benchmark-codecs: COUNT ?= 5
+benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
+	@echo '== codecs: StreamBus with and without compressed.records.check, and Kafka'
+	sh bench/peers/install.sh
+	@$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
+
+.PHONY: benchmark-sweep
+benchmark-sweep: BENCHTIME ?= 20s
+benchmark-sweep: OUT ?= bin/benchmarks/sweep
+benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir RECORD=1 (also writes docs/sweep.svg)
+	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs'
+	sh bench/peers/install.sh
+	@$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
+	@$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
+
+.PHONY: benchmark-rules
+benchmark-rules: BENCHTIME ?= 300ms
+benchmark-rules: COUNT ?= 5
+benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
+	@echo '== ACLs: 10,000 against few or none'
+	@$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
+
+.PHONY: benchmark-report
+benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; FROM=bench/results shows the recorded runs; RECORD=1 writes docs/reference/benchmarks.md too
+	@echo '== a report of the last run of each suite'
+	@$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
+	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
+
+# The profile targets profile the broker process under the load of BENCH.
+PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$
+PROFILE = mkdir -p bin/profiles && rm -f $(1) && $(GO) test -run '^$$' -bench '$(or $(value BENCH),$(PROFILED))' -benchtime 1x -timeout 10m ./bench -args -profile=$(CURDIR)/$(1) -profile.kind=$(2) -profile.seconds=$(or $(BENCHTIME),10) && \
+	{ test -s $(1) || { echo 'no benchmark was profiled: list them with go test ./bench -list .; each / in BENCH starts a sub-benchmark pattern'; exit 1; }; }
+
+##@ Profiles
+.PHONY: profile-cpu
+profile-cpu: build ## CPU profile of a broker under produce load: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+	@echo '== the CPU profile of a broker under load'
+	$(call PROFILE,bin/profiles/cpu.pprof,profile)
+	$(GO) tool pprof -top -nodecount 25 bin/streambus bin/profiles/cpu.pprof
+
+.PHONY: profile-mem
+profile-mem: build ## allocation profile of a broker under produce load: bin/profiles/mem.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+	@echo '== the allocation profile of a broker under load'
+	$(call PROFILE,bin/profiles/mem.pprof,allocs)
+	$(GO) tool pprof -top -nodecount 25 -sample_index=alloc_space bin/streambus bin/profiles/mem.pprof
+
+.PHONY: flamegraph
+flamegraph: profile-cpu ## the CPU profile as an interactive flame graph: bin/profiles/cpu.svg
+	$(GO) run ./tools/flamegraph bin/profiles/cpu.pprof >bin/profiles/cpu.svg
+	@echo 'open bin/profiles/cpu.svg in a browser'
