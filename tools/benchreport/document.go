@@ -142,7 +142,7 @@ func source(r result) string {
 }
 
 // method returns a link to a section of benchmarking.md.
-func method(anchor string) string { return "([method](../internals/benchmarking.md#" + anchor + "))" }
+func method(anchor string) string { return "([method](../benchmarking.md#" + anchor + "))" }
 
 // machines describes the distinct machines of the results.
 func machines(s set) string {

@@ -36,7 +36,7 @@ func TestSummaryGolden(t *testing.T) {
 }
 
 func TestManualQuotesTheSummary(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/internals/benchmarking.md")
+	manual, err := os.ReadFile("../../docs/benchmarking.md")
 	_, sample, found := strings.Cut(string(manual), "```text\n")
 	if err != nil || !found {
 		t.Fatalf("the manual has no sample (%v)", err)
