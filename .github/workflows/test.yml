@@ -64,6 +64,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install clients mypy tsc
       - run: sudo -E env "PATH=$PATH" make lint-python lint-js test-clients-once
 

@@ -40,6 +40,17 @@ fetch() {
 jars() { mvn -q -B --strict-checksums -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
 venv() { python3 -m venv . && bin/pip install -q -r "$1"; }
 npms() { cp "$here/node/package.json" . && npm install --no-audit --no-fund; }
+# @platformatic/kafka needs a newer Node.js than Debian has.
+nodejs() {
+	if node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor >= 2406 ? 0 : 1)'; then
+		ln -s "$(command -v node)" node
+	elif command -v micromamba; then
+		micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge "$(cat "$1")" && ln -s conda/bin/node node
+	else
+		echo 'Node.js 24.6 or later was not found: install it, or run .ci/install micromamba'
+		return 1
+	fi
+}
 gomod() { (cd "$here/sarama" && go build -o "$dest/sarama/sarama" .); }
 
 fetch kafka-3 "$here/java/kafka-3.xml" jars "$here/java/kafka-3.xml"
@@ -49,6 +60,7 @@ fetch mirror "$here/java/mirror.xml" jars "$here/java/mirror.xml"
 fetch avro "$here/java/avro.xml" jars "$here/java/avro.xml"
 fetch python "$here/python/requirements.txt" venv "$here/python/requirements.txt"
 fetch node "$here/node/package.json" npms
+fetch nodejs "$here/node/conda.txt" nodejs "$here/node/conda.txt"
 fetch sarama "$here/sarama/go.sum" true
 [ -f "$dest/sarama.why" ] || gomod >"$dest/sarama.log" 2>&1 || tail -1 "$dest/sarama.log" >"$dest/sarama.why"
 exit 0
