@@ -47,7 +47,7 @@ var clusterDefs = []Def{
 		Doc: "Also allow plaintext connections on an inter-broker listener that uses SSL. Set it only while a rolling restart switches a cluster to TLS."},
 	{Name: "leader.imbalance.check.interval.seconds", Kind: Long, Default: "10", Lo: 1, Hi: 1 << 31, Importance: High, ClusterOnly: true,
 		Doc:           "How often the controller checks for partitions to move back to their preferred leaders (auto.leader.rebalance.enable).",
-		DefaultReason: "Kafka's 300 leaves the load on the other brokers for five minutes after a restart. Leadership transfers cause no client errors here, so there is no need to wait."},
+		DefaultReason: "Kafka's 300 leaves the load on the other brokers for five minutes after a restart. A leadership transfer is brief. Producers and consumers retry its NOT_LEADER_OR_FOLLOWER, but a call without retries, such as librdkafka's watermark query, can fail."},
 	{Name: "offsets.topic.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, ClusterOnly: true,
 		Doc: "The replication factor of __consumer_offsets. With fewer brokers it is lower, and grows as brokers join."},
 	{Name: "replica.fetch.backoff.ms", Kind: Int, Default: "200", Lo: 0, Hi: maxInt32, ClusterOnly: true,
