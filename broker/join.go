@@ -61,6 +61,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		membership.Servers = slices.Concat(membership.Servers, rejoin)
 	}
 	o.cluster = cluster.New(membership)
+	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs, b.engine.Clock().Stamp)
 	if peers != nil {
 		peers.OnUnknown = func() {
 			o.cluster.Lifecycle.Suspect("a server with a trusted certificate for an unknown host has called")
@@ -89,7 +90,6 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	if x != nil {
 		x.Trust().Follow(settings)
 	}
-	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs)
 	return nil
 }
 

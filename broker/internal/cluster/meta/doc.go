@@ -26,6 +26,7 @@
 //	machine.go         Machine: the metadata as the quorum's state machine
 //	backup.go          an Image from a backup, for a restore
 //	producer_ids.go    producer ID allocation, in blocks
+//	producer_dates.go  which producer IDs are new
 //	testsupport.go     what only other packages' tests use
 //
 // The remaining files each hold the operations on one kind of metadata: topics, settings, users, SCRAM credentials,

@@ -85,18 +85,9 @@ func (d *draft) apply(r record) error {
 		if int64(r.next) <= d.NextProducerID {
 			return fmt.Errorf("%w: next producer ID does not increase: from %d to %d", errRecord, d.NextProducerID, int64(r.next))
 		}
-		d.NextProducerID = int64(r.next)
+		d.NextProducerID, d.producerDates = int64(r.next), nil
 	case brokerSettings:
-		if r.node == claimsNode { // Among the BrokerSettings, each change would make every broker visit all topics.
-			if d.claimed = nil; len(r.settings) > 0 {
-				d.claimed = r.settings
-			}
-			break
-		}
-		own(d, &d.BrokerSettings)
-		if delete(d.BrokerSettings, r.node); len(r.settings) > 0 {
-			d.BrokerSettings[r.node] = r.settings
-		}
+		d.setBrokerSettings(r.node, r.settings)
 	case groupSettings:
 		d.GroupSettings = withValues(d.GroupSettings, r.name, r.settings)
 	case clientQuotas:
@@ -131,6 +122,26 @@ func (d *draft) apply(r record) error {
 	return nil
 }
 
+// setBrokerSettings keeps the claims and the dates apart. Among the BrokerSettings, each of their changes would make every broker
+// visit all topics.
+func (d *draft) setBrokerSettings(node int32, settings map[string]string) {
+	if len(settings) == 0 {
+		settings = nil
+	}
+	switch node {
+	case claimsNode:
+		d.claimed = settings
+	case datesNode:
+		d.producerDates = settings
+	default:
+		own(d, &d.BrokerSettings)
+		delete(d.BrokerSettings, node)
+		if settings != nil {
+			d.BrokerSettings[node] = settings
+		}
+	}
+}
+
 // add adds a topic, or a deleted one whose logs remain.
 func (d *draft) add(t *Topic, deleted bool) error {
 	switch {
@@ -162,12 +173,16 @@ func (d *draft) alter(r record) error {
 			d.derive(PartitionID{t.ID, int32(n)}, at, Replicas{})
 		}
 		d.deleteTiers(old)
+		d.producerDates = nil
 		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
 			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
 		}
 		return nil
 	case topicChanged:
+		if t.Settings[MirrorSetting] != r.settings[MirrorSetting] {
+			d.producerDates = nil
+		}
 		t.Settings = r.settings
 	case partitionsSet:
 		if r.partitions < 1 || r.partitions > MaxPartitions {

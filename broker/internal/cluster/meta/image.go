@@ -44,6 +44,8 @@ type Image struct {
 	clustered bool
 	index     uint64
 
+	producerDates map[string]string // see datesNode
+
 	reassigning immutable.Map[PartitionID, struct{}] // see Reassigning; derived
 	bytes       int64                                // see Bytes; derived
 	partitions  int                                  // of all topics; derived

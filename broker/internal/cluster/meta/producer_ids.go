@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -35,7 +36,16 @@ type idAllocator struct {
 	token     chan struct{} // a lock whose waiters can be canceled
 	next, end batch.ProducerID
 	nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)
+
+	stale      func(next batch.ProducerID) bool // whether to replace the block early; nil: never
+	renewAfter time.Time
 }
+
+// A stale block still works, so a producer waits only briefly for its replacement, and the attempts are spaced.
+const (
+	renewTimeout = 500 * time.Millisecond
+	renewBackoff = time.Second
+)
 
 func newIDAllocator(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)) *idAllocator {
 	return &idAllocator{token: make(chan struct{}, 1), nextBlock: nextBlock}
@@ -50,22 +60,37 @@ func (x *idAllocator) allocate(ctx context.Context) (batch.ProducerID, error) {
 	}
 	defer func() { <-x.token }()
 	if x.next == x.end {
-		lo, hi, err := x.nextBlock(ctx)
-		if err != nil {
+		if err := x.renew(ctx); err != nil {
 			return batch.NoProducerID, err
 		}
-		x.next, x.end = lo, hi
-		if Ambiguous(lo) { // the controller runs an earlier release; its successor may not
-			x.end = lo + 1
-		}
+	} else if x.stale != nil && time.Now().After(x.renewAfter) && x.stale(x.next) {
+		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+		defer cancel()
+		_ = x.renew(ctx) // producers can start without a controller
 	}
 	x.next++
 	return x.next - 1, nil
 }
 
-// SetProducerIDSource makes the Store get its blocks of producer IDs from the controller. Call it before NewProducerID.
-func (s *Store) SetProducerIDSource(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)) {
-	s.ids.nextBlock = nextBlock
+// renew replaces the block. The caller holds the token.
+func (x *idAllocator) renew(ctx context.Context) error {
+	lo, hi, err := x.nextBlock(ctx)
+	x.renewAfter = time.Now().Add(renewBackoff)
+	if err != nil {
+		return err
+	}
+	x.next, x.end = lo, hi
+	if Ambiguous(lo) { // the controller runs an earlier release; its successor may not
+		x.end = lo + 1
+	}
+	return nil
+}
+
+// SetProducerIDSource makes the Store get its blocks of producer IDs from the controller, and date those that it allocates as the
+// controller. Call it before NewProducerID and ProducerIDs.
+func (s *Store) SetProducerIDSource(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error), now func() time.Time) {
+	s.ids.nextBlock, s.clock = nextBlock, now
+	s.ids.stale = func(next batch.ProducerID) bool { return !s.Image().datedWithin(next, now(), blockAge) }
 }
 
 // NewProducerID returns an ID that was never allocated before (M3).
@@ -75,7 +100,7 @@ func (s *Store) NewProducerID(ctx context.Context) (batch.ProducerID, error) {
 
 // ProducerIDs allocates a new block of producer IDs, [lo, hi). Errors: ErrNotController, the journal's or the quorum's.
 func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err error) {
-	err = s.change(ctx, func(i *Image) (record, error) {
+	err = s.changes(ctx, func(i *Image) ([]record, error) {
 		lo = batch.ProducerID(i.NextProducerID)
 		if Ambiguous(lo) {
 			lo = firstUniqueID + rand.N[batch.ProducerID](lastUniqueID-firstUniqueID)
@@ -83,7 +108,11 @@ func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err e
 			lo += rand.N[batch.ProducerID](maxSkippedIDs)
 		}
 		hi = lo + producerIDBlock
-		return record{kind: producerIDs, next: uint64(hi)}, nil
+		recs := []record{{kind: producerIDs, next: uint64(hi)}}
+		if s.clock != nil {
+			recs = append(recs, i.dateBlock(lo, s.clock()))
+		}
+		return recs, nil
 	})
 	if err == nil {
 		s.skippedIDs.Store(true)

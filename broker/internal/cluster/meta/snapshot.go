@@ -58,6 +58,9 @@ func (i *Image) records() []record {
 	if len(i.claimed) > 0 {
 		out = append(out, record{kind: brokerSettings, node: claimsNode, settings: i.claimed})
 	}
+	if len(i.producerDates) > 0 {
+		out = append(out, record{kind: brokerSettings, node: datesNode, settings: i.producerDates})
+	}
 	for _, node := range sortedKeys(i.BrokerSettings) {
 		out = append(out, record{kind: brokerSettings, node: node, settings: i.BrokerSettings[node]})
 	}

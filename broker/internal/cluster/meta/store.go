@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 )
 
 // ErrTooLong reports a name or value that exceeds the metadata's limits (Kafka: INVALID_REQUEST).
@@ -16,6 +17,7 @@ type Store struct {
 	writer
 	member *Member
 	ids    *idAllocator
+	clock  func() time.Time // dates blocks of producer IDs; nil on a standalone broker
 
 	skippedIDs atomic.Bool // ProducerIDs has allocated its first block
 }

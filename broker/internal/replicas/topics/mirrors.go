@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	mirrorKey   = "mirror.enable"
+	mirrorKey   = meta.MirrorSetting
 	cutoversKey = "mirror.cutovers"
 )
 
