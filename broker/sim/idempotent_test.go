@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/inflight"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/proof/memlog"
@@ -46,6 +45,7 @@ type idempotentClient struct {
 	id batch.ProducerID
 	at decisions.Partition
 	// eager makes it send to a new leader while batches are in flight to the old one, as the Java client does.
+	// Brokers protect that only for a new producer, so it ends with the first batches, and stands in for meta.Image.IsNewProducer.
 	eager bool
 
 	acked, next, end batch.Sequence
@@ -58,8 +58,8 @@ type idempotentClient struct {
 // clientConn is a client's connection, whose requests arrive in order.
 type clientConn struct {
 	requests []func()
-	refused  inflight.Refusals
-	arrived  inflight.Arrivals
+	batches  inflight.Tracker
+	wasNew   bool // it has carried a batch of a new producer
 }
 
 // startIdempotentClients starts some producers within the next seconds.
@@ -91,6 +91,7 @@ func (c *idempotentClient) work() {
 	}
 	if c.inFlight == 0 {
 		c.draining, c.next = false, c.acked
+		c.eager = c.eager && c.acked == 0
 	}
 	if c.inFlight == 0 || c.eager {
 		c.leader = w.leader(w.newest, c.at.Topic, c.at.Index)
@@ -109,7 +110,7 @@ func (c *idempotentClient) send(to *process, x sequenced) {
 	if c.conns[to] == nil {
 		c.conns[to] = new(clientConn)
 	}
-	conn, answered := c.conns[to], false
+	conn, isNew, answered := c.conns[to], c.eager, false
 	respond := func(code wire.ErrorCode) {
 		if !answered {
 			answered = true
@@ -118,7 +119,7 @@ func (c *idempotentClient) send(to *process, x sequenced) {
 	}
 	c.inFlight++
 	conn.requests = append(conn.requests, func() {
-		c.serve(to.replicas[c.at], conn, x, func(code wire.ErrorCode) {
+		c.serve(to.replicas[c.at], conn, x, isNew, func(code wire.ErrorCode) {
 			w.after(w.between(0, 3*time.Millisecond), nil, func() { respond(code) })
 		})
 	})
@@ -159,13 +160,15 @@ func (c *idempotentClient) receive(sequence batch.Sequence, code wire.ErrorCode)
 }
 
 // serve handles a produce request, as package api does. r may be nil.
-func (c *idempotentClient) serve(r *replica, conn *clientConn, x sequenced, respond func(wire.ErrorCode)) {
-	b := inflight.Batch{Sequence: x.sequence}
-	arrival, oldest := conn.arrived.Add(b, x.sequence+1, 1)
-	// The broker takes every other librdkafka for KafkaJS.
-	exempt := oldest && !c.eager && c.id%2 == 0
-	e, result := c.appendTo(r, x, partition.AppendOptions{InSequence: !exempt, OldestIn: conn.refused.Oldest(b)})
-	if code := conn.refused.Record(b, result); code != wire.CodeNone {
+func (c *idempotentClient) serve(r *replica, conn *clientConn, x sequenced, isNew bool, respond func(wire.ErrorCode)) {
+	conn.wasNew = conn.wasNew || isNew
+	arrival := conn.batches.Arrive(inflight.Batch{First: x.sequence, Last: x.sequence}, 1)
+	e, result := c.appendTo(r, x, arrival.InSequence(func() bool { return isNew }))
+	code := arrival.Record(result)
+	if result.UnknownSequence && !code.Retriable() && !conn.wasNew {
+		c.w.oracles[c.at].failf("V66: producer %d gets %v from a log that has forgotten it", c.id, code)
+	}
+	if code != wire.CodeNone {
 		respond(code)
 		return
 	}
@@ -181,7 +184,7 @@ func (c *idempotentClient) serve(r *replica, conn *clientConn, x sequenced, resp
 
 // appendTo appends a batch, or finds its original. The log knows a producer only from the batches that it still has, so
 // retention stands in for all ways to forget one.
-func (c *idempotentClient) appendTo(r *replica, x sequenced, how partition.AppendOptions) (e entry, _ inflight.Result) {
+func (c *idempotentClient) appendTo(r *replica, x sequenced, inSequence bool) (e entry, _ inflight.Result) {
 	switch {
 	case r == nil || !r.role.Leads():
 		return e, inflight.Result{Code: wire.CodeNotLeaderOrFollower}
@@ -204,9 +207,9 @@ func (c *idempotentClient) appendTo(r *replica, x sequenced, how partition.Appen
 		return e, inflight.Result{Code: wire.CodeOutOfOrderSequenceNumber}
 	case duplicate:
 		return e, inflight.Result{}
-	case unknown && how.Strict(r.role.Epoch):
+	case unknown && inSequence:
 		c.w.cover(overtakingRefused, c.acked == 0)
-		return e, inflight.Result{Code: wire.CodeNotEnoughReplicas, UnknownSequence: true, LeaderEpoch: r.role.Epoch}
+		return e, inflight.Result{Code: wire.CodeOutOfOrderSequenceNumber, UnknownSequence: true}
 	}
 	c.w.cover(forgottenResumes, unknown)
 	if e, err = r.append(r.role.Epoch, 1, func() (any, error) { return x, nil }); err != nil {

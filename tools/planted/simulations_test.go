@@ -36,10 +36,9 @@ var restartKeepsEpoch = []edit{{brokers,
 var plantedIdempotence = []bug{
 	{"a log accepts any sequence from an unknown producer", []edit{{"engine/internal/producer/producer.go",
 		"return s != nil && s.epoch == b.ProducerEpoch() &&", "return s == nil || s.epoch == b.ProducerEpoch() &&"}}},
-	{"the batch behind a refused one passes for its retry", []edit{{inflightCore, " && r.unknown == b.Sequence {", " {"}}},
-	{"a librdkafka that passes for KafkaJS overtakes its first batch", []edit{{"broker/internal/replicas/inflight/arrivals.go",
-		"|| last.committed.Load()", "|| true"}}},
-	{"a forgotten producer never continues", []edit{{inflightCore, "return r.leaderEpoch", "return batch.NoEpoch"}}},
+	{"a batch overtakes its predecessor on one connection", []edit{{inflightCore, "before = outstanding", "before = unseen"}}},
+	{"a new producer overtakes its first batch at a new leader", []edit{{inflightCore, "&& remembered())", "&& false)"}}},
+	{"a forgotten producer never continues", []edit{{inflightCore, " && remembered())", ")"}}},
 }
 
 // plantedGeneral are general bugs. Most have occurred in another system or in this one.

@@ -26,23 +26,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// wantProduce sends a batch to partition 0 of the topic t, once for each code.
-func (s *site) wantProduce(b batch.Batch, codes ...wire.ErrorCode) {
+// wantProduce sends a batch to partition 0 of the topic t.
+func (s *site) wantProduce(b batch.Batch, code wire.ErrorCode) {
 	s.t.Helper()
-	conn := harness.Dial(s.t, s.addrs[0])
-	for _, code := range codes {
-		var resp wire.ProduceResponse
-		conn.Call(9, harness.ProduceRequest("t", 0, b), &resp)
-		if got := resp.Topics[0].Partitions[0]; got.ErrorCode != code {
-			s.t.Fatalf("producer %d, sequence %d: %v, want %v", b.ProducerID(), b.BaseSequence(), got.ErrorCode, code)
-		}
+	var resp wire.ProduceResponse
+	harness.Dial(s.t, s.addrs[0]).Call(9, harness.ProduceRequest("t", 0, b), &resp)
+	if got := resp.Topics[0].Partitions[0]; got.ErrorCode != code {
+		s.t.Fatalf("producer %d, sequence %d: %v, want %v", b.ProducerID(), b.BaseSequence(), got.ErrorCode, code)
 	}
-}
-
-// wantResume is wantProduce for a producer whose previous batch went to another cluster, which takes one retry.
-func (s *site) wantResume(b batch.Batch) {
-	s.t.Helper()
-	s.wantProduce(b, wire.CodeNotEnoughReplicas, wire.CodeNone)
 }
 
 func (s *site) newProducerID() batch.ProducerID {
@@ -65,11 +56,11 @@ func TestRunningProducerChangesClusters(t *testing.T) {
 	b.takeOver(a)
 	b.wantProduce(harness.Batch(fresh, 0, 0, "b0"), wire.CodeNone)
 	b.wantProduce(harness.Batch(fresh, 0, 1, "b1"), wire.CodeNone)
-	b.wantResume(harness.Batch(running, 0, 1, "a1"))
+	b.wantProduce(harness.Batch(running, 0, 1, "a1"), wire.CodeNone)
 	a.wantReverse(b, admin.ReverseOptions{}, "t kept 0/0/0")
 	a.takeOver(b)
-	a.wantResume(harness.Batch(running, 0, 2, "a2"))
-	a.wantResume(harness.Batch(fresh, 0, 2, "b2"))
+	a.wantProduce(harness.Batch(running, 0, 2, "a2"), wire.CodeNone)
+	a.wantProduce(harness.Batch(fresh, 0, 2, "b2"), wire.CodeNone)
 	a.want("t", "a0 b0 b1 a1 a2 b2")
 }
 
@@ -99,7 +90,7 @@ func TestProducersWithOneID(t *testing.T) {
 			s.wantProduce(record(now, nil, value, batch.Header{Key: []byte("h")}), refused)
 			s.wantProduce(first, accepted)
 			s.wantProduce(first.Recoded(compressed, batch.Gzip), accepted)
-			s.wantProduce(record(now+1, nil, value), unproven)
+			s.wantProduce(record(now+1, nil, value), accepted)
 			broker.Stop()
 			broker = harness.Start(t, data)
 			s = newSite(t, broker.Endpoint)

@@ -9,34 +9,27 @@
 //   - The predecessor was acknowledged, and the log has forgotten it or never had it: the state has expired, the topic was
 //     re-created, or the producer comes from another cluster. The producer will never send it again.
 //
-// Only the producer can tell, and a retriable error makes it do so, because it retries from its oldest unacknowledged batch.
-// So the log refuses an unknown producer's batch unless its sequence is 0, and this package watches what comes next:
+// Kafka assumes the second. So does this broker, unless it has evidence of the first. A Tracker supplies the evidence of one
+// connection. That suffices for a client that resolves its requests in flight before it uses another connection, as librdkafka
+// does. The Java client sends to a new leader at once, so the caller adds whether the log can have forgotten the producer at all.
 //
-//	predecessor lost          2 refused, 3 refused, 0 accepted, 1 accepted, 2 accepted, 3 accepted
-//	predecessor acknowledged  2 refused, 3 refused, 2 accepted, 3 accepted
-//
-// KafkaJS and Sarama do not retry in order, so the connection supplies the evidence for them (Arrivals): a batch is the oldest
-// unless its predecessor has arrived on the same connection and is not committed. That also holds for an old librdkafka, which
-// can look like them, because it resolves all requests in flight before it uses another connection. It does not hold for the Java
-// client, which sends to a new leader at once.
-//
-// Two designs were rejected. Remembering only the refused predecessor misses one that went to another broker, or that was
-// appended and then truncated. A final error, such as UNKNOWN_PRODUCER_ID, aborts an innocent producer's transaction, and
-// is fatal to librdkafka if the batch was a retry.
+// Two designs were rejected, because they harm the producers that the log has only forgotten. A final error, such as
+// UNKNOWN_PRODUCER_ID, aborts their transactions. A retriable error would show which batch a producer retries first, but several
+// clients reorder their records after it.
 //
 // # Invariants
 //
-//	F1  Apart from F4, a log accepts an unknown sequence only if it has refused that batch before, on the same connection and in
-//	    the same leader epoch, and no lower sequence has arrived there since.
-//	F2  Forgetting a refusal is safe: it costs the producer a retry.
-//	F3  A batch behind a refused one gets a retriable error, and not OUT_OF_ORDER_SEQUENCE_NUMBER, which would fail the
+//	F1  A batch never overtakes an uncommitted predecessor on its connection, whether that was refused or truncated.
+//	F2  A connection never holds back a batch whose predecessor it has seen committed, or failed for good.
+//	F3  A batch behind a refused one gets the same retriable error, and not OUT_OF_ORDER_SEQUENCE_NUMBER, which would fail the
 //	    producer, or make it reset its sequences and write duplicates. A retry that begins with a gap does get that error.
-//	F4  A client that is spared the retry never overtakes an uncommitted predecessor on its connection, whether that was refused
-//	    or truncated.
 package inflight
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -44,90 +37,136 @@ import (
 
 // Batch identifies a batch of an idempotent producer.
 type Batch struct {
-	Key      uint64 // identifies the partition and the producer ID
-	Epoch    batch.ProducerEpoch
-	Sequence batch.Sequence // of its first record
+	Key         uint64 // identifies the partition and the producer ID
+	Epoch       batch.ProducerEpoch
+	First, Last batch.Sequence
 }
 
 // Result is what became of an attempt to append a batch.
 type Result struct {
 	Code wire.ErrorCode
-	// UnknownSequence means that the log has refused the batch because it does not know the producer's sequence.
+	// UnknownSequence means that the batch is out of order only because of Arrival.InSequence.
 	UnknownSequence bool
-	LeaderEpoch     batch.Epoch // set with UnknownSequence
 }
 
-// Refusals holds the refused batches of one connection that their producers have yet to retry. The zero value is empty.
-type Refusals struct {
-	of map[uint64]refusal
+// Tracker follows the batches of one connection. Only the connection's reader may use it. The zero value is empty.
+type Tracker struct {
+	streams  map[uint64]*stream
+	arrivals uint64 // numbers the batches, from 1
 }
 
-// refusal describes a run of refused batches with increasing sequences.
-type refusal struct {
+// stream is what one producer has sent to one partition in one epoch.
+type stream struct {
 	epoch batch.ProducerEpoch
-	code  wire.ErrorCode // of the first batch
-	last  batch.Sequence
+	next  batch.Sequence // after the highest one that has arrived
 
-	// unknown is the first of them that the log has refused for its unknown sequence in leaderEpoch, unless that is NoEpoch.
-	unknown     batch.Sequence
-	leaderEpoch batch.Epoch
+	// These describe the latest batch that was appended, or that the producer will retry.
+	refusal wire.ErrorCode // for the batches behind it; CodeNone if it was appended
+	first   batch.Sequence
+	number  uint64
+
+	committed atomic.Uint64 // the highest number of a committed batch
 }
 
-// Len returns the number of partitions with a refusal, counted for each producer.
-func (x *Refusals) Len() int { return len(x.of) }
+func (s *stream) outstanding() bool { return s.committed.Load() < s.number }
 
-// Forget drops all refusals (F2).
-func (x *Refusals) Forget() { x.of = nil }
+// predecessor is what a connection knows about the batch before an arriving one.
+type predecessor uint8
 
-// Oldest returns the leader epoch in which b is known to be its producer's oldest unacknowledged batch, or NoEpoch (F1).
-func (x *Refusals) Oldest(b Batch) batch.Epoch {
-	if r, ok := x.of[b.Key]; ok && r.epoch == b.Epoch && r.unknown == b.Sequence {
-		return r.leaderEpoch
-	}
-	return batch.NoEpoch
+const (
+	resolved    predecessor = iota // it is committed, has failed for good, or does not exist
+	outstanding                    // it awaits its commit or a retry
+	unseen                         // it may have gone through another connection
+)
+
+// Arrival is a batch that a connection has received. The zero value is for a batch that is not tracked.
+type Arrival struct {
+	stream      *stream
+	number      uint64
+	first, last batch.Sequence
+	predecessor predecessor
 }
 
-// Record notes the result of a batch, and returns the code for its producer. It must see every batch in the order of the
-// connection, except that successes may be omitted while Len is 0.
-func (x *Refusals) Record(b Batch, result Result) wire.ErrorCode {
-	r, ok := x.of[b.Key]
-	behind, code := ok && r.epoch == b.Epoch && follows(b.Sequence, r.last), result.Code
-	if behind && code == wire.CodeOutOfOrderSequenceNumber { // F3
-		code = r.code
+// Arrive must see every batch, in the order of the connection, and each needs a Record before the next arrives. The Tracker keeps
+// at most twice limit keys, and F1 holds while at most limit of them have uncommitted batches.
+func (t *Tracker) Arrive(b Batch, limit int) Arrival {
+	t.arrivals++
+	s, before := t.streams[b.Key], unseen
+	switch {
+	case s == nil || s.epoch != b.Epoch:
+		t.makeRoom(limit)
+		s = &stream{epoch: b.Epoch, next: b.First}
+		t.streams[b.Key] = s
+	case s.outstanding() && follows(b.First, s.first) && !follows(b.First, s.next):
+		// This is a range, because a producer may send a new batch between the retries of two earlier ones.
+		before = outstanding
+	case b.First == s.next:
+		before = resolved
 	}
-	if !retriable(code) {
-		delete(x.of, b.Key)
-		if len(x.of) == 0 {
-			x.Forget() // a map does not shrink
-		}
+	if next := b.Last.Add(1); follows(next, s.next) || !s.outstanding() {
+		s.next = next
+	}
+	return Arrival{s, t.arrivals, b.First, b.Last, before}
+}
+
+// makeRoom prepares for one more key.
+func (t *Tracker) makeRoom(limit int) {
+	if t.streams == nil {
+		t.streams = map[uint64]*stream{}
+	}
+	if len(t.streams) < 2*limit {
+		return
+	}
+	maps.DeleteFunc(t.streams, func(_ uint64, s *stream) bool { return !s.outstanding() })
+	if len(t.streams) > limit {
+		clear(t.streams)
+	}
+}
+
+// InSequence reports whether the log must refuse the batch unless it has the predecessor (F1, F2). If the connection has no
+// evidence, it asks remembered whether the log would still know any batch that the producer had committed.
+func (a *Arrival) InSequence(remembered func() bool) bool {
+	return a.predecessor == outstanding || (a.predecessor == unseen && a.first != 0 && remembered())
+}
+
+// Record notes the result of the append, and returns the code for the producer.
+func (a *Arrival) Record(result Result) wire.ErrorCode {
+	s, code := a.stream, result.Code
+	if s == nil {
 		return code
 	}
-	if !behind {
-		r = refusal{epoch: b.Epoch, code: code, leaderEpoch: batch.NoEpoch}
+	if a.predecessor == outstanding && code == wire.CodeOutOfOrderSequenceNumber { // F3
+		if result.UnknownSequence { // if the predecessor was appended, a leader change has truncated it
+			code = wire.CodeNotLeaderOrFollower
+		}
+		code = cmp.Or(s.refusal, code)
 	}
-	if result.UnknownSequence && r.leaderEpoch != result.LeaderEpoch {
-		r.unknown, r.leaderEpoch = b.Sequence, result.LeaderEpoch
+	switch {
+	case code == wire.CodeCorruptMessage,
+		code == wire.CodeMessageTooLarge && a.first != a.last, // the producer may split the batch (KIP-126)
+		code == wire.CodeOutOfOrderSequenceNumber && result.UnknownSequence:
+		// The producer may retry, but these errors are about one batch, so the next ones get the error for a gap.
+		s.refusal, s.first, s.number = wire.CodeOutOfOrderSequenceNumber, a.first, a.number
+	case code == wire.CodeNone, code.Retriable(), code == wire.CodeConcurrentTransactions:
+		s.refusal, s.first, s.number = code, a.first, a.number
+	case a.predecessor != outstanding: // the batch has failed for good, and nothing is ahead of it
+		s.number = 0
 	}
-	r.last = b.Sequence
-	if x.of == nil {
-		x.of = map[uint64]refusal{}
-	}
-	x.of[b.Key] = r
 	return code
+}
+
+// Commit notes that the batch is committed. Any goroutine may call it, even before Record.
+func (a *Arrival) Commit() {
+	for s := a.stream; s != nil; {
+		highest := s.committed.Load()
+		if highest >= a.number || s.committed.CompareAndSwap(highest, a.number) {
+			return
+		}
+	}
 }
 
 // follows reports whether sequence a is after b. Sequences wrap around.
 func follows(a, b batch.Sequence) bool {
 	ahead := (a - b) & math.MaxInt32
 	return ahead > 0 && ahead <= math.MaxInt32/2
-}
-
-// retriable reports whether a producer resends the same batch after this code.
-func retriable(code wire.ErrorCode) bool {
-	switch code {
-	case wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas, wire.CodeKafkaStorageError,
-		wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID, wire.CodeConcurrentTransactions:
-		return true
-	}
-	return false
 }

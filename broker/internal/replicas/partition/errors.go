@@ -3,8 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-
-	"github.com/streambus/streambus/engine/batch"
 )
 
 var (
@@ -23,11 +21,3 @@ var (
 	// ErrUnknownEpoch reports that the client has a newer leader epoch than this broker.
 	ErrUnknownEpoch = errors.New("unknown leader epoch")
 )
-
-// UnknownSequenceError is enginectl.ErrUnknownSequence, with the leader epoch in which the log has refused the batch.
-type UnknownSequenceError struct {
-	LeaderEpoch batch.Epoch
-	error
-}
-
-func (e UnknownSequenceError) Unwrap() error { return e.error }

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
@@ -160,32 +158,21 @@ func (p *Partition) AppendLocal(b batch.Batch, own engine.Owner, w Waiter) (engi
 // AppendOptions say how a client's batch is appended.
 type AppendOptions struct {
 	All bool // acks=all
-	// InSequence makes the log refuse a batch that it cannot prove to follow its predecessor, except in the leader epoch
-	// OldestIn. Package inflight has the reasons.
+	// InSequence makes the log refuse a batch that it cannot prove to follow its predecessor. Package inflight has the reasons.
 	InSequence bool
-	OldestIn   batch.Epoch
 }
 
-// Strict reports whether the leader of an epoch must refuse an unknown sequence.
-func (o AppendOptions) Strict(leaderEpoch batch.Epoch) bool {
-	return o.InSequence && o.OldestIn != leaderEpoch
-}
-
-// AppendWith is Append or AppendLocal. Errors: theirs, and UnknownSequenceError.
+// AppendWith is Append or AppendLocal. Errors: theirs, and enginectl.ErrUnknownSequence.
 func (p *Partition) AppendWith(b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (engine.Appended, error) {
 	return p.append(p.role.Load(), b, own, w, how)
 }
 
 // appendToLog passes a batch to the engine.
 func (p *Partition) appendToLog(b batch.Batch, epoch batch.Epoch, own engine.Owner, how AppendOptions) (engine.Appended, error) {
-	if !how.Strict(epoch) {
-		return p.log.Append(b, epoch, own)
+	if how.InSequence {
+		return replicalog.Of(p.log).AppendInSequence(b, epoch, own)
 	}
-	a, err := replicalog.Of(p.log).AppendInSequence(b, epoch, own)
-	if errors.Is(err, enginectl.ErrUnknownSequence) {
-		err = UnknownSequenceError{epoch, err}
-	}
-	return a, err
+	return p.log.Append(b, epoch, own)
 }
 
 // append is AppendWith in a given role.

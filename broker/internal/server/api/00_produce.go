@@ -68,11 +68,8 @@ type ack struct {
 	err  error
 	done atomic.Bool // err is set
 
-	retry *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
-
-	// These are the results of recordArrival.
-	arrival *inflight.Arrival
-	oldest  bool
+	retry   *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
+	arrival inflight.Arrival
 }
 
 var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest) }}
@@ -359,12 +356,14 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 			a := &p.acks[n]
 			n++
 			a.p, a.part = p, &p.resp.Topics[i].Partitions[j]
-			a.arrival, a.oldest = r.recordArrival(t, &t.Partitions[j])
+			if req.Acks != 0 { // otherwise the producer sees no error, and never retries
+				a.arrival = r.session.recordArrival(t, &t.Partitions[j])
+			}
 			err := denied
 			if err == nil {
 				err = appendBatch(r, req, t, &t.Partitions[j], a, admission.of(n-1))
 			}
-			if err = r.session.recordResult(t, &t.Partitions[j], err); err != nil {
+			if err := a.recordResult(err); err != nil {
 				r.refuseBatch(a.part, err)
 				r.s.Console.batchRejected(r, t, a.part.ErrorCode, err)
 				failed = err
@@ -457,8 +456,6 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if err := admitProducer(r, to.Log(), b); err != nil {
 		return err
 	}
-	// With acks=0 a producer sees no error, so it would never retry.
-	inSequence := req.Acks != 0 && !a.oldest
 	sent := b
 	if topic.Schemas.Enabled() {
 		b, err = admitWithSchemas(r, topic, b)
@@ -487,7 +484,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if a.to = to; req.Acks < 0 && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
-	how := partition.AppendOptions{All: req.Acks < 0, InSequence: inSequence, OldestIn: r.session.oldestIn(t, part.PartitionIndex, b)}
+	inSequence := a.arrival.InSequence(func() bool { return r.remembersProducer(to, b) })
+	how := partition.AppendOptions{All: req.Acks < 0, InSequence: inSequence}
 	appendNow := func() (engine.Appended, error) {
 		if in.guard != nil && b.Transactional() {
 			return in.guard.Append(b, own, w, how)
@@ -508,7 +506,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return err
 	}
 	if at.Duplicate {
-		a.retry = &retry{b, &topic.Rules, r.mayRebuildBatches()}
+		a.retry = &retry{b, &topic.Rules}
 		a.p.failed.Store(true) // checkRetry reads the log, so the engine must not write this response inline
 	}
 	a.part.BaseOffset = int64(at.Base)

@@ -22,7 +22,6 @@ func apiVersions(r *request) (listen.Pending, error) {
 		resp.ErrorCode = wire.CodeInvalidRequest
 		return r.respond(resp), nil
 	}
-	r.session.library = libraryOf(r.version, req.ClientSoftwareName)
 	r.session.tracked.setSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	image := r.s.Store.Image()
 	if resp.ErrorCode = checkDestination(&req, image.ClusterID, r.s.NodeID); resp.ErrorCode != wire.CodeNone {

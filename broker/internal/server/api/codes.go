@@ -48,7 +48,7 @@ var codes = []struct {
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
-	{enginectl.ErrUnknownSequence, wire.CodeNotEnoughReplicas}, // retriable, without a metadata refresh
+	{enginectl.ErrUnknownSequence, wire.CodeOutOfOrderSequenceNumber},
 	{engine.ErrFencedProducer, wire.CodeInvalidProducerEpoch},
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},

@@ -20,7 +20,6 @@
 //	leaders.go         leader lookup, and brief waits for leader changes
 //	produce_*.go       transaction verification, mirroring and retries
 //	fetch_*.go         fetch sessions, and fetching from followers
-//	exemptions.go      the errors that KafkaJS and Sarama must not get
 //	*_remote.go        fetches and offset lookups that need tiered storage
 //	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication

@@ -2,46 +2,46 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
 // Until its followers have fetched, a new leader's high watermark may be below acknowledged records, and a consumer would
-// take it for the end of the partition. So a fetch waits for the high watermark, and then gets an error. If the followers
-// stay away, the leader serves the records that it knows to be committed, but never says that a consumer has read them all.
+// take it for the end of the partition. So a fetch waits for them. If they stay away, the leader responds with the high
+// watermark that it has, as Kafka does at once.
 
-// errFetchUnsettled is NOT_LEADER_OR_FOLLOWER, because Sarama and kafka-python report OFFSET_NOT_AVAILABLE to the application.
-var errFetchUnsettled = fmt.Errorf("%w: the new leader does not know the high watermark yet", partition.ErrNotLeader)
-
-// settleTime is how long a new leader withholds all records while its high watermark is stale.
+// settleTime is how long after its election a leader delays fetches, and also the longest delay of one fetch.
 const settleTime = 2 * time.Second
 
-// checkSettled reports whether a partition's high watermark may be stale. It must precede reading that. Error:
-// errFetchUnsettled, if the fetch should wait.
-func (f *pendingFetch) checkSettled(p *partition.Partition) (stale bool, err error) {
-	if f.acceptsStale {
-		return false, nil
-	}
-	since, stale := partition.Leader{Partition: p}.UnsettledSince()
-	if !stale || time.Since(since) >= settleTime {
-		return stale, nil
-	}
-	if !f.awaitedSettle {
+// noteUnsettled makes the fetch wait and read again if a partition's high watermark may be stale. It must precede reading that.
+func (f *pendingFetch) noteUnsettled(p *partition.Partition) {
+	if f.settleWait(p) > 0 {
 		f.unsettled = append(f.unsettled, p)
 	}
-	return true, errFetchUnsettled
 }
 
-// awaitSettled waits briefly for the partitions that checkSettled has found.
-func (f *pendingFetch) awaitSettled(ctx context.Context) {
+// settleWait returns how much longer the fetch may wait for a partition's high watermark.
+func (f *pendingFetch) settleWait(p *partition.Partition) time.Duration {
+	since, stale := partition.Leader{Partition: p}.UnsettledSince()
+	if !stale {
+		return 0
+	}
+	return settleTime - max(time.Since(since), f.settleWaited)
+}
+
+// awaitSettled waits for the partitions that noteUnsettled has found. Error: the context's.
+func (f *pendingFetch) awaitSettled(ctx context.Context) error {
+	f.spans.drop()
 	f.pause()
 	defer f.resume()
-	ctx, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
 	for _, p := range f.unsettled {
-		_ = partition.Leader{Partition: p}.Settle(ctx) // the next read reports a failure
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, f.settleWait(p))
+		_ = partition.Leader{Partition: p}.Settle(limited) // the next read reports a failure
+		cancel()
+		f.settleWaited += time.Since(began)
 	}
-	f.awaitedSettle, f.noWait = true, false
+	f.noWait = false
+	return context.Cause(ctx)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -75,7 +76,7 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	expect("follower one record behind", 7, latestTimestamp, wire.CodeNone, 4)
 }
 
-// A consumer must not take a new leader's stale high watermark for the end of the partition.
+// A new leader delays a fetch while its high watermark is stale, but only for settleTime, and never fails it.
 func TestFetchFromANewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -108,23 +109,53 @@ func TestFetchFromANewLeader(t *testing.T) {
 		}
 		addAndElect()
 		addAndElect()
-		expect("a new leader", 0, wire.CodeNotLeaderOrFollower, -1)
-		time.Sleep(settleTime)
-		expect("the follower stays away", 0, wire.CodeNone, 1)
-		expect("the follower stays away", 1, wire.CodeNotLeaderOrFollower, -1)
-		for hello, want := range map[int16]wire.ErrorCode{kafkaJSAPIVersions: wire.CodeNone, 0: wire.CodeNotLeaderOrFollower} {
-			f.call(t, hello, &wire.APIVersionsRequest{NodeID: -1}, new(wire.APIVersionsResponse))
-			var resp wire.FetchResponse
-			f.call(t, kafkaJSFetch, &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{{Name: []byte("t"),
-				Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, FetchOffset: 1}}}}}, &resp)
-			if got := resp.Topics[0].Partitions[0].ErrorCode; got != want {
-				t.Errorf("after ApiVersions v%d: %v, want %v", hello, got, want)
+		elected := time.Now()
+		time.Sleep(settleTime / 2)
+		for from := range int64(3) { // below, at and above the high watermark
+			expect("the follower stays away", from, wire.CodeNone, 1)
+			if waited := time.Since(elected); waited != settleTime {
+				t.Errorf("from %d: responded %v after the election, in virtual time", from, waited)
 			}
 		}
 		follow()
 		expect("the follower has fetched", 2, wire.CodeNone, 2)
 		addAndElect()
-		time.AfterFunc(leaderWait/2, follow)
+		time.AfterFunc(settleTime-time.Millisecond, follow)
 		expect("the follower fetches meanwhile", 2, wire.CodeNone, 3)
+	})
+}
+
+// A new leader below min ISR never learns its high watermark. That must not fail a fetch that also has a healthy topic.
+func TestFetchBesideADegradedPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		req := wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1 << 20}
+		for n, replicas := range [][]int32{{0, 1}, {0}} {
+			topic, err := f.Topics.Create(t.Context(), topics.Spec{Name: []string{"degraded", "healthy"}[n]})
+			if err != nil {
+				t.Fatal(err)
+			}
+			p, _ := topic.Local(0)
+			role := partition.Role{Epoch: p.Epoch() + 1, Replicas: replicas, ISR: []int32{0}, MinISR: 2}
+			p.SetRole(role)
+			var b batch.Builder
+			b.Add(time.UnixMilli(1), nil, nil)
+			flushed := partition.NewFuture()
+			if _, err := p.AppendLocal(b.Batch(), nil, flushed); err != nil || flushed.Wait(t.Context()) != nil {
+				t.Fatal("cannot append:", err)
+			}
+			role.Epoch++
+			p.SetRole(role)
+			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(topic.ID),
+				Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}})
+		}
+		for _, delay := range []time.Duration{settleTime, 0} { // in virtual time
+			began := time.Now()
+			resp := f.fetchRecords(t, &req)
+			degraded, healthy := resp.Topics[0].Partitions[0], resp.Topics[1].Partitions[0]
+			if degraded.ErrorCode != wire.CodeNone || degraded.HighWatermark != 0 || len(healthy.Records) == 0 || time.Since(began) != delay {
+				t.Errorf("after %v, want %v: %+v and %+v", time.Since(began), delay, degraded, healthy)
+			}
+		}
 	})
 }

@@ -6,24 +6,26 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/replicas/inflight"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/wire"
 )
 
-// spareRefusals is how many refusals a connection keeps beyond one for each partition of the cluster. After a cutover, a
-// producer needs one for each partition that it writes to.
-const spareRefusals = 1000
+// spareStreams is for how many pairs of a producer and a partition a connection tracks uncommitted batches, beyond one for each
+// partition of the cluster.
+const spareStreams = 1000
 
 // predecessorError is for a batch behind a refused one. Its value is the code of that refusal.
 type predecessorError wire.ErrorCode
 
 func (predecessorError) Error() string {
-	return "an earlier batch of this producer was refused; retry in order"
+	return "the previous batch of this producer was not stored; retry in order"
 }
 
 var refusalSeed = maphash.MakeSeed()
 
-// identifyBatch identifies a batch. The key is a hash, so that a refusal takes 24 bytes whatever the topic's name.
+// identifyBatch identifies a batch. The key is a hash, so that its size does not depend on the topic's name.
 func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) inflight.Batch {
 	type key struct {
 		name     uint64
@@ -32,46 +34,36 @@ func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) infl
 		index    int32
 	}
 	k := key{maphash.Bytes(refusalSeed, t.Name), t.TopicID, b.ProducerID(), index}
-	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
+	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), First: b.BaseSequence(), Last: b.LastSequence()}
 }
 
-// trackingLimit is how many refusals a connection keeps, and how many arrivals.
-func (c *session) trackingLimit() int { return spareRefusals + c.s.Store.Image().PartitionCount() }
-
-// recordArrival is inflight.Arrivals.Add for the clients that mishandle refusals. For others it returns nil and false.
-func (r *request) recordArrival(t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition) (_ *inflight.Arrival, oldest bool) {
+// recordArrival tracks a batch, if it is an idempotent producer's.
+func (c *session) recordArrival(t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition) inflight.Arrival {
 	b, err := batch.First(part.Records)
-	if err != nil || b.ProducerID() == batch.NoProducerID || !r.mishandlesRefusals(b) {
-		return nil, false
+	if err != nil || b.ProducerID() == batch.NoProducerID {
+		return inflight.Arrival{}
 	}
-	return r.session.arrived.Add(identifyBatch(t, part.PartitionIndex, b), b.LastSequence().Add(1), r.session.trackingLimit())
+	return c.batches.Arrive(identifyBatch(t, part.PartitionIndex, b), spareStreams+c.s.Store.Image().PartitionCount())
 }
 
-// oldestIn is inflight.Refusals.Oldest for a batch of the connection.
-func (c *session) oldestIn(t *wire.ProduceRequestTopic, index int32, b batch.Batch) batch.Epoch {
-	if c.refused.Len() == 0 {
-		return batch.NoEpoch
+// remembersProducer reports whether a partition would still know any earlier batch of b's producer and epoch.
+func (r *request) remembersProducer(p *partition.Partition, b batch.Batch) bool {
+	// Under transaction version 2, each transaction has its own epoch, and an open one does not expire. Kafka has this rule too.
+	if b.Transactional() && r.version >= 12 {
+		return true
 	}
-	return c.refused.Oldest(identifyBatch(t, index, b))
+	// In the first leader epoch, no batch can be in flight to an earlier leader, so there is no reason to be stricter than Kafka.
+	return p.Epoch() > 0 && r.s.Store.Image().IsNewProducer(b.ProducerID(), r.s.Clock.Stamp()) &&
+		r.s.Topics.Live().View().Long("producer.id.expiration.ms") >= engine.MinProducerExpiration.Milliseconds()
 }
 
 // recordResult notes the result of appending a batch, and returns the error for the client.
-func (c *session) recordResult(t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, err error) error {
-	if err == nil && c.refused.Len() == 0 {
-		return nil
+func (a *ack) recordResult(err error) error {
+	var result inflight.Result
+	if err != nil {
+		result = inflight.Result{Code: produceCode(a.p.s, err), UnknownSequence: errors.Is(err, enginectl.ErrUnknownSequence)}
 	}
-	b, bad := batch.First(part.Records)
-	if bad != nil || b.ProducerID() == batch.NoProducerID {
-		return err
-	}
-	result := inflight.Result{Code: produceCode(c.s, err)}
-	if unknown, ok := errors.AsType[partition.UnknownSequenceError](err); ok {
-		result.UnknownSequence, result.LeaderEpoch = true, unknown.LeaderEpoch
-	}
-	if c.refused.Len() > c.trackingLimit() {
-		c.refused.Forget()
-	}
-	if code := c.refused.Record(identifyBatch(t, part.PartitionIndex, b), result); code != result.Code {
+	if code := a.arrival.Record(result); code != result.Code {
 		return predecessorError(code)
 	}
 	return err

@@ -2,7 +2,6 @@ package api
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -92,138 +91,91 @@ func (f *fixture) produceSequence(t *testing.T, partitions int32, sequence batch
 	return accepted
 }
 
-// A log that does not know a producer accepts a later sequence only from a retry that begins with it.
+// Without evidence of a missing batch, a log accepts any sequence of a producer that it does not know, as in Kafka.
 func TestUnknownSequence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		p := f.partition(t)
-		expect := func(when string, sequence batch.Sequence, want int32) {
-			t.Helper()
-			if got := f.produceSequence(t, 1, sequence); got != want {
-				t.Fatalf("%s: sequence %d was accepted %d times, want %d", when, sequence, got, want)
-			}
-		}
-		expect("its predecessor went to another broker", 8, 0)
-		time.Sleep(time.Minute)
-		expect("much later", 9, 0)
-		expect("the retry begins earlier", 7, 0)
-		expect("behind that", 8, 0)
-		p.SetRole(partition.Role{Epoch: p.Epoch() + 2, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1})
-		expect("after two leader changes", 7, 0)
-		f.session.(*session).refused.Forget()
-		expect("on another connection", 7, 0)
-		expect("behind that", 8, 0)
-		expect("the retry", 7, 1)
-		expect("behind the retry", 8, 1)
-	})
+	f := newFixture(t)
+	f.partition(t)
+	f.wantProduce(t, 7, 1, wire.CodeNone)
+	f.wantProduce(t, 8, 1, wire.CodeNone)
+	f.wantProduce(t, 10, 1, wire.CodeOutOfOrderSequenceNumber)
 }
 
-// A connection's refusals are bounded, but suffice for a producer that continues in every partition at once.
+// A connection's refusals are bounded, but suffice for a producer that starts in every partition at once.
 func TestRefusalsOfManyPartitions(t *testing.T) {
 	testenv.SkipSlowRace(t)
-	const partitions = spareRefusals + 10
+	const partitions = 2*spareStreams + 10
 	f := newFixture(t)
-	f.produceSequence(t, 3*partitions, 7)
-	refused := &f.session.(*session).refused
-	if refused.Len() > partitions {
-		t.Errorf("%d refusals without a topic", refused.Len())
-	}
-	refused.Forget()
-	if _, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: partitions}); err != nil {
+	topic, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: partitions})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if first, retry := f.produceSequence(t, partitions, 7), f.produceSequence(t, partitions, 7); first != 0 || retry != partitions {
-		t.Errorf("%d partitions accepted the first attempt, and %d the retry", first, retry)
+	setReplicas := func(version int32, replicas ...int32) {
+		for i := range partitions {
+			p, _ := topic.Local(i)
+			p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: version, Replicas: replicas, ISR: []int32{0}, MinISR: len(replicas)})
+		}
+	}
+	setReplicas(1, 0, 1)
+	first := f.produceSequence(t, partitions, 0)
+	setReplicas(2, 0)
+	second, retry := f.produceSequence(t, partitions, 1), f.produceSequence(t, partitions, 0)
+	if first != 0 || second != 0 || retry != partitions {
+		t.Errorf("%d partitions accepted the first batch, %d the second, and %d the retry", first, second, retry)
 	}
 }
 
-// KafkaJS and Sarama continue with an unknown sequence at once. The clients that pipeline must not pass for them.
-func TestUnknownSequenceExemptions(t *testing.T) {
-	const notSent = -1
-	for _, c := range []struct {
-		client               string
-		apiVersions, produce int16
-		leaderEpoch          batch.Epoch
-		want                 wire.ErrorCode
-	}{
-		{"KafkaJS at its seed broker", 2, 7, 0, wire.CodeNone},
-		{"KafkaJS at another broker", notSent, 7, 0, wire.CodeNone},
-		{"sarama", 3, 8, 0, wire.CodeNone},
-		{"Sarama configured for Kafka 1.0", notSent, 3, 0, wire.CodeNone},
-		{"librdkafka before KIP-511", 0, 7, 0, wire.CodeNotEnoughReplicas},
-		{"librdkafka", 3, 7, 0, wire.CodeNotEnoughReplicas},
-		{"librdkafka behind a proxy that answers ApiVersions", notSent, 10, 0, wire.CodeNotEnoughReplicas},
-		{"Java before KIP-511", 2, 7, batch.NoEpoch, wire.CodeNotEnoughReplicas},
-	} {
-		t.Run(c.client, func(t *testing.T) {
-			f := newFixture(t)
-			f.partition(t)
-			if c.apiVersions != notSent {
-				hello := wire.APIVersionsRequest{ClientSoftwareName: []byte(c.client), ClientSoftwareVersion: []byte("1"), NodeID: -1}
-				f.call(t, c.apiVersions, &hello, new(wire.APIVersionsResponse))
-			}
-			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: 7}
-			b.Add(time.UnixMilli(1), nil, nil)
-			records := b.Batch()
-			records.Stamp(0, c.leaderEpoch)
-			var resp wire.ProduceResponse
-			f.call(t, c.produce, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
-				Partitions: []wire.ProduceRequestPartition{{Records: records}}}}}, &resp)
-			if got := resp.Topics[0].Partitions[0].ErrorCode; got != c.want {
-				t.Errorf("got %v, want %v", got, c.want)
-			}
-		})
-	}
-}
-
-// produceUnnamed sends one record of producer 5 with leader epoch 0, as KafkaJS and librdkafka do.
-func (f *fixture) produceUnnamed(t *testing.T, version int16, sequence batch.Sequence, timestamp int64) wire.ErrorCode {
+// wantProduce sends one record of producer 5 to topic t.
+func (f *fixture) wantProduce(t *testing.T, sequence batch.Sequence, timestamp int64, want wire.ErrorCode) {
 	t.Helper()
 	b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
 	b.Add(time.UnixMilli(timestamp), nil, nil)
-	records := b.Batch()
-	records.Stamp(0, 0)
 	var resp wire.ProduceResponse
-	f.call(t, version, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
-		Partitions: []wire.ProduceRequestPartition{{Records: records}}}}}, &resp)
-	return resp.Topics[0].Partitions[0].ErrorCode
+	f.call(t, 9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+		Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
+	if got := resp.Topics[0].Partitions[0].ErrorCode; got != want {
+		t.Fatalf("sequence %d: got %v, want %v", sequence, got, want)
+	}
 }
 
-// An old librdkafka behind a proxy looks like KafkaJS. Its second batch must not overtake the first.
-func TestExemptClientDoesNotOvertake(t *testing.T) {
+// A producer's second batch must not overtake a first one that arrived before the topic's creation.
+func TestFirstBatchBeforeTopicCreation(t *testing.T) {
 	f := newFixture(t)
-	expect := func(sequence batch.Sequence, want wire.ErrorCode) {
-		t.Helper()
-		if got := f.produceUnnamed(t, kafkaJSProduce, sequence, 1); got != want {
-			t.Fatalf("sequence %d: got %v, want %v", sequence, got, want)
-		}
-	}
-	expect(0, wire.CodeUnknownTopicOrPartition)
+	f.wantProduce(t, 0, 1, wire.CodeUnknownTopicOrPartition)
 	f.partition(t)
-	expect(1, wire.CodeNotEnoughReplicas)
-	expect(2, wire.CodeNotEnoughReplicas)
+	f.wantProduce(t, 1, 1, wire.CodeUnknownTopicOrPartition)
+	f.wantProduce(t, 2, 1, wire.CodeUnknownTopicOrPartition)
 	for sequence := range batch.Sequence(3) {
-		expect(sequence, wire.CodeNone)
+		f.wantProduce(t, sequence, 1, wire.CodeNone)
 	}
 }
 
-// Two producers that got one ID from two clusters may send equal records, which only their timestamps tell apart.
-func TestEqualRecordsOfASharedID(t *testing.T) {
+// KafkaJS and Sarama set new timestamps for a retry.
+func TestRetryWithNewTimestamps(t *testing.T) {
+	f := newFixture(t)
+	p := f.partition(t)
+	f.wantProduce(t, 0, 1, wire.CodeNone)
+	f.wantProduce(t, 0, 2, wire.CodeNone)
+	if end := p.Log().EndOffset(); end != 1 {
+		t.Errorf("the log has %d records", end)
+	}
+}
+
+// Under transaction version 2, a transaction begins with sequence 0, even in a log that does not know its producer.
+func TestFirstBatchOfATransaction(t *testing.T) {
 	f := newFixture(t)
 	f.partition(t)
-	for _, c := range []struct {
-		what      string
-		version   int16
-		timestamp int64
-		want      wire.ErrorCode
-	}{
-		{"the original", 9, 1, wire.CodeNone},
-		{"its retry", 9, 1, wire.CodeNone},
-		{"another producer", 9, 2, wire.CodeOutOfOrderSequenceNumber},
-		{"a retry of KafkaJS", kafkaJSProduce, 2, wire.CodeNone},
-	} {
-		if got := f.produceUnnamed(t, c.version, 0, c.timestamp); got != c.want {
-			t.Errorf("%s: got %v, want %v", c.what, got, c.want)
+	var producer wire.InitProducerIDResponse
+	f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1},
+		&producer)
+	for n, want := range []wire.ErrorCode{wire.CodeOutOfOrderSequenceNumber, wire.CodeNone} {
+		b := batch.Builder{Sequenced: true, Transactional: true, ProducerID: batch.ProducerID(producer.ProducerID),
+			ProducerEpoch: batch.ProducerEpoch(producer.ProducerEpoch), BaseSequence: batch.Sequence(1 - n)}
+		b.Add(time.UnixMilli(1), nil, nil)
+		var resp wire.ProduceResponse
+		f.call(t, 12, &wire.ProduceRequest{Acks: -1, TransactionalID: []byte("x"), Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+			Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
+		if got := resp.Topics[0].Partitions[0].ErrorCode; got != want {
+			t.Errorf("sequence %d: got %v, want %v", 1-n, got, want)
 		}
 	}
 }

@@ -17,13 +17,11 @@ import (
 type retry struct {
 	batch.Batch
 	rules *admit.Rules
-	// rebuilt means that the client may have set new timestamps for the retry.
-	rebuilt bool
 }
 
 // checkRetry returns an error if the log has other records than the retry. For an ID that two producers are likely to share
-// (meta.Ambiguous), the log must still have the whole original. Its timestamp must then match too, because two producers can send
-// equal records, unless the client sets new timestamps for a retry.
+// (meta.Ambiguous), the log must still have the whole original. Timestamps do not count, because some clients set new ones
+// for a retry.
 //
 // The original must be flushed. Clients respond to the error with a new epoch, or report it.
 func (a *ack) checkRetry() error {
@@ -33,9 +31,9 @@ func (a *ack) checkRetry() error {
 	}
 	base := batch.Offset(a.part.BaseOffset)
 	original := r.original(a.to.Log(), base)
-	confirmed := original == nil || r.sameRecords(original)
-	if meta.Ambiguous(r.ProducerID()) {
-		confirmed = confirmed && original != nil && (r.rebuilt || original.BaseTimestamp() == r.BaseTimestamp())
+	confirmed := !meta.Ambiguous(r.ProducerID())
+	if original != nil {
+		confirmed = r.sameRecords(original)
 	}
 	if confirmed {
 		return nil

@@ -29,9 +29,7 @@ type session struct {
 	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
 
-	library library
-	refused inflight.Refusals
-	arrived inflight.Arrivals
+	batches inflight.Tracker
 	tracked *tracked // nil: the console does not list this connection
 
 	account      *memory.Account // nil: requests reserve nothing
