@@ -1,0 +1,167 @@
+// Package regression is the gate of the benchmark tools: it collects samples of two versions, repeats the benchmarks
+// that are undecided, and reports a verdict. [stats.Test] judges each row, and states the error rates.
+//
+// The gate passes only if every row excludes a regression beyond its margin. A significance test alone would pass
+// whatever noise hides.
+package regression
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/perf/benchunit"
+
+	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/stats"
+	"github.com/streambus/streambus/internal/text"
+)
+
+// The errors of Report.
+var (
+	ErrWorse     = errors.New("regression beyond the margin")
+	ErrUndecided = errors.New("the comparison could have missed a regression")
+)
+
+// DefaultAlpha gives 95 % confidence intervals.
+const DefaultAlpha = 0.05
+
+// Gate compares two versions.
+type Gate struct {
+	Alpha   float64
+	Removed *regexp.Regexp // benchmarks that the new version lacks on purpose; may be nil
+
+	rows      []*row
+	paired    bool
+	unmatched []string // lines of the report
+	missing   bool     // the new version lacks something that Removed does not match
+}
+
+// row is one metric of one benchmark.
+type row struct {
+	name, unit string
+	metric     stats.Metric
+	base, next []float64
+	stats.Result
+}
+
+// Add adds samples to a row. A decided row stays as it is while Run repeats its benchmark for another metric.
+func (g *Gate) Add(name, unit string, m stats.Metric, base, next []float64) {
+	i := slices.IndexFunc(g.rows, func(r *row) bool { return r.name == name && r.unit == unit })
+	if i < 0 {
+		i = len(g.rows)
+		g.rows = append(g.rows, &row{name: name, unit: unit, metric: m, Result: stats.Result{Verdict: stats.Undecided}})
+	}
+	if r := g.rows[i]; r.Verdict == stats.Undecided {
+		r.base, r.next = append(r.base, base...), append(r.next, next...)
+	}
+}
+
+// Test returns the test that judges the rows.
+func (g *Gate) Test() stats.Test {
+	return stats.Test{Alpha: g.Alpha, Metrics: len(g.rows), Paired: g.paired}
+}
+
+// judge updates the verdicts, and returns the benchmarks that have an undecided row.
+func (g *Gate) judge() (undecided []string) {
+	for _, r := range g.rows {
+		if r.Verdict == stats.Undecided {
+			r.Result = g.Test().Compare(r.metric, r.base, r.next)
+		}
+		if r.Verdict == stats.Undecided && !slices.Contains(undecided, r.name) {
+			undecided = append(undecided, r.name)
+		}
+	}
+	return undecided
+}
+
+// Run measures count rounds of the named benchmarks. It then starts further rounds of the undecided ones until limit
+// has passed. measure runs both versions of the given benchmarks, and adds one pair of samples to each of their rows.
+func (g *Gate) Run(names []string, count int, limit time.Duration, measure func(round int, names []string) error) error {
+	g.paired = true
+	for round := range count {
+		if err := measure(round, names); err != nil {
+			return err
+		}
+	}
+	for round, began := count, time.Now(); ; round++ {
+		undecided := g.judge()
+		if len(undecided) == 0 || time.Since(began) >= limit {
+			return nil
+		}
+		if err := measure(round, undecided); err != nil {
+			return err
+		}
+	}
+}
+
+// Report prints the rows, the regressions first, and the verdict. It returns ErrWorse if a row is worse, and otherwise
+// ErrUndecided if one is undecided or missing.
+func (g *Gate) Report(out io.Writer) error {
+	if len(g.rows) == 0 {
+		return errors.New("the two versions have no benchmark in common")
+	}
+	g.judge()
+	width, count := columns.Of(out), map[stats.Verdict]int{}
+	table := columns.Table{Right: []int{1, 2, 3, 4, 5, 6},
+		Header: []string{"benchmark", "base", "new", "change", fmt.Sprintf("%.4g%% interval", 100*(1-g.Alpha)), "margin", "n", "verdict"}}
+	var totals []string
+	for _, v := range stats.Verdicts {
+		for _, r := range g.rows {
+			if r.Verdict != v {
+				continue
+			}
+			count[v]++
+			// Most benchmarks never allocate, and their rows of zeros would fill the table.
+			if v != stats.Within || stats.Median(r.base)+stats.Median(r.next) > 0 {
+				table.Add(r.cells(width > 0)...)
+			}
+		}
+		totals = append(totals, fmt.Sprint(count[v], " ", v))
+	}
+	lines := slices.Compact(slices.Sorted(slices.Values(g.unmatched)))
+	lines = append(lines, text.Plural(len(g.rows), "row")+": "+strings.Join(totals, ", "))
+	if hidden := len(g.rows) - len(table.Rows); hidden > 0 {
+		lines = append(lines, "not shown: "+text.Plural(hidden, "row")+" with 0 on both sides")
+	}
+	var failure error
+	verdict := "no regression beyond the margin"
+	switch {
+	case count[stats.Worse] > 0:
+		verdict, failure = "CHANGED FOR THE WORSE", ErrWorse
+	case g.missing:
+		verdict, failure = "INCONCLUSIVE", fmt.Errorf("%w: if benchmarks were removed on purpose, match them with REMOVED=regexp", ErrUndecided)
+	case count[stats.Undecided] > 0:
+		verdict, failure = "INCONCLUSIVE", fmt.Errorf("%w: take more samples (COUNT, LIMIT), or use a quieter machine", ErrUndecided)
+	}
+	report := table.Render(width) + "\n"
+	for _, line := range append(lines, "verdict: "+verdict) {
+		report += columns.Wrap("", line, width)
+	}
+	_, err := io.WriteString(out, report)
+	return errors.Join(failure, err)
+}
+
+// cells formats the row. With wrap, the name gets spaces at which the table can break it.
+func (r *row) cells(wrap bool) []string {
+	name := r.name
+	if wrap {
+		name = strings.ReplaceAll(name, "/", " ")
+	}
+	return []string{name + " " + r.unit, median(r.base), median(r.next), stats.Change(r.Ratio), r.Interval(),
+		fmt.Sprintf("%.4g%%", 100*r.metric.Margin), fmt.Sprint(min(len(r.base), len(r.next))), string(r.Verdict)}
+}
+
+// median formats the median as benchstat does. The latency of an overloaded broker is +Inf.
+func median(values []float64) string {
+	m := stats.Median(values)
+	if math.IsInf(m, 1) {
+		return "overloaded"
+	}
+	return benchunit.Scale(m, benchunit.Decimal)
+}
