@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -70,13 +71,27 @@ func produceResponse(topics, partitions int) *ProduceResponse {
 	return r
 }
 
+// reportCost reports allocations, and the process's CPU time until the returned function is called. Comparisons use
+// that time, because it excludes waiting for a core.
+func reportCost(b *testing.B) (stop func()) {
+	cpuTime := func() int64 {
+		var u syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+			b.Fatal(err)
+		}
+		return u.Utime.Nano() + u.Stime.Nano()
+	}
+	b.ReportAllocs()
+	begin := cpuTime()
+	return func() { b.ReportMetric(float64(cpuTime()-begin)/float64(b.N), "cpu-ns/op") }
+}
+
 var shapes = [][2]int{{1, 1}, {1, 100}, {10, 10}}
 
 // forShapes benchmarks an API for each combination of topic and partition counts in shapes.
 func forShapes(b *testing.B, api string, f func(b *testing.B, topics, partitions int)) {
 	for _, s := range shapes {
 		b.Run(fmt.Sprintf("api=%s/partitions=%dx%d", api, s[0], s[1]), func(b *testing.B) {
-			b.ReportAllocs()
 			f(b, s[0], s[1])
 		})
 	}
@@ -89,7 +104,7 @@ func BenchmarkProtocol_Decode(b *testing.B) {
 		frame := AppendRequestHeader(nil, RequestHeader{Key: KeyProduce, Version: 9, CorrelationID: 7,
 			ClientID: "producer-1", HasClientID: true})
 		var h RequestHeader
-		b.ReportAllocs()
+		defer reportCost(b)()
 		for b.Loop() {
 			if _, err := h.Decode(frame); err != nil {
 				b.Fatal(err)
@@ -118,6 +133,7 @@ func BenchmarkProtocol_Decode(b *testing.B) {
 
 func decode(b *testing.B, m interface{ Decode(int16, []byte) error }, version int16, body []byte) {
 	b.SetBytes(int64(len(body)))
+	defer reportCost(b)()
 	for b.Loop() {
 		if err := m.Decode(version, body); err != nil {
 			b.Fatal(err)
@@ -130,7 +146,8 @@ func decode(b *testing.B, m interface{ Decode(int16, []byte) error }, version in
 func BenchmarkProtocol_Encode(b *testing.B) {
 	forShapes(b, "ProduceResponse", func(b *testing.B, topics, partitions int) {
 		r := produceResponse(topics, partitions)
-		var dst []byte
+		dst := AppendResponseFrame(nil, 7, r, 11)
+		defer reportCost(b)()
 		for b.Loop() {
 			dst = AppendResponseFrame(dst[:0], 7, r, 11)
 		}
@@ -138,8 +155,8 @@ func BenchmarkProtocol_Encode(b *testing.B) {
 	})
 	forShapes(b, "FetchResponse", func(b *testing.B, topics, partitions int) {
 		r := fetchResponse(topics, partitions)
-		var dst []byte
-		var cuts []Cut
+		dst, cuts := AppendFetchFrame(nil, nil, 7, r, 12)
+		defer reportCost(b)()
 		for b.Loop() {
 			dst, cuts = AppendFetchFrame(dst[:0], cuts[:0], 7, r, 12)
 		}
@@ -152,8 +169,8 @@ func BenchmarkProtocol_Encode(b *testing.B) {
 			p := MetadataResponsePartition{ReplicaNodes: []int32{1, 2, 3}, IsrNodes: []int32{1, 2, 3}}
 			r.Topics = append(r.Topics, MetadataResponseTopic{Name: &name, Partitions: []MetadataResponsePartition{p, p, p}})
 		}
-		var dst []byte
-		b.ReportAllocs()
+		dst := Append(nil, r, 12)
+		defer reportCost(b)()
 		for b.Loop() {
 			dst = Append(dst[:0], r, 12)
 		}
@@ -165,28 +182,32 @@ func BenchmarkProtocol_Encode(b *testing.B) {
 // counts uncompressed bytes; packed/plain is the compression ratio.
 func BenchmarkProtocol_Compress(b *testing.B) {
 	for _, kib := range []int{16, 1024} {
-		plain := records(kib)
 		for _, name := range []string{"gzip", "snappy", "lz4", "zstd"} {
 			c := map[string]batch.Codec{"gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}[name]
-			packed, err := codec.Encode(nil, c, plain)
-			if err != nil {
-				b.Fatal(err)
-			}
-			run := func(op string, f func(out []byte) ([]byte, error)) {
+			run := func(op string, f func(out, plain, packed []byte) ([]byte, error)) {
 				b.Run(fmt.Sprintf("codec=%s/batch=%dKiB/%s", name, kib, op), func(b *testing.B) {
+					plain := records(kib)
+					packed, err := codec.Encode(nil, c, plain)
+					if err != nil {
+						b.Fatal(err)
+					}
 					b.SetBytes(int64(len(plain)))
-					b.ReportAllocs()
 					out := make([]byte, 0, 2*len(plain)+256<<10) // large enough for any codec
+					// The first call fills the codec's pools and faults in the buffer, which would dominate a short run.
+					if _, err := f(out, plain, packed); err != nil {
+						b.Fatal(err)
+					}
+					defer reportCost(b)()
 					for b.Loop() {
-						if _, err := f(out); err != nil {
+						if _, err := f(out, plain, packed); err != nil {
 							b.Fatal(err)
 						}
 					}
 					b.ReportMetric(float64(len(packed))/float64(len(plain)), "packed/plain")
 				})
 			}
-			run("compress", func(out []byte) ([]byte, error) { return codec.Encode(out, c, plain) })
-			run("decompress", func(out []byte) ([]byte, error) { return codec.Decode(out, c, packed, len(plain)) })
+			run("compress", func(out, plain, _ []byte) ([]byte, error) { return codec.Encode(out, c, plain) })
+			run("decompress", func(out, plain, packed []byte) ([]byte, error) { return codec.Decode(out, c, packed, len(plain)) })
 		}
 	}
 }
