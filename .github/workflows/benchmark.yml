@@ -1,6 +1,5 @@
 # A pull request against the latest release: both are built on the same machine and run in turn (A B A B), because two runs on two shared
-# machines differ by more than most changes do. It fails if a benchmark is worse both significantly and by more than the margin,
-# or if the runs were too noisy or too few to show that.
+# machines differ by more than most changes do. It fails unless every benchmark excludes a regression beyond the margin.
 name: benchmark
 on:
   pull_request:
@@ -20,6 +19,7 @@ concurrency:
 
 env:
   MARGIN: "0.10" # of a shared machine; on one of your own 0.05 will do
+  LIMIT: 30m # for repeating undecided benchmarks
 
 jobs:
   compare:
@@ -59,7 +59,7 @@ jobs:
           fi
       - name: Run the baseline
         if: steps.base.outputs.skip != 'true'
-        run: make -C ../base benchmark-baseline BASELINE="$GITHUB_WORKSPACE/bin/baseline"
+        run: make -C ../base benchmark-baseline COUNT=1 BASELINE="$GITHUB_WORKSPACE/bin/baseline"
       - name: Compare
         id: compare
         if: steps.base.outputs.skip != 'true'
@@ -78,7 +78,7 @@ jobs:
           {
             echo "## Benchmarks against \`$BASE\`: $OUTCOME"
             echo
-            echo "It fails if a benchmark is significantly worse and by more than $MARGIN, or if the comparison is inconclusive."
+            echo "It fails if a benchmark is worse by more than $MARGIN, or still undecided after $LIMIT of repeats."
             echo
             echo '```'
             tail -c 50000 compare.txt 2>/dev/null || echo 'nothing was compared'
@@ -103,6 +103,6 @@ jobs:
         with:
           name: benchmarks
           path: |
-            bin/compare
+            bin/compare/*.txt
             compare.txt
           if-no-files-found: ignore

@@ -43,7 +43,8 @@ type plan struct {
 	round         time.Duration
 	idleTime      time.Duration // of the memory load
 	count         int
-	bytes         int64 // per sustained load
+	limit         time.Duration // for repeating what the load release leaves undecided
+	bytes         int64         // per sustained load
 	loads         []string
 	baselineLoads []string
 	fill          bool
@@ -65,6 +66,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 30 times as long")
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle; 0 skips that measurement")
 	f.IntVar(&p.count, "count", 3, "rounds")
+	f.DurationVar(&p.limit, "limit", 30*time.Minute, "how long the load release repeats undecided rows after -count rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")

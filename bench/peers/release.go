@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
-	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // releaseLoad compares this build with -baseline over a grid of steady loads.
@@ -26,66 +25,61 @@ func gridLoad(mbps, partitions int) load {
 		shape: shape{producers: 12, partitions: partitions, records: 16, batches: 8}}
 }
 
-// gridMeasures are compared in each cell. A median ratio above the tolerance is a regression if all of at least three
-// rounds were worse.
+// gridMeasures are compared in each cell.
 var gridMeasures = []struct {
-	key, name string
-	scale     float64
-	tolerance float64
+	key, unit     string
+	scale, margin float64
 }{
-	{"e2e-p50", "p50 (ms)", 1e-3, 1.3},
-	{"e2e-p99w", "p99 (ms)", 1e-3, 2},
-	{"cores", "CPU (cores)", 1, 1.2},
+	{"e2e-p50", "p50-sec", 1e-6, 0.3},
+	{"e2e-p99w", "p99-sec", 1e-6, stats.TailMargin},
+	{"cores", "cores", 1, 0.2},
 }
 
-// release runs the grid, and returns an error that names the regressions.
+// release runs the grid, and fails unless it excludes a regression in every cell.
 func (s *suite) release(ctx context.Context, out io.Writer) error {
-	for round := range s.count {
-		for i, partitions := range gridPartitions {
-			s.announce(round, i, len(gridPartitions), fmt.Sprint(partitions, " partitions"))
-			row := []load{heavyLoad}
-			for _, mbps := range gridRates {
-				row = append(row, gridLoad(mbps, partitions))
-			}
-			for _, l := range row {
+	return s.compareGrid(out, func(side string, l load) (figures, error) { return s.measure(ctx, s.broker(side), l, s.bytes) })
+}
+
+// compareGrid repeats all loads of a partition count while one of its cells is undecided, so that every sample of a cell
+// follows the same loads.
+func (s *suite) compareGrid(out io.Writer, measure func(side string, l load) (figures, error)) error {
+	var names []string
+	rows := map[string][]load{}
+	for _, partitions := range gridPartitions {
+		name := fmt.Sprint(partitions, " partitions")
+		names, rows[name] = append(names, name), []load{heavyLoad}
+		for _, mbps := range gridRates {
+			rows[name] = append(rows[name], gridLoad(mbps, partitions))
+		}
+	}
+	gate := regression.Gate{Alpha: regression.DefaultAlpha}
+	err := gate.Run(names, s.count, s.limit, func(round int, names []string) error {
+		for _, name := range names {
+			s.progress("%s, round %d of at least %d", name, round+1, s.count)
+			for _, l := range rows[name] {
 				for _, side := range interleaved([]string{streambus, baseline}, round) {
-					got, err := s.measure(ctx, s.broker(side), l, s.bytes)
+					got, err := measure(side, l)
 					if err != nil {
 						return err
 					}
 					s.note(round, side, got)
 				}
 			}
-		}
-	}
-	return reportRelease(out, s.got)
-}
-
-func reportRelease(out io.Writer, all results) error {
-	var regressions []string
-	table := columns.Table{Header: []string{"load", "measure", "this build", "release", "ratio", "range", ""}, Right: []int{2, 3, 4}}
-	figure := func(v float64) string { return fmt.Sprintf("%.2f", v) }
-	for _, partitions := range gridPartitions {
-		for _, mbps := range gridRates {
-			name := gridLoad(mbps, partitions).name
-			for _, m := range gridMeasures {
-				ours, released := paired(all[streambus], all[baseline], m.key+"/"+name)
-				ratios, verdict := divided(ours, released), ""
-				switch {
-				case median(ratios) <= m.tolerance:
-				case slices.Min(ratios) > 1 && len(ratios) >= 3:
-					verdict = "REGRESSION"
-					regressions = append(regressions, fmt.Sprintf("%s at %s is %.2f times the release's", m.name, name, median(ratios)))
-				default:
-					verdict = "inconclusive"
+			for _, l := range rows[name][1:] {
+				for _, m := range gridMeasures {
+					ours, released := paired(s.got[streambus][round:], s.got[baseline][round:], m.key+"/"+l.name)
+					if len(ours) == 0 {
+						return fmt.Errorf("%s: %s was not measured", l.name, m.key)
+					}
+					gate.Add(name, fmt.Sprintf("at %d MB/s, %s", l.mbps, m.unit), stats.Metric{Margin: m.margin},
+						[]float64{m.scale * released[0]}, []float64{m.scale * ours[0]})
 				}
-				table.Add(name, m.name, figure(m.scale*median(ours)), figure(m.scale*median(released)), figure(median(ratios)),
-					figure(slices.Min(ratios))+" to "+figure(slices.Max(ratios)), verdict)
 			}
 		}
-	}
-	if _, err := io.WriteString(out, table.Render(columns.Of(out))); err != nil || len(regressions) == 0 {
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("this build is slower than the release:\n  %s", strings.Join(regressions, "\n  "))
+	return gate.Report(out)
 }

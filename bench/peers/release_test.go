@@ -1,38 +1,43 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"math"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/streambus/streambus/internal/regression"
 )
 
 func TestTheGridNamesRegressions(t *testing.T) {
 	for _, c := range []struct {
-		p50     []float64 // of one cell in each round; every other figure is 1
-		verdict string
+		p50   []float64 // of one cell, in a cycle over the rounds; every other figure is 1
+		limit time.Duration
+		want  error
 	}{
-		{[]float64{1.1, 1.2, 40}, ""},
-		{[]float64{0.9, 20, 20}, "inconclusive"},
-		{[]float64{20}, "inconclusive"},
-		{[]float64{1.1, 20, 20}, "REGRESSION"},
-		{[]float64{2, math.Inf(1), math.Inf(1)}, "REGRESSION"},
+		{[]float64{1.1, 1.2, 1.2, 40}, math.MaxInt64, nil},
+		{[]float64{0.9, 20, 20}, 0, regression.ErrUndecided},
+		{[]float64{0.9, 20, 20, 20}, math.MaxInt64, regression.ErrWorse},
+		{[]float64{2, math.Inf(1), math.Inf(1)}, math.MaxInt64, regression.ErrWorse},
 	} {
-		all, cell := results{}, gridLoad(100, 200)
-		for round, p50 := range c.p50 {
-			for _, partitions := range gridPartitions {
-				for _, mbps := range gridRates {
-					same := figures{"e2e-p50": 1, "e2e-p99w": 1, "cores": 1}.of(gridLoad(mbps, partitions))
-					all.add(round, streambus, same)
-					all.add(round, baseline, same)
-				}
-			}
-			all.add(round, streambus, figures{"e2e-p50": p50}.of(cell))
-		}
+		s := &suite{plan: &plan{count: 8, limit: c.limit}, errs: io.Discard, got: results{}}
 		var out strings.Builder
-		err := reportRelease(&out, all)
-		named := err != nil && strings.Contains(err.Error(), "p50 (ms) at "+cell.name)
-		if named != (c.verdict == "REGRESSION") || (err != nil) != named || !strings.Contains(out.String(), c.verdict) {
-			t.Errorf("%v: want %q, got %v and\n%s", c.p50, c.verdict, err, &out)
+		runs := map[string]int{}
+		err := s.compareGrid(&out, func(side string, l load) (figures, error) {
+			got := figures{"e2e-p50": 1, "e2e-p99w": 1, "cores": 1}
+			if side == streambus {
+				if l.name == gridLoad(100, 200).name {
+					got["e2e-p50"] = c.p50[runs[l.name]%len(c.p50)]
+				}
+				runs[l.name]++
+			}
+			return got.of(l), nil
+		})
+		first := strings.Contains(strings.Split(out.String(), "\n")[1], "200 partitions at 100 MB/s, p50")
+		if others := runs[gridLoad(100, 16).name]; !errors.Is(err, c.want) || first != (err != nil) || others != 8 {
+			t.Errorf("%v: want %v, got %v, %d rounds of a decided cell, and\n%s", c.p50, c.want, err, others, &out)
 		}
 	}
 }

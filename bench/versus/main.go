@@ -1,47 +1,35 @@
-// Versus compares two source trees by interleaving a short selection of benchmarks (A B A B), so that background noise
-// affects both equally. It builds the broker and the benchmarks first, and keeps the older build as the baseline.
+// Versus compares this source tree with a baseline, and fails unless it can exclude a regression.
 //
 //	go run ./bench/versus -keep bin/baseline           build this tree there, run it and save the results
-//	go run ./bench/versus -base bin/baseline -out DIR  interleave that build with this tree: DIR/base.txt, DIR/new.txt
+//	go run ./bench/versus -base bin/baseline -out DIR  compare that build with this tree: DIR/base.txt, DIR/new.txt
 //
-// Each result line is one round, so benchstat and `benchreport compare` get one sample per round.
+// The two builds run each benchmark back to back, so that background noise affects both samples of a pair. Package
+// regression decides which benchmarks to repeat.
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/internal/text"
 )
-
-// suite lists the benchmarks of one pass, about half a minute on two cores, as go test -bench patterns.
-var suite = []struct{ program, bench, benchtime string }{
-	{"wire", "^BenchmarkProtocol_", "20ms"},
-	{"engine", "^BenchmarkStorage_Write$/^durability=fsync$/^record=1KiB$/^writers=64x1$/^partitions=1$", "1x"},
-	{"engine", "^BenchmarkStorage_Read$/^hot$/^batch=16KiB$", "1x"},
-	{"bench", "^BenchmarkProducer_Throughput$/^client=franz-go$/^durability=fsync$/^record=100B$|" +
-		"^BenchmarkProducer_Send$/^durability=fsync$/^record=1KiB$|" +
-		"^BenchmarkConsumer_Throughput$/^durability=fsync$/^batch=16KiB$/^partitions=1$|" +
-		"^BenchmarkE2E_Latency$/^durability=fsync$/^record=100B$/^rate=10000$|" +
-		"^BenchmarkConcurrent_Producers$/^durability=fsync$/^producers=8$", "1x"},
-}
-
-const resultsFile = "results.txt"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stderr); err != nil {
+	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
 		if !errors.Is(err, flag.ErrHelp) {
 			fmt.Fprintln(os.Stderr, "versus:", err)
 		}
@@ -50,155 +38,115 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string, errs io.Writer) error {
+// options is the parsed command line.
+type options struct {
+	bench, only, tags string
+	count             int
+	round, limit      time.Duration
+	margin            float64
+	removed           *regexp.Regexp
+	errs              io.Writer
+}
+
+func run(ctx context.Context, args []string, out, errs io.Writer) error {
+	o := &options{errs: errs}
 	f := flag.NewFlagSet("versus", flag.ContinueOnError)
 	f.SetOutput(errs)
 	keep := f.String("keep", "", "build this tree's programs into this directory, run them and save the results there")
-	base := f.String("base", "", "directory of a baseline to interleave with this tree")
-	out := f.String("out", "", "with -base: output directory for base.txt and new.txt")
-	count := f.Int("count", 8, "passes per side; fewer than 7 cannot detect a change")
-	round := f.Duration("round", 300*time.Millisecond, "duration of each side's measurement in a round")
-	only := f.String("only", "", "run only the entries of this program: wire, engine or bench")
-	tags := f.String("tags", "iouring", "build tags")
+	base := f.String("base", "", "directory of a baseline to compare this tree with")
+	dir := f.String("out", "", "with -base: directory for this tree's programs, base.txt and new.txt")
+	f.IntVar(&o.count, "count", 8, "rounds of every benchmark; a verdict needs at least 8")
+	f.DurationVar(&o.limit, "limit", 10*time.Minute, "how long to repeat undecided benchmarks after -count rounds")
+	f.DurationVar(&o.round, "round", 300*time.Millisecond, "-benchtime of a sample; protocol benchmarks take a 30th of it")
+	f.Float64Var(&o.margin, "margin", 0.05, "tolerated regression, as a fraction")
+	f.StringVar(&o.bench, "bench", "", "benchmarks to run, as for go test; default: a selection from each package")
+	f.StringVar(&o.only, "only", "", "build and run only this package: wire, engine or bench")
+	f.StringVar(&o.tags, "tags", "iouring", "build tags")
+	f.Func("removed", "benchmarks that this tree lacks on purpose", func(pattern string) (err error) {
+		o.removed, err = regexp.Compile(pattern)
+		return err
+	})
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if (*keep == "") == (*base == "") || *base != "" && *out == "" || *count < 1 {
-		return errors.New("want -keep DIR, or -base DIR with -out DIR, and a positive -count")
+	if (*keep == "") == (*base == "") || (*base != "" && *dir == "") || o.count < 1 || o.margin < 0 {
+		return errors.New("want -keep DIR, or -base DIR with -out DIR, a positive -count and a -margin of 0 or more")
 	}
-	r := runner{round: *round, only: *only, errs: errs}
 	if *keep != "" {
-		if err := build(ctx, *keep, *tags, errs); err != nil {
+		if err := o.build(ctx, *keep); err != nil {
 			return err
 		}
-		return r.alternate(ctx, *count, []string{*keep}, []string{filepath.Join(*keep, resultsFile)})
+		return o.record(ctx, *keep)
 	}
-	if _, err := os.Stat(filepath.Join(*base, "bench.test")); err != nil {
+	if _, err := os.Stat(filepath.Join(*base, commitFile)); err != nil {
 		return fmt.Errorf("no baseline: %w (run make benchmark-baseline on the commit to compare with)", err)
 	}
-	programs, err := os.MkdirTemp("", "streambus-versus-")
+	if _, err := os.Stat(filepath.Join(*base, brokerFile)); err == nil {
+		fmt.Fprintln(out, "Only the protocol benchmarks are compared: this baseline's others count rounds, not records.\n"+
+			"make benchmark-release compares the brokers.")
+		o.only = "wire"
+	}
+	programs := filepath.Join(*dir, "programs")
+	if err := o.build(ctx, programs); err != nil {
+		return err
+	}
+	return o.compare(ctx, *base, programs, *dir, out)
+}
+
+// record saves the results of the programs in dir beside them.
+func (o *options) record(ctx context.Context, dir string) error {
+	s, err := o.open(ctx, dir)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(programs) }()
-	if err := build(ctx, programs, *tags, errs); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(*out, 0o755); err != nil {
-		return err
-	}
-	return r.alternate(ctx, *count, []string{*base, programs}, []string{filepath.Join(*out, "base.txt"), filepath.Join(*out, "new.txt")})
-}
-
-// build builds this tree's broker and the benchmarks of three packages into dir.
-func build(ctx context.Context, dir, tags string, errs io.Writer) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	options := []string{"-tags", tags, "-ldflags=-checklinkname=0"}
-	commands := [][]string{append(append([]string{"build"}, options...), "-o", filepath.Join(dir, "streambus"), "./broker/cmd/streambus")}
-	for _, pkg := range []string{"wire", "engine", "bench"} {
-		commands = append(commands, append(append([]string{"test", "-c"}, options...), "-o", filepath.Join(dir, pkg+".test"), "./"+pkg))
-	}
-	for _, args := range commands {
-		fmt.Fprintln(errs, "building", args[len(args)-1])
-		cmd := exec.CommandContext(ctx, "go", args...)
-		cmd.Stderr = errs
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("go %s: %w", args[0], err)
-		}
-	}
-	commit, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty", "--abbrev=12").Output()
-	if err != nil {
-		commit = []byte("unknown")
-	}
-	return os.WriteFile(filepath.Join(dir, "commit"), bytes.TrimSpace(commit), 0o644)
-}
-
-type runner struct {
-	round time.Duration
-	only  string
-	errs  io.Writer
-}
-
-// alternate runs interleaved passes of the programs in dirs, and overwrites files with their output.
-func (r *runner) alternate(ctx context.Context, count int, dirs, files []string) error {
-	outs := make([]*os.File, len(dirs))
-	for i, name := range files {
-		f, err := os.Create(name)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = f.Close() }() // on success it is closed and checked below
-		commit, err := os.ReadFile(filepath.Join(dirs[i], "commit"))
-		if err != nil {
-			return err
-		}
-		if _, err := fmt.Fprintf(f, "# commit: %s\n# date: %s\n", commit, time.Now().UTC().Format(time.RFC3339)); err != nil {
-			return err
-		}
-		outs[i] = f
-	}
-	for pass := range count {
-		for side := range dirs {
-			i := (side + pass) % len(dirs) // alternate which side goes first
-			filled, err := r.fill()
-			if err != nil {
+	for round := range o.count {
+		fmt.Fprintf(o.errs, "round %d of %d\n", round+1, o.count)
+		for _, name := range slices.Sorted(maps.Keys(s.found)) {
+			if _, err := s.sample(ctx, name, o.round); err != nil {
 				return err
 			}
-			fmt.Fprintf(r.errs, "pass %d of %d: %s (filled %.1f GiB of page cache)\n", pass+1, count, dirs[i], float64(filled)/(1<<30))
-			if err := r.pass(ctx, dirs[i], outs[i]); err != nil {
-				return fmt.Errorf("%s: %w", dirs[i], err)
+		}
+	}
+	return o.save(s, filepath.Join(dir, "results.txt"))
+}
+
+// compare runs the programs of two directories in pairs, saves their results in dir and prints the verdict.
+func (o *options) compare(ctx context.Context, base, next, dir string, out io.Writer) (err error) {
+	var sides [2]*side
+	for i, programs := range []string{base, next} {
+		sides[i], err = o.open(ctx, programs)
+		if err != nil {
+			return err
+		}
+	}
+	gate := regression.Gate{Alpha: regression.DefaultAlpha, Removed: o.removed}
+	var announced time.Time
+	err = gate.Run(gate.Match(sides[0].found, sides[1].found), o.count, o.limit, func(round int, names []string) (err error) {
+		if time.Since(announced) > 5*time.Second {
+			announced = time.Now()
+			fmt.Fprintf(o.errs, "round %d: %s to decide\n", round+1, text.Plural(len(names), "benchmark"))
+		}
+		for _, name := range names {
+			var pair [2]regression.Samples
+			// The sides take turns at going first, because the second one finds warmer caches.
+			for _, i := range []int{round % 2, 1 - round%2} {
+				pair[i], err = sides[i].sample(ctx, name, o.round)
+				if err != nil {
+					return err
+				}
 			}
+			gate.AddBenchmarks(pair[0], pair[1], o.margin)
 		}
-	}
-	var err error
-	for i, f := range outs {
-		err = errors.Join(err, f.Close())
-		fmt.Fprintln(r.errs, "written:", files[i])
-	}
-	return err
-}
-
-// fill fills the page cache from this long-lived process. Otherwise each benchmark process would refill it and release
-// it on exit.
-func (r *runner) fill() (int64, error) {
-	if r.only == "wire" {
-		return 0, nil // writes no files
-	}
-	return bare.FillCache(os.TempDir(), bare.LeaveFree)
-}
-
-// pass runs the suite once.
-func (r *runner) pass(ctx context.Context, dir string, out io.Writer) error {
-	dir, err := filepath.Abs(dir)
+		return nil
+	})
+	err = errors.Join(err, o.save(sides[0], filepath.Join(dir, "base.txt")), o.save(sides[1], filepath.Join(dir, "new.txt")))
 	if err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp("", "streambus-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(tmp) }()
-	for _, s := range suite {
-		if r.only != "" && r.only != s.program {
-			continue
-		}
-		args := []string{"-test.run", "^$", "-test.bench", s.bench, "-test.benchtime", s.benchtime, "-test.timeout", "5m"}
-		switch s.program {
-		case "bench":
-			args = append(args, "-program", filepath.Join(dir, "streambus"), "-round", r.round.String())
-		case "engine":
-			args = append(args, "-storage.round", r.round.String())
-		}
-		cmd := exec.CommandContext(ctx, filepath.Join(dir, s.program+".test"), args...)
-		cmd.Dir, cmd.Env = tmp, append(os.Environ(), "TMPDIR="+tmp)
-		cmd.Stdout, cmd.Stderr = out, r.errs
-		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-		cmd.WaitDelay = 10 * time.Second
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("%s %s: %w", s.program, s.bench, err)
-		}
-	}
-	return nil
+	return gate.Report(out)
+}
+
+func (o *options) save(s *side, file string) error {
+	fmt.Fprintln(o.errs, "writing", file)
+	return os.WriteFile(file, s.results, 0o644)
 }

@@ -3,24 +3,24 @@
 package main
 
 import (
-	"bytes"
-	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/streambus/streambus/internal/regression"
 )
 
-// fake returns a directory of programs that only print their name.
-func fake(t *testing.T, name string) string {
+// fake returns a directory whose benchmark takes ns, and appends name to root/order.
+func fake(t *testing.T, root, name string, ns int) string {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	script := "#!/bin/sh\necho " + name + " >>" + filepath.Join(filepath.Dir(dir), "../order") + "\necho Benchmark" + name + " 1 5 ns/op\n"
-	for file, text := range map[string]string{"wire.test": script, "commit": name} {
+	dir := t.TempDir()
+	script := fmt.Sprintf("#!/bin/sh\n[ $4 = None ] && exit\nprintf %s >>%s/order\necho BenchmarkX/y=1-2 1 %d ns/op\n", name, root, ns)
+	for file, text := range map[string]string{"wire.test": script, commitFile: name} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -28,23 +28,29 @@ func fake(t *testing.T, name string) string {
 	return dir
 }
 
-func TestSidesAlternateAndNeitherIsAlwaysFirst(t *testing.T) {
-	a, b := fake(t, "A"), fake(t, "B")
-	order := filepath.Join(filepath.Dir(a), "../order")
-	out := t.TempDir()
-	files := []string{filepath.Join(out, "base.txt"), filepath.Join(out, "new.txt")}
-	r := runner{round: time.Millisecond, only: "wire", errs: &bytes.Buffer{}}
-	if err := r.alternate(context.Background(), 3, []string{a, b}, files); err != nil {
-		t.Fatal(err)
-	}
-	got, err := os.ReadFile(order)
-	if want := "A B B A A B"; err != nil || strings.Join(strings.Fields(string(got)), " ") != want {
-		t.Errorf("ran %q, want %s: %v", got, want, err)
-	}
-	for i, name := range []string{"A", "B"} {
-		text, err := os.ReadFile(files[i])
-		if err != nil || strings.Count(string(text), "Benchmark"+name) != 3 || !strings.HasPrefix(string(text), "# commit: "+name+"\n") {
-			t.Errorf("%s holds %q: %v", files[i], text, err)
+func TestSidesAlternateUntilTheVerdict(t *testing.T) {
+	for ns, want := range map[int]error{100: nil, 110: regression.ErrWorse} {
+		out := t.TempDir()
+		o := options{count: 1, limit: math.MaxInt64, margin: .05, only: "wire", errs: io.Discard}
+		if err := o.compare(t.Context(), fake(t, out, "A", 100), fake(t, out, "B", ns), out, io.Discard); !errors.Is(err, want) {
+			t.Fatalf("%d ns: %v, want %v", ns, err, want)
 		}
+		got, err := os.ReadFile(filepath.Join(out, "order"))
+		if want := "AB" + strings.Repeat("ABBA", 4); err != nil || string(got) != want {
+			t.Errorf("ran %s, want %s: %v", got, want, err)
+		}
+		for file, name := range map[string]string{"base.txt": "A", "new.txt": "B"} {
+			text, err := os.ReadFile(filepath.Join(out, file))
+			if err != nil || strings.Count(string(text), "BenchmarkX") != 8 || !strings.HasPrefix(string(text), "# commit: "+name+"\n") {
+				t.Errorf("%s holds %q: %v", file, text, err)
+			}
+		}
+	}
+}
+
+func TestAnEmptySelectionFails(t *testing.T) {
+	o := options{count: 1, bench: "None", only: "wire", errs: io.Discard}
+	if err := o.record(t.Context(), fake(t, t.TempDir(), "A", 1)); err == nil || !strings.Contains(err.Error(), `matches "None"`) {
+		t.Error(err)
 	}
 }

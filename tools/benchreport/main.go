@@ -4,7 +4,7 @@
 //	benchreport summary FILE…                 the main figures and the targets, for a terminal
 //	benchreport plan -count N BASE            warns if N rounds cannot make a comparison conclusive
 //	benchreport docs                          docs/reference/benchmarks.md, from bench/results
-//	benchreport compare -margin 0.05 BASE NEW significant changes, and the smallest detectable ones
+//	benchreport compare -margin 0.05 BASE NEW the interval and the verdict of each change
 //
 // It does not run benchmarks; bench/record and bench/versus do. benchstat reads the same files.
 package main
@@ -19,6 +19,7 @@ import (
 	"regexp"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/regression"
 )
 
 const help = `benchreport turns results in the Go benchmark format into tables, plots and comparisons.
@@ -33,16 +34,16 @@ Usage:
       Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
       Write the manual's benchmarks.md and the README's chart. Default: -results bench/results -o docs/reference.
-  benchreport compare [-margin 0.05] [-alpha 0.05] [-detect 0.5] [-removed REGEXP] BASE NEW
+  benchreport compare [-margin 0.05] [-alpha 0.05] [-removed REGEXP] BASE NEW
       Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
-      -alpha is the probability of any false positive over all comparisons. The samples must be good enough to
-      detect a regression of the size -detect. -removed matches the benchmarks that NEW lacks on purpose.
+      Each row gets a confidence interval at the level 1-alpha, and is worse, undecided, better or within the margin.
+      -removed matches the benchmarks that NEW lacks on purpose.
 
 Exit code:
   0  success; no regression
-  1  compare found a significant regression beyond the margin
+  1  compare found a regression beyond the margin
   2  usage error, or an unreadable file
-  3  compare is inconclusive: it could have missed a regression
+  3  compare is inconclusive: a row is undecided or missing
 `
 
 func main() {
@@ -52,9 +53,9 @@ func main() {
 	}
 	fmt.Fprintln(os.Stderr, "benchreport:", err)
 	switch {
-	case errors.Is(err, errRegression):
+	case errors.Is(err, regression.ErrWorse):
 		os.Exit(1)
-	case errors.Is(err, errInconclusive):
+	case errors.Is(err, regression.ErrUndecided):
 		os.Exit(3)
 	}
 	os.Exit(2)
@@ -102,7 +103,7 @@ func run(args []string, out, errs io.Writer) error {
 		if f.NArg() != 1 || *alpha <= 0 || *alpha >= 1 {
 			return errors.New("plan: want one file, and an -alpha between 0 and 1")
 		}
-		return warnIfBlind(f.Arg(0), *count, *alpha, out)
+		return warnIfTooFew(f.Arg(0), *count, *alpha, out)
 	case "docs":
 		results := f.String("results", "bench/results", "directory of results")
 		dir := f.String("o", "docs/reference", "output directory for benchmarks.md")
@@ -111,21 +112,27 @@ func run(args []string, out, errs io.Writer) error {
 		}
 		return writeDocs(*results, *dir, errs)
 	case "compare":
-		var g gate
-		f.Float64Var(&g.margin, "margin", 0.05, "tolerated change, as a fraction")
-		f.Float64Var(&g.alpha, "alpha", 0.05, "probability of any false positive over all comparisons")
-		f.Float64Var(&g.detect, "detect", 0.5, "regression that must be detectable, as a fraction")
+		var g regression.Gate
+		margin := f.Float64("margin", 0.05, "tolerated change, as a fraction")
+		f.Float64Var(&g.Alpha, "alpha", regression.DefaultAlpha, "probability of a wrong verdict")
+		f.Func("detect", "has no effect", func(string) error {
+			_, err := fmt.Fprintln(errs, "benchreport: -detect has no effect: each row must exclude a regression beyond -margin")
+			return err
+		})
 		f.Func("removed", "benchmarks that NEW lacks on purpose", func(pattern string) (err error) {
-			g.removed, err = regexp.Compile(pattern)
+			g.Removed, err = regexp.Compile(pattern)
 			return err
 		})
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		if f.NArg() != 2 || g.margin < 0 || g.alpha <= 0 || g.alpha >= 1 || g.detect <= 0 {
-			return errors.New("compare: want two files, BASE and NEW, a -margin of 0 or more, an -alpha between 0 and 1 and a positive -detect")
+		if f.NArg() != 2 || *margin < 0 || g.Alpha <= 0 || g.Alpha >= 1 {
+			return errors.New("compare: want two files, BASE and NEW, a -margin of 0 or more, and an -alpha between 0 and 1")
 		}
-		return compareFiles(f.Arg(0), f.Arg(1), g, out)
+		if err := addFiles(&g, f.Arg(0), f.Arg(1), *margin); err != nil {
+			return err
+		}
+		return g.Report(out)
 	}
 	return fmt.Errorf("unknown command %q: want report, summary, docs, plan or compare (see --help)", args[0])
 }

@@ -171,3 +171,10 @@ func (d *doc) stretchGoals(stretch []targetCheck) {
 }
 
 const stretchNote = "They go beyond the specification. Kafka has its defaults, and does not flush. " + ratioNote
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
