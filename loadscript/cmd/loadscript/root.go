@@ -37,12 +37,8 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 			strings.Join(args, " "))
 		return plan.ExitConfig
 	}
-	namesScenario := func(arg string) bool { return arg == "--scenario" || strings.HasPrefix(arg, "--scenario=") }
-	if slices.ContainsFunc(args, namesScenario) && strings.HasPrefix(args[0], "-") {
-		args = append([]string{"run"}, args...)
-	}
 	root := newRoot(stdout, stderr)
-	root.SetArgs(args)
+	root.SetArgs(impliedRun(root, args))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	err := root.ExecuteContext(ctx)
@@ -65,6 +61,25 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 		}
 		return plan.ExitConfig
 	}
+}
+
+// impliedRun adds the command run to flags that name a load or a cluster. With only a cluster, the load is plainScript's
+// default, on that script's own topic.
+func impliedRun(root *cobra.Command, args []string) []string {
+	has := func(flag string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return arg == flag || strings.HasPrefix(arg, flag+"=") })
+	}
+	// Flags may precede a command. Execute reports any error of Find.
+	if cmd, _, _ := root.Find(args); cmd != root || len(args) == 0 || !strings.HasPrefix(args[0], "-") {
+		return args
+	}
+	switch {
+	case has("--scenario") || has("--import-omb") || slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".star") }):
+		return append([]string{"run"}, args...)
+	case has("--brokers") || has("--bootstrap-server"):
+		return append([]string{"run", plainScript}, args...)
+	}
+	return args
 }
 
 // unknownCommandHint turns `loadscript chek` into `loadscript check`.
@@ -94,7 +109,8 @@ A load test is a Starlark script. The shortest one:
 A script is evaluated into a plan before the run starts, so you can check it and preview its load without sending
 anything.`
 
-const rootExample = `  loadscript run scripts/smoke.star         # against an embedded broker
+const rootExample = `  loadscript --brokers host:9092            # a 30 s load on its own topic
+  loadscript run scripts/smoke.star         # against an embedded broker
   loadscript run scripts/spike.star --brokers host:9092 --rate 5k/s
   loadscript run scripts/spike.star --help  # list the script's parameters
   loadscript plan scripts/spike.star        # preview the load
