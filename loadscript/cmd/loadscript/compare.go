@@ -15,14 +15,15 @@ import (
 const compareLong = `Compares runs statistically. Each argument is a results directory, a directory of them (as written by run --repeat),
 or a quoted glob pattern. The first argument is the baseline.
 
-Each run is one sample, because the records within a run are not independent. Medians have 95 % confidence intervals
-from six runs on. Differences are tested with the Mann-Whitney U test, with Holm's correction over all metrics. For a
-difference that is not significant ("noise"), the smallest detectable change is shown. Ten interleaved runs per side are
-recommended; run --ab does that.
+Each run is one sample, because the records within a run are not independent. Each metric gets a 95 % confidence interval
+of its change. It is "worse" or "better" if the whole interval is beyond the margin, "within margin" if the interval
+excludes such a regression, and otherwise "undecided". Ten interleaved runs per side are recommended; run --ab does that.
+Choose the number beforehand: adding runs until the result changes invalidates the intervals.
 
---gate exits with 0 only on evidence that nothing regressed. It exits with 99 on a significant regression beyond the
-margin, or if a candidate fails more of its runs than the baseline, and with 96 if a candidate violated an invariant.
-It exits with 95 if a run is invalid or unfinished, or if the runs are too few or too noisy to show a regression.`
+--gate exits with 0 only on evidence that nothing regressed. It exits with 99 if a metric is worse, or if a candidate
+fails more of its runs than the baseline, and with 96 if a candidate violated an invariant. It exits with 95 if a run is
+invalid or unfinished, or if a metric is undecided. Rare events decide p99, p99.9, the error rate and the recovery time,
+so these may stay undecided if they have not risen significantly and cannot have doubled.`
 
 func newCompare(stdout io.Writer) *cobra.Command {
 	var asJSON, gate bool
@@ -68,7 +69,7 @@ func newCompare(stdout io.Writer) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().StringVar(&page, "html", "", "write an HTML comparison to this `file`")
-	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "report changes below this `percent` as slight")
+	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "tolerate a regression of up to this `percent`")
 	cmd.Flags().BoolVar(&gate, "gate", false, "fail on a regression beyond the margin, or if the runs could not have shown one")
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 // Comparison holds the results of comparing the first group with each other group.
 type Comparison struct {
 	Alpha  float64     `json:"alpha"`
-	Margin float64     `json:"margin"` // changes smaller than this fraction are called slight
+	Margin float64     `json:"margin"` // the tolerated regression, as a fraction
 	Groups []GroupInfo `json:"groups"`
 	Pairs  []Pair      `json:"pairs"`
 }
@@ -36,7 +36,8 @@ type Pair struct {
 	Warnings    []string `json:"warnings,omitempty"`
 }
 
-// Outcome is the result of comparing one metric.
+// Outcome says whether a metric could be tested, and whether it differs significantly. It does not say whether a
+// regression is excluded, so the reports and the gate use Row.Verdict.
 type Outcome string
 
 // The outcomes. A slight change is significant but within the margin.
@@ -54,22 +55,27 @@ const (
 
 // Row is one metric of one scenario.
 type Row struct {
-	Scenario   string   `json:"scenario"`
-	Metric     string   `json:"metric"`
-	Higher     bool     `json:"higher_is_better"`
-	A          Summary  `json:"a"`
-	B          Summary  `json:"b"`
-	Effect     *float64 `json:"effect"`     // change of the median as a fraction of A's; null if that is 0
-	P          *float64 `json:"p"`          // null where nothing was tested
-	Holm       *float64 `json:"p_holm"`     // Holm-corrected over the pair's rows
-	Detectable *float64 `json:"detectable"` // C2: smallest detectable change, as a fraction; null: none or unknown
-	Spread     *float64 `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
-	Outcome    Outcome  `json:"outcome"`
+	Scenario   string        `json:"scenario"`
+	Metric     string        `json:"metric"`
+	Higher     bool          `json:"higher_is_better"`
+	A          Summary       `json:"a"`
+	B          Summary       `json:"b"`
+	Effect     *float64      `json:"effect"`     // change of the median as a fraction of A's; null if that is 0
+	P          *float64      `json:"p"`          // null where nothing was tested
+	Holm       *float64      `json:"p_holm"`     // Holm-corrected over the pair's rows
+	Detectable *float64      `json:"detectable"` // smallest detectable change, as a fraction; null: none or unknown
+	Spread     *float64      `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
+	Outcome    Outcome       `json:"outcome"`
+	Verdict    stats.Verdict `json:"verdict"`
+	Ratio      *float64      `json:"ratio"`    // of B to A; null if it is infinite or was not estimated
+	RatioLo    *float64      `json:"ratio_lo"` // its 95 % confidence interval, likewise
+	RatioHi    *float64      `json:"ratio_hi"`
+	result     stats.Result
 	show       func(float64) string
 	tail       bool
 }
 
-// DefaultMargin is the fraction below which a significant change is called slight.
+// DefaultMargin is the tolerated regression, as a fraction.
 const DefaultMargin = 0.05
 
 // Compare compares the first group with each other group. margin is a fraction.
@@ -187,6 +193,7 @@ func testRows(rows []Row, margin float64) {
 	for i := range rows {
 		r := &rows[i]
 		x, y := r.A.Values, r.B.Values
+		r.Verdict, r.result = stats.Undecided, stats.Result{Hi: math.Inf(1)}
 		switch {
 		case r.Outcome != "":
 		case len(x) < 2 || len(y) < 2: // C1
@@ -202,16 +209,19 @@ func testRows(rows []Row, margin float64) {
 	for i, h := range stats.Holm(spread) {
 		tested[i].Spread = &h
 	}
+	test := stats.Test{Alpha: alpha, Metrics: max(1, len(tested))}
+	for i := range rows {
+		if r := &rows[i]; r.P != nil || r.Outcome == Same {
+			r.result = test.Compare(stats.Metric{Higher: r.Higher, Margin: margin}, r.A.Values, r.B.Values)
+			r.Verdict, r.Ratio, r.RatioLo, r.RatioHi = r.result.Verdict, finite(r.result.Ratio), finite(r.result.Lo), finite(r.result.Hi)
+		}
+	}
 	for i, h := range stats.Holm(p) {
 		r := tested[i]
-		r.Holm = &h
-		// Use the level of Holm's first step, at which a change is detected regardless of the other rows.
-		seen := detectable(r.A.Values, r.B.Values, alpha/float64(len(tested)))
-		if !math.IsInf(seen, 0) && !math.IsNaN(seen) {
-			r.Detectable = &seen
-		}
-		r.Outcome = outcome(r, h, margin)
-		if r.Outcome == Noise && criticalU(len(r.A.Values), len(r.B.Values), alpha/float64(len(tested))) < 0 {
+		r.Holm, r.Outcome = &h, outcome(r, h, margin)
+		if test.Enough(r.A.N, r.B.N) {
+			r.Detectable = detectable(r.result, len(tested))
+		} else if r.Outcome == Noise {
 			r.Outcome = TooFew
 		}
 	}
@@ -233,11 +243,11 @@ func outcome(r *Row, p, margin float64) Outcome {
 	return Worse
 }
 
-// Regressed returns the rows that are significantly worse by more than the margin.
+// Regressed returns the rows that are worse by more than the margin.
 func (c *Comparison) Regressed() (rows []Row) {
 	for _, p := range c.Pairs {
 		for _, r := range p.Rows {
-			if r.Outcome == Worse {
+			if r.Verdict == stats.Worse {
 				rows = append(rows, r)
 			}
 		}

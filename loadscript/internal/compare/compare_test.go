@@ -84,7 +84,7 @@ func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
 		t.Errorf("p99: %s, %v, p=%v", r.Outcome, *r.Effect, *r.Holm)
 	}
 	r := rowOf(t, c, "produce.latency.p50")
-	if r.Outcome != Noise || r.Detectable == nil || *r.Detectable < .03 || *r.Detectable > .12 { // C2
+	if r.Verdict != stats.Within || r.Outcome != Noise || r.Detectable == nil || *r.Detectable < .03 || *r.Detectable > .12 {
 		t.Errorf("p50: %+v", r)
 	}
 	if r := rowOf(t, c, "produce.rate"); r.Outcome != Same {
@@ -103,40 +103,10 @@ func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
 	}
 }
 
-// Holm's correction keeps the false positive rate of comparisons between equal sides at 5 %.
-func TestNoChangeIsRarelySeen(t *testing.T) {
-	const n = 200
-	found := 0
-	for seed := range uint64(n) {
-		rnd := rand.New(rand.NewPCG(seed, 5))
-		rows := make([]Row, 6)
-		for i := range rows {
-			for range 8 {
-				rows[i].A.Values = append(rows[i].A.Values, rnd.NormFloat64())
-				rows[i].B.Values = append(rows[i].B.Values, rnd.NormFloat64())
-			}
-			rows[i].A, rows[i].B = Summarize(rows[i].A.Values), Summarize(rows[i].B.Values)
-		}
-		var p []float64
-		for i := range rows {
-			p = append(p, stats.UTest(rows[i].A.Values, rows[i].B.Values))
-		}
-		for _, h := range stats.Holm(p) {
-			if h <= alpha {
-				found++
-				break
-			}
-		}
-	}
-	if found > n*alpha*2 {
-		t.Errorf("%d of %d comparisons of the same with the same found a difference", found, n)
-	}
-}
-
 func TestOneRunAllowsNoInference(t *testing.T) { // C1
 	c := Compare(groups(1, .03, 3, 1), DefaultMargin)
 	for _, r := range c.Pairs[0].Rows {
-		if r.Outcome != NoInference || r.P != nil {
+		if r.Verdict != stats.Undecided || r.Outcome != NoInference || r.P != nil {
 			t.Errorf("%s: %s", r.Metric, r.Outcome)
 		}
 	}

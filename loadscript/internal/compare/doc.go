@@ -5,13 +5,13 @@
 //	out/cand/1 … out/cand/10  --> Group B ---> Compare --> Comparison --> WriteText, WriteJSON, WritePage
 //
 // Each run is one sample, because the records within a run are not independent. Medians have confidence intervals from
-// order statistics. Groups are compared with the Mann-Whitney U test, and the p-values of all metrics of a pair are
-// corrected together by Holm's method. A Kolmogorov-Smirnov test additionally detects differences in distribution.
+// order statistics. [stats.Test] gives each metric an interval of its ratio and a verdict, as in the benchmark tools. A
+// Kolmogorov-Smirnov test additionally detects differences in distribution. The JSON output also has the p-values of the
+// Mann-Whitney U test, with Holm's correction.
 //
 // Invariants:
 //
 //	C1  With one run on either side, numbers are shown but nothing is inferred.
-//	C2  Every "~" states the smallest change that the comparison could have detected.
+//	C2  A metric whose interval does not exclude a regression beyond the margin is never called unchanged.
 //	C3  A percentile that had too few samples in any run is not compared.
-//	C4  The same input gives the same output: simulations have a fixed seed.
 package compare

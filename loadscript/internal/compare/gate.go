@@ -3,16 +3,16 @@ package compare
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Gate decides whether the candidates may replace the baseline, groups[0]. c must be the comparison of the groups. It
-// returns plan.ExitPass only if nothing regressed, the runs are sound, and a regression would have been detected.
+// returns plan.ExitPass only if the runs are sound and exclude a regression.
 // Otherwise it returns the most severe code and all reasons.
 func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) {
 	fail := func(c plan.ExitCode, format string, a ...any) {
@@ -51,7 +51,7 @@ func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) 
 		if len(regressed) > 0 {
 			continue // the gate was not blind
 		}
-		for _, why := range p.blindSpots(len(base.Runs), len(cand.Runs), c.Margin) {
+		for _, why := range p.blindSpots(len(base.Runs), len(cand.Runs)) {
 			fail(plan.ExitInvalid, "a regression in %s could go undetected: %s", cand.Label, why)
 		}
 	}
@@ -81,29 +81,28 @@ func unsound(run, baseline *report.Results) string {
 	return ""
 }
 
-// blindSpots lists the ways in which a comparison of n with m runs could have missed a regression. Noise always hides
-// small changes, so it counts only if it hides a factor of two, or the margin if that is larger.
-func (p *Pair) blindSpots(n, m int, margin float64) (list []string) {
+// tooFew reports whether n and m runs give no confidence interval.
+func tooFew(n, m int) bool {
+	return min(n, m) < 2 || !stats.Test{Alpha: alpha, Metrics: 1}.Enough(n, m)
+}
+
+// blindSpots lists the ways in which a comparison of n with m runs could have missed a regression.
+func (p *Pair) blindSpots(n, m int) (list []string) {
 	if len(p.Rows) == 0 {
 		return []string{"the sides have no metric in common"}
 	}
-	if n < 2 || m < 2 || criticalU(n, m, alpha) < 0 || slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Outcome == TooFew }) {
+	if tooFew(n, m) {
 		return []string{fmt.Sprintf("%d and %d runs are too few for any change to be significant; use `loadscript run --repeat 10`", n, m)}
 	}
 	for _, r := range p.Rows {
-		name, gross := r.Scenario+" "+r.Metric, max(1, margin)
-		if r.Higher {
-			gross /= 1 + gross // a factor of two is a fall by half
-		}
-		worse := r.Effect != nil && (*r.Effect < 0) == r.Higher
-		switch {
+		switch name := r.Scenario + " " + r.Metric; {
 		case r.Outcome == NotInAll && r.A.N == n:
 			list = append(list, fmt.Sprintf("%s is missing, or has too few samples, in %d of its runs", name, m-r.B.N))
-		case r.Outcome != Noise:
-		case worse && math.Abs(*r.Effect) > gross:
-			list = append(list, fmt.Sprintf("%s changed by %s, but the runs vary too much to confirm it", name, r.change()))
-		case !r.tail && r.Detectable != nil && *r.Detectable > max(1, margin):
-			list = append(list, fmt.Sprintf("%s varies so much that only a change of %.0f%% would show", name, 100**r.Detectable))
+		case r.Outcome == NotInAll || r.Verdict != stats.Undecided:
+		case r.tail && r.result.Hi <= 1+stats.TailMargin && r.Outcome != Worse:
+			// No practical number of runs narrows a tail to the margin, so it only has to exclude a gross regression.
+		default:
+			list = append(list, fmt.Sprintf("%s is undecided (%s); use more runs or a wider --margin", name, r.result.Interval()))
 		}
 	}
 	return list

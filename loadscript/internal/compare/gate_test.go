@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -58,5 +59,27 @@ func TestGateCountsEachRunOnce(t *testing.T) {
 	code, reasons := Gate(Compare(gs, DefaultMargin), gs)
 	if code != plan.ExitInvalid || !strings.Contains(reasons[0], "out/cand/1 is the same run as out/base/1") {
 		t.Errorf("exit code %d, reasons %q", code, reasons)
+	}
+}
+
+// Noise that could hide a regression fails the gate (C2), but the usual noise of a tail does not.
+func TestGateWithUndecidedMetrics(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		metric string
+		factor float64 // of every second run of the candidate
+		want   plan.ExitCode
+	}{{"p50", 1.3, plan.ExitInvalid}, {"p99", 1.3, plan.ExitPass}, {"p99", 3, plan.ExitInvalid}} {
+		gs := groups(10, .01, 1, 1)
+		for i, r := range gs[1].Runs {
+			l := &r.Scenarios[0].Metrics[0].Whole
+			v := map[string]*int64{"p50": &l.P50Ns, "p99": &l.P99Ns}[c.metric]
+			*v = int64(float64(*v) * []float64{c.factor, .9}[i%2])
+		}
+		got := Compare(gs, DefaultMargin)
+		code, reasons := Gate(got, gs)
+		if r := rowOf(t, got, "produce.latency."+c.metric); r.Verdict != stats.Undecided || code != c.want {
+			t.Errorf("%+v: %s, exit code %d, reasons %q", c, r.finding(), code, reasons)
+		}
 	}
 }

@@ -23,7 +23,7 @@ func (m *metric) tail() bool {
 	return strings.Contains(m.name, ".p99") || strings.HasSuffix(m.name, ".max") || m.name == "errors.rate"
 }
 
-// metrics lists the compared metrics. The list is short, because each one makes Holm's correction stricter for all.
+// metrics lists the compared metrics. The list is short, because each one makes a regression harder to confirm.
 var metrics = []metric{
 	{"produce.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
 		return s.Totals.AckedRate, len(s.Config.Produce) > 0

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/reportstyle"
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -114,11 +115,11 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 				v.Scenarios = append(v.Scenarios,
 					scenarioView{Name: r.Scenario, Timelines: timelines(a, b, r.Scenario), Curves: curves(a, b, r.Scenario)})
 			}
-			if r.Outcome == Better {
+			if r.Verdict == stats.Better {
 				v.Improved = append(v.Improved, r.Scenario+" "+r.Metric+" "+r.change())
 			}
 			s := &v.Scenarios[len(v.Scenarios)-1]
-			s.Rows = append(s.Rows, rowView{r.Metric, r.change(), r.finding(), class(r.Outcome), dots(p, r)})
+			s.Rows = append(s.Rows, rowView{r.Metric, r.change(), r.finding(), classes[r.Verdict], dots(p, r)})
 		}
 		page.Pairs = append(page.Pairs, v)
 	}
@@ -138,17 +139,8 @@ func pageVerdict(code plan.ExitCode) (word, class string) {
 	return "FAIL", "bad"
 }
 
-func class(o Outcome) string {
-	switch o {
-	case Better, SlightBetter:
-		return "ok"
-	case Worse:
-		return "bad"
-	case SlightWorse:
-		return "warn"
-	}
-	return "info"
-}
+// classes are the CSS classes of the rows.
+var classes = map[stats.Verdict]string{stats.Worse: "bad", stats.Undecided: "warn", stats.Better: "ok", stats.Within: "info"}
 
 // Dot plot dimensions.
 const (

@@ -2,13 +2,14 @@ package compare
 
 import (
 	"math"
-	"math/rand/v2"
 	"slices"
 
 	"golang.org/x/perf/benchmath"
+
+	"github.com/streambus/streambus/internal/stats"
 )
 
-// alpha is the significance level after Holm's correction.
+// alpha is the significance level.
 const alpha = 0.05
 
 // Summary is the median of a group's runs with its interval.
@@ -99,122 +100,21 @@ func fisher(a, n, b, m int) float64 {
 	return min(p, 1)
 }
 
-// maxExact is the largest sample size for the exact distribution of U; larger ones use the normal approximation.
-const maxExact = 40
-
-// criticalU is the largest U of the smaller side for which the two-sided p-value is at most level, with samples of n
-// and m without ties; -1 when no outcome is so rare.
-func criticalU(n, m int, level float64) int {
-	if n > maxExact || m > maxExact {
-		mean, sd := float64(n*m)/2, math.Sqrt(float64(n*m*(n+m+1))/12)
-		return int(math.Floor(mean - 0.5 - sd*math.Sqrt2*math.Erfinv(1-level)))
+// detectable estimates the smallest change that is significant with 80 % power, as a fraction. It derives the standard
+// error from the width of the interval, and returns nil if that is zero or infinite.
+func detectable(r stats.Result, metrics int) *float64 {
+	z := func(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
+	standardError := math.Log(r.Hi/r.Lo) / (2 * z(1-alpha/2))
+	if standardError == 0 {
+		return nil
 	}
-	// ways[i][u]: arrangements of i of A's among j of B's with U = u, for growing j (Mann and Whitney 1947).
-	ways := make([][]float64, n+1)
-	for i := range ways {
-		ways[i] = make([]float64, n*m+1)
-		ways[i][0] = 1 // j = 0
-	}
-	for j := 1; j <= m; j++ {
-		next := make([][]float64, n+1)
-		next[0] = slices.Clone(ways[0])
-		for i := 1; i <= n; i++ {
-			next[i] = slices.Clone(ways[i]) // the largest is one of B's: it adds nothing
-			for u := j; u <= n*m; u++ {     // the largest is one of A's: it is above all j of B's
-				next[i][u] += next[i-1][u-j]
-			}
-		}
-		ways = next
-	}
-	total, sum := 0.0, 0.0
-	for _, w := range ways[n] {
-		total += w
-	}
-	for u, w := range ways[n] {
-		if sum += w; 2*sum/total > level {
-			return u - 1
-		}
-	}
-	return n * m
+	return finite(math.Expm1((z(1-alpha/2/float64(metrics)) + z(0.8)) * standardError))
 }
 
-// Parameters of the power simulation.
-const (
-	powerRuns = 1000
-	wantPower = 0.8
-)
-
-// power estimates how often the U test at this critical value detects a shift between samples of size n and m with
-// normal noise. noise and shift have the same unit.
-func power(n, m, critical int, noise, shift float64, seed uint64) float64 {
-	rnd := rand.New(rand.NewPCG(seed, 7))
-	a, found := make([]float64, n), 0
-	for range powerRuns {
-		for i := range a {
-			a[i] = rnd.NormFloat64() * noise
-		}
-		u := 0
-		for range m {
-			b := shift + rnd.NormFloat64()*noise
-			for _, v := range a {
-				if v > b {
-					u++
-				}
-			}
-		}
-		if min(u, n*m-u) <= critical {
-			found++
-		}
+// finite returns nil for the values that JSON cannot hold.
+func finite(v float64) *float64 {
+	if math.IsInf(v, 0) || math.IsNaN(v) {
+		return nil
 	}
-	return float64(found) / powerRuns
-}
-
-// detectable returns the smallest change, as a fraction of the median, that the U test detects with 80 % power at this
-// level. It simulates normal noise with the samples' spread. It returns +Inf if there are too few runs to detect any
-// change, and NaN if the samples have no spread.
-func detectable(a, b []float64, level float64) float64 {
-	critical := criticalU(len(a), len(b), level)
-	if critical < 0 {
-		return math.Inf(1)
-	}
-	noise := scatter(a, b)
-	if noise == 0 || math.IsNaN(noise) {
-		return math.NaN()
-	}
-	lo, hi := 0.0, noise
-	for power(len(a), len(b), critical, noise, hi, 1) < wantPower {
-		if lo, hi = hi, hi*2; hi > noise*64 {
-			return math.Inf(1)
-		}
-	}
-	for range 12 {
-		if mid := (lo + hi) / 2; power(len(a), len(b), critical, noise, mid, 1) < wantPower {
-			lo = mid
-		} else {
-			hi = mid
-		}
-	}
-	return hi
-}
-
-// scatter returns the samples' pooled coefficient of variation, or NaN if a mean is 0.
-func scatter(samples ...[]float64) float64 {
-	sum, free := 0.0, 0
-	for _, s := range samples {
-		mean := 0.0
-		for _, v := range s {
-			mean += v / float64(len(s))
-		}
-		if mean == 0 {
-			return math.NaN()
-		}
-		for _, v := range s {
-			sum += (v/mean - 1) * (v/mean - 1)
-		}
-		free += len(s) - 1
-	}
-	if free <= 0 {
-		return math.NaN()
-	}
-	return math.Sqrt(sum / float64(free))
+	return &v
 }

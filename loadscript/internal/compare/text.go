@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -55,9 +56,7 @@ func writePair(b *strings.Builder, c *Comparison, i, width int) {
 		rest = rest[n:]
 	}
 	b.WriteByte('\n')
-	if slices.ContainsFunc(p.Rows, func(r Row) bool { return r.A.Lo != nil || r.B.Lo != nil }) {
-		wrap("", "± is the 95% confidence interval of the median.")
-	}
+	wrap("", fmt.Sprintf("The margin is %.6g%%. An undecided metric may have regressed by more than that.", 100*c.Margin))
 	for _, line := range p.Warnings {
 		wrap("note: ", line)
 	}
@@ -66,74 +65,55 @@ func writePair(b *strings.Builder, c *Comparison, i, width int) {
 	}
 }
 
-// significantOutcomes are in the order in which the text lists them.
-var significantOutcomes = []Outcome{Worse, SlightWorse, Better, SlightBetter}
-
 // conclusion sums up the pair. Failed runs come first, because their metrics may look fine.
 func (p *Pair) conclusion(a, b GroupInfo) string {
 	failed := ""
 	if inA, inB := len(a.Runs)-a.Passed, len(b.Runs)-b.Passed; inA+inB > 0 {
 		failed = fmt.Sprintf("%s of B failed, and %d of A. ", text.Plural(inB, "run"), inA)
 	}
-	count := map[Outcome]int{}
+	count := map[stats.Verdict]int{}
 	for _, r := range p.Rows {
-		count[r.Outcome]++
+		count[r.Verdict]++
 	}
-	var changes []string
-	for _, o := range significantOutcomes {
-		if count[o] > 0 {
-			changes = append(changes, string(o)+" in "+text.Plural(count[o], "metric"))
+	var totals []string
+	for _, v := range stats.Verdicts {
+		if count[v] > 0 {
+			totals = append(totals, string(v)+" in "+text.Plural(count[v], "metric"))
 		}
 	}
 	switch {
-	case len(changes) > 0:
-		return failed + "Compared with A, B is " + strings.Join(changes, ", ") + "."
-	case count[TooFew]+count[NoInference] > 0:
-		return failed + "Inconclusive: there are too few runs to detect a change."
-	case count[Noise]+count[Same] == 0:
+	case len(p.Rows) == 0:
 		return failed + "Inconclusive: no metric could be compared."
+	case tooFew(len(a.Runs), len(b.Runs)):
+		return failed + "Inconclusive: there are too few runs to detect a change."
 	}
-	return failed + "No metric differs significantly between A and B."
+	return failed + "Compared with A, B is " + strings.Join(totals, ", ") + "."
 }
 
-// writeRows prints one scenario's medians, the regressions first, and then the evidence for each result.
+// writeRows prints one scenario's metrics, the regressions first.
 func writeRows(b *strings.Builder, rows []Row, width int) {
-	table := columns.Table{Indent: "  ", Header: []string{"metric", "A median", "B median", "change", "result"}, Right: []int{1, 2, 3}}
-	var same, detectable, notes []string
-	for _, o := range slices.Concat(significantOutcomes, []Outcome{Noise, TooFew, NoInference, NotInAll, Same}) {
+	table := columns.Table{Indent: "  ", Header: []string{"metric", "A median", "B median", "change (95% CI)", "result"}, Right: []int{1, 2, 3}}
+	var same, notes []string
+	for _, v := range stats.Verdicts {
 		for _, r := range rows {
-			if r.Outcome != o {
-				continue
-			}
-			result := string(o)
-			switch o {
-			case Same:
+			switch {
+			case r.Verdict != v:
+			case r.Outcome == Same:
 				same = append(same, r.Metric+" "+r.median(&r.A))
-				continue
-			case Noise:
-				result = "noise"
-				if r.Detectable != nil {
-					detectable = append(detectable, fmt.Sprintf("%s %.1f%%", r.Metric, 100**r.Detectable))
-				}
-				if r.Detectable == nil || *r.Spread <= alpha {
-					notes = append(notes, r.Metric+": "+strings.TrimPrefix(r.finding(), "~ "))
-				}
-			case TooFew, NoInference:
-				result = "unknown"
-			case NotInAll:
-				result, notes = "unknown", append(notes, r.Metric+": "+r.finding())
 			default:
-				result = strings.Replace(result, "slightly ", "", 1)
-				notes = append(notes, r.Metric+": "+string(o)+", "+pValue(*r.Holm))
+				change := r.result.Interval()
+				if r.RatioHi == nil && r.result.Lo == 0 {
+					change = r.change() + " (no CI)"
+				}
+				table.Add(unitInName(r.Metric, r.median(&r.A), r.median(&r.B), change, string(v))...)
+				if caveat := r.caveat(); caveat != "" {
+					notes = append(notes, r.Metric+": "+caveat)
+				}
 			}
-			table.Add(unitInName(r.Metric, r.estimate(&r.A), r.estimate(&r.B), r.change(), result)...)
 		}
 	}
 	if len(table.Rows) > 0 {
 		b.WriteString(table.Render(width) + "\n")
-	}
-	if len(detectable) > 0 {
-		notes = append(notes, "smallest detectable change: "+strings.Join(detectable, ", "))
 	}
 	if len(same) > 0 {
 		notes = append(notes, "the same in every run: "+strings.Join(same, ", "))
@@ -154,14 +134,6 @@ func unitInName(metric string, cells ...string) []string {
 		row = append(row, short)
 	}
 	return row
-}
-
-// estimate formats a median with its confidence interval, if it has one.
-func (r *Row) estimate(s *Summary) string {
-	if s.Lo == nil {
-		return r.median(s)
-	}
-	return r.median(s) + " " + r.interval(s)
 }
 
 func (r *Row) median(s *Summary) string {
@@ -197,28 +169,20 @@ func pValue(p float64) string {
 	return fmt.Sprintf("p=%.3f", p)
 }
 
-// finding describes the outcome, with the smallest detectable change (C2).
+// finding describes the verdict with its evidence.
 func (r *Row) finding() string {
-	switch r.Outcome {
-	case NotInAll:
+	return strings.TrimSuffix(fmt.Sprintf("%s (%s); %s", r.Verdict, r.result.Interval(), r.caveat()), "; ")
+}
+
+// caveat returns what the interval does not show, or "".
+func (r *Row) caveat() string {
+	switch {
+	case r.Outcome == NotInAll:
 		return "not compared: missing, or too few samples, in some runs"
-	case NoInference:
-		return "one run: no inference"
-	case Same:
-		return "the same in every run"
-	case TooFew:
-		return "~ " + pValue(*r.Holm) + ", too few runs to detect any change"
-	case Noise:
-		text := "detectable change unknown"
-		if r.Detectable != nil {
-			text = fmt.Sprintf("smallest detectable change %.1f%%", 100**r.Detectable)
-		}
-		if *r.Spread <= alpha {
-			text += "; but the distributions differ, " + pValue(*r.Spread)
-		}
-		return "~ " + pValue(*r.Holm) + ", " + text
+	case r.Outcome == Noise && *r.Spread <= alpha:
+		return "the distributions differ, " + pValue(*r.Spread)
 	}
-	return string(r.Outcome) + " " + pValue(*r.Holm)
+	return ""
 }
 
 // groupRows are the medians of one group, by scenario.
