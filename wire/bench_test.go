@@ -133,6 +133,10 @@ func BenchmarkProtocol_Decode(b *testing.B) {
 
 func decode(b *testing.B, m interface{ Decode(int16, []byte) error }, version int16, body []byte) {
 	b.SetBytes(int64(len(body)))
+	// The first call allocates the slices that later ones reuse.
+	if err := m.Decode(version, body); err != nil {
+		b.Fatal(err)
+	}
 	defer reportCost(b)()
 	for b.Loop() {
 		if err := m.Decode(version, body); err != nil {
