@@ -2,7 +2,8 @@ package engine
 
 import (
 	"fmt"
-	"hash/fnv"
+	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -91,8 +92,23 @@ func (p *logSegment) firstTime() (time.Time, error) {
 	return time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()), nil
 }
 
-// rollOld rolls the active segment once it is older than SegmentAge, across restarts, so that its records can be
-// deleted or compacted. The check is accurate to one TidyInterval.
+// tooOld reports whether the active segment, which has records, is older than SegmentAge. The caller holds mu.
+func (x *segmentList) tooOld(elapsed time.Duration) bool {
+	p, limit := x.list[len(x.list)-1], x.l.opts().SegmentAge
+	age := elapsed - p.first
+	return limit > 0 && age > limit-p.jitter() && (age >= scarceAge || !x.rationed())
+}
+
+// rollsOnAppend reports whether the next batch should begin a new segment because of the active one's age. It reads the
+// clock only if the segment gets too old before the next retention check. The caller holds mu.
+func (x *segmentList) rollsOnAppend() bool {
+	e := x.l.e
+	nextCheck := time.Duration(e.housekeeper.lastCheck.Load()) + min(e.o.TidyInterval, math.MaxInt64/2)
+	return x.tail > 0 && x.tooOld(nextCheck) && !x.list[len(x.list)-1].rollTried && x.tooOld(e.vol.Elapsed())
+}
+
+// rollOld rolls an active segment that is too old although no batch follows, so that its records can be deleted or
+// compacted.
 func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
 	l := x.l
 	if l.opts().SegmentAge == 0 {
@@ -107,15 +123,7 @@ func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
 		return err
 	}
 	l.mu.Lock()
-	if l.core.Closed() || x.tail == 0 {
-		l.mu.Unlock()
-		return nil
-	}
-	p := x.list[len(x.list)-1]
-	if p.first == 0 {
-		p.first = elapsed
-	}
-	if age := elapsed - p.first; age <= l.opts().SegmentAge-p.jitter() || age < scarceAge && x.rationed() {
+	if l.core.Closed() || x.tail == 0 || !x.tooOld(elapsed) {
 		l.mu.Unlock()
 		return nil
 	}
@@ -129,7 +137,5 @@ func (p *logSegment) jitter() time.Duration {
 	if most <= 0 {
 		return 0
 	}
-	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%d %s %d", l.id, l.name, p.seg.Base) // never fails
-	return time.Duration(h.Sum64() % uint64(most))
+	return time.Duration(rand.NewPCG(l.id, uint64(p.seg.Base)).Uint64() % uint64(most))
 }

@@ -2,7 +2,9 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -268,4 +270,117 @@ func producedBy(id batch.ProducerID, first batch.Sequence, transactional bool) b
 	b := batch.Builder{ProducerID: id, BaseSequence: first, Sequenced: true, Transactional: transactional}
 	b.Add(time.Now(), nil, []byte("v"))
 	return b.Batch()
+}
+
+// A nonempty segment is rolled by the time since its first append, regardless of the wall clock.
+func TestOldSegmentsAreRolled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, w := smallOptions(disk.NewMem(), "/d"), newWatcher()
+		o.TidyInterval, o.Now = time.Minute, func() time.Time { return time.UnixMilli(young) }
+		e := mustOpen(t, o)
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentAge: 10 * time.Second})
+		begin := time.Now()
+		for _, step := range []struct {
+			what     string
+			second   time.Duration
+			append   bool
+			limit    int
+			segments int
+		}{
+			{"an empty segment does not age", 70, true, 9, 1},
+			{"a young segment takes the batch", 79, true, 9, 1},
+			{"an append rolls an old segment", 81, true, 9, 2},
+			{"the new segment has its own age", 90, true, 9, 2},
+			{"the retention check rolls an idle log", 121, false, 9, 3},
+			{"it does not roll an empty segment", 181, true, 9, 3},
+			{"without a file descriptor, the old segment takes the batch", 200, true, 3, 3},
+			{"the retention check retries the roll", 241, false, 9, 4},
+		} {
+			e.SetSegmentLimit(func() int { return step.limit })
+			time.Sleep(time.Until(begin.Add(step.second * time.Second)))
+			if step.append {
+				appendAll(t, l, w, makeBatch("x", 1, 0))
+			}
+			if got := l.Control().Segments(); got != step.segments {
+				t.Fatalf("%s: %d segments, want %d", step.what, got, step.segments)
+			}
+		}
+	})
+}
+
+// Compaction follows a roll without a retention check, as soon as nothing holds it back.
+func TestCompactionFollowsARoll(t *testing.T) {
+	for name, x := range map[string]struct {
+		hold    func(*LogOptions)
+		release func(*testing.T, *Log)
+	}{
+		"at once":     {},
+		"minimum lag": {hold: func(o *LogOptions) { o.MinCompactionLag = 6 * time.Second }},
+		"maximum lag": {hold: func(o *LogOptions) { o.MaxCompactionLag, o.MinDirtyRatio = 6*time.Second, 1 }},
+		"high watermark": {func(o *LogOptions) { o.Replicated = true }, func(_ *testing.T, l *Log) {
+			replicaOf(l).SetHighWatermark(l.EndOffset())
+			l.Control().SetReplicatedEnd(l.EndOffset())
+		}},
+		"new policy": {func(o *LogOptions) { o.Compact = false }, func(t *testing.T, l *Log) {
+			set(t, l, func(o *LogOptions) { o.Compact = true })
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o, w := smallOptions(disk.NewMem(), "/d"), newWatcher()
+			o.TidyInterval, o.CleanerBytes = time.Hour, 1<<14
+			lo := LogOptions{Observer: w, Compact: true, MinDirtyRatio: 0.01, SegmentAge: 100 * time.Millisecond,
+				DeleteRetention: 100 * time.Millisecond}
+			if x.hold != nil {
+				x.hold(&lo)
+			}
+			l := mustLog(t, mustOpen(t, o), "t-0", lo)
+			write := func(key, value string) { appendAll(t, l, w, keyed(key, value, time.Now().UnixMilli())) }
+			expect := func(after time.Duration, want int, what string) {
+				time.Sleep(after)
+				if values, n := latest(t, l); n != want || values["tea"] != "2" || values["coffee"] != "" {
+					t.Fatalf("%s: %d records with %v, want %s", name, n, values, what)
+				}
+			}
+			write("tea", "1")
+			write("tea", "2")
+			write("coffee", "1")
+			write("coffee", "")
+			time.Sleep(time.Second)
+			write("milk", "1")
+			if x.hold != nil {
+				expect(3*time.Second, 5, "all five")
+			}
+			if x.release != nil {
+				x.release(t, l)
+			}
+			expect(10*time.Second, 3, "two values and the tombstone")
+			write("sugar", "1")
+			expect(10*time.Second, 3, "three values")
+		})
+	}
+}
+
+func TestRetentionLogsWhatItDeletes(t *testing.T) {
+	for want, lo := range map[string]LogOptions{
+		`first_offset=1 last_offset=5 reason="they are older than the retention time of 1h0m0s"`: {RetentionTime: time.Hour},
+		`first_offset=1 last_offset=3 reason="the log exceeds the retention size of 10 bytes"`:   {RetentionBytes: 10},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var logged strings.Builder
+			o, w := smallOptions(disk.NewMem(), "/d"), newWatcher()
+			o.TidyInterval, o.Logger = time.Minute, slog.New(slog.NewTextHandler(&logged, nil))
+			lo.Observer, lo.SegmentBytes = w, 1
+			e := mustOpen(t, o)
+			l := mustLog(t, e, "t-0", lo)
+			for range 3 {
+				appendAll(t, l, w, makeBatch("x", 2, time.Now().Add(-day).UnixMilli()))
+			}
+			must(t, l.Trim(1))
+			time.Sleep(3 * time.Minute)
+			must(t, e.Close())
+			if got := logged.String(); strings.Count(got, "retention deleted") != 1 || !strings.Contains(got, "log=t-0 "+want) {
+				t.Errorf("want one line with %s, got:\n%s", want, got)
+			}
+		})
+	}
 }

@@ -127,8 +127,8 @@ func (x maintenanceLock) compact(c *compaction) error {
 }
 
 // cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
-// active, and so does the one that checkpoints refer to. That is the last nonempty one, unless MaxCompactionLag demands
-// its compaction although no record may follow. Then the checkpoint that begins a round refers to its successor.
+// active, and so does the one that checkpoints refer to. That is the last nonempty one, unless it is sealed.
+// Then the checkpoint that begins a round refers to its successor.
 func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list []*logSegment, segs []compact.Segment) {
 	l := x.l
 	l.mu.Lock()
@@ -139,7 +139,7 @@ func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list [
 			last = i
 		}
 	}
-	if all := l.segments.list; l.opts().MaxCompactionLag > 0 && last+1 < len(all) && all[last].seg.Sealed() {
+	if all := l.segments.list; last+1 < len(all) && all[last].seg.Sealed() {
 		if last++; !all[last].anchor {
 			all[last].anchor, all[last].dirty, l.ckpt.dirDirty = true, true, true // its file must be durable first
 		}

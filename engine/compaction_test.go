@@ -550,9 +550,7 @@ func TestQuietLogIsCompacted(t *testing.T) {
 			e := mustOpen(t, o)
 			l := mustLog(t, e, "t-0", lo)
 			appendAll(t, l, w, keyed("kept", "1", young), keyed("deleted", "secret", young), keyed("deleted", "", young))
-			for _, elapsed := range []time.Duration{time.Second, time.Hour} { // the first check dates the segment
-				e.housekeeper.check(e.vol.SteadyTime(), elapsed)
-			}
+			e.housekeeper.check(e.vol.SteadyTime(), time.Hour)
 			awaitSealed(t, l)
 			c, _ := l.locks.lockMaintenance()
 			late.Store(2 * time.Minute.Milliseconds())

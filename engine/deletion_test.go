@@ -129,7 +129,8 @@ func TestCompactionLagIgnoresAJumpOfTheClock(t *testing.T) {
 }
 
 // The checkpoint has a position in the last segment with records, which recovery would not find in a compacted file.
-func TestLastSegmentWithRecordsIsNotCompacted(t *testing.T) {
+// So it must move to the empty successor before an idle log is compacted.
+func TestLastSegmentWithRecordsIsCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
 		x := newSkewedRuns(t, mem, LogOptions{Compact: true, SegmentAge: time.Minute})
@@ -138,8 +139,9 @@ func TestLastSegmentWithRecordsIsNotCompacted(t *testing.T) {
 		if sealed, err := x.l.dir.HasSeal(0); !sealed {
 			t.Fatalf("the segment is not sealed: %v", err)
 		}
-		if got := values(t, x.l, 0, 1<<20); len(got) != 2 {
-			t.Errorf("the log has %v", got)
+		after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), "/d"))
+		if got, n := latest(t, mustLog(t, after, "t-0", LogOptions{Compact: true})); n != 1 || got["k"] != "new" {
+			t.Errorf("after a crash, the log has %v in %d records", got, n)
 		}
 	})
 }

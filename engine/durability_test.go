@@ -535,39 +535,6 @@ func TestDropAndCreateBesideDeletions(t *testing.T) {
 	}
 }
 
-// A nonempty segment is rolled by age, regardless of the wall clock.
-func TestOldSegmentsAreRolled(t *testing.T) {
-	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
-	w := newWatcher()
-	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentAge: time.Hour})
-	segments := func(hours int) int {
-		e.housekeeper.check(time.UnixMilli(0), time.Minute+time.Duration(hours)*time.Hour)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(l.segments.list)
-	}
-	for i, step := range []struct {
-		append bool
-		hours  int
-		want   int
-	}{
-		{false, 0, 1}, {false, 9, 1}, // empty
-		{true, 9, 1}, {false, 10, 1}, {false, 11, 2}, // begun at 9
-		{false, 20, 2}, // the new one is empty
-		{true, 21, 2}, {true, 22, 2}, {true, 23, 3},
-	} {
-		if step.append {
-			appendAll(t, l, w, makeBatch("x", 1, 0))
-		}
-		if got := segments(step.hours); got != step.want {
-			t.Fatalf("step %d, at %d h: %d segments, want %d", i, step.hours, got, step.want)
-		}
-	}
-	if got := values(t, l, 0, 1000); len(got) != 4 {
-		t.Errorf("%d records", len(got))
-	}
-}
-
 // Without space for a checkpoint, the commit log fills up and waits. It resumes by itself when space is free.
 func TestCommitLogResumesWhenSpaceIsFreed(t *testing.T) {
 	var full atomic.Bool

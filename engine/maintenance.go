@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -43,10 +44,34 @@ func (x *pendingTasks) maintain() {
 	now := maintenanceLock{l}
 	defer now.unlock()
 	now.seal()
+	x.recheckLater()
 	r, err := now.planRound()
 	if now.reportCompaction(err); r != nil {
 		release(r.list)
 		l.e.cleaners.add(l, compact.ClassOf(r.Plan, l.opts().Reserve))
+	}
+}
+
+// minRecheck is the shortest delay of recheckLater.
+const minRecheck = 100 * time.Millisecond
+
+// recheckLater requests maintenance again while the last rolled segment is not compacted. It may be waiting for a
+// compaction lag, the high watermark or the end of a transaction, none of which signals the cleaner. The delay grows with
+// the time since the segment's last write, until the retention check is frequent enough.
+func (x *pendingTasks) recheckLater() {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := l.segments.list
+	if !l.opts().Compact || l.core.Closed() || len(list) < 2 || l.ckpt.cleaned >= list[len(list)-1].seg.Base {
+		return
+	}
+	switch delay := max((l.e.vol.Elapsed()-list[len(list)-2].touched)/2, minRecheck); {
+	case delay >= l.e.o.TidyInterval:
+	case x.recheck == nil:
+		x.recheck = time.AfterFunc(delay, func() { x.request(taskMaintain) })
+	default:
+		x.recheck.Reset(delay)
 	}
 }
 

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 type housekeeper struct {
 	e          *Engine
 	expiration atomic.Int64  // set by RememberProducers, in ns
+	lastCheck  atomic.Int64  // when the last retention check began, by Volume.Elapsed
 	lastExpiry time.Duration // time of the last producer expiration, by Volume.Elapsed
 
 	outOfMappings bool // see watchMappings
@@ -50,6 +53,7 @@ func (x *housekeeper) run() {
 // clock.
 func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
 	e := x.e
+	x.lastCheck.Store(int64(elapsed))
 	for _, l := range e.catalog.open() {
 		if l.locks.busy() { // its lock holder may be waiting for the space that other logs free here
 			continue
@@ -75,28 +79,57 @@ func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
 	e.housekeeper.expireProducers(elapsed)
 }
 
+// retentionTrim is a trim that retention calls for.
+type retentionTrim struct {
+	trimOp
+	from   batch.Offset
+	limits exceeded
+}
+
+// exceeded says which retention limits the expired segments exceed.
+type exceeded struct{ time, size bool }
+
+// run trims the log, and logs what that has deleted.
+func (t *retentionTrim) run() error {
+	l := t.log
+	err := t.trimOp.run()
+	if t.done == nil || l.StartOffset() < t.to { // The trim was needless or void, or has failed.
+		return err
+	}
+	o, event := l.opts(), "retention deleted records"
+	if o.Tiered {
+		event = "local retention deleted uploaded records"
+	}
+	var reasons []string
+	if t.limits.time {
+		reasons = append(reasons, fmt.Sprintf("they are older than the retention time of %v", o.RetentionTime))
+	}
+	if t.limits.size {
+		reasons = append(reasons, fmt.Sprintf("the log exceeds the retention size of %d bytes", o.RetentionBytes))
+	}
+	l.e.o.Logger.Info(event, "log", l.name, "first_offset", int64(t.from), "last_offset", int64(t.to-1),
+		"reason", strings.Join(reasons, ", or "))
+	return err
+}
+
 // retention returns the trim that retention calls for. The trim has no effect if the log is truncated or restarted
 // before it runs.
-func (x *segmentList) retention(now time.Time, elapsed time.Duration) *trimOp {
-	l := x.l
+func (x *segmentList) retention(now time.Time, elapsed time.Duration) *retentionTrim {
+	l, o := x.l, x.l.opts()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &trimOp{log: l, to: x.retained(now, elapsed), resets: new(l.core.Resets)}
+	to, limits := x.expired(o.RetentionBytes, o.RetentionTime, l.capUploaded(l.replica.ceiling(&l.core)), now, elapsed)
+	return &retentionTrim{trimOp{log: l, to: to, resets: new(l.core.Resets)}, l.core.Start, limits}
 }
 
-// retained returns the log start offset after retention. Retention deletes only whole, committed segments, and the
-// active segment only by time. The caller holds mu.
-func (x *segmentList) retained(now time.Time, elapsed time.Duration) batch.Offset {
-	l, o := x.l, x.l.opts()
-	return x.expired(o.RetentionBytes, o.RetentionTime, l.capUploaded(l.replica.ceiling(&l.core)), now, elapsed)
-}
-
-// expired is retained for the given limits, and for the segments that end at or below ceiling.
-func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offset, now time.Time, elapsed time.Duration) batch.Offset {
+// expired returns the log start offset after retention with the given limits. Retention deletes only whole segments that
+// end at or below ceiling, and the active segment only by time. The caller holds mu.
+func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offset, now time.Time,
+	elapsed time.Duration) (start batch.Offset, limits exceeded) {
 	l := x.l
-	start := l.core.Start
+	start = l.core.Start
 	if l.core.Closed() || len(x.list) == 0 || l.replica.replicated && !l.replica.leads.Load() {
-		return start
+		return start, limits
 	}
 	var total int64
 	for _, p := range x.list {
@@ -118,6 +151,7 @@ func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offs
 		}
 		total -= size
 		start = max(start, next)
+		limits = exceeded{time: limits.time || byTime, size: limits.size || bySize}
 	}
-	return start
+	return start, limits
 }

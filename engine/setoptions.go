@@ -42,6 +42,9 @@ func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 		l.tasks.timer = nil
 	}
 	l.tasks.flushLater()
+	if o.Compact { // The new policy may make a round due.
+		l.tasks.requestLocked(taskMaintain)
+	}
 	return true, nil
 }
 

@@ -25,6 +25,7 @@ type pendingTasks struct {
 	requested task
 	missed    task        // tasks that found their operation lock held
 	timer     *time.Timer // the Interval timer; nil if it is not running
+	recheck   *time.Timer // see recheckLater; nil before its first use
 	backlog   cleanerBacklog
 }
 

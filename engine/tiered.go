@@ -34,7 +34,8 @@ func (r replicaControl) Expired(bytes int64, age time.Duration) batch.Offset {
 	now, elapsed := l.e.vol.SteadyTime(), l.e.vol.Elapsed()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.segments.expired(bytes, age, l.replica.ceiling(&l.core), now, elapsed)
+	start, _ := l.segments.expired(bytes, age, l.replica.ceiling(&l.core), now, elapsed)
+	return start
 }
 
 // BytesFrom implements replicalog.Log.

@@ -104,7 +104,7 @@ var TopicDefs = []Def{
 	{Name: "segment.jitter.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.roll.jitter.ms",
 		Doc: "The maximum jitter subtracted from segment.ms, so that partitions do not all roll at once."},
 	{Name: "segment.ms", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.roll.ms",
-		Doc: "The broker rolls a segment of this age, so that it can be deleted or compacted."},
+		Doc: "The broker rolls a segment of this age at the next append or retention check, so that it can be deleted or compacted."},
 	{Name: "unclean.leader.election.enable", Kind: Bool, Broker: "unclean.leader.election.enable",
 		Doc: "Allow an out-of-sync replica to become leader when no in-sync replica is available. Records that it lacks are lost."},
 }

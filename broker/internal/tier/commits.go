@@ -34,13 +34,14 @@ type commitQueue struct {
 
 type pendingCommit struct {
 	decisions.PointerCommit
-	done chan error // nil for one from enqueue
+	done      chan error // nil for one from enqueue
+	committed func()     // only for one from enqueue
 }
 
 // commit waits for the result. Errors: decisions.ErrPointer, the controller's, the context's.
 func (q *commitQueue) commit(ctx context.Context, c decisions.PointerCommit) error {
 	done := make(chan error, 1)
-	q.add(pendingCommit{c, done})
+	q.add(pendingCommit{PointerCommit: c, done: done})
 	select {
 	case err := <-done:
 		return err
@@ -49,8 +50,11 @@ func (q *commitQueue) commit(ctx context.Context, c decisions.PointerCommit) err
 	}
 }
 
-// enqueue is commit for a caller that repeats it until the metadata shows the result.
-func (q *commitQueue) enqueue(c decisions.PointerCommit) { q.add(pendingCommit{PointerCommit: c}) }
+// enqueue is commit for a caller that repeats it until the metadata shows the result. It calls committed after a
+// success, unless that is nil.
+func (q *commitQueue) enqueue(c decisions.PointerCommit, committed func()) {
+	q.add(pendingCommit{PointerCommit: c, committed: committed})
+}
 
 func (q *commitQueue) add(c pendingCommit) {
 	q.mu.Lock()
@@ -120,6 +124,9 @@ func (q *commitQueue) flush(ctx context.Context, some []pendingCommit) {
 		switch {
 		case c.done == nil:
 			delete(q.unwaited, c.TierKey)
+			if err == nil && rejected[n] == "" && c.committed != nil {
+				c.committed()
+			}
 		case err == nil && rejected[n] != "":
 			c.done <- rejection(rejected[n])
 		default:

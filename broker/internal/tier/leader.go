@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -242,4 +243,17 @@ func (b backlog) age(now time.Time) time.Duration {
 		return 0
 	}
 	return now.Sub(b[0].at)
+}
+
+// logRetention logs that retention has advanced the log start offset.
+func (l *leader) logRetention(from, to batch.Offset, t topics.Tier) {
+	var reasons []string
+	if t.RetentionTime > 0 {
+		reasons = append(reasons, fmt.Sprintf("they are older than the retention time of %v", t.RetentionTime))
+	}
+	if t.RetentionBytes > 0 {
+		reasons = append(reasons, fmt.Sprintf("the log exceeds the retention size of %d bytes", t.RetentionBytes))
+	}
+	l.logger.Info("retention deleted records from both tiers", "first_offset", int64(from), "last_offset", int64(to-1),
+		"reason", strings.Join(reasons, ", or "))
 }

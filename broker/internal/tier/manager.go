@@ -205,12 +205,12 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 				tasks[p] = m.lead(ctx, t, int32(n), p, role)
 				m.visit(tasks[p], t.Tier, now, settings, retention)
 				if start := p.Start(); !live && start > 0 && m.owner.Load() { // the log may be empty, and then nothing is uploaded
-					m.commits.enqueue(advanceStart(tasks[p].key(), role.Epoch, start))
+					m.commits.enqueue(advanceStart(tasks[p].key(), role.Epoch, start), nil)
 				}
 			case role.Leads() && live && m.disabled(image, t):
 				replicalog.Of(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(decisions.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: decisions.Disable,
-					Epoch: role.Epoch})
+					Epoch: role.Epoch}, nil)
 			case t.Tier.Compact:
 				replicalog.Of(p.Log()).SetUploaded(at.End)
 				replicalog.Of(p.Log()).SetCompactAhead(true)
@@ -253,7 +253,8 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 	t.observe(now, tier, settings)
 	if retention {
 		if start, ok := t.localRetention(); ok {
-			m.commits.enqueue(advanceStart(t.key(), t.epoch, start))
+			from := t.pointer().Start
+			m.commits.enqueue(advanceStart(t.key(), t.epoch, start), func() { t.logRetention(from, start, tier) })
 		}
 	}
 	switch {

@@ -109,6 +109,9 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 	if err == nil && start > at.Start {
 		r.next.Start = start
 		err = l.commit(ctx, advanceStart(l.key(), l.epoch, start))
+		if err == nil {
+			l.logRetention(at.Start, start, r.topic)
+		}
 	}
 	if err != nil {
 		return nil, err
