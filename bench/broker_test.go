@@ -1,12 +1,16 @@
 package bench
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start and produced by BenchmarkBroker_Burst")
@@ -15,13 +19,12 @@ var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start and produc
 func BenchmarkBroker_Idle(b *testing.B) {
 	for _, partitions := range []int{1, 1000, 5000} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
-			server := setup{}.dedicated(b)
-			createTopic(b, server.Addr, topic, partitions)
+			server := newBroker(b, partitions)
 			server.quiesce(b)
 			s := bare.Samples{}
 			for b.Loop() {
 				elapsed, cpu, err := server.Timed(func() error {
-					time.Sleep(2 * *round)
+					time.Sleep(time.Second)
 					return nil
 				})
 				check(b, err)
@@ -38,9 +41,8 @@ func BenchmarkBroker_Idle(b *testing.B) {
 func BenchmarkBroker_Start(b *testing.B) {
 	const partitions = 1000
 	b.Run(fmt.Sprintf("partitions=%d/GiB=%d", partitions, *gib), func(b *testing.B) {
-		empty, full := setup{}.dedicated(b), setup{}.dedicated(b)
-		createTopic(b, full.Addr, topic, partitions)
-		fill(b, full.Addr, topic, partitions, 64, *gib<<30)
+		empty, full := newBroker(b, 0), newBroker(b, partitions)
+		fill(b, full.Addr, partitions, 64, scaled(*gib<<30))
 		s := bare.Samples{}
 		for b.Loop() {
 			x, y := full.restart(b), empty.restart(b)
@@ -58,49 +60,37 @@ func BenchmarkBroker_Burst(b *testing.B) {
 	const files = 16
 	b.Run(fmt.Sprintf("files=%d/GiB=%d", files, *gib), func(b *testing.B) {
 		s := bare.Samples{}
-		var xs, ys bare.Histogram
 		for b.Loop() {
-			x, y := setup{files: files}.burst(b), setup{}.burst(b)
-			s.Add("MB/s", x.mbPerSecond())
-			s.Add("CPU-s/GB", x.cpuPerGB())
-			s.Add("default-MB/s", y.mbPerSecond())
-			s.Add("default-CPU-s/GB", y.cpuPerGB())
-			s.Add("x-default", x.mbPerSecond()/y.mbPerSecond())
-			s.Add("x-default-CPU", x.cpuPerGB()/y.cpuPerGB())
-			s.Add("x-default-p99", bare.Ratio(x.Latency.Quantile(0.99), y.Latency.Quantile(0.99)))
-			xs.Merge(&x.Latency)
-			ys.Merge(&y.Latency)
+			x, y := burst(b, fmt.Sprint("commit.log.files=", files)), burst(b)
+			s.Add("MB/s", x.MBPerSecond())
+			s.Add("default-MB/s", y.MBPerSecond())
+			s.Add("x-default", x.MBPerSecond()/y.MBPerSecond())
+			s.Quantiles("", &x.Latency)
+			s.Quantiles("default-", &y.Latency)
 		}
-		s.Quantiles("", &xs)
-		s.Quantiles("default-", &ys)
 		s.Report(b.ReportMetric)
 		b.ReportMetric(0, "ns/op") // meaningless for a round
 	})
 }
 
 // burst starts a new broker, loads it once and removes it.
-func (s setup) burst(b *testing.B) roundResult {
-	b.Helper()
-	const connections, partitions = 16, 16
-	server := s.run(b)
-	defer func() { check(b, server.Stop()) }()
-	createTopic(b, server.Addr, topic, partitions)
-	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil {
-		b.Fatal(err)
-	}
+func burst(b *testing.B, settings ...string) bare.Run {
+	p := producers{n: 16, partitions: 16, records: 64, bytes: 1000, inFlight: 5}
+	server := newBroker(b, p.partitions, settings...)
 	server.quiesce(b)
-	pumps, _ := pumps(connections, partitions, 64, 1000, 5)
-	for _, p := range pumps {
-		p.maxBytes = int64(*gib) << 30 / connections
-	}
-	return side{server, concurrently(b, server.Addr, pumps)}.round(b)
+	r, err := p.to(b, server.Addr)(benchrun.Bytes(int64(scaled(*gib << 30))))
+	check(b, errors.Join(err, server.stop()))
+	return r
 }
 
-// dedicated starts a broker that is not shared and stops with the benchmark.
-func (s setup) dedicated(b *testing.B) *server {
-	b.Helper()
-	server := s.run(b)
-	b.Cleanup(func() { check(b, server.Stop()) })
+// newBroker starts a broker process that stops with the benchmark. It has the topic, unless partitions is 0.
+func newBroker(b *testing.B, partitions int, settings ...string) *server {
+	testenv.Heavy(b)
+	server := startDedicated(b, harness.StreamBus(program(b), settings...))
+	check(b, server.AwaitReady(b.Context()))
+	if partitions > 0 {
+		check(b, harness.CreateTopic(server.Addr, harness.Topic{Name: topic, Partitions: partitions}))
+	}
 	return server
 }
 

@@ -1,7 +1,6 @@
-// Package bench benchmarks the streambus program over its socket, against a baseline program measured in the same run.
-// It contains only tests: run them with `make benchmark-client` or `go test -bench`, which builds the broker first.
-// The storage benchmarks are in ./engine, the comparison with other brokers is in bench/peers, and the processes and
-// raw client are in bench/internal/harness.
+// Package bench benchmarks the broker over its socket. It contains only tests: run them with `go test -bench`, or beside a
+// baseline with `make benchmark-client`. The storage benchmarks are in ./engine, the comparison with other brokers is in
+// bench/peers, and the load generators and the baseline server are in bench/internal/harness.
 //
 //	BenchmarkProducer_Throughput    one pipelined connection; also a full client, by record size and codec
 //	BenchmarkProducer_Send          synchronous sends of one record
@@ -11,6 +10,11 @@
 //	BenchmarkE2E_Latency            latency at a fixed rate, from scheduled send time to receipt
 //	BenchmarkConcurrent_Producers   many producer connections
 //	BenchmarkConcurrent_Consumers   many consumer connections
+//
+// Under go test an operation is a record, and the broker runs in the benchmark's process, so allocations and profiles cover
+// both the client and the broker. -short shrinks the data for a trial run. The other benchmarks need their make target:
+//
+//	BenchmarkTargets                the loads of the specification's targets; `make benchmark-targets`
 //	BenchmarkTLS_Produce, _Consume  TLS against plaintext
 //	BenchmarkReplication_Ack        acks=all latency of three replicas against one broker, with 2 ms commits
 //	BenchmarkDegraded_…             acks=all latency beside a slow disk or a catch-up; `make benchmark-degraded`
@@ -19,15 +23,14 @@
 //	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data
 //	BenchmarkBroker_Burst           a new broker's first GiB, by commit.log.files; -gib=2 for more data
 //
-// An iteration is one round: the broker runs for -round, then the baseline for as long. Results are medians over the
-// rounds, and the x-… ratios are computed within each round. The baseline (sink_test.go) reads frames from TCP, writes
-// and fdatasyncs them in groups, and acknowledges them; for reads it sends a cached file with sendfile. Clients run in
-// the benchmark process and share the machine's cores, so CPU figures use the measured process's own CPU clock.
+// The make targets pass -round. An iteration is then a round (see internal/benchrun), and the broker is a process that shares
+// the machine's cores with the clients.
 //
 //	MB/s, records/s           values (client=franz-go, E2E, Send) or frames and batches (raw requests); MB is 10^6 bytes
-//	CPU-s/GB, CPU-s/Mrecord   broker CPU time; cores is CPU time / elapsed time
+//	CPU-s/GB, cores           broker CPU time, per byte and per elapsed time
 //	peak-RSS-MiB              the broker's peak memory during the benchmark, including warm-up
-//	sink-…, sendfile-…        the baseline's own results
-//	x-sink, x-sink-CPU        broker / baseline, for MB/s and for CPU time per GB
-//	x-sink-p50, x-sink-p99    broker / baseline, for latency: below 1 beats the baseline
+//	overhead-%                network traffic in both directions beyond the values
+//	run-s                     the measured time of a round
+//	sink-…, sendfile-…        the bare server's results, for writes and for reads
+//	x-sink, x-sink-p50        broker / bare server, for MB/s and for the median latency
 package bench

@@ -15,7 +15,7 @@ func TestBenchmarksBuildTheBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$", "-test.bench=Broker_Idle/partitions=1$", "-test.benchtime=1x")
-	cmd.Env = append(os.Environ(), "PATH="+dir, "TEST_BIN=")
+	cmd.Env = append(os.Environ(), "PATH="+dir, "TEST_BIN=", "BENCH_ALL=1")
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "the tree does not compile") {
 		t.Errorf("%v:\n%s", err, out)
 	}

@@ -1,33 +1,56 @@
 package bench
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"net/http"
+	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
+const topic = "t"
+
+var prebuilt = flag.String("program", "", "the broker program to measure; by default the broker is built from this tree")
+
+// The servers keep their files in scratch, and those in running are shared by all benchmarks.
 var (
-	prebuilt = flag.String("program", "", "the broker to measure; by default it is built from this tree")
-	round    = flag.Duration("round", time.Second, "duration of each side's measurement in an iteration")
-	profile  = flag.String("profile", "", "write a profile of the broker under load to this file instead of measuring")
-	kind     = flag.String("profile.kind", "profile", "what -profile writes: profile (CPU) or allocs")
-	length   = flag.Int("profile.seconds", 10, "duration of -profile")
+	scratch string
+	running = map[setup]*server{}
 )
+
+func TestMain(m *testing.M) {
+	flag.DurationVar(&benchrun.Round, "round", 0, "run as a suite: an iteration is a round this long, beside a baseline")
+	var err error
+	if scratch, err = os.MkdirTemp("", "streambus-bench-"); err == nil {
+		m.Run()
+	}
+	for _, s := range running {
+		err = errors.Join(err, s.stop())
+	}
+	if err := errors.Join(err, os.RemoveAll(scratch)); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+var check = benchrun.Check
 
 // program returns the broker to measure. Unless -program names one, the first call builds it, so that a benchmark
 // always sees the latest edit.
-func program(b *testing.B) string {
+func program(b testing.TB) string {
 	b.Helper()
 	if *prebuilt != "" {
 		return *prebuilt
@@ -35,306 +58,186 @@ func program(b *testing.B) string {
 	return testenv.Program(b, "streambus")
 }
 
-// setup is a benchmark's broker configuration. The zero value is the default configuration.
+// setup is a benchmark's configuration. The zero value is the default configuration.
 type setup struct {
-	durability string // fsync (or "") or page-cache
-	io         string // value of --io; "" is auto
+	durability string // of the topic: fsync (or "") or page-cache
+	io         string // disk.io; "" is auto
 	tls        bool   // add a TLS listener: server.secure
-	files      int    // commit.log.files; 0 is the default
 }
 
-// start returns an idle broker with this setup. Benchmarks share it, because a new broker would zero-fill its commit
-// log files during the measurement. The caller creates and deletes the topic.
-func (s setup) start(b *testing.B) *server {
-	b.Helper()
-	if running[s] == nil {
-		running[s] = s.run(b)
-		if s.durability == "" {
-			running[s].settle(b)
-		}
+// name returns a sub-benchmark's name: the setup around the formatted part.
+func (c setup) name(format string, args ...any) string {
+	name := "durability=" + cmp.Or(c.durability, "fsync") + "/" + fmt.Sprintf(format, args...)
+	if c.io != "" {
+		name += "/io=" + c.io
 	}
-	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil { // refill the memory that earlier benchmarks freed
-		b.Fatal(err)
-	}
-	running[s].quiesce(b)
-	return running[s]
+	return name
 }
 
-// running holds the shared processes, which stop kills. The sink's key is {io: "none"}.
-var (
-	running = map[setup]*server{}
-	scratch string // parent of their directories
-)
-
-// stop kills the shared processes and removes their data.
-func stop() (err error) {
-	for _, s := range running {
-		err = errors.Join(err, s.Stop())
+// withTopic returns an idle broker with a topic, which is deleted with the scope. Benchmarks share the broker, so that it
+// creates its commit log only once.
+func (c setup) withTopic(s *benchrun.Scope, partitions int) *server {
+	shared := setup{io: c.io, tls: c.tls}
+	if shared != (setup{}) || partitions >= 1000 {
+		testenv.Heavy(s.B)
 	}
-	if scratch == "" {
-		return err
+	if running[shared] == nil {
+		running[shared] = shared.start(s)
+		running[shared].settle(s)
 	}
-	return errors.Join(err, os.RemoveAll(scratch))
+	t := harness.Topic{Name: topic, Partitions: partitions}
+	if c.durability == "page-cache" {
+		t.Settings = []string{fmt.Sprint("flush.messages=", math.MaxInt64)}
+	}
+	server := running[shared]
+	check(s, harness.CreateTopic(server.Addr, t))
+	s.Cleanup(func() { check(s, harness.DeleteTopic(server.Addr, topic)) })
+	if benchrun.InSuite() {
+		server.quiesce(s)
+	}
+	return server
 }
 
-// check ends the benchmark if err is not nil.
-func check(b *testing.B, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
-// server is a process under measurement.
+// server is a broker under measurement.
 type server struct {
-	*harness.Process
-	secure string // address of the TLS listener, in the format of harness.Dial, if any
-	http   string // address of the HTTP listener, if any
+	*harness.Process        // nil if the broker runs in this process
+	Addr             string // of the plaintext listener
+	secure           string // of the TLS listener, in the format of harness.Dial, if any
+	stop             func() error
 }
 
-// startServer starts a process in the scratch directory.
-func startServer(b *testing.B, command harness.Command) *harness.Process {
-	b.Helper()
-	if scratch == "" {
-		var err error
-		scratch, err = os.MkdirTemp("", "streambus-bench-")
-		check(b, err)
+// start starts a broker and waits until it is ready. A suite runs it as a process, whose CPU time and memory are its own.
+// Otherwise it runs in this process, where -benchmem and the profiles of go test see it.
+func (c setup) start(b testing.TB) *server {
+	s := &server{}
+	settings := func(dir, addr string) []string {
+		all := []string{"listeners=PLAINTEXT://" + addr, "http.listeners=", "disk.io=" + cmp.Or(c.io, "auto")}
+		s.Addr = addr
+		if c.tls {
+			secure := freeAddr(b)
+			s.secure, all = harness.OverTLS+secure, append(all, tlsSettings(b, dir, addr, secure)...)
+		}
+		return all
 	}
-	p, err := harness.Start(scratch, command)
+	if benchrun.InSuite() || *prebuilt != "" {
+		p, err := harness.Start(scratch, func(dir, addr string) (*exec.Cmd, error) {
+			return harness.StreamBus(program(b), settings(dir, addr)...)(dir, addr)
+		})
+		check(b, err)
+		check(b, p.AwaitReady(b.Context()))
+		s.Process, s.stop = p, p.Stop
+		return s
+	}
+	dir, err := os.MkdirTemp(scratch, "server-")
 	check(b, err)
-	return p
-}
-
-// startDedicated starts a process that stops with the benchmark.
-func startDedicated(b *testing.B, command harness.Command) *server {
-	b.Helper()
-	s := &server{Process: startServer(b, command)}
-	b.Cleanup(func() { check(b, s.Stop()) })
+	config, err := broker.LoadConfig(broker.ConfigSources{DataDir: filepath.Join(dir, "data"), Set: settings(dir, freeAddr(b))})
+	check(b, err)
+	embedded, err := broker.New(context.Background(), broker.Options{Config: config})
+	check(b, err)
+	s.stop = embedded.Close
 	return s
 }
 
-func freeAddr(b *testing.B) string {
-	b.Helper()
+// startDedicated starts a process that stops with the benchmark.
+func startDedicated(b testing.TB, command harness.Command) *server {
+	p, err := harness.Start(scratch, command)
+	check(b, err)
+	s := &server{Process: p, Addr: p.Addr, stop: sync.OnceValue(p.Stop)}
+	b.Cleanup(func() { check(b, s.stop()) })
+	return s
+}
+
+func freeAddr(b testing.TB) string {
 	addr, err := harness.FreeAddr()
 	check(b, err)
 	return addr
 }
 
-// run starts a new broker with this setup and waits until it is ready.
-func (s setup) run(b *testing.B) *server {
-	b.Helper()
-	broker := &server{}
-	broker.Process = startServer(b, func(dir, addr string) (*exec.Cmd, error) {
-		var settings []string
-		if *profile != "" {
-			broker.http = freeAddr(b)
-			settings = append(settings, "http.listeners=http://"+broker.http, "http.pprof.enable=true")
-		}
-		if s.durability == "page-cache" {
-			settings = append(settings, harness.PageCache)
-		}
-		if s.tls {
-			secure := freeAddr(b)
-			broker.secure, settings = harness.OverTLS+secure, append(settings, tlsSettings(b, dir, addr, secure)...)
-		}
-		if s.files > 0 {
-			settings = append(settings, fmt.Sprint("commit.log.files=", s.files))
-		}
-		cmd, err := harness.StreamBus(program(b), settings...)(dir, addr)
-		if err == nil && s.io != "" {
-			cmd.Args = append(cmd.Args, "--io", s.io)
-		}
-		return cmd, err
-	})
-	check(b, broker.AwaitReady(b.Context()))
-	return broker
-}
-
-// settle produces until all commit log files exist. From then on the broker recycles them.
-func (s *server) settle(b *testing.B) {
-	b.Helper()
-	const files, bytes = 4, 256 << 20 // commit.log.file.bytes
-	createTopic(b, s.Addr, "settle", 1)
-	fill(b, s.Addr, "settle", 1, 64, files*bytes)
-	check(b, harness.DeleteTopic(s.Addr, "settle"))
-}
-
-// quiesce flushes the page cache's dirty data and resets the process's peak RSS.
-func (s *server) quiesce(b *testing.B) {
-	b.Helper()
-	check(b, bare.Flush(scratch))
-	check(b, s.ResetPeak())
-}
-
-// startSink returns the baseline server of sink_test.go.
-func startSink(b *testing.B) *server { return startSinkAs(b, setup{io: "none"}) }
-
-// startKeeper returns a sink that retains its data instead of overwriting it.
-func startKeeper(b *testing.B) *server {
-	return startSinkAs(b, setup{io: "none", durability: "kept"}, keepEnv+"=yes")
-}
-
-func startSinkAs(b *testing.B, none setup, env ...string) *server {
-	b.Helper()
-	if running[none] == nil {
-		p := startServer(b, func(dir, addr string) (*exec.Cmd, error) {
-			cmd := exec.Command(os.Args[0])
-			cmd.Env = append(append(os.Environ(), sinkEnv+"="+dir, addrEnv+"="+addr), env...)
-			return cmd, nil
-		})
-		running[none] = &server{Process: p}
-		check(b, p.AwaitListener(b.Context(), p.Addr))
+// settle produces until all commit log files exist, so that no round of a suite pays for a new one. Outside a suite, that
+// load would distort the profiles.
+func (s *server) settle(b testing.TB) {
+	if benchrun.InSuite() {
+		check(b, harness.CreateTopic(s.Addr, harness.Topic{Name: topic, Partitions: 1}))
+		fill(b, s.Addr, 1, 64, scaled(1<<30))
+		check(b, harness.DeleteTopic(s.Addr, topic))
 	}
-	return running[none]
+}
+
+// scaled returns a size of data, which -short reduces for a trial run.
+func scaled(bytes int) int {
+	if testing.Short() {
+		return bytes / 64
+	}
+	return bytes
+}
+
+// quiesce refills the memory that earlier benchmarks have freed, flushes dirty pages, and resets the process's peak RSS.
+func (s *server) quiesce(b testing.TB) {
+	_, err := bare.FillCache(scratch, bare.LeaveFree)
+	check(b, errors.Join(err, bare.Flush(scratch), s.ResetPeak()))
 }
 
 // peakMiB returns the process's peak RSS since quiesce.
-func (s *server) peakMiB(b *testing.B) float64 {
-	b.Helper()
+func (s *server) peakMiB(b testing.TB) float64 {
 	mib, err := s.PeakMiB()
 	check(b, err)
 	return mib
 }
 
-// side is the broker or the baseline in a comparison.
-type side struct {
-	server *server
-	work   func() bare.Tally // one round
+// timed makes a load report the CPU time of the broker's process, if it has one.
+func (s *server) timed(load benchrun.Load) benchrun.Load {
+	if s.Process == nil {
+		return load
+	}
+	return func(q *benchrun.Quota) (r bare.Run, err error) {
+		_, cpu, err := s.Timed(func() error {
+			r, err = load(q)
+			return err
+		})
+		r.CPU = cpu
+		return r, err
+	}
 }
 
-// roundResult is one side's result for one round.
-type roundResult struct {
-	bare.Tally
-	elapsed, cpu time.Duration
+// single returns a load with one worker.
+func single(work func(*benchrun.Quota, *bare.Tally) error) benchrun.Load {
+	return func(q *benchrun.Quota) (bare.Run, error) {
+		return bare.Round(0, 1, func(_ int, t *bare.Tally, _ *atomic.Bool) error { return work(q, t) })
+	}
 }
 
-func (s side) round(b *testing.B) (d roundResult) {
-	var err error
-	d.elapsed, d.cpu, err = s.server.Timed(func() error {
-		d.Tally = s.work()
-		return nil
-	})
+// connected returns a load with n workers, each on a connection of its own.
+func connected(b testing.TB, addr string, n int, work func(i int, c *harness.Conn, q *benchrun.Quota, t *bare.Tally) error) benchrun.Load {
+	conns := make([]*harness.Conn, n)
+	for i := range conns {
+		c, err := harness.Dial(addr)
+		check(b, err)
+		b.Cleanup(func() { _ = c.Close() }) // every response was read, or the load has failed
+		conns[i] = c
+	}
+	return func(q *benchrun.Quota) (bare.Run, error) {
+		return bare.Round(0, n, func(i int, t *bare.Tally, _ *atomic.Bool) error { return work(i, conns[i], q, t) })
+	}
+}
+
+// besideBare adds a baseline on the bare server to the case of a suite.
+func besideBare(b testing.TB, c benchrun.Case, baseline func(addr string) benchrun.Baseline) benchrun.Case {
+	if !benchrun.InSuite() {
+		return c
+	}
+	fileBytes := int64(scaled(64 << 20))
+	s, err := harness.StartBare(b.TempDir(), fileBytes)
+	if errors.Is(err, errors.ErrUnsupported) {
+		b.Log("skipping the baseline:", err)
+		return c
+	}
 	check(b, err)
-	if d.Ops == 0 {
-		b.Fatal("no operation completed in a round: increase BENCHTIME")
-	}
-	return d
-}
-
-func (d *roundResult) mbPerSecond() float64 { return float64(d.Bytes) / 1e6 / d.elapsed.Seconds() }
-func (d *roundResult) cpuPerGB() float64    { return d.cpu.Seconds() / (float64(d.Bytes) / 1e9) }
-
-// measure interleaves rounds of the broker and of the named baseline, after one warm-up round each. It reports medians
-// over the rounds, and latency quantiles over all rounds combined.
-func measure(b *testing.B, broker side, name string, other side, more func(s bare.Samples)) {
-	b.Helper()
-	broker.work()
-	if *profile != "" {
-		writeProfile(b, broker)
-		return
-	}
-	other.work()
-	s := bare.Samples{}
-	var xs, ys bare.Histogram
-	for b.Loop() {
-		x, y := broker.round(b), other.round(b)
-		s.Add("MB/s", x.mbPerSecond())
-		s.Add("records/s", float64(x.Ops)/x.elapsed.Seconds())
-		s.Add("CPU-s/GB", x.cpuPerGB())
-		s.Add("CPU-s/Mrecord", x.cpu.Seconds()/(float64(x.Ops)/1e6))
-		s.Add("cores", x.cpu.Seconds()/x.elapsed.Seconds())
-		s.Add(name+"-MB/s", y.mbPerSecond())
-		s.Add(name+"-CPU-s/GB", y.cpuPerGB())
-		xs.Merge(&x.Latency)
-		ys.Merge(&y.Latency)
-		s.Add("x-"+name, x.mbPerSecond()/y.mbPerSecond())
-		s.Add("x-"+name+"-CPU", x.cpuPerGB()/y.cpuPerGB())
-		if x.Latency.Count() > 0 && y.Latency.Count() > 0 {
-			s.Add("x-"+name+"-p50", bare.Ratio(x.Latency.Quantile(0.5), y.Latency.Quantile(0.5)))
-			s.Add("x-"+name+"-p99", bare.Ratio(x.Latency.Quantile(0.99), y.Latency.Quantile(0.99)))
-		}
-		if more != nil {
-			more(s)
-		}
-	}
-	s.Quantiles("", &xs)
-	s.Quantiles(name+"-", &ys)
-	s.Report(b.ReportMetric)
-	b.ReportMetric(broker.server.peakMiB(b), "peak-RSS-MiB")
-	b.ReportMetric(0, "ns/op") // meaningless for a round
-}
-
-// writeProfile keeps the broker under load while it is profiled.
-func writeProfile(b *testing.B, broker side) {
-	b.Helper()
-	profiled := make(chan error, 1)
-	go func() {
-		resp, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", broker.server.http, *kind, *length))
-		if err != nil {
-			profiled <- err
-			return
-		}
-		defer func() { _ = resp.Body.Close() }()
-		body, err := io.ReadAll(resp.Body)
-		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("%s: %s", resp.Status, body)
-		}
-		if err == nil {
-			err = os.WriteFile(*profile, body, 0o644)
-		}
-		profiled <- err
-	}()
-	for {
-		select {
-		case err := <-profiled:
-			if err != nil {
-				b.Fatal(err)
-			}
-			b.SkipNow() // the profiler would distort the results
-		default:
-			broker.work()
-		}
-	}
-}
-
-// createTopic creates a topic with one replica.
-func createTopic(b *testing.B, addr, topic string, partitions int) {
-	b.Helper()
-	check(b, harness.CreateTopic(addr, harness.Topic{Name: topic, Partitions: partitions}))
-}
-
-// withTopic returns the broker for a setup, with a topic that is deleted after the benchmark.
-func withTopic(b *testing.B, s setup, partitions int) *server {
-	b.Helper()
-	server := s.start(b)
-	createTopic(b, server.Addr, topic, partitions)
-	b.Cleanup(func() { check(b, harness.DeleteTopic(server.Addr, topic)) })
-	return server
-}
-
-// batchOf returns a batch of values that are half random, so they compress by about half.
-func batchOf(records, bytes int) batch.Batch {
-	var out batch.Builder
-	for range records {
-		out.Add(time.UnixMilli(1), nil, value(bytes))
-	}
-	return out.Batch()
-}
-
-// values returns 4,096 distinct values, enough that none repeats within a codec's window.
-func values(bytes int) [][]byte {
-	out := make([][]byte, 4<<10)
-	for i := range out {
-		out[i] = value(bytes)
-	}
-	return out
-}
-
-// value returns a value that is half random bytes and half zeros.
-func value(bytes int) []byte {
-	v := make([]byte, bytes)
-	copy(v, bare.Payload(bytes/2))
-	return v
+	b.Cleanup(func() { check(b, s.Close()) })
+	// The first write to a block also updates the file's extents, which the broker's recycled commit log never does.
+	_, err = producers{n: 1, partitions: 1, records: 256, bytes: 1000, inFlight: 2}.toBare(b, s.Addr)(benchrun.Bytes(fileBytes))
+	check(b, err)
+	c.Baselines = append(c.Baselines, baseline(s.Addr))
+	return c
 }
 
 func size(bytes int) string {

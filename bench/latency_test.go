@@ -2,21 +2,17 @@ package bench
 
 import (
 	"context"
-	"encoding/binary"
-	"fmt"
-	"sync/atomic"
+	"errors"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/benchrun"
 )
 
 // BenchmarkE2E_Latency produces records at a fixed rate (open loop) and measures from each record's scheduled time
-// until a consumer receives it. ack-… ends at the producer's acknowledgement, and late-… is the generator's own delay.
-// Producer, consumer and broker share the machine. The sink receives frames of the same size on the same schedule; its
-// latency ends at the acknowledgement. cores and peak-RSS-MiB are the broker's resource use at that rate.
+// until a consumer receives it. The percentiles are the result: ns/op is only the interval between records.
 func BenchmarkE2E_Latency(b *testing.B) {
 	for _, c := range []struct {
 		setup
@@ -25,80 +21,55 @@ func BenchmarkE2E_Latency(b *testing.B) {
 		{setup{}, 1 << 10, 1_000}, {setup{}, 100, 10_000}, {setup{}, 1 << 10, 10_000}, {setup{}, 10 << 10, 10_000},
 		{setup{durability: "page-cache"}, 1 << 10, 10_000}, {setup{io: "sync"}, 1 << 10, 10_000},
 	} {
-		b.Run(c.name(fmt.Sprintf("record=%s/rate=%d/partitions=4", size(c.record), c.rate)), func(b *testing.B) {
-			endToEnd(b, c.setup, c.record, c.rate)
+		benchrun.Run(b, c.name("record=%s/rate=%d/partitions=4", size(c.record), c.rate), func(s *benchrun.Scope) benchrun.Case {
+			return besideBare(s, endToEnd(s, c.withTopic(s, 4), c.record, c.rate), func(addr string) benchrun.Baseline {
+				return benchrun.Latency("sink", pacedFrames(s, addr, c.record, c.rate))
+			})
 		})
 	}
 }
 
-func endToEnd(b *testing.B, s setup, record, rate int) {
-	const partitions = 4
-	server, bareSink := withTopic(b, s, partitions), startSink(b)
-	producer := newClient(b, server.Addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	consumer := newClient(b, server.Addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	var ack, late bare.Histogram
-	work := func() (t bare.Tally) {
-		want := int(float64(rate) * round.Seconds())
-		received := make(chan error, 1)
-		base := time.Now()
-		go func() { received <- receive(consumer, base, want, &t) }()
-		if err := offer(producer, base, rate, want, record, &ack, &late); err != nil {
-			b.Fatal(err)
+// endToEnd is a producer at a fixed rate with a consumer. In a suite, ack-… ends at the producer's acknowledgement, and
+// late-… is the generator's own delay.
+func endToEnd(b testing.TB, s *server, record, rate int) benchrun.Case {
+	p, err := harness.NewPipeline(s.Addr, topic, 0)
+	check(b, err)
+	b.Cleanup(p.Close)
+	var late, acks bare.Histogram
+	values := harness.Values(record)
+	offer := single(func(q *benchrun.Quota, t *bare.Tally) error {
+		late, acks = bare.Histogram{}, bare.Histogram{}
+		t.Ops = q.TakeAtRate(float64(rate), int64(record))
+		t.Bytes = t.Ops * int64(record)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(t.Ops/int64(rate))*time.Second+5*time.Minute)
+		defer cancel()
+		return p.Offer(ctx, harness.FixedRate{Rate: rate, Records: int(t.Ops), Values: values}, late.Add, acks.Add, t.Latency.Add)
+	})
+	// The space holds 30 s of the largest records, so that no pause lets the broker catch up.
+	return benchrun.Case{Load: s.timed(offer), Space: 3 << 30, Figures: func(out bare.Samples, r *bare.Run) {
+		out.Quantiles("", &r.Latency)
+		if benchrun.InSuite() {
+			out.Quantiles("ack-", &acks)
+			out.Quantiles("late-", &late)
+			out.Add("peak-RSS-MiB", s.peakMiB(b))
 		}
-		if err := <-received; err != nil {
-			b.Fatal(err)
-		}
-		return t
-	}
-	_, sink := pumps(1, partitions, 1, record, 4096)
-	sink[0].rate = float64(rate)
-	measure(b, side{server, work}, "sink", side{bareSink, concurrently(b, bareSink.Addr, sink)}, nil)
-	of := bare.Samples{}
-	of.Quantiles("ack-", &ack)
-	of.Quantiles("late-", &late)
-	of.Report(b.ReportMetric)
+	}}
 }
 
-// offer sends want records on schedule and waits for all acknowledgements. Each value starts with its scheduled time,
-// in ns after base.
-func offer(client *kgo.Client, base time.Time, rate, want, record int, ack, late *bare.Histogram) error {
-	var failed atomic.Pointer[error]
-	values := value(want * record) // no sharing: the client may buffer all records
-	for i := range want {
-		due := time.Duration(float64(i) / float64(rate) * float64(time.Second))
-		time.Sleep(due - time.Since(base))
-		late.Add(time.Since(base) - due)
-		v := values[i*record : (i+1)*record]
-		binary.BigEndian.PutUint64(v, uint64(due))
-		client.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				failed.CompareAndSwap(nil, &err)
-			}
-			ack.Add(time.Since(base) - due) // the client serializes callbacks
-		})
-	}
-	err := client.Flush(context.Background())
-	if f := failed.Load(); f != nil {
-		err = *f
-	}
-	return err
-}
-
-// receive consumes want records and records their end-to-end latency.
-func receive(client *kgo.Client, base time.Time, want int, t *bare.Tally) error {
-	ctx, cancel := context.WithTimeout(context.Background(), *round+30*time.Second)
-	defer cancel()
-	for t.Ops < int64(want) {
-		fetched := client.PollFetches(ctx)
-		now := time.Since(base)
-		if err := fetched.Err(); err != nil {
-			return fmt.Errorf("%d of %d records received: %w", t.Ops, want, err)
+// pacedFrames sends frames to the bare server on the schedule of endToEnd. Their latency ends at the acknowledgement.
+func pacedFrames(b testing.TB, addr string, record, rate int) benchrun.Load {
+	p := harness.Producer{Requests: harness.Prebuilt(topic, 0, harness.RandomBatch(1, record)), InFlight: 4096, AnyFrame: true}
+	return connected(b, addr, 1, func(_ int, c *harness.Conn, q *benchrun.Quota, t *bare.Tally) error {
+		clock, err := harness.NewSchedule(time.Second / time.Duration(rate))
+		if err != nil {
+			return err
 		}
-		fetched.EachRecord(func(r *kgo.Record) {
-			t.Latency.Add(now - time.Duration(binary.BigEndian.Uint64(r.Value)))
-			t.Ops++
-			t.Bytes += int64(len(r.Value))
-		})
-	}
-	return nil
+		defer clock.Close()
+		failed := p.Run(c, func() (due time.Time, ok bool) {
+			due, err = clock.Next()
+			return due, err == nil && q.Take(1, 0)
+		}, t.Latency.Add)
+		t.Ops = int64(t.Latency.Count())
+		return errors.Join(failed, err)
+	})
 }

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // slowDisk is the failpoint request that delays each write and each sync by 1 ms. A commit is one of each.
@@ -17,21 +19,19 @@ const slowDisk = "1 delay=1ms full=false skew=0s\n"
 // between a partition with three replicas and a standalone broker. x-single-p50 is the ratio of the median latencies:
 // about 2 if the leader and its followers flush in series, and about 1 if they flush concurrently.
 func BenchmarkReplication_Ack(b *testing.B) {
-	b.Run("flush=2ms/replicas=3", func(b *testing.B) {
-		single := startSlow(b, func(string) []string { return nil })
-		check(b, single.AwaitReady(b.Context()))
-		createTopic(b, single.Addr, topic, 1)
-		measure(b, oneAtATime(b, startSlowCluster(b)), "single", oneAtATime(b, single), nil)
+	testenv.Heavy(b)
+	benchrun.Run(b, "flush=2ms/replicas=3", func(s *benchrun.Scope) benchrun.Case {
+		alone, leader := startSlow(s, func(string) []string { return nil }), startSlowCluster(s)
+		check(s, alone.AwaitReady(s.Context()))
+		check(s, harness.CreateTopic(alone.Addr, harness.Topic{Name: topic, Partitions: 1}))
+		p := producers{n: 1, partitions: 1, records: 1, bytes: 1 << 10, inFlight: 1}
+		return benchrun.Case{Load: leader.timed(p.to(s, leader.Addr)),
+			Baselines: []benchrun.Baseline{benchrun.Latency("single", p.to(s, alone.Addr))}}
 	})
 }
 
-// oneAtATime sends a record of 1 KiB and waits for its acknowledgement, for a round.
-func oneAtATime(b *testing.B, s *server) side {
-	return side{s, concurrently(b, s.Addr, []*pump{newPump(topic, 0, 1, 1, 1<<10, 1)})}
-}
-
 // startSlow starts a broker with a slow disk, which ends with the benchmark. settings receives its client address.
-func startSlow(b *testing.B, settings func(addr string) []string) *server {
+func startSlow(b testing.TB, settings func(addr string) []string) *server {
 	b.Helper()
 	s, _ := startWithFault(b, program(b), slowDisk, settings)
 	return s
@@ -39,7 +39,7 @@ func startSlow(b *testing.B, settings func(addr string) []string) *server {
 
 // startWithFault starts a broker that ends with the benchmark, and returns the connection that takes further failpoint
 // requests.
-func startWithFault(b *testing.B, program, fault string, settings func(addr string) []string) (*server, *os.File) {
+func startWithFault(b testing.TB, program, fault string, settings func(addr string) []string) (*server, *os.File) {
 	b.Helper()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	check(b, err)
@@ -57,7 +57,7 @@ func startWithFault(b *testing.B, program, fault string, settings func(addr stri
 }
 
 // startSlowCluster starts three brokers with slow disks, and returns the leader of a partition that all three replicate.
-func startSlowCluster(b *testing.B) *server {
+func startSlowCluster(b testing.TB) *server {
 	b.Helper()
 	peers := []string{freeAddr(b), freeAddr(b), freeAddr(b)}
 	var servers []*server

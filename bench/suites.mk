@@ -9,14 +9,16 @@ RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
 SUMMARY := $(GO) run ./tools/benchreport summary
 KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' -benchtime $(COUNT)x -timeout 60m
 
 ##@ Benchmarks
 .PHONY: benchmark
-benchmark: ## the storage, protocol, client, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
-	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
+benchmark: ## the storage, protocol, client, targets, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+	@echo '== benchmarks: storage, protocol, client, targets, load, peers, and a report'
 	$(MAKE) benchmark-storage FULL=1
 	$(MAKE) benchmark-protocol
 	$(MAKE) benchmark-client
+	$(MAKE) benchmark-targets
 	$(MAKE) benchmark-load
 	$(MAKE) benchmark-peers
 	$(MAKE) benchmark-report
@@ -28,7 +30,7 @@ benchmark-storage: export FILL ?= 0
 benchmark-storage: ## the storage engine beside bare programs, under 3 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
 	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
-		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
+		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME) -storage.gib=$(or $(STREAMBUS_BENCH_GIB),1)
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms
@@ -42,7 +44,14 @@ benchmark-client: BENCHTIME ?= 500ms
 benchmark-client: COUNT ?= 5
 benchmark-client: build ## a broker process against a baseline server, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
 	@echo '== client: produce, consume and end-to-end latency against a baseline server'
-	@$(KEPT) -name client -- -run '^$$' -bench '$(or $(value BENCH),.)' -benchtime $(COUNT)x -timeout 60m ./bench -args -round=$(BENCHTIME)
+	@$(KEPT) -name client -- $(CLIENT) -bench '$(or $(value BENCH),.)' -skip '^BenchmarkTargets$$' -args -round=$(BENCHTIME)
+
+.PHONY: benchmark-targets
+benchmark-targets: BENCHTIME ?= 30s
+benchmark-targets: COUNT ?= 1
+benchmark-targets: build ## judge the specification's latency, throughput and resource targets on runs of 30 s, about 6 minutes; BENCH=Targets/rate RECORD=1
+	@echo '== targets: each load for $(BENCHTIME)'
+	@$(KEPT) -name targets -- $(CLIENT) -bench '$(or $(value BENCH),^BenchmarkTargets$$)' -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-load
 benchmark-load: BENCHTIME ?= 20s
@@ -148,23 +157,28 @@ benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's 
 	@$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
-# The profile targets profile the broker process under the load of BENCH.
+# The profile targets profile the benchmark BENCH, whose process has both the broker and its client.
 PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$
-PROFILE = mkdir -p bin/profiles && rm -f $(1) && $(GO) test -run '^$$' -bench '$(or $(value BENCH),$(PROFILED))' -benchtime 1x -timeout 10m ./bench -args -profile=$(CURDIR)/$(1) -profile.kind=$(2) -profile.seconds=$(or $(BENCHTIME),10) && \
-	{ test -s $(1) || { echo 'no benchmark was profiled: list them with go test ./bench -list .; each / in BENCH starts a sub-benchmark pattern'; exit 1; }; }
+PROFILE = mkdir -p bin/profiles && rm -f $(1) && \
+	BENCH_ALL=1 $(GO) test ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/profiles/bench.test -run '^$$' \
+		-bench '$(or $(value BENCH),$(PROFILED))' -benchtime $(or $(BENCHTIME:s=),10)s -benchmem -$(2)profile $(1) >$(1).txt; \
+	code=$$?; cat $(1).txt; test $$code = 0 && { grep -q ns/op $(1).txt || \
+		{ echo 'no benchmark was profiled: list them with go test ./bench -list .; each / in BENCH starts a sub-benchmark pattern'; exit 1; }; }
+# TOP lists the broker's part of a profile.
+TOP := $(GO) tool pprof -top -nodecount 25 -relative_percentages -focus 'streambus/(broker|engine)'
 
 ##@ Profiles
 .PHONY: profile-cpu
-profile-cpu: build ## CPU profile of a broker under produce load: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+profile-cpu: ## CPU profile of a broker under produce load: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
 	@echo '== the CPU profile of a broker under load'
-	$(call PROFILE,bin/profiles/cpu.pprof,profile)
-	$(GO) tool pprof -top -nodecount 25 bin/streambus bin/profiles/cpu.pprof
+	@$(call PROFILE,bin/profiles/cpu.pprof,cpu)
+	$(TOP) bin/profiles/cpu.pprof
 
 .PHONY: profile-mem
-profile-mem: build ## allocation profile of a broker under produce load: bin/profiles/mem.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+profile-mem: ## allocation profile of a broker under produce load: bin/profiles/mem.pprof; BENCHTIME=10 (seconds) BENCH=regexp
 	@echo '== the allocation profile of a broker under load'
-	$(call PROFILE,bin/profiles/mem.pprof,allocs)
-	$(GO) tool pprof -top -nodecount 25 -sample_index=alloc_space bin/streambus bin/profiles/mem.pprof
+	@$(call PROFILE,bin/profiles/mem.pprof,mem)
+	$(TOP) -sample_index=alloc_space bin/profiles/mem.pprof
 
 .PHONY: flamegraph
 flamegraph: profile-cpu ## the CPU profile as an interactive flame graph: bin/profiles/cpu.svg

@@ -4,10 +4,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/streambus/streambus/internal/benchrun"
 )
 
 // tlsSettings creates a certificate in dir, and returns the settings of a broker with a plaintext and a TLS listener.
-func tlsSettings(b *testing.B, dir, plain, secure string) []string {
+func tlsSettings(b testing.TB, dir, plain, secure string) []string {
 	b.Helper()
 	dir = filepath.Join(dir, "certs")
 	if out, err := exec.Command(program(b), "tls", "init", dir).CombinedOutput(); err != nil {
@@ -21,11 +23,9 @@ func tlsSettings(b *testing.B, dir, plain, secure string) []string {
 // the broker's TLS cost. The client's TLS work is not counted, but shares the machine's cores.
 func BenchmarkTLS_Produce(b *testing.B) {
 	for _, records := range []int{1, 16} {
-		b.Run(setup{}.name("batch="+size(records<<10)+"/partitions=10"), func(b *testing.B) {
-			server := withTopic(b, setup{tls: true}, 10)
-			producers, _ := pumps(1, 10, records, 1<<10, 64)
-			measure(b, side{server, concurrently(b, server.secure, producers)}, "plaintext",
-				side{server, concurrently(b, server.Addr, producers)}, nil)
+		benchrun.Run(b, setup{}.name("batch=%dKiB/partitions=10", records), func(s *benchrun.Scope) benchrun.Case {
+			p := producers{n: 1, partitions: 10, records: records, bytes: 1 << 10, inFlight: 64}
+			return besidePlaintext(s, setup{tls: true}.withTopic(s, 10), p.to)
 		})
 	}
 }
@@ -33,10 +33,15 @@ func BenchmarkTLS_Produce(b *testing.B) {
 // BenchmarkTLS_Consume reads a 256 MB topic from the page cache in interleaved TLS and plaintext rounds. Plaintext uses
 // sendfile; TLS has to copy through user space.
 func BenchmarkTLS_Consume(b *testing.B) {
-	b.Run(setup{}.name("batch=16KiB/partitions=10"), func(b *testing.B) {
-		server := withTopic(b, setup{tls: true}, 10)
-		fill(b, server.Addr, topic, 10, 16, 256_000_000)
-		measure(b, side{server, concurrently(b, server.secure, []*reader{newReader(0, 10, 1<<20)})}, "plaintext",
-			side{server, concurrently(b, server.Addr, []*reader{newReader(0, 10, 1<<20)})}, nil)
+	benchrun.Run(b, setup{}.name("batch=16KiB/partitions=10"), func(s *benchrun.Scope) benchrun.Case {
+		server := setup{tls: true}.withTopic(s, 10)
+		fill(s, server.Addr, 10, 16, scaled(backlogBytes))
+		return besidePlaintext(s, server, consumers{1, 10, 1 << 20}.from)
 	})
+}
+
+func besidePlaintext(b testing.TB, s *server, load func(b testing.TB, addr string) benchrun.Load) benchrun.Case {
+	plain := benchrun.Throughput("plaintext", s.timed(load(b, s.Addr)))
+	plain.Columns = append(plain.Columns, benchrun.Column{Of: "CPU-s/GB", Own: "plaintext-CPU-s/GB", Ratio: "x-plaintext-CPU"})
+	return benchrun.Case{Load: s.timed(load(b, s.secure)), Baselines: []benchrun.Baseline{plain}}
 }

@@ -8,9 +8,7 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,23 +17,14 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/uring"
+	"github.com/streambus/streambus/internal/benchrun"
 )
 
-// In these benchmarks one iteration is one round: the engine runs for -storage.round, then each baseline for as long.
-// So -benchtime=5x means five interleaved rounds, and each metric is their median. A ratio x-… is the engine's figure
-// divided by the baseline's in the same round (for latencies, below 1 is better). Its extremes are x-…:min and x-…:max.
-var (
-	roundTime = flag.Duration("storage.round", 300*time.Millisecond, "how long one side of one round of BenchmarkStorage_* runs")
-	dataGiB   = flag.Float64("storage.gib", gibFromEnv(), "GiB of data to read and to recover in BenchmarkStorage_*; STREAMBUS_BENCH_GIB")
-)
+var dataGiB = flag.Float64("storage.gib", 0.25, "GiB of data to read and to recover in BenchmarkStorage_*")
 
-func gibFromEnv() float64 {
-	if n, err := strconv.ParseFloat(os.Getenv("STREAMBUS_BENCH_GIB"), 64); err == nil && n > 0 {
-		return n
-	}
-	return 1
+func init() {
+	flag.DurationVar(&benchrun.Round, "storage.round", 0, "run BenchmarkStorage_* as a suite: an iteration is a round this long, beside baselines")
 }
 
 func dataBytes() int64 { return int64(*dataGiB * (1 << 30)) }
@@ -181,93 +170,62 @@ func newLoad(parts []*partition, writers, inFlight, records, valueBytes int) *lo
 	return l
 }
 
-// round sends in a closed loop for d. An op is a record, and its latency is that of its batch.
-func (l *load) round(d time.Duration) (bare.Run, error) {
-	return bare.Round(d, len(l.slots), func(i int, t *bare.Tally, stop *atomic.Bool) error {
-		return l.write(i, t, stop.Load)
-	})
+// run sends in a closed loop. A record's latency is that of its batch.
+func (l *load) run(q *benchrun.Quota) (bare.Run, error) {
+	return bare.Round(0, len(l.slots), func(i int, t *bare.Tally, _ *atomic.Bool) error { return l.write(i, t, q) })
 }
 
 // fill sends the given number of bytes, spread evenly over the writers.
-func (l *load) fill(total int64) (bare.Run, error) {
-	each := total / int64(len(l.slots))
-	return bare.Round(0, len(l.slots), func(i int, t *bare.Tally, stop *atomic.Bool) error {
-		return l.write(i, t, func() bool { return t.Bytes >= each || stop.Load() })
+func (l *load) fill(tb testing.TB, total int64) {
+	_, err := bare.Round(0, len(l.slots), func(i int, t *bare.Tally, _ *atomic.Bool) error {
+		return l.write(i, t, benchrun.Bytes(total/int64(len(l.slots))))
 	})
+	benchrun.Check(tb, err)
 }
 
-func (l *load) write(i int, t *bare.Tally, stop func() bool) error {
+func (l *load) write(i int, t *bare.Tally, q *benchrun.Quota) error {
 	p, own := l.parts[i%len(l.parts)], l.slots[i]
-	flying := 0
-	send := func() error {
-		s := <-own.free
-		s.restamp()
-		s.begin = time.Now()
-		flying++
-		return p.send(s)
-	}
-	for range l.inFlight {
-		if err := send(); err != nil {
+	for flying := 0; ; flying-- {
+		for ; flying < l.inFlight && q.Take(int64(l.records), int64(l.bytes)); flying++ {
+			s := <-own.free
+			s.restamp()
+			s.begin = time.Now()
+			if err := p.send(s); err != nil {
+				return err
+			}
+		}
+		if flying == 0 {
+			return nil
+		}
+		if err := (<-own.acked).finish(t); err != nil {
 			return err
 		}
 	}
-	for flying > 0 {
-		s := <-own.acked
-		flying--
-		if s.err != nil {
-			return s.err
-		}
-		l.tally(t, s)
-		s.release()
-		if stop() {
-			continue
-		}
-		if err := send(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
-func (l *load) tally(t *bare.Tally, s *slot) {
+// finish tallies an acknowledged slot, and releases it.
+func (s *slot) finish(t *bare.Tally) error {
+	defer s.release()
 	t.Latency.Add(time.Since(s.begin))
-	t.Ops += int64(l.records)
+	t.Ops += int64(s.b.Count())
 	t.Bytes += int64(len(s.b))
+	return s.err
 }
 
-// backEnd is an I/O backend: io=uring if the build and the kernel support it, or io=sync.
-type backEnd string
-
-// backEnds lists the available backends, the default first.
-func backEnds() []backEnd {
+// backEnds lists the values of Options.IO that the build and the kernel support, the default first.
+func backEnds() []string {
 	if uring.Probe() != nil {
-		return []backEnd{"io=sync"}
+		return []string{"sync"}
 	}
-	return []backEnd{"io=uring", "io=sync"}
+	return []string{"uring", "sync"}
 }
 
-// openEngine opens an engine on the real file system with the default backend, and counts its operations.
-func openEngine(tb testing.TB, dir string, c *counts) *engine.Engine {
-	tb.Helper()
-	return backEnds()[0].open(tb, dir, c)
-}
-
-func (w backEnd) open(tb testing.TB, dir string, c *counts) *engine.Engine {
-	tb.Helper()
-	var d disk.FS = disk.OS{}
-	if w == "io=uring" {
-		ring, err := uring.Open(d, 256)
-		if err != nil {
-			tb.Fatal(err)
-		}
-		tb.Cleanup(func() { _ = ring.Close() }) // after the engine
-		d = ring
-	}
-	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, FS: counted(d, c)})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { _ = e.Close() }) // a benchmark that cares closes it itself
+// openSmall opens an engine with a commit log that is quick to create.
+func openSmall(tb testing.TB, o engine.Options) *engine.Engine {
+	o.CommitFileBytes, o.CommitFiles, o.ReserveBytes = 16<<20, 2, -1
+	e, err := engine.Open(context.Background(), o)
+	benchrun.Check(tb, err)
+	tb.Cleanup(func() { _ = e.Close() }) // a caller that cares closes it itself
 	return e
 }
 
@@ -310,20 +268,4 @@ func dropCaches(tb testing.TB, names []string) {
 			tb.Logf("%s: %d pages are still cached", name, cached)
 		}
 	}
-}
-
-// samples gathers the metrics of rounds.
-type samples struct{ bare.Samples }
-
-func newSamples() samples { return samples{bare.Samples{}} }
-
-// run adds the engine's results for a round.
-func (s samples) run(r *bare.Run, syncs int64) {
-	s.Add("ns/op", float64(r.Elapsed.Nanoseconds())/float64(r.Ops))
-	s.Add("MB/s", r.MBPerSecond())
-	s.Add("records/s", r.OpsPerSecond())
-	s.Add("CPU-s/GB", r.CPUPerGB())
-	s.Add("allocs/record", float64(r.Mallocs)/float64(r.Ops))
-	s.Add("fsyncs/op", float64(syncs)/float64(r.Ops))
-	s.Quantiles("", &r.Latency)
 }

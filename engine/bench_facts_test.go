@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/streambus/streambus/engine"
@@ -284,8 +285,7 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 		t.Skip("the race detector makes allocations of its own")
 	}
 	const rounds, inFlight = 200, 64
-	var c counts
-	e := openSmall(t, &c)
+	e := openSmall(t, engine.Options{Dir: t.TempDir(), FS: disk.OS{}})
 	parts := openLogs(t, e, "facts", 8, engine.LogOptions{})
 	slots := takeSlots(inFlight, 1)
 	for range 20 { // pools, queues and index slices reach their size
@@ -318,34 +318,27 @@ const maxTailReads = 0
 
 // TestTailReadAsksNothingOfTheDisk counts the reads that a consumer at the tail of a log causes.
 func TestTailReadAsksNothingOfTheDisk(t *testing.T) {
-	var c counts
-	e := openSmall(t, &c)
+	var reads atomic.Int64
+	e := openSmall(t, engine.Options{Dir: t.TempDir(), FS: disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
+		if op == "read" {
+			reads.Add(1)
+		}
+		return nil
+	})})
 	parts := openLogs(t, e, "facts", 1, engine.LogOptions{})
 	slots := takeSlots(1, 16)
 	for i := range 50 {
 		if err := sendAndWait(parts, slots); err != nil {
 			t.Fatal(err)
 		}
-		before := c.reads.Load()
+		before := reads.Load()
 		end := parts[0].log.FlushedEnd()
 		_, got, err := readSpan(parts[0].log, end-16, end, readBlock, nil)
 		if err != nil || len(got) != len(slots[0].b) {
 			t.Fatalf("read of the last batch: %d bytes, %v", len(got), err)
 		}
-		if n := c.reads.Load() - before; n > maxTailReads {
+		if n := reads.Load() - before; n > maxTailReads {
 			t.Fatalf("append %d: reading the last batch took %d disk reads, want at most %d", i, n, maxTailReads)
 		}
 	}
-}
-
-func openSmall(t *testing.T, c *counts) *engine.Engine {
-	t.Helper()
-	e, err := engine.Open(context.Background(), engine.Options{
-		Dir: filepath.Join(t.TempDir(), "data"), FS: counted(disk.OS{}, c), CommitFileBytes: 16 << 20, CommitFiles: 2, ReserveBytes: -1,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = e.Close() })
-	return e
 }

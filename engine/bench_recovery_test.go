@@ -13,6 +13,8 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // plug is a disk that can be unplugged. Every later operation fails and changes nothing, so the directory stays as a
@@ -20,7 +22,7 @@ import (
 type plug struct{ pulled atomic.Bool }
 
 // refillBytes is about what is written between two checkpoints. More would only grow the data from round to round.
-const refillBytes = zeroFileBytes
+const refillBytes = commitFileBytes
 
 var errPulled = errors.New("the disk was pulled")
 
@@ -34,6 +36,7 @@ func (p *plug) rule(disk.Op, string) error {
 // BenchmarkStorage_Recovery measures Open and OpenLog of 1,000 logs after an unclean stop and after a clean one, with
 // warm page cache as after kill -9. An op is the unclean one. -short leaves it out.
 func BenchmarkStorage_Recovery(b *testing.B) {
+	testenv.Heavy(b)
 	if testing.Short() {
 		b.Skip("it takes minutes")
 	}
@@ -42,7 +45,7 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 		dir := b.TempDir()
 		total := dataBytes()
 		writeAndPull(b, dir, logs, total)
-		s := newSamples()
+		s := bare.Samples{}
 		for first := true; b.Loop(); first = false {
 			b.StopTimer()
 			if !first { // after a clean stop, crash again with one checkpoint interval's data to replay
@@ -77,7 +80,7 @@ func writeAndPull(b *testing.B, dir string, logs int, bytes int64) int64 {
 		b.Fatal(err)
 	}
 	l := newLoad(openLogs(b, e, "bench", logs, engine.LogOptions{}), logs, 1, 16, 1024)
-	r, err := l.fill(bytes)
+	r, err := l.run(benchrun.Bytes(bytes))
 	p.pulled.Store(true)
 	_ = e.Close() // always fails; the next Open confirms the unclean stop
 	if err != nil {

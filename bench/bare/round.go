@@ -24,6 +24,8 @@ type Run struct {
 	Elapsed time.Duration // from the start of the first worker to the end of the last
 	CPU     time.Duration // user and system time of the whole process
 	Mallocs uint64        // heap allocations of the whole process
+
+	AllocatedBytes uint64 // the size of those allocations
 }
 
 // OpsPerSecond returns the operation rate.
@@ -60,7 +62,7 @@ func Round(d time.Duration, workers int, work func(worker int, t *Tally, stop *a
 	wg.Wait()
 	r.Elapsed, r.CPU = time.Since(begin), processCPU()-cpu
 	runtime.ReadMemStats(&after)
-	r.Mallocs = after.Mallocs - before.Mallocs
+	r.Mallocs, r.AllocatedBytes = after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
 	for i := range tallies {
 		r.Merge(&tallies[i])
 	}

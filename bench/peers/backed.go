@@ -3,14 +3,14 @@ package main
 import (
 	"errors"
 	"os"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-const hugePage = 2 << 20
+const hugePage = harness.HugePage
 
 // backedBytes returns how much memory to back: enough for the page cache of the brokers' bulk loads and for their
 // heaps, or what is free.
@@ -46,7 +46,7 @@ func keepBacked(bytes int64) (release func(), err error) {
 		}
 		_ = unix.Munmap(mapped) // unmapping a mapping does not fail
 	}
-	mem, page := alignHuge(mapped)[:bytes], os.Getpagesize()
+	mem, page := harness.AlignHuge(mapped)[:bytes], os.Getpagesize()
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // without huge pages, blocks are only mostly contiguous
 	for i := 0; i < len(mem); i += page {
 		mem[i] = 1
@@ -74,6 +74,3 @@ func keepBacked(bytes int64) (release func(), err error) {
 	}
 	return release, nil
 }
-
-// alignHuge returns mem from its first huge page boundary.
-func alignHuge(mem []byte) []byte { return mem[-uintptr(unsafe.Pointer(&mem[0]))%hugePage:] }

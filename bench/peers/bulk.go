@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"slices"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/engine/batch"
 )
 
 // Parameters of all bulk loads.
@@ -118,7 +116,7 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		}
 	}
 	for range l.small {
-		p, err := f.producer(b.Addr, harness.Prebuilt(topic, 0, randomBatch(1, recordBytes)), 1024)
+		p, err := f.producer(b.Addr, harness.Prebuilt(topic, 0, harness.RandomBatch(1, recordBytes)), 1024)
 		if err != nil {
 			return nil, err
 		}
@@ -127,9 +125,30 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 	return f, nil
 }
 
+// serveBare runs a bulk load against the bare server, and returns its MB/s. Errors: those of harness.CreateDirect.
+func serveBare(ctx context.Context, dir string, s shape, bytes int64) (_ float64, err error) {
+	server, err := harness.StartBare(dir, bytes+bytes/16) // with room for headers, so that all blocks are new, like a broker's
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, server.Close()) }()
+	f := &bulkLoad{shape: s, requests: max(bytes/(s.requestRecords()*valueBytes), 1)}
+	defer f.close()
+	for range s.producers {
+		p, err := f.producer(server.Addr, harness.Prebuilt("bare", 0, harness.RandomBatch(int(s.requestRecords()), valueBytes)), inFlight)
+		if err != nil {
+			return 0, err
+		}
+		p.AnyFrame = true
+		f.bulk = append(f.bulk, p)
+	}
+	err = f.run(ctx)
+	return float64(f.bytes()) / 1e6 / f.elapsed.Seconds(), err
+}
+
 // requests returns the requests of the i-th producer.
 func (s shape) requests(ctx context.Context, b *broker, topic string, i int) (harness.Requests, error) {
-	values, first := randomBatch(s.records, valueBytes), s.firstPartition(i)
+	values, first := harness.RandomBatch(s.records, valueBytes), s.firstPartition(i)
 	if s.batches == 0 {
 		return harness.Prebuilt(topic, first, values), nil
 	}
@@ -144,16 +163,6 @@ func (b *broker) producerID(ctx context.Context) (id harness.ProducerID, err err
 		return err
 	})
 	return id, err
-}
-
-// randomBatch builds an uncompressed batch of random values.
-func randomBatch(records, bytes int) batch.Batch {
-	var b batch.Builder
-	now := time.Now()
-	for value := range slices.Chunk(bare.Payload(records*bytes), bytes) {
-		b.Add(now, nil, value)
-	}
-	return b.Batch()
 }
 
 // connections holds the connections of a load, to close them together.
@@ -245,14 +254,14 @@ func openLoop(due <-chan time.Time) func() (time.Time, bool) {
 // scheduleSmall sends a scheduled time every smallPeriod until over is set, and at least one. Then it closes due.
 func scheduleSmall(ctx context.Context, due chan<- time.Time, over *atomic.Bool) error {
 	defer close(due)
-	s, err := newSchedule(smallPeriod)
+	s, err := harness.NewSchedule(smallPeriod)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	for {
-		at, err := s.next()
-		if err != nil || s.taken > 1 && over.Load() {
+	defer s.Close()
+	for first := true; ; first = false {
+		at, err := s.Next()
+		if err != nil || (!first && over.Load()) {
 			return err
 		}
 		select {

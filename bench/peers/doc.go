@@ -21,12 +21,11 @@
 //	release.go     a grid of rates and partition counts against -baseline; it runs only as -loads release
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
-//	bareserver.go  the baseline that adds the network to the device
 //	backed.go      memory for the page cache that costs neither side a fault or a stall on a virtual machine
 //	progress.go    progress on standard error
 //	report.go      output
 //
-// Package bench/internal/harness has the processes and the raw client.
+// Package bench/internal/harness has the processes, the load generators and the bare server.
 //
 // Each broker starts and warms up once and runs through all rounds, so that a JVM's code stays compiled. One side is
 // loaded at a time while the others idle, and each round starts with a different side. Every load gets new topics,

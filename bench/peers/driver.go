@@ -2,12 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -34,17 +30,6 @@ const settings = "short loads: records of 1 KiB, half random; one topic with one
 	"per request; rate loads: kgo, 4 partitions; steady loads: 12 idempotent producers, batches of 16 records, 8 per request " +
 	"(steady-wide: 20), one consumer with a fetch session; codecs: JSON in batches of 64 KiB, one connection, 5 requests in flight"
 
-// payloads returns half-random values to cycle through.
-func payloads(bytes int) [][]byte {
-	rng := rand.NewChaCha8([32]byte{})
-	out := make([][]byte, 1024)
-	for i := range out {
-		out[i] = make([]byte, bytes)
-		_, _ = rng.Read(out[i][:bytes/2]) // never fails
-	}
-	return out
-}
-
 // driver is a client for one side.
 type driver interface {
 	// create creates an empty topic that is ready for use. It fails until the broker is ready.
@@ -57,41 +42,13 @@ type driver interface {
 	consume(ctx context.Context, topic string, want int) error
 	// offer produces at a fixed rate while consuming. It returns each record's acknowledgement and end-to-end latency,
 	// measured from its scheduled time.
-	offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error)
+	offer(ctx context.Context, topic string, o harness.FixedRate) (acks, received []time.Duration, err error)
 	close()
 }
 
-// offered is a fixed-rate load.
-type offered struct{ rate, bytes, records int }
-
-func offeredFor(d time.Duration, rate, bytes int) offered {
-	return offered{rate, bytes, max(int(float64(rate)*d.Seconds()), 1)}
-}
-
-// pace calls send for each value at its scheduled time. The value starts with that time, in ns after begin.
-func (o offered) pace(begin time.Time, send func(value []byte, due time.Duration) error) error {
-	values := payloads(o.bytes)
-	s, err := newSchedule(time.Second / time.Duration(o.rate))
-	if err != nil {
-		return err
-	}
-	defer s.close()
-	for i := range o.records {
-		at, err := s.next()
-		if err != nil {
-			return err
-		}
-		v, due := slices.Clone(values[i%len(values)]), at.Sub(begin)
-		binary.BigEndian.PutUint64(v, uint64(due))
-		if err := send(v, due); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func age(begin time.Time, value []byte) time.Duration {
-	return time.Since(begin) - time.Duration(binary.BigEndian.Uint64(value))
+// offeredFor returns a load that lasts for d.
+func offeredFor(d time.Duration, rate, bytes int) harness.FixedRate {
+	return harness.FixedRate{Rate: rate, Records: max(int(float64(rate)*d.Seconds()), 1), Values: harness.Values(bytes)}
 }
 
 // kafkaDriver is the driver for Kafka-compatible brokers.
@@ -103,11 +60,6 @@ type kafkaDriver struct {
 func openKafka(addr string) driver { return &kafkaDriver{addr: addr} }
 
 func (d *kafkaDriver) close() {}
-
-func (d *kafkaDriver) client(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.addr), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
-}
 
 func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int, settings ...string) error {
 	return createTopic(ctx, d.addr, harness.Topic{Name: topic, Partitions: partitions, Settings: settings})
@@ -138,71 +90,36 @@ func (d *kafkaDriver) produce(ctx context.Context, topic string, values [][]byte
 
 // produceWhile sends values at full speed while more returns true, with at most window of them unacknowledged.
 func (d *kafkaDriver) produceWhile(ctx context.Context, topic string, values [][]byte, window int, more func(sent int) bool) (int, error) {
-	client, err := d.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(window))
+	client, err := harness.NewClient(d.addr, topic, kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(window))
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
-	var failed firstError
-	n := 0
-	for ; more(n); n++ {
-		client.Produce(ctx, &kgo.Record{Value: values[n%len(values)]}, func(_ *kgo.Record, err error) { failed.set(err) })
-	}
-	err = client.Flush(ctx)
-	return n, errors.Join(err, failed.get())
+	return harness.Produce(ctx, client, values, more)
 }
 
 func (d *kafkaDriver) consume(ctx context.Context, topic string, want int) error {
-	client, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)))
+	client, err := harness.NewClient(d.addr, topic, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return poll(ctx, client, want, func(*kgo.Record) {})
+	return harness.Poll(ctx, client, want, func(*kgo.Record) {})
 }
 
-func poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Record)) error {
-	for got := 0; got < want; {
-		fetched := client.PollFetches(ctx)
-		if err := fetched.Err(); err != nil {
-			return fmt.Errorf("%d of %d records received: %w", got, want, err)
-		}
-		fetched.EachRecord(func(r *kgo.Record) {
-			got++
-			each(r)
-		})
-	}
-	return nil
-}
-
-func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error) {
-	producer, err := d.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+func (d *kafkaDriver) offer(ctx context.Context, topic string, o harness.FixedRate) (acks, received []time.Duration, err error) {
+	p, err := harness.NewPipeline(d.addr, topic, d.firstOffset)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer producer.Close()
-	// A partition that joins the fetch session late is not read until the fetch in flight returns.
-	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)),
-		kgo.FetchMaxWait(50*time.Millisecond))
+	defer p.Close()
+	var acked []time.Duration // the client may still add to it after a failure
+	err = p.Offer(ctx, o, func(time.Duration) {}, func(age time.Duration) { acked = append(acked, age) },
+		func(age time.Duration) { received = append(received, age) })
 	if err != nil {
 		return nil, nil, err
 	}
-	defer consumer.Close()
-	begin, done := time.Now(), make(chan error, 1)
-	go func() {
-		done <- poll(ctx, consumer, o.records, func(r *kgo.Record) { received = append(received, age(begin, r.Value)) })
-	}()
-	var failed firstError
-	err = o.pace(begin, func(v []byte, due time.Duration) error {
-		// callbacks are serialized
-		producer.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) {
-			failed.set(err)
-			acks = append(acks, time.Since(begin)-due)
-		})
-		return nil
-	})
-	err = errors.Join(err, producer.Flush(context.Background()), failed.get(), <-done)
-	return acks, received, err
+	return acked, received, nil
 }
 
 // natsDriver is the driver for NATS JetStream.
@@ -302,15 +219,14 @@ func (d *natsDriver) receive(ctx context.Context, topic string, want int, each f
 	}
 }
 
-func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error) {
+func (d *natsDriver) offer(ctx context.Context, topic string, o harness.FixedRate) (acks, received []time.Duration, err error) {
 	type sent struct {
-		f   jetstream.PubAckFuture
-		due time.Duration
+		f     jetstream.PubAckFuture
+		value []byte
 	}
-	begin := time.Now()
-	all, done, failed := make(chan sent, o.records), make(chan error, 1), make(chan error, 1)
+	all, done, failed := make(chan sent, o.Records), make(chan error, 1), make(chan error, 1)
 	go func() {
-		done <- d.receive(ctx, topic, o.records, func(v []byte) { received = append(received, age(begin, v)) })
+		done <- d.receive(ctx, topic, o.Records, func(v []byte) { received = append(received, harness.Age(v)) })
 	}()
 	go func() {
 		var first error
@@ -318,14 +234,14 @@ func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, 
 			if err := awaitAck(s.f); err != nil && first == nil {
 				first = err
 			}
-			acks = append(acks, time.Since(begin)-s.due)
+			acks = append(acks, harness.Age(s.value))
 		}
 		failed <- first
 	}()
-	err = o.pace(begin, func(v []byte, due time.Duration) error {
+	err = o.Pace(func(v []byte) error {
 		f, err := d.js.PublishAsync(topic, v, jetstream.WithStallWait(time.Minute))
 		if err == nil {
-			all <- sent{f, due}
+			all <- sent{f, v}
 		}
 		return err
 	})
@@ -335,20 +251,4 @@ func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, 
 		return nil, nil, err
 	}
 	return acks, received, <-done
-}
-
-// firstError keeps the first error set. It is safe for concurrent use.
-type firstError struct{ err atomic.Pointer[error] }
-
-func (f *firstError) set(err error) {
-	if err != nil {
-		f.err.CompareAndSwap(nil, &err)
-	}
-}
-
-func (f *firstError) get() error {
-	if err := f.err.Load(); err != nil {
-		return *err
-	}
-	return nil
 }

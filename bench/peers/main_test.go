@@ -58,7 +58,7 @@ func (c *counter) produce(_ context.Context, _ string, values [][]byte) (int, er
 
 func (c *counter) consume(context.Context, string, int) error { return nil }
 
-func (c *counter) offer(context.Context, string, offered) (_, _ []time.Duration, _ error) {
+func (c *counter) offer(context.Context, string, harness.FixedRate) (_, _ []time.Duration, _ error) {
 	return nil, nil, nil
 }
 
@@ -133,7 +133,7 @@ func TestNATSDriver(t *testing.T) {
 	}
 	short, stop := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer stop()
-	n, err := d.produce(short, "t", payloads(recordBytes))
+	n, err := d.produce(short, "t", harness.Values(recordBytes))
 	if err != nil {
 		t.Fatalf("%d records produced: %v", n, err)
 	}
@@ -148,7 +148,7 @@ func TestNATSDriver(t *testing.T) {
 	if err := d.create(ctx, "r", 1); err != nil {
 		t.Fatal(err)
 	}
-	acks, received, err := d.offer(ctx, "r", offered{rate, recordBytes, 100})
+	acks, received, err := d.offer(ctx, "r", harness.FixedRate{Rate: rate, Records: 100, Values: harness.Values(recordBytes)})
 	if err != nil || len(acks) != 100 || len(received) != 100 {
 		t.Fatalf("%d acknowledged, %d received of 100: %v", len(acks), len(received), err)
 	}

@@ -112,7 +112,7 @@ func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver) (fig
 	if err != nil {
 		return nil, err
 	}
-	values, records, cost := payloads(recordBytes), int(s.bytes/recordBytes), s.startWriting()
+	values, records, cost := harness.Values(recordBytes), int(s.bytes/recordBytes), s.startWriting()
 	elapsed, cpu, err := harness.Timed(b.nodes, func() error {
 		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool { return sent < records })
 		return err
@@ -139,7 +139,7 @@ func (d *clusterDriver) create(ctx context.Context, topic string, partitions int
 	if err := harness.CreateTopic(d.addr, t); err != nil {
 		return err
 	}
-	client, err := d.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	client, err := harness.NewClient(d.addr, topic, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (d *clusterDriver) create(ctx context.Context, topic string, partitions int
 
 // smallestISR returns the size of the smallest ISR among a topic's partitions.
 func (d *clusterDriver) smallestISR(ctx context.Context, topic string) (float64, error) {
-	client, err := d.client()
+	client, err := harness.NewClient(d.addr, topic)
 	if err != nil {
 		return 0, err
 	}

@@ -115,7 +115,7 @@ func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (top
 	if topic, err = m.b.topic(ctx, 1); err != nil {
 		return "", 0, err
 	}
-	values := payloads(bytes)
+	values := harness.Values(bytes)
 	until, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	n, err = m.b.d.produce(until, topic, values)
@@ -128,7 +128,7 @@ func (m *meter) throughput(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	values, n := payloads(recordBytes), 0
+	values, n := harness.Values(recordBytes), 0
 	elapsed, cpu, err := harness.Timed(m.b.nodes, func() (err error) {
 		until, cancel := context.WithTimeout(ctx, m.round)
 		defer cancel()

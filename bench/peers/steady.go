@@ -94,7 +94,7 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 		if err != nil {
 			return err
 		}
-		requests := harness.Idempotent(id, topic, f.partitions, f.firstPartition(i), f.batches, randomBatch(f.records, valueBytes))
+		requests := harness.Idempotent(id, topic, f.partitions, f.firstPartition(i), f.batches, harness.RandomBatch(f.records, valueBytes))
 		p, err := f.producer(b.Addr, requests, steadyInFlight)
 		if err != nil {
 			return err
@@ -111,11 +111,11 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 // consumer has it, in the order of the schedule. The first error closes all connections. A batch that takes longer
 // than overloadLatency ends the run with errOverloaded.
 func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, error) {
-	clock, err := newSchedule(f.period())
+	clock, err := harness.NewSchedule(f.period())
 	if err != nil {
 		return nil, err
 	}
-	defer clock.close()
+	defer clock.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	g, ctx := errgroup.WithContext(ctx)
@@ -130,7 +130,7 @@ func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, er
 			defer close(q)
 		}
 		for i := 0; i < requests && ctx.Err() == nil; i++ {
-			due, err := clock.next()
+			due, err := clock.Next()
 			if err != nil {
 				return err
 			}
@@ -141,7 +141,7 @@ func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, er
 	received := make([]time.Duration, requests*f.batches)
 	f.consumer.Each = func(partition int, b batch.Batch) {
 		i := f.position(f.index[harness.ProducerOf(b)], partition, b.BaseSequence())
-		received[i] = time.Since(clock.due(i / f.batches))
+		received[i] = time.Since(clock.Due(i / f.batches))
 		f.delivered++
 		if received[i] > overloadLatency {
 			abort(errOverloaded)

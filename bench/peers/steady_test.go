@@ -19,7 +19,7 @@ func TestSteadyBatchesAreAttributedToTheirRequests(t *testing.T) {
 			continue
 		}
 		for p := range l.producers {
-			next := harness.Idempotent(harness.ProducerID{}, "t", l.partitions, l.firstPartition(p), l.batches, randomBatch(l.records, 1))
+			next := harness.Idempotent(harness.ProducerID{}, "t", l.partitions, l.firstPartition(p), l.batches, harness.RandomBatch(l.records, 1))
 			for turn := range 3 * l.partitions / l.batches {
 				var req wire.ProduceRequest
 				header, body, err := wire.DecodeRequestHeader(next()[wire.SizePrefixBytes:])

@@ -64,7 +64,7 @@ func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, er
 	if err = b.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		_, _, err = b.d.offer(ctx, "first", offered{rate, recordBytes, 1})
+		_, _, err = b.d.offer(ctx, "first", harness.FixedRate{Rate: rate, Records: 1, Values: [][]byte{make([]byte, recordBytes)}})
 	}
 	if err != nil {
 		return nil, 0, errors.Join(err, b.close())
@@ -172,7 +172,7 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 
 // atRate produces at a fixed rate to a new topic while a consumer reads it. It returns the cores that the broker used
 // and the latencies, without the first tenth, during which the clients connect.
-func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, received []time.Duration, cores float64, err error) {
+func (b *broker) atRate(ctx context.Context, partitions int, o harness.FixedRate) (acks, received []time.Duration, cores float64, err error) {
 	topic, err := b.topic(ctx, partitions)
 	if err != nil {
 		return nil, nil, 0, err

@@ -165,7 +165,7 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 // execute runs the benchmarks.
 func execute(ctx context.Context, command []string, tmp string, out, errs io.Writer) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
+	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "BENCH_ALL=1") // see testenv.Heavy
 	cmd.Stdout, cmd.Stderr = out, errs
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second

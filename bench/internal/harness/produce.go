@@ -3,8 +3,10 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -17,6 +19,16 @@ type Requests func() []byte
 func produceRequest(topic string, partitions ...wire.ProduceRequestPartition) *wire.ProduceRequest {
 	return &wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000,
 		Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), Partitions: partitions}}}
+}
+
+// RandomBatch builds an uncompressed batch of random values.
+func RandomBatch(records, bytes int) batch.Batch {
+	var b batch.Builder
+	now := time.Now()
+	for value := range slices.Chunk(bare.Payload(records*bytes), bytes) {
+		b.Add(now, nil, value)
+	}
+	return b.Batch()
 }
 
 // Prebuilt yields requests with one batch each, in a cycle: the i-th batch goes to partition first+i.

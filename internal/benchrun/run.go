@@ -1,0 +1,205 @@
+package benchrun
+
+import (
+	"cmp"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/bench/bare"
+)
+
+// Round is the duration of each side of a round, or 0 outside a suite. The benchmarks bind it to a flag.
+var Round time.Duration
+
+// InSuite reports whether cases are measured in rounds, beside their baselines.
+func InSuite() bool { return Round > 0 }
+
+const (
+	defaultSpace = 2 << 30
+	// warmUp is long enough for a load to reserve its first segments and to fill its pools.
+	warmUp = 200 * time.Millisecond
+)
+
+// Load handles records until the quota ends, and waits for those in flight. It may return earlier, as at the end of its
+// data, and is then called again.
+type Load func(q *Quota) (bare.Run, error)
+
+// Case is a load that is ready to run. Only Load is required.
+type Case struct {
+	Load      Load
+	Baselines []Baseline
+	// Before prepares each call of a load or a baseline, outside the measurement.
+	Before func()
+	// Figures adds the case's own figures after a measurement of Load.
+	Figures func(bare.Samples, *bare.Run)
+	// Space bounds the disk use. A case that has stored this many bytes is discarded and set up again, outside the
+	// measurement. The default is 2 GiB.
+	Space int64
+}
+
+// Baseline is what a suite compares a load with.
+type Baseline struct {
+	Load    Load
+	Columns []Column
+}
+
+// Column compares the figure with the unit Of. Own and Ratio are the units of the baseline's figure and of the ratio.
+type Column struct{ Of, Own, Ratio string }
+
+// Throughput returns a baseline that is compared by MB/s.
+func Throughput(name string, l Load) Baseline {
+	return Baseline{l, []Column{{"MB/s", name + "-MB/s", "x-" + name}}}
+}
+
+// Latency returns a baseline that is compared by its median latency.
+func Latency(name string, l Load) Baseline {
+	return Baseline{l, []Column{{"p50-us", name + "-p50-us", "x-" + name + "-p50"}}}
+}
+
+// Run measures a case as the sub-benchmark name. It calls setUp only if that name is selected.
+func Run(b *testing.B, name string, setUp func(*Scope) Case) {
+	r := &runner{setUp: setUp}
+	b.Run(name, func(b *testing.B) {
+		r.scope.B = b
+		if InSuite() {
+			r.rounds(b).Report(b.ReportMetric)
+		} else {
+			r.records(int64(b.N)).Report(b.ReportMetric)
+		}
+	})
+	r.scope.B = b
+	r.scope.close()
+}
+
+type runner struct {
+	Case
+	setUp func(*Scope) Case
+	scope Scope
+	space int64 // bytes that the case may still store
+	warm  bool
+}
+
+// records measures n records.
+func (r *runner) records(n int64) bare.Samples {
+	s := bare.Samples{}
+	run := r.measure(subject, n, unlimited)
+	r.add(s, &run)
+	return s
+}
+
+// rounds measures a round for each iteration.
+func (r *runner) rounds(b *testing.B) bare.Samples {
+	s := bare.Samples{}
+	var latency bare.Histogram
+	for b.Loop() {
+		run := r.measure(subject, unlimited, Round)
+		ours := r.add(s, &run)
+		latency.Merge(&run.Latency)
+		for i, baseline := range r.Baselines {
+			other := r.measure(i, unlimited, Round)
+			theirs := figures(&other)
+			for _, c := range baseline.Columns {
+				s.Add(c.Own, theirs[c.Of])
+				s.Add(c.Ratio, ours[c.Of]/theirs[c.Of])
+			}
+		}
+	}
+	// Percentiles are taken over all rounds, since a median of rounds would hide a stall.
+	overall := bare.Samples{}
+	overall.Quantiles("", &latency)
+	maps.Copy(s, overall)
+	return s
+}
+
+// subject selects the case's load, where other numbers select its baselines.
+const subject = -1
+
+// measure runs a side until it has handled the records, or has run for d.
+func (r *runner) measure(side int, records int64, d time.Duration) (total bare.Run) {
+	for total.Ops < records && total.Elapsed < d {
+		r.scope.StopTimer()
+		// The testing package begins with one operation, which need not be warm. That also keeps -benchtime=1x short.
+		r.prepare(records > 1)
+		r.scope.StartTimer()
+		load, left := r.Load, d
+		if side != subject {
+			load = r.Baselines[side].Load
+		}
+		if d < unlimited {
+			left -= total.Elapsed
+		}
+		run := r.call(load, records-total.Ops, left)
+		total.Merge(&run.Tally)
+		total.Elapsed += run.Elapsed
+		total.CPU += run.CPU
+		total.Mallocs += run.Mallocs
+		total.AllocatedBytes += run.AllocatedBytes
+	}
+	return total
+}
+
+// prepare leaves a case that has space left.
+func (r *runner) prepare(warm bool) {
+	if r.space <= 0 {
+		r.scope.close()
+		r.Case = r.setUp(&r.scope)
+		r.space, r.warm = cmp.Or(r.Space, defaultSpace), false
+	}
+	if warm && !r.warm {
+		r.before()
+		// The warm-up gets only half of the space, however fast the load is.
+		reserved := r.space / 2
+		r.space -= reserved
+		r.call(r.Load, unlimited, min(warmUp, cmp.Or(Round, warmUp)))
+		r.space, r.warm = max(r.space+reserved, 1), true
+	}
+	r.before()
+}
+
+func (r *runner) before() {
+	if r.Before != nil {
+		r.Before()
+	}
+}
+
+func (r *runner) call(load Load, records int64, d time.Duration) bare.Run {
+	q := newQuota(records, r.space, d)
+	run, err := load(q)
+	Check(&r.scope, err)
+	if run.Ops == 0 {
+		r.scope.Fatal("the load has handled no record: increase BENCHTIME")
+	}
+	r.space = q.space.Load()
+	return run
+}
+
+// add adds the figures of the case's load to s, and returns the common ones.
+func (r *runner) add(s bare.Samples, run *bare.Run) map[string]float64 {
+	all := figures(run)
+	for unit, v := range all {
+		s.Add(unit, v)
+	}
+	if r.Figures != nil {
+		r.Figures(s, run)
+	}
+	return all
+}
+
+// figures returns a run's figures by unit. Those per operation replace the testing package's, which divides by b.N: a load
+// rounds that up to whole batches, and in a suite it counts rounds.
+func figures(r *bare.Run) map[string]float64 {
+	ops := float64(r.Ops)
+	all := map[string]float64{
+		"ns/op": float64(r.Elapsed) / ops, "B/op": float64(r.AllocatedBytes) / ops, "allocs/op": float64(r.Mallocs) / ops,
+		"MB/s": r.MBPerSecond(), "records/s": r.OpsPerSecond(),
+	}
+	if r.Latency.Count() > 0 {
+		all["p50-us"] = float64(r.Latency.Quantile(0.5)) / 1e3
+		all["p99-us"] = float64(r.Latency.Quantile(0.99)) / 1e3
+	}
+	if InSuite() {
+		all["CPU-s/GB"], all["cores"], all["run-s"] = r.CPUPerGB(), bare.Ratio(r.CPU, r.Elapsed), r.Elapsed.Seconds()
+	}
+	return all
+}
