@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/brokertest"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
@@ -62,6 +63,7 @@ func BenchmarkBrokertest_FirstRecord(b *testing.B) {
 
 // BenchmarkBrokertest_Memory reports the peak memory of a process that runs 100 brokers, each with a client and a record.
 func BenchmarkBrokertest_Memory(b *testing.B) {
+	testenv.Heavy(b)
 	for b.Loop() {
 		s := &scope{TB: b}
 		for range 100 {

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // BenchmarkCodec_Bomb measures rejecting a decompression bomb, with false sizes where possible, at a limit of 16 MiB.
 func BenchmarkCodec_Bomb(b *testing.B) {
+	testenv.Heavy(b)
 	const limit = 16 << 20
 	zeros := make([]byte, 256<<20)
 	for _, bomb := range []struct {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Heavy skips a benchmark that takes minutes, writes gigabytes or needs other programs, so that `go test -bench=. ./...`
+// Heavy skips a benchmark that takes long, or needs gigabytes or other programs, so that `go test -bench=. ./...`
 // stays short. BENCH_ALL=1 runs it, and the make targets of the suites set that.
 func Heavy(b *testing.B) {
 	b.Helper()

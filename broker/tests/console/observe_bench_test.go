@@ -50,6 +50,7 @@ func consoleBench(b *testing.B, dir string, topics []string, set ...string) (*br
 // BenchmarkConsole_Sampling measures the CPU use of an idle broker with 1,000 topics and 1,000 lagging groups, with and
 // without the sampler.
 func BenchmarkConsole_Sampling(b *testing.B) {
+	testenv.Heavy(b)
 	cpu := func() time.Duration {
 		var u syscall.Rusage
 		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // the arguments are valid
@@ -82,6 +83,7 @@ func BenchmarkConsole_Sampling(b *testing.B) {
 // BenchmarkConsole_ProduceDuringSearch compares the p99 latency of a producer with and without one search running
 // continuously, in alternating rounds.
 func BenchmarkConsole_ProduceDuringSearch(b *testing.B) {
+	testenv.Heavy(b)
 	br, _, producer := consoleBench(b, b.TempDir(), []string{"haystack", "orders"})
 	value := []byte(strings.Repeat(`{"status":"SHIPPED"}`, 50))
 	for range 256 {

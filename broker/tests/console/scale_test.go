@@ -88,6 +88,7 @@ func TestConsoleFirstLoad(t *testing.T) {
 
 // BenchmarkConsole_Pages loads pages at 1,000 topics and 1,000 groups. The baseline lists both over the Kafka protocol.
 func BenchmarkConsole_Pages(b *testing.B) {
+	testenv.Heavy(b)
 	v, root := populated(b, 1000)
 	b.Run("baseline", func(b *testing.B) {
 		for b.Loop() {
@@ -114,6 +115,7 @@ func BenchmarkConsole_Pages(b *testing.B) {
 
 // BenchmarkScale_Lists lists all topics or groups, at two sizes of each.
 func BenchmarkScale_Lists(b *testing.B) {
+	testenv.Heavy(b)
 	for _, n := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
 			v, _ := populated(b, n)

@@ -74,6 +74,7 @@ func fillQueue(b *testing.B, addr string, partitions int32, records, size, keys 
 // BenchmarkShare_Throughput reads a backlog of 1 KiB records with four consumers, which acknowledge or commit each
 // poll. It measures from the first record to the last acknowledgement.
 func BenchmarkShare_Throughput(b *testing.B) {
+	testenv.Heavy(b)
 	const records, size, consumers = 200_000, 1 << 10, 4
 	eachShareSide(b, func(b *testing.B, addr string) {
 		topic, admin := fillQueue(b, addr, 4, records, size, 0)
@@ -184,6 +185,7 @@ func (p *workerPool) report(b *testing.B, jobs int64) {
 
 // BenchmarkShare_Workers has 200 workers take jobs from one partition, one at a time. The ideal is 4,000 a second.
 func BenchmarkShare_Workers(b *testing.B) {
+	testenv.Heavy(b)
 	eachShareSide(b, func(b *testing.B, addr string) {
 		topic, admin := fillQueue(b, addr, 1, 400_000, 100, 0)
 		harness.ConfigureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
@@ -194,6 +196,7 @@ func BenchmarkShare_Workers(b *testing.B) {
 // BenchmarkShare_Ordered has 100 workers take the jobs of 10,000 keys from one partition, in the order of each key. The
 // ideal is 2,000 a second.
 func BenchmarkShare_Ordered(b *testing.B) {
+	testenv.Heavy(b)
 	addr := startOnDisk(b)
 	topic, admin := fillQueue(b, addr, 1, 200_000, 100, 10_000)
 	harness.ConfigureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest", "share.delivery.order=key", "share.fetch.max.records=1")
@@ -203,6 +206,7 @@ func BenchmarkShare_Ordered(b *testing.B) {
 // BenchmarkShare_Burst sends 2,400 jobs at once to one of six partitions on three brokers, for six idle workers. It
 // measures from then until the last job is done. The ideal is 20 s.
 func BenchmarkShare_Burst(b *testing.B) {
+	testenv.Heavy(b)
 	const workers, burst = 6, 2400
 	c := brokertest.Start(b, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 6))
 	admin := harness.QuickClient(b.Context(), b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -238,6 +242,7 @@ func BenchmarkShare_Burst(b *testing.B) {
 // BenchmarkShare_Resume kills the leader or the coordinator of a busy queue in a cluster of three, and reports the
 // longest time without a confirmed acknowledgement. A new coordinator has 5,000 saves to replay.
 func BenchmarkShare_Resume(b *testing.B) {
+	testenv.Heavy(b)
 	for _, victim := range []string{"leader", "coordinator"} {
 		b.Run("kill="+victim, func(b *testing.B) {
 			var gaps []time.Duration

@@ -168,6 +168,7 @@ func TestBulkChangesScale(t *testing.T) {
 
 // BenchmarkBulk reports the time per topic or ACL for each step.
 func BenchmarkBulk(b *testing.B) {
+	testenv.Heavy(b)
 	for _, mode := range bulkModes {
 		for _, n := range []int{300, 3000} {
 			b.Run(fmt.Sprintf("mode=%s/n=%d", mode, n), func(b *testing.B) {

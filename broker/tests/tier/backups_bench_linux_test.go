@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
@@ -22,6 +23,7 @@ import (
 // BenchmarkBackup_Restore restores a compacted topic, verification included. The baseline downloads the same objects to
 // files and syncs them, with the same concurrency.
 func BenchmarkBackup_Restore(b *testing.B) {
+	testenv.Heavy(b)
 	const partitions = 8
 	eachLatency(b, benchStores(b), func(b *testing.B, store bucket.Store) {
 		c, ctx := benchBroker(b, store), b.Context()

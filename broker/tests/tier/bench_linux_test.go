@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -152,6 +153,7 @@ func reportRates(b *testing.B, took, bare time.Duration) {
 // BenchmarkTier_Upload uploads a backlog. The baseline computes the MD5 of objects in memory and PUTs them, with the same
 // size and concurrency. Run it with -benchtime=1x, like the others.
 func BenchmarkTier_Upload(b *testing.B) {
+	testenv.Heavy(b)
 	eachLatency(b, benchStores(b), func(b *testing.B, store bucket.Store) {
 		c := benchBroker(b, store)
 		end := c.backlog(1)
@@ -176,6 +178,7 @@ func BenchmarkTier_Upload(b *testing.B) {
 // BenchmarkTier_ProduceWithHungStore compares the p99 latency of 1 KiB records with that of a broker without tiered
 // storage, in interleaved rounds.
 func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
+	testenv.Heavy(b)
 	const partitions = 50
 	store := buckettest.Wrap(bucket.Dir(b.TempDir()))
 	sides, latencies := []benchClient{benchBroker(b, store), benchBroker(b, nil)}, make([][]time.Duration, 2)
@@ -202,6 +205,7 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 // BenchmarkTier_ReplaceReplica adds a replica to partitions with the same local tail, and with 1 and 100 parts of
 // history. It reports the median times until the new replica is in sync. Followers never call the store.
 func BenchmarkTier_ReplaceReplica(b *testing.B) {
+	testenv.Heavy(b)
 	cluster := brokertest.Start(b, brokertest.Brokers(3), brokertest.OnDisk(),
 		brokertest.Set(append([]string{"remote.storage.url=" + b.TempDir(), "min.insync.replicas=1"}, harness.EagerTiering...)...))
 	c, names := newBenchClient(b, cluster.Addrs()...), []string{"short", "long"}

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,6 +32,7 @@ import (
 //   - The relay is the baseline plus a loopback connection, which any broker adds. If the store shares the CPUs, its
 //     ratio is about the most that a broker can reach.
 func BenchmarkTier_Read(b *testing.B) {
+	testenv.Heavy(b)
 	open := benchStores(b)
 	for _, partitions := range []int{1, 50} {
 		b.Run(fmt.Sprint("partitions=", partitions), func(b *testing.B) {

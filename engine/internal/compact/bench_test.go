@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // benchLog makes a log of size bytes, before compression, of 16 records a batch; half of the records are replaced by
@@ -33,6 +34,7 @@ func benchLog(t testing.TB, cd batch.Codec, size, recordSize int) (log []byte, e
 
 // BenchmarkClean is a whole round, both passes, in memory, on one core. MB/s are of records before compression.
 func BenchmarkClean(b *testing.B) {
+	testenv.Heavy(b)
 	const size = 32 << 20
 	for _, recordSize := range []int{1024, 100} {
 		for _, cd := range codecs {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // BenchmarkKeys compacts a log in which each key occurs twice, with the broker's default limit on the map and with
 // Kafka's, until all of it is clean. It reports CPU time, which should be about the same per key for all sizes.
 func BenchmarkKeys(b *testing.B) {
+	testenv.Heavy(b)
 	for _, keys := range []int{1_000_000, 10_000_000} {
 		for _, mib := range []int{1024, 128} {
 			b.Run(fmt.Sprintf("keys=%d/map=%dMiB", keys, mib), func(b *testing.B) {

@@ -416,6 +416,7 @@ func FuzzRestore(f *testing.F) {
 
 // BenchmarkCheck measures verification of bytes in the page cache.
 func BenchmarkCheck(b *testing.B) {
+	testenv.Heavy(b)
 	for _, sealed := range []bool{false, true} {
 		for _, record := range []int{1 << 10, 16 << 10, 1 << 20} {
 			s, _ := sized(b, disk.OS{}, b.TempDir(), slices.Repeat([]int{record}, 16<<20/record)...)

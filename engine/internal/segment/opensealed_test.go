@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestOpenSealedReadsLittle counts the I/O: one read of the seal's header, two mappings, two one-page reads of the
@@ -342,6 +343,7 @@ func FuzzOpenSealed(f *testing.F) {
 // BenchmarkOpen opens 1,000 segments, each with the index of 10 MiB of log (2,600 entries), by their seals and by
 // scanning their headers. heap-B is what the open segments hold of the heap.
 func BenchmarkOpen(b *testing.B) {
+	testenv.Heavy(b)
 	const segments = 1000
 	d, dir := disk.OS{}, b.TempDir()
 	var one batch.Builder

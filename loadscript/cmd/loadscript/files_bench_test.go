@@ -31,6 +31,7 @@ var fileMB = flag.Int("file-mb", 200, "size of the files of BenchmarkFiles")
 //	peak-MB        the greatest resident memory of loadscript in the last run
 //	cpu-us/record  its CPU time, including the check of the file and the verification
 func BenchmarkFiles(b *testing.B) {
+	testenv.Heavy(b)
 	dir, records := b.TempDir(), *fileMB*1000
 	// Each load gets a new broker, so that none pays for the deletion of its predecessor's records.
 	var c *cluster.Cluster

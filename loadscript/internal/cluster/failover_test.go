@@ -69,6 +69,7 @@ const (
 //
 // The client refreshes metadata as soon as a connection breaks, so the result reflects the cluster alone.
 func BenchmarkFailover(b *testing.B) {
+	testenv.Heavy(b)
 	known := []string{"throughput"}
 	for _, t := range events {
 		known = append(known, t.name)

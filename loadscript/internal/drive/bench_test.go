@@ -55,6 +55,7 @@ func runScenario(b *testing.B, c *cluster.Cluster, value plan.Value, change func
 //	delay-p50-us, delay-p99-us, delay-p99.9-us   from a record's intended time until the client receives it
 //	generator-us/op                              CPU time of this process per record
 func BenchmarkPace(b *testing.B) {
+	testenv.Heavy(b)
 	for _, rate := range []float64{1e3, 10e3, 50e3, 100e3, 200e3} {
 		b.Run(fmt.Sprintf("rate=%.0fk/s", rate/1e3), func(b *testing.B) {
 			c := broker(b)
@@ -107,6 +108,7 @@ func cpuOf(b *testing.B, pid int) float64 {
 //	us/op, perf-us/op            the generator's CPU time per record, including JVM startup
 //	x-perf, x-perf-cpu           ratio of loadscript to kafka-producer-perf-test
 func BenchmarkFullSpeed(b *testing.B) {
+	testenv.Heavy(b)
 	jars := os.Getenv("KAFKA_JARS")
 	if jars == "" {
 		jars = filepath.Join("..", "..", "..", "bin", "clients", "kafka-4")

@@ -406,6 +406,7 @@ func TestFirstRecord(t *testing.T) {
 
 // BenchmarkSearch_Core scans 64 MB of 500-byte JSON records from the page cache on one core. The baseline only reads them.
 func BenchmarkSearch_Core(b *testing.B) {
+	testenv.Heavy(b)
 	rng := rand.New(rand.NewPCG(1, 0))
 	for c, codecName := range map[batch.Codec]string{batch.None: "none", batch.LZ4: "lz4", batch.Zstd: "zstd"} {
 		logs := openLogs(b, engine.Options{Dir: testenv.MemDir(b), ReserveBytes: -1}, 1, 0)

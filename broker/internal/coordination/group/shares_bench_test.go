@@ -6,11 +6,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // BenchmarkShare_Load measures the CPU time that a new coordinator needs to replay a full segment of __consumer_offsets
 // (100 MiB by default) with one share partition save per batch, beside one with an offset commit per batch.
 func BenchmarkShare_Load(b *testing.B) {
+	testenv.Heavy(b)
 	const segmentBytes, partitions = 100 << 20, 16
 	for name, kv := range map[string]func(p int32) keyValue{
 		"records=saves": func(p int32) keyValue {

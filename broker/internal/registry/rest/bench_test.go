@@ -92,6 +92,7 @@ func awaitLoaded(b *testing.B, c *brokertest.Cluster) {
 
 // The baseline is a request that the registry answers with a constant.
 func BenchmarkSchemas_LookupByID(b *testing.B) {
+	testenv.Heavy(b)
 	url := filled(b).WebURL()
 	compare(b, func(int) { must(b, "GET", fmt.Sprint(url, "/schemas/ids/", 1+rand.IntN(storedVersions)), "") },
 		func(int) { must(b, "GET", url+"/", "") })
@@ -100,6 +101,7 @@ func BenchmarkSchemas_LookupByID(b *testing.B) {
 // Each registration adds a version, through a broker that may have to forward it. The baseline is one record with
 // acks=all.
 func BenchmarkSchemas_Register(b *testing.B) {
+	testenv.Heavy(b)
 	c := brokertest.Start(b, brokertest.OnDisk(), brokertest.Brokers(3), brokertest.Topic("baseline", 1))
 	cl := connect(b, c)
 	register := func(i int) {
@@ -118,6 +120,7 @@ func BenchmarkSchemas_Register(b *testing.B) {
 
 // The times are from the start of the broker until it is ready, and until it serves the last version.
 func BenchmarkSchemas_Load(b *testing.B) {
+	testenv.Heavy(b)
 	c := filled(b)
 	var ready, loaded time.Duration
 	for b.Loop() {
@@ -134,6 +137,7 @@ func BenchmarkSchemas_Load(b *testing.B) {
 
 // Four connections send prepared batches to a topic without validation and to one with it, interleaved.
 func BenchmarkSchemas_Validation(b *testing.B) {
+	testenv.Heavy(b)
 	for name, compression := range map[string]batch.Codec{"none": batch.None, "lz4": batch.LZ4, "zstd": batch.Zstd} {
 		for _, size := range []int{100, 1000} {
 			b.Run(fmt.Sprintf("codec=%s/record=%d", name, size), func(b *testing.B) { validationCost(b, compression, size) })

@@ -11,15 +11,20 @@ import (
 // on their number.
 func BenchmarkLeave(b *testing.B) {
 	f := New(Options{})
-	fetcher := newFetcher(f, 2)
-	all := make([]*partition.Partition, b.N)
+	all := make([]*partition.Partition, 10_000)
 	for i := range all {
 		all[i] = new(partition.Partition)
-		f.byPartition[all[i]] = &assignment{fetcher: fetcher}
-		fetcher.add(all[i], decisions.Partition{Topic: topic, Index: int32(i)})
 	}
-	b.ResetTimer()
-	for _, p := range all {
-		f.Stop(p, nil)
+	for n := 0; b.Loop(); n++ {
+		if n%len(all) == 0 {
+			b.StopTimer()
+			fetcher := newFetcher(f, 2)
+			for i, p := range all {
+				f.byPartition[p] = &assignment{fetcher: fetcher}
+				fetcher.add(p, decisions.Partition{Topic: topic, Index: int32(i)})
+			}
+			b.StartTimer()
+		}
+		f.Stop(all[n%len(all)], nil)
 	}
 }

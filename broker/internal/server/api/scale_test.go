@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/quota"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -97,6 +98,7 @@ func TestSmallChangesStaySmall(t *testing.T) {
 
 // BenchmarkScale_Change makes one change beside n quotas, group settings or ACLs.
 func BenchmarkScale_Change(b *testing.B) {
+	testenv.Heavy(b)
 	for _, c := range smallChanges {
 		for _, n := range []int{500, 5000} {
 			b.Run(fmt.Sprint(c.name, "/n=", n), func(b *testing.B) {
@@ -114,6 +116,7 @@ func BenchmarkScale_Change(b *testing.B) {
 
 // BenchmarkScale_Metadata describes all topics.
 func BenchmarkScale_Metadata(b *testing.B) {
+	testenv.Heavy(b)
 	for _, n := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint("topics=", n), func(b *testing.B) {
 			f := newFixture(b)
