@@ -28,7 +28,7 @@
 //
 //	MB/s, records/s           values (client=franz-go, E2E, Send) or frames and batches (raw requests); MB is 10^6 bytes
 //	CPU-s/GB, cores           broker CPU time, per byte and per elapsed time
-//	peak-RSS-MiB              the broker's peak memory during the benchmark, including warm-up
+//	peak-RSS-MB               the broker's peak memory during the benchmark, including warm-up
 //	overhead-%                network traffic in both directions beyond the values
 //	run-s                     the measured time of a round
 //	sink-…, sendfile-…        the bare server's results, for writes and for reads

@@ -51,7 +51,7 @@ func endToEnd(b testing.TB, s *server, record, rate int) benchrun.Case {
 		if benchrun.InSuite() {
 			out.Quantiles("ack-", &acks)
 			out.Quantiles("late-", &late)
-			out.Add("peak-RSS-MiB", s.peakMiB(b))
+			out.Add("peak-RSS-MB", s.peakMiB(b)*(1<<20)/1e6)
 		}
 	}}
 }

@@ -127,13 +127,16 @@ func (d *doc) table(headings []string, rows []tableRow) {
 		}
 		fmt.Fprintf(&d.b, "| %s |\n", strings.Join(w.cells, " | "))
 	}
-	if !mixed {
+	if !mixed && rows[0].from.file != "" {
 		d.paragraph("Run: %s.", source(rows[0].from))
 	}
 }
 
 // source returns a link to a result's file.
 func source(r result) string {
+	if r.file == "" {
+		return ""
+	}
 	commit, dirty := strings.CutSuffix(r.config["commit"], "-dirty")
 	if commit = commit[:min(len(commit), 8)]; dirty {
 		commit += "-dirty"

@@ -106,13 +106,13 @@ func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
 
 func TestTargetsUseNewestRun(t *testing.T) {
 	dir := t.TempDir()
-	const bench = "BenchmarkE2E_Latency/durability=fsync/record=100B/rate=10000/partitions=4-2 7 "
+	const bench = "BenchmarkTargets/rate=10000/record=100B-2 1 30 run-s "
 	record(t, dir, "b-old.txt", "2026-01-01T00:00:00Z", bench+"1000 p50-us 1000 p95-us 1000 p99-us")
 	record(t, dir, "a-new.txt", "2026-01-02T00:00:00Z", bench+"5000 p50-us 7000 p95-us 8000 p99-us 0.5 cores",
 		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
-		"BenchmarkFailover/event=throughput-2 1 90000 p50-records/s")
+		"BenchmarkTargets/replicas=3/record=100B-2 1 90000 records/s 30 run-s")
 	text := pageOf(t, dir)
-	wantAll(t, text, "meets 3 of 5 targets of its specification", "| end-to-end p50 | 6 ms | < 5 ms |",
+	wantAll(t, text, "meets 3 of 5 measured targets of its specification", "30 s for 26 targets", "| end-to-end p50 | 6 ms | < 5 ms |",
 		"| MISSED | Three replicas | throughput | 90,000 records/s | > 100,000 records/s |", "results/a-new.txt")
 	if strings.Contains(text, "b-old") {
 		t.Error("the older run is still shown")

@@ -50,6 +50,8 @@ var layouts = []layout{
 	{"Consumer_Receive", "Fetches of one record, beside a bare sendfile", latencyBeside("sendfile")},
 	{"Concurrent_Consumers", "Concurrent consumers, beside a bare sendfile", throughputBeside("sendfile")},
 	{"E2E_Latency", "End-to-end latency, beside a bare server", latencyBeside("sink")},
+	{"Targets", "End-to-end latency", []labelled{p50, p99, {"cores", "cores"}, {"late-p99-us", "generator's p99 delay"}}},
+	{"Targets", "One client at full speed", []labelled{mbps, records}},
 	{"Replication_Ack", "Replicated acknowledgements, beside one broker", latencyBeside("single")},
 	{"TLS_Produce", "Producing over TLS, beside plaintext", throughputBeside("plaintext")},
 	{"TLS_Consume", "Consuming over TLS, beside plaintext", throughputBeside("plaintext")},

@@ -47,15 +47,15 @@ func writeFiles(dir string, files map[string]string, errs io.Writer) error {
 
 // view is the model for both formats.
 type view struct {
-	CSS         template.CSS
-	Tally       string
-	Missed, Met []targetCheck // of the specification
-	Answers     []answer
-	Stretch     []targetCheck
-	StretchNote string
-	Warnings    []string
-	Sections    []section
-	Runs        []origin
+	CSS                     template.CSS
+	Tally                   string
+	Missed, Met, Unmeasured []targetCheck // of the specification
+	Answers                 []answer
+	Stretch                 []targetCheck
+	StretchNote             string
+	Warnings                []string
+	Sections                []section
+	Runs                    []origin
 }
 
 // answer is the part of the report that answers one of a user's questions.
@@ -118,7 +118,8 @@ func newView(s set) view {
 	required, stretch := checkTargets(s)
 	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(required, stretch), Answers: answers(s), Stretch: stretch,
 		StretchNote: tally(nil, stretch) + " " + stretchNote, Warnings: s.warnings()}
-	v.Missed, v.Met = byVerdict(required)
+	v.Missed, v.Met = withVerdict(required, targetMissed), withVerdict(required, targetMet)
+	v.Unmeasured = withVerdict(required, notMeasured)
 	for _, r := range s.runs() {
 		one := origin{File: r.file}
 		for _, k := range configKeys {
@@ -200,7 +201,7 @@ func allFigures(s set) table {
 
 func (v *view) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "# Benchmarks\n\n%s\n", v.Tally)
-	tableOf("", targetHeadings, targetRows(slices.Concat(v.Missed, v.Met))).markdown(b)
+	tableOf("", targetHeadings, targetRows(slices.Concat(v.Missed, v.Met, v.Unmeasured))).markdown(b)
 	for _, a := range v.Answers {
 		fmt.Fprintf(b, "\n## %s\n\n%s\n", a.Question, a.Note)
 		for _, p := range a.Parts {

@@ -38,6 +38,7 @@ func writeSummary(s set, width int, out io.Writer) error {
 		text.WriteString(columns.Wrap("Warning: ", warning, width))
 	}
 	required, stretch := checkTargets(s)
+	required = slices.DeleteFunc(required, func(c targetCheck) bool { return c.from.file == "" }) // those of other suites
 	text.WriteString(renderTargets("Targets", required, width) + renderTargets("Stretch goals", stretch, width))
 	_, err := io.WriteString(out, text.String()+"\n"+columns.Wrap("", tally(required, stretch), width))
 	return err
@@ -66,7 +67,7 @@ func renderTargets(title string, checks []targetCheck, width int) string {
 		if i == 0 || c.Load != checks[i-1].Load {
 			t.Add(c.Load)
 		}
-		t.Add("  "+c.What, c.Result, c.Limit, c.Verdict())
+		t.Add("  "+c.What, c.Result, c.Limit, c.Verdict)
 	}
 	return "\n" + t.Render(width)
 }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
-	"math"
 	"slices"
 	"strings"
 )
@@ -55,90 +53,6 @@ func measureTitle(r result) string {
 		return strings.ReplaceAll(title[:i], "-", " ")
 	}
 	return title
-}
-
-// sustainedTarget bounds StreamBus's ratio to a peer or, if peer is empty, its absolute value. The result's name gives
-// the direction.
-type sustainedTarget struct {
-	load, measure, peer string
-	limit               float64
-}
-
-var sustainedTargets = []sustainedTarget{
-	{"1MB", "synced-MB_s", "device", 0.85},
-	{"1MB", "synced-MB_s", "kafka", 1.2},
-	{"1MB", "disk-written-B_B", "", 1.1},
-	{"1MB", "CPU-s_GB", "kafka", 0.45},
-	{"64KB", "produce-MB_s", "kafka", 0.7},
-	{"64KB", "synced-MB_s", "device", 0.65},
-	{"64KB", "ack-p99-us", "kafka", 1},
-	{"tail", "retained-ratio", "", 0.9},
-	{"tail", "disk-read-MB", "", 1}, // no record reads; the file system may read some metadata
-	{"mixed", "small-p99-us", "baseline", 1},
-	{"stock", "produce-MB_s", "kafka", 0.85},
-	{"stock", "disk-written-B_B", "", 1.15},
-	{"stock", "ack-p99-us", "kafka", 1.5},
-	{"stock", "small-p50-us", "kafka", 1.7},
-	{"rate-1KiB", "cores-cores", "kafka", 0.48},
-	{"rate-1KiB", "e2e-p99-us", "kafka", 1.2},
-	{"rate-10KiB", "e2e-p50-us", "kafka", 1.3},
-	{"rate-10KiB", "e2e-p99w-us", "kafka", 1.5},
-	{"rate-10KiB", "e2e-p95-us", "", 20_000},
-	{"rate-10KiB", "e2e-p99-us", "", 50_000},
-	{"steady", "e2e-p99-us", "kafka", 0.25},
-	{"steady", "e2e-p99.9-us", "kafka", 0.5},
-	{"steady", "over-floor-ratio", "", 9},
-	{"steady-wide", "e2e-p99-us", "kafka", 1.5},
-	{"memory", "RSS-loaded-MB", "", 350},
-	{"memory", "RSS-idle-MB", "", 150},
-}
-
-// historyMargin is how far throughput after other loads may be from a new broker's. It applies in both directions,
-// because a new broker must not be slow either.
-const historyMargin = 0.15
-
-// checkSustained compares a result with its target. ok is false if it has none.
-func checkSustained(r result) (c targetCheck, ok bool) {
-	peer := part(r.name, "peer")
-	x, hasRatio := r.values["x-peer"]
-	_, whose := label(sustainedPeers, r, "peer")
-	c = targetCheck{from: r, What: measureTitle(r)}
-	_, c.Load = label(sustainedLoads, r, "load")
-	c.Result = number(x) + "× " + whose
-	if hasRatio && peer == "new" && part(r.name, "measure") == "produce-MB_s" {
-		c.Limit, c.Met = fmt.Sprintf("%s–%s×", number(1-historyMargin), number(1+historyMargin)), math.Abs(x-1) <= historyMargin
-		return c, true
-	}
-	for _, t := range sustainedTargets {
-		if t.load != part(r.name, "load") || t.measure != part(r.name, "measure") {
-			continue
-		}
-		switch {
-		case t.peer == "" && (peer == "kafka" || peer == "none"): // check each absolute value in one row only
-			x = r.values["streambus"]
-			if c.required = t.load == "rate-10KiB"; c.required { // the specification's latencies, over a longer run
-				c.What += ", sustained after a bulk load"
-			}
-			c.Result, c.Limit = r.format("streambus"), withUnit(t.limit, r.unitOf("streambus"))
-		case t.peer == peer && hasRatio:
-			c.Limit = number(t.limit) + "×"
-			if math.IsInf(r.values["peer"], 1) {
-				c.Result = r.format("streambus") + "; the peer is overloaded"
-			}
-		default:
-			continue
-		}
-		if part(r.name, "better") == "more" {
-			c.Met, c.Limit = x >= t.limit, "≥ "+c.Limit
-		} else {
-			c.Met, c.Limit = x <= t.limit, "≤ "+c.Limit
-		}
-		if math.IsInf(r.values["streambus"], 1) { // even if the peer is overloaded too
-			c.Met, c.Result = false, "overloaded"
-		}
-		return c, true
-	}
-	return targetCheck{}, false
 }
 
 // sustainedOrder sorts the results of bench/peers into table order, and returns them.

@@ -1,180 +1,124 @@
 package main
 
 import (
-	"fmt"
-	"slices"
-	"strings"
+	"cmp"
+	"time"
 )
 
 // sizes are the record sizes that have targets.
 var sizes = []labelled{{"100B", "100 B"}, {"1KiB", "1 KiB"}, {"10KiB", "10 KiB"}}
 
-// target is a performance target. what has the form "load: metric". SIZE stands for each record size.
-type target struct {
-	what, bench, unit string
-	limit             float64
-	atLeast           bool    // whether the limit is a lower bound
-	scale             float64 // converts the benchmark's unit to the limit's
-	limitUnit         string  // unit of the limit
-}
+// targetRun is the shortest run on which a target of the specification is judged. A shorter one misses checkpoints and
+// the writeback of dirty pages.
+const targetRun = 30 * time.Second
 
-const (
-	endToEnd  = "E2E_Latency/durability=fsync/record=SIZE/rate=10000/partitions=4"
-	producing = "Producer_Throughput/client=franz-go/durability=fsync/record=SIZE/codec=none/partitions=10"
-	consuming = "Consumer_Throughput/client=franz-go/durability=fsync/record=SIZE/codec=none/partitions=10"
-	clustered = "Failover/event=throughput"
-)
+// targets has the specification's targets, and then the stretch goals. SIZE stands for each record size.
+var targets = []target{
+	atRate("end-to-end p50", "p50-us", 5_000, "e2e-p50-us"),
+	atRate("end-to-end p95", "p95-us", 20_000, "e2e-p95-us"),
+	atRate("end-to-end p99", "p99-us", 50_000, "e2e-p99-us"),
+	atRate("end-to-end p99.9", "p99.9-us", 100_000, "e2e-p99.9-us"),
+	atRate("broker CPU", "cores", 1, "cores-cores"),
+	specified("10,000 records/s of SIZE: broker peak memory", "rate=10000/record=SIZE", "peak-RSS-MB", below, 500),
+	specified("SIZE records: one producer", "produce/record=SIZE", "records/s", above, 10_000),
+	specified("SIZE records: one consumer", "consume/record=SIZE", "records/s", above, 10_000),
+	specified("SIZE records: produce network overhead", "produce/record=SIZE", "overhead-%", below, 10),
+	specified("SIZE records: consume network overhead", "consume/record=SIZE", "overhead-%", below, 10),
+	specified("Three replicas: throughput", "replicas=3/record=100B", "records/s", above, 100_000),
 
-// specification has the targets that StreamBus must meet.
-var specification = []target{
-	{"10,000 records/s of SIZE: end-to-end p50", endToEnd, "p50-us", 5, false, 1e-3, "ms"},
-	{"10,000 records/s of SIZE: end-to-end p95", endToEnd, "p95-us", 20, false, 1e-3, "ms"},
-	{"10,000 records/s of SIZE: end-to-end p99", endToEnd, "p99-us", 50, false, 1e-3, "ms"},
-	{"10,000 records/s of SIZE: end-to-end p99.9", endToEnd, "p99.9-us", 100, false, 1e-3, "ms"},
-	{"10,000 records/s of SIZE: broker CPU", endToEnd, "cores", 1, false, 1, "cores"},
-	{"10,000 records/s of SIZE: broker peak memory", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
-	{"SIZE records: one producer", producing, "records/s", 10_000, true, 1, "records/s"},
-	{"SIZE records: one consumer", consuming, "records/s", 10_000, true, 1, "records/s"},
-	{"Three replicas: throughput", clustered, "p50-records/s", 100_000, true, 1, "records/s"},
-	{"SIZE records: produce network overhead", producing, "overhead-%", 10, false, 1, "%"},
-	{"SIZE records: consume network overhead", consuming, "overhead-%", 10, false, 1, "%"},
-}
-
-// stretchGoals, like most of sustainedTargets, are what we aim for beyond that.
-var stretchGoals = []target{
-	{"200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", 90, true, 1, "%"},
-	{"Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", 0.7, true, 1, "ratio"},
-	{"Random reads: ratio to bare reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "x-bare-reads", 0.6, true, 1, "ratio"},
+	goal("200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", above, 90),
+	goal("Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", above, 0.7),
+	goal("Random reads: ratio to bare reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "x-bare-reads", above, 0.6),
 	flushedAppends("64 KiB batches, 8 partitions", "batch=64KiB/writers=8x5/partitions=8"),
 	flushedAppends("1 KiB unpipelined, 1 partition", "record=1KiB/writers=64x1/partitions=1"),
 	flushedAppends("1 KiB unpipelined, 64 partitions", "record=1KiB/writers=64x1/partitions=64"),
 	flushedAppends("1 KiB unpipelined, 1,000 partitions", "record=1KiB/writers=1000x1/partitions=1000"),
-	flushedAppends("SIZE, 64 partitions", "record=SIZE/writers=64x5/partitions=64"),
+	flushedAppends("100 B, 64 partitions", "record=100B/writers=64x5/partitions=64"),
+	flushedAppends("1 KiB, 64 partitions", "record=1KiB/writers=64x5/partitions=64"),
+	flushedAppends("10 KiB, 64 partitions", "record=10KiB/writers=64x5/partitions=64"),
+	sustained("1MB", "synced-MB_s", atLeast, 0.85, "device"),
+	sustained("1MB", "synced-MB_s", atLeast, 1.2, "kafka"),
+	sustained("1MB", "disk-written-B_B", atMost, 1.1, ""),
+	sustained("1MB", "CPU-s_GB", atMost, 0.45, "kafka"),
+	sustained("64KB", "produce-MB_s", atLeast, 0.7, "kafka"),
+	sustained("64KB", "synced-MB_s", atLeast, 0.65, "device"),
+	sustained("64KB", "ack-p99-us", atMost, 1, "kafka"),
+	sustained("tail", "retained-ratio", atLeast, 0.9, ""),
+	sustained("tail", "disk-read-MB", atMost, 1, ""), // no record reads; the file system may read some metadata
+	sustained("mixed", "small-p99-us", atMost, 1, "baseline"),
+	sustained("stock", "produce-MB_s", atLeast, 0.85, "kafka"),
+	sustained("stock", "disk-written-B_B", atMost, 1.15, ""),
+	sustained("stock", "ack-p99-us", atMost, 1.5, "kafka"),
+	sustained("stock", "small-p50-us", atMost, 1.7, "kafka"),
+	sustained("rate-1KiB", "cores-cores", atMost, 0.48, "kafka"),
+	sustained("rate-1KiB", "e2e-p99-us", atMost, 1.2, "kafka"),
+	sustained("rate-10KiB", "e2e-p50-us", atMost, 1.3, "kafka"),
+	sustained("rate-10KiB", "e2e-p99w-us", atMost, 1.5, "kafka"),
+	sustained("steady", "e2e-p99-us", atMost, 0.25, "kafka"),
+	sustained("steady", "e2e-p99.9-us", atMost, 0.5, "kafka"),
+	sustained("steady", "over-floor-ratio", atMost, 9, ""),
+	sustained("steady-wide", "e2e-p99-us", atMost, 1.5, "kafka"),
+	sustained("memory", "RSS-loaded-MB", atMost, 350, ""),
+	sustained("memory", "RSS-idle-MB", atMost, 150, ""),
+	// A new broker must not be slower either.
+	sustained("history-1MB", "produce-MB_s", nearOne, 0.15, "new"),
+	sustained("history-64KB", "produce-MB_s", nearOne, 0.15, "new"),
+	sustained("history-stock", "produce-MB_s", nearOne, 0.15, "new"),
+	sustained("history-1KB", "produce-MB_s", nearOne, 0.15, "new"),
 }
 
-// flushedAppends returns the target for a load of the storage suite.
+// target is a limit on one figure.
+type target struct {
+	what     string            // "load: metric"
+	figures  map[string]string // the figure's unit, by a path.Match pattern of the benchmarks that measure it
+	bound    bound
+	limit    float64
+	unit     string // of the limit
+	whose    string // if the figure is a ratio to a peer, as in "Kafka's"
+	required bool   // by the specification
+}
+
+// bound says on which side of its limit a figure must be.
+type bound string
+
+const (
+	below, atMost  bound = "<", "≤"
+	above, atLeast bound = ">", "≥"
+	nearOne        bound = "1 ±"
+)
+
+func goal(what, bench, unit string, b bound, limit float64) target {
+	return target{what: what, figures: map[string]string{bench: unit}, bound: b, limit: limit, unit: unit}
+}
+
+// specified returns a target for a load of `make benchmark-targets`.
+func specified(what, load, unit string, b bound, limit float64) target {
+	t := goal(what, "Targets/"+load, unit, b, limit)
+	t.required = true
+	return t
+}
+
+// atRate returns a target for the load at a fixed rate, which the comparison with Kafka runs too.
+func atRate(metric, unit string, limit float64, measure string) target {
+	t := specified("10,000 records/s of SIZE: "+metric, "rate=10000/record=SIZE", unit, below, limit)
+	t.figures["Sustained/load=rate-SIZE/measure="+measure+"/*/*"] = "streambus"
+	return t
+}
+
+// flushedAppends returns the goal for a load of the storage suite.
 func flushedAppends(what, load string) target {
-	return target{"Flushed appends / bare group commit: " + what, "Storage_Write/durability=fsync/" + load, "x-bare-group", 0.7, true, 1, "ratio"}
+	return goal("Flushed appends / bare group commit: "+what, "Storage_Write/durability=fsync/"+load, "x-bare-group", above, 0.7)
 }
 
-// targetCheck is a result beside its target, both formatted.
-type targetCheck struct {
-	from                      result
-	Load, What, Result, Limit string
-	Met                       bool
-	required                  bool // by the specification
-}
-
-// Verdict returns whether the target is met. Only a miss of the specification is in capitals.
-func (c targetCheck) Verdict() string {
-	switch {
-	case c.Met:
-		return "met"
-	case c.required:
-		return "MISSED"
+// sustained returns a goal for a load of bench/peers: for the ratio to a peer or, without one, for StreamBus's own figure.
+func sustained(load, measure string, b bound, limit float64, peer string) target {
+	r := result{name: "Sustained/load=" + load + "/measure=" + measure + "/*/peer=" + cmp.Or(peer, "*")}
+	_, title := label(sustainedLoads, r, "load")
+	t := goal(title+": "+measureTitle(r), r.name, "x-peer", b, limit)
+	if peer == "" {
+		t.figures[r.name], t.unit = "streambus", r.unitOf("streambus")
+	} else {
+		_, t.whose = label(sustainedPeers, r, "peer")
 	}
-	return "not yet"
-}
-
-// check compares the result for a record size with the target. ok is false if there is none.
-func (t *target) check(s set, size labelled) (c targetCheck, ok bool) {
-	r, _ := s.find(strings.ReplaceAll(t.bench, "SIZE", size.name))
-	v, ok := r.values[t.unit]
-	v *= t.scale
-	limit := withUnit(t.limit, t.limitUnit)
-	c = targetCheck{from: r, Result: withUnit(v, t.limitUnit), Limit: "< " + limit, Met: v < t.limit}
-	if t.atLeast {
-		c.Limit, c.Met = "> "+limit, v > t.limit
-	}
-	c.Load, c.What, _ = strings.Cut(strings.ReplaceAll(t.what, "SIZE", size.title), ": ")
-	return c, ok && (size == sizes[0] || strings.Contains(t.bench, "SIZE"))
-}
-
-// checkTargets returns the specification's targets and the stretch goals that the results measure, the missed ones first.
-func checkTargets(s set) (required, stretch []targetCheck) {
-	var all []targetCheck
-	for _, size := range sizes {
-		for i, t := range slices.Concat(specification, stretchGoals) {
-			if c, ok := t.check(s, size); ok {
-				c.required = i < len(specification)
-				all = append(all, c)
-			}
-		}
-	}
-	for _, r := range sustainedOrder(s.under("Sustained")) {
-		if c, ok := checkSustained(r); ok {
-			all = append(all, c)
-		}
-	}
-	slices.SortStableFunc(all, func(a, b targetCheck) int { return btoi(a.Met) - btoi(b.Met) })
-	for _, c := range all {
-		if c.required {
-			required = append(required, c)
-		} else {
-			stretch = append(stretch, c)
-		}
-	}
-	return required, stretch
-}
-
-// byVerdict splits a result of checkTargets.
-func byVerdict(all []targetCheck) (missed, met []targetCheck) {
-	if i := slices.IndexFunc(all, func(c targetCheck) bool { return c.Met }); i >= 0 {
-		return all[:i], all[i:]
-	}
-	return all, nil
-}
-
-// tally says how many targets and goals are met.
-func tally(required, stretch []targetCheck) string {
-	var parts []string
-	add := func(checks []targetCheck, what string) {
-		if _, met := byVerdict(checks); len(checks) > 0 {
-			parts = append(parts, fmt.Sprintf("%d of %d %s", len(met), len(checks), what))
-		}
-	}
-	add(required, "targets of its specification")
-	add(stretch, "stretch goals")
-	if len(parts) == 0 {
-		return "These benchmarks have no targets."
-	}
-	return "StreamBus meets " + strings.Join(parts, ", and ") + "."
-}
-
-var targetHeadings = []string{"", "Load", "Metric", "Result", "Target"}
-
-func targetRows(checks []targetCheck) (rows []tableRow) {
-	for _, c := range checks {
-		rows = append(rows, tableRow{c.from, []string{c.Verdict(), c.Load, c.What, c.Result, c.Limit}})
-	}
-	return rows
-}
-
-// specification writes the missed targets, and the met ones collapsed.
-func (d *doc) specification(required []targetCheck) {
-	if len(required) == 0 {
-		return
-	}
-	d.section("Are the targets met?", tally(required, nil)+" They apply to the local disk.")
-	missed, met := byVerdict(required)
-	d.table(targetHeadings, targetRows(missed))
-	if len(met) > 0 {
-		d.collapsed("The targets that are met", func() { d.table(targetHeadings, targetRows(met)) })
-	}
-}
-
-func (d *doc) stretchGoals(stretch []targetCheck) {
-	if len(stretch) > 0 {
-		d.section("Stretch goals", tally(nil, stretch)+" "+stretchNote)
-		d.collapsed("All goals", func() { d.table(targetHeadings, targetRows(stretch)) })
-	}
-}
-
-const stretchNote = "They go beyond the specification. Kafka has its defaults, and does not flush. " + ratioNote
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+	return t
 }
