@@ -2,13 +2,13 @@
 
 # BENCHTIME is the duration of one side of a round and COUNT the number of interleaved rounds; results are medians.
 # On a busy machine, prefer many short rounds. BENCH=regexp selects benchmarks. RECORD=1 saves the output in
-# bench/results; the latest output of each suite is always in RESULTS.
+# bench/results; the latest output of each suite is always in RESULTS. RAW=1 also prints it, in place of the progress.
 # VOLUME=cloud, or limits such as VOLUME=1000MB/s,16000,1ms, runs a suite on a model of a network volume (bench/volume),
 # of VOLUME_SIZE with VOLUME_FS. Its results stay apart from those of the machine's own disk.
 RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
 SUMMARY := $(GO) run ./tools/benchreport summary
-KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record -brief -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record $(if $(RAW),,-brief) -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
 CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' -benchtime $(COUNT)x -timeout 60m
 
 ##@ Benchmarks

@@ -256,6 +256,8 @@ func segmentFiles(tb testing.TB, dir string) []string {
 	return names
 }
 
+var stillCached sync.Once
+
 // dropCaches makes the next read of the files a cold one.
 func dropCaches(tb testing.TB, names []string) {
 	tb.Helper()
@@ -265,7 +267,7 @@ func dropCaches(tb testing.TB, names []string) {
 			tb.Fatal(err)
 		}
 		if cached > 64 {
-			tb.Logf("%s: %d pages are still cached", name, cached)
+			stillCached.Do(func() { tb.Logf("reads are not cold: %d pages of %s stay cached; set TMPDIR to a disk", cached, name) })
 		}
 	}
 }

@@ -11,6 +11,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -52,7 +53,7 @@ type request struct {
 	durability string
 	dir        string // where to record results; empty to not record
 	last       string // where to save the latest output of each suite
-	brief      bool   // print progress instead of figures on a terminal
+	brief      bool   // print progress instead of figures
 	program    bool   // command is not go test
 	summary    string // command that tabulates the saved output; may be empty
 	command    []string
@@ -66,7 +67,7 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	keep := f.Bool("record", false, "save the output in -dir")
 	f.StringVar(&q.dir, "dir", recordedDir, "directory for recorded results")
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
-	f.BoolVar(&q.brief, "brief", false, "on a terminal, print progress instead of the results")
+	f.BoolVar(&q.brief, "brief", false, "print progress instead of the results")
 	f.StringVar(&q.summary, "summary", "", "command to run at the end, with the saved output as its last argument")
 	f.BoolVar(&q.program, "exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
@@ -103,7 +104,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
 	shown := out
-	if width := columns.Of(out); q.brief && width > 0 {
+	if q.brief {
+		width := cmp.Or(columns.Of(out), 120)
 		shown = &progress{out: out, width: width, counts: !q.program, expected: q.expectedCases(c.String())}
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}

@@ -45,6 +45,15 @@ func TestLatestOutputIsSaved(t *testing.T) {
 	}
 }
 
+func TestBriefOutputHasNoRawLinesInAPipe(t *testing.T) {
+	var out bytes.Buffer
+	err := run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-brief", "-summary", "grep -c ^BenchmarkX", "-exec", "--",
+		"echo", "BenchmarkX 1 5 ns/op"}, &out, io.Discard)
+	if err != nil || out.String() != "1\n" {
+		t.Errorf("%v: printed %q, want only the summary of the saved file", err, out.String())
+	}
+}
+
 func TestResultsBeforeAFailureAreKept(t *testing.T) {
 	recorded, last := t.TempDir(), t.TempDir()
 	err := run(t.Context(), []string{"-name", "x", "-record", "-dir", recorded, "-last", last, "-exec", "--",
