@@ -130,6 +130,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
 	}
+	warnOfCappedBuffers(o.Config, o.Logger)
 	b.closeOnce = sync.OnceValue(b.close)
 	if err := b.start(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())

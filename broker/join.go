@@ -75,8 +75,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 				return local.handlers.Session(p)
 			}
 			return early.Session(p)
-		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory),
-		SendBufferBytes: o.config.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: o.config.Int("socket.receive.buffer.bytes")})
+		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
 	if x != nil {
 		x.Trust().Guard(o.server, o.calls.Dialer)
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
@@ -23,6 +24,7 @@ import (
 type listeners struct {
 	configured   []config.Listener
 	certificates []*listenertls.Certificate // of the TLS listeners, including HTTPS
+	buffers      sockets.Buffers
 	bound        []net.Listener
 	socket       *socket // in the data directory; may be nil
 }
@@ -31,6 +33,7 @@ type listeners struct {
 // possibly long recovery.
 func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time) error {
 	d.configured = c.Listeners()
+	d.buffers = sockets.Buffers{Send: c.Int("socket.send.buffer.bytes"), Receive: c.Int("socket.receive.buffer.bytes")}
 	for _, l := range d.configured {
 		if missing := c.MissingProtection(l); missing != "" && !insecure {
 			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
@@ -66,6 +69,19 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		d.certificates = append(d.certificates, x)
 	}
 	return errors.Join(d.bind(), d.close())
+}
+
+// warnOfCappedBuffers logs each setting that asks for a larger socket buffer than the kernel allows.
+func warnOfCappedBuffers(c *config.Config, log *slog.Logger) {
+	const warning = "the kernel caps a socket buffer; raise the sysctl, or change the setting to -1"
+	if name := "socket.send.buffer.bytes"; (sockets.Buffers{Send: c.Int(name)}).Capped() {
+		log.Warn(warning, "setting", name, "sysctl", "net.core.wmem_max")
+	}
+	for _, name := range []string{"socket.receive.buffer.bytes", "replica.socket.receive.buffer.bytes"} {
+		if (sockets.Buffers{Receive: c.Int(name)}).Capped() {
+			log.Warn(warning, "setting", name, "sysctl", "net.core.rmem_max")
+		}
+	}
 }
 
 // certificate returns a listener's certificate, or nil.
@@ -106,7 +122,7 @@ func (d *listeners) close() (err error) {
 
 func (d *listeners) listen(l config.Listener) (net.Listener, error) {
 	addr := l.Bind
-	ln, err := net.Listen("tcp", addr.Addr())
+	ln, err := d.buffers.Listen(addr.Addr())
 	switch {
 	case err == nil:
 		return ln, nil

@@ -36,7 +36,6 @@ func (b *Broker) serveClients(ctx context.Context) error {
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
 		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger, OnRefused: handlers.Console.Refused,
 		Refusals: &b.refusals, SocketBytes: b.memory.Limit / 8,
-		SendBufferBytes: c.Int("socket.send.buffer.bytes"), ReceiveBufferBytes: c.Int("socket.receive.buffer.bytes"),
 	})
 	b.descriptors.Serve(&descriptors.Connections{Live: b.topics.Live(), Server: b.server, Quotas: b.quotas,
 		MemoryLimit: b.memory.Connections, Reserved: socketConns}, b.tasks)

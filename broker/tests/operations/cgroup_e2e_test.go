@@ -70,11 +70,37 @@ func newCgroup(t *testing.T) cgroup {
 // spawn starts a broker in the cgroup.
 func (g cgroup) spawn(t *testing.T, dir string, set ...string) *harness.Process {
 	t.Helper()
-	broker := harness.BrokerCommand(t, dir, append(set, "listeners=PLAINTEXT://127.0.0.1:0")...)
-	p := harness.SpawnCommand(t, exec.Command("sh",
-		append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, string(g)}, broker.Args...)...))
+	p := harness.SpawnCommand(t, g.command(t, dir, set...))
 	p.WaitReady()
 	return p
+}
+
+func (g cgroup) command(t *testing.T, dir string, set ...string) *exec.Cmd {
+	broker := harness.BrokerCommand(t, dir, append(set, "listeners=PLAINTEXT://127.0.0.1:0")...)
+	return exec.Command("sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, string(g)}, broker.Args...)...)
+}
+
+// socketPeak is the most socket memory that a broker has counted, and that the kernel has charged to its cgroup. Only
+// cgroup v2 charges it.
+type socketPeak struct{ counted, charged float64 }
+
+func (p *socketPeak) measure(t *testing.T, g cgroup, metrics net.Addr) {
+	_, text := harness.HTTPGet(t, metrics, "/metrics")
+	n, _ := strconv.ParseFloat(harness.Sample(t, text, "streambus_socket_memory_bytes"), 64)
+	p.counted = max(p.counted, n)
+	stat, err := os.ReadFile(string(g) + "/memory.stat")
+	harness.Must(t, err)
+	if m := regexp.MustCompile(`(?m)^sock (\d+)`).FindSubmatch(stat); m != nil {
+		n, _ = strconv.ParseFloat(string(m[1]), 64)
+		p.charged = max(p.charged, n)
+	}
+}
+
+func (p *socketPeak) check(t *testing.T) {
+	t.Logf("the broker counted %.0f MiB, and the kernel charged %.0f MiB", p.counted/(1<<20), p.charged/(1<<20))
+	if max(p.counted, p.charged) > cgroupLimit/8*3 {
+		t.Fail()
+	}
 }
 
 // anonymous returns the bytes that the kernel cannot reclaim without swap. Unlike the resident size, they include the
@@ -127,8 +153,7 @@ func TestPausedConsumersHoldBoundedMemory(t *testing.T) {
 	}
 }
 
-// Consumers stop reading, and then send requests that the broker does not read. Only cgroup v2 charges those buffers, so
-// on v1 the test has only the broker's own count.
+// Consumers stop reading, and then send requests that the broker does not read.
 func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
 	g, address := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
 	p := g.spawn(t, t.TempDir(), "http.listeners=http://"+address.String(), "queued.max.requests.per.connection=1")
@@ -141,18 +166,10 @@ func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
 			t.Fatal(code)
 		}
 	}
-	var counted, charged float64
+	var peak socketPeak
 	measure := func() bool {
-		_, text := harness.HTTPGet(t, address, "/metrics")
-		n, _ := strconv.ParseFloat(harness.Sample(t, text, "streambus_socket_memory_bytes"), 64)
-		counted = max(counted, n)
-		stat, err := os.ReadFile(string(g) + "/memory.stat")
-		harness.Must(t, err)
-		if m := regexp.MustCompile(`(?m)^sock (\d+)`).FindSubmatch(stat); m != nil {
-			n, _ = strconv.ParseFloat(string(m[1]), 64)
-			charged = max(charged, n)
-		}
-		return counted > 0
+		peak.measure(t, g, address)
+		return peak.counted > 0
 	}
 	produce()
 	unread := make([]byte, 4<<20)
@@ -167,10 +184,7 @@ func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
 	}
 	produce()
 	testenv.Eventually(t, "the broker has measured its sockets", measure)
-	t.Logf("the broker counted %.0f MiB, and the kernel charged %.0f MiB", counted/(1<<20), charged/(1<<20))
-	if max(counted, charged) > cgroupLimit/8*3 {
-		t.Fail()
-	}
+	peak.check(t)
 }
 
 func TestScrapesTakeBoundedMemory(t *testing.T) {

@@ -4,7 +4,7 @@
 //	plan := memory.Divide(memory.Limit(os.DirFS("/")).Bytes, memory.Sizes{Requests: 512 << 20})
 //
 //	limit ──▶ in-flight requests      at most half; off-heap (Buffers)
-//	      ──▶ socket buffers          at most an eighth, taken from the requests while it is used
+//	      ──▶ socket buffers          about a quarter at most, taken from the requests while it is needed
 //	      ──▶ responses               at most a quarter, with decoded requests; in the Go heap (Pool)
 //	      ──▶ decompression           at most an eighth, and 16 MiB per processor
 //	      ──▶ caches and compaction   reduced under a small limit

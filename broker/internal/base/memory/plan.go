@@ -67,7 +67,7 @@ func (p Plan) Holding(bytes int64) Plan {
 	return Divide(p.Limit, p.Sizes)
 }
 
-// RequestsBeside returns the budget of requests while the kernel's socket buffers hold so many bytes. Requests give way
+// RequestsBeside returns the budget of requests while the kernel's socket buffers need so many bytes. Requests give way
 // to those too, down to a sixteenth of the limit.
 func (p Plan) RequestsBeside(socketBytes int64) int64 {
 	return max(p.Requests-socketBytes, min(p.Requests, p.Limit/16))

@@ -1,11 +1,13 @@
-// Package sockets measures and bounds the kernel's buffers of TCP connections, which cgroup v2 charges to the process.
+// Package sockets opens TCP sockets and measures their buffers, which cgroup v2 charges to the process.
 //
-// Sizes are as the kernel counts them, with its overhead: twice the value of SO_RCVBUF. On a closed connection the
-// functions do nothing and return zeros. Only SetBuffers works on systems other than Linux.
+// Except in Buffers, sizes are as the kernel counts them, with its overhead: twice the value of SO_RCVBUF. On a closed
+// connection, and on systems other than Linux, the functions that take a connection do nothing and return zeros.
 package sockets
 
 import (
+	"context"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -17,20 +19,38 @@ type Memory struct {
 
 // Info describes a connection.
 type Info struct {
-	RTT          time.Duration // the lowest so far
-	SegmentBytes int64         // the most that the peer may send in one packet
-	UnsentBytes  int64
+	RTT         time.Duration // the lowest so far
+	UnsentBytes int64
 }
 
-// SetBuffers applies Kafka's settings for the two buffers. A size of 0 or less leaves that buffer to the kernel's
-// autotuning. capped says that net.core.wmem_max or net.core.rmem_max allows less.
-func SetBuffers(c *net.TCPConn, send, receive int) (capped bool) {
-	if send > 0 {
-		_ = c.SetWriteBuffer(send)
+// Buffers holds Kafka's settings for a socket's buffers. A size of 0 or less leaves that buffer to the kernel's autotuning.
+//
+// The sizes must be set before listen or connect (tcp(7)). The handshake fixes the window scale, and on Linux 6.1 a later
+// SO_RCVBUF also keeps the window at its initial 64 KiB.
+type Buffers struct{ Send, Receive int }
+
+// Listen opens a listener whose connections inherit the sizes.
+func (b Buffers) Listen(address string) (net.Listener, error) {
+	config := net.ListenConfig{Control: b.control}
+	config.SetMultipathTCP(false) // The socket options that MPTCP supports depend on the kernel's version.
+	return config.Listen(context.Background(), "tcp", address)
+}
+
+// Dial opens a connection with the sizes.
+func (b Buffers) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return (&net.Dialer{Control: b.control}).DialContext(ctx, "tcp", address)
+}
+
+func (b Buffers) control(_, _ string, raw syscall.RawConn) error {
+	return raw.Control(func(fd uintptr) { b.set(int(fd)) })
+}
+
+// set ignores errors, because Linux caps a size without returning one. Capped detects that.
+func (b Buffers) set(fd int) {
+	if b.Send > 0 {
+		_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_SNDBUF, b.Send)
 	}
-	if receive > 0 {
-		_ = c.SetReadBuffer(receive)
+	if b.Receive > 0 {
+		_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, b.Receive)
 	}
-	m := MemoryOf(c)
-	return m != Memory{} && (m.SendBuffer/2 < int64(send) || m.ReceiveBuffer/2 < int64(receive))
 }

@@ -30,7 +30,7 @@ func MemoryOf(c *net.TCPConn) Memory {
 func InfoOf(c *net.TCPConn) (info Info) {
 	control(c, func(fd int) {
 		if i, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			info = Info{time.Duration(i.Min_rtt) * time.Microsecond, int64(i.Advmss), int64(i.Notsent_bytes)}
+			info = Info{time.Duration(i.Min_rtt) * time.Microsecond, int64(i.Notsent_bytes)}
 		}
 	})
 	return info
@@ -42,14 +42,27 @@ func LimitUnsent(c *net.TCPConn, bytes int64) {
 	control(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(bytes)) })
 }
 
-// LimitReceived sets the size of the receive buffer, and ends its autotuning.
+// LimitReceived reduces the receive buffer, and ends its autotuning for good. The kernel drops the packets that no longer
+// fit, and the peer retransmits them.
 func LimitReceived(c *net.TCPConn, bytes int64) { _ = c.SetReadBuffer(int(bytes / 2)) }
 
-// Autotune lets the kernel grow the receive buffer again. That needs Linux 5.15.
-func Autotune(c *net.TCPConn) {
+// DiscardReceived empties the receive buffer without copying it. It does not wait, and ignores the read deadline.
+func DiscardReceived(c *net.TCPConn) {
 	control(c, func(fd int) {
-		if locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err == nil {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks&^unix.SOCK_RCVBUF_LOCK)
-		}
+		_, _, _ = unix.Syscall6(unix.SYS_RECVFROM, uintptr(fd), 0, 1<<30, unix.MSG_TRUNC|unix.MSG_DONTWAIT, 0, 0)
 	})
+}
+
+// Capped reports whether net.core.wmem_max or net.core.rmem_max allows less than b. It asks a new socket, because a
+// container may not see those settings.
+func (b Buffers) Capped() bool {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	b.set(fd)
+	send, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
+	receive, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF)
+	return send/2 < b.Send || receive/2 < b.Receive
 }

@@ -16,5 +16,8 @@ func LimitUnsent(*net.TCPConn, int64) {}
 // LimitReceived does nothing.
 func LimitReceived(*net.TCPConn, int64) {}
 
-// Autotune does nothing.
-func Autotune(*net.TCPConn) {}
+// DiscardReceived does nothing.
+func DiscardReceived(*net.TCPConn) {}
+
+// Capped returns false.
+func (Buffers) Capped() bool { return false }

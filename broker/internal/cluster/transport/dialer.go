@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
@@ -51,7 +52,14 @@ type identity struct {
 }
 
 // Dial connects to a broker. Errors: ErrRefused, ErrWrongBroker, and those of the network.
-func (d *Dialer) Dial(ctx context.Context, to Target) (*Conn, error) { return d.dial(ctx, to, connect) }
+func (d *Dialer) Dial(ctx context.Context, to Target) (*Conn, error) {
+	return d.DialWithBuffer(ctx, to, 0)
+}
+
+// DialWithBuffer is Dial with a receive buffer of a fixed size. With 0 or less, the kernel sizes it.
+func (d *Dialer) DialWithBuffer(ctx context.Context, to Target, receiveBytes int) (*Conn, error) {
+	return d.dial(ctx, to, connectWith(sockets.Buffers{Receive: receiveBytes}))
+}
 
 func (d *Dialer) dial(ctx context.Context, to Target, connect connector) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -106,7 +107,7 @@ func (s *Stream) connect() (*Conn, error) {
 	if to.Address == "" || s.ctx.Err() != nil {
 		return nil, nil
 	}
-	conn, err := s.dialer.dial(s.ctx, to, eagerly(connect))
+	conn, err := s.dialer.dial(s.ctx, to, eagerly(connectWith(sockets.Buffers{})))
 	if errors.Is(err, ErrRefused) {
 		s.onExit()
 	}

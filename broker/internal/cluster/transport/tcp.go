@@ -18,16 +18,18 @@ const userTimeout = 5 * time.Second
 // connector opens a TCP connection. Errors: ErrRefused, and those of the network.
 type connector func(ctx context.Context, address string) (net.Conn, error)
 
-func connect(ctx context.Context, address string) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+func connectWith(buffers sockets.Buffers) connector {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		c, err := buffers.Dial(ctx, address)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("connect to a broker: %w", err)
+		}
+		setUserTimeout(c.(*net.TCPConn), userTimeout)
+		return c, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("connect to a broker: %w", err)
-	}
-	setUserTimeout(c.(*net.TCPConn), userTimeout)
-	return c, nil
 }
 
 // synInterval is the time between the attempts of eagerly.
@@ -75,9 +77,4 @@ func setUserTimeout(c *net.TCPConn, d time.Duration) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = limitRetransmission(int(fd), d) })
 	}
-}
-
-// SetReceiveBuffer is sockets.SetBuffers for the receive buffer.
-func (c *Conn) SetReceiveBuffer(bytes int) (capped bool) {
-	return c.tcp != nil && sockets.SetBuffers(c.tcp, 0, bytes)
 }

@@ -199,10 +199,7 @@ func (f *fetcher) connect(ctx context.Context) error {
 	if leader.Address == "" {
 		return fmt.Errorf("address of broker %d is unknown", f.leader)
 	}
-	conn, err := f.manager.o.Dialer.Dial(ctx, leader)
-	if err == nil && conn.SetReceiveBuffer(f.manager.o.ReceiveBufferBytes) {
-		f.manager.o.Logger.Warn("the kernel caps replica.socket.receive.buffer.bytes; raise net.core.rmem_max, or set it to -1")
-	}
+	conn, err := f.manager.o.Dialer.DialWithBuffer(ctx, leader, f.manager.o.ReceiveBufferBytes)
 	if err != nil {
 		return err
 	}

@@ -119,6 +119,9 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		caller: c.caller, ctx: ctx, s: c.s, body: body, frame: f,
 		version: c.header.Version, corr: c.header.CorrelationID,
 	}
+	if r.key == wire.KeyAPIVersions {
+		f.Declare(listen.Handshake)
+	}
 	if errors.Is(err, wire.ErrUnsupportedVersion) && r.key == wire.KeyAPIVersions {
 		r.version = 0
 		c.s.Requests.Begin(r.key, r.version)

@@ -13,6 +13,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // conn is one connection: a reader goroutine (run) and a writer goroutine, which run waits for.
@@ -36,7 +39,9 @@ type conn struct {
 	timeout   readDeadline
 	work      Work
 	socket    socketState
-	closing   bool // a final response was sent, so close gracefully; owned by the reader
+	traffic   traffic
+	shedding  atomic.Bool // stopped, and its input is discarded
+	closing   bool        // a final response was sent, so close gracefully; owned by the reader
 
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
 	inline    Inliner    // the only pending response, unless the writer has it
@@ -62,12 +67,16 @@ func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
 var ErrClientGone = errors.New("the client closed the connection")
 
 // ErrReset, returned by a Session, resets the connection without a log line. Clients retry after a reset, whereas
-// franz-go takes an orderly close before the first response for a SASL misconfiguration.
+// franz-go takes an orderly close before the first response after the handshake for a SASL misconfiguration, and fails
+// its records. So the server also resets a connection that it drains at that stage.
 var ErrReset = fmt.Errorf("the connection is reset: %w", net.ErrClosed)
 
 func (c *conn) run() {
 	if err := c.guard(c.setUp); err != nil {
 		c.report("connection closed before its first request", err)
+		if c.stopped.Load() {
+			c.socket.resetOnClose() // See ErrReset.
+		}
 		c.close()
 		return
 	}
@@ -96,8 +105,8 @@ func (c *conn) finish(err error, written <-chan struct{}) {
 	if e, ok := c.session.(Ender); ok {
 		e.End()
 	}
-	if tcp, ok := c.nc.(*net.TCPConn); ok && errors.Is(err, ErrReset) {
-		_ = tcp.SetLinger(0) // fails only if it is closed already
+	if errors.Is(err, ErrReset) || (c.stopped.Load() && c.traffic.kind() == Handshake) {
+		c.socket.resetOnClose()
 	} else if c.stopped.Load() || c.closing {
 		c.linger()
 		c.send.allowOrderlyClose() // the client has had more time
@@ -118,7 +127,11 @@ func (c *conn) linger() {
 	if !ok || tcp.CloseWrite() != nil || c.s.ctx.Err() != nil {
 		return
 	}
-	_ = c.nc.SetReadDeadline(time.Now().Add(lingerTime))
+	// A shed client is busy writing, and may read its responses only afterwards. A later Drain interrupts that wait.
+	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.o.WriteTimeout))
+	if !c.shedding.Load() || c.s.accepting.Err() != nil {
+		_ = c.nc.SetReadDeadline(time.Now().Add(lingerTime))
+	}
 	_, _ = io.Copy(io.Discard, c.nc) // ends by EOF, the deadline, or close
 }
 
@@ -132,7 +145,7 @@ func (c *conn) closeNotify() {
 // close closes the connection immediately. It is idempotent and safe for concurrent use.
 func (c *conn) close() {
 	c.cancel(ErrClientGone)
-	if !c.stopped.Load() {
+	if !c.stopped.Load() || c.shedding.Load() {
 		c.socket.discardUnsent()
 	}
 	_ = c.nc.Close() // it may be closed already
@@ -142,6 +155,23 @@ func (c *conn) close() {
 func (c *conn) drain() {
 	c.stopped.Store(true)
 	c.timeout.interrupt() // wakes a blocked read; read sees stopped
+}
+
+// shed drains a TCP connection and discards its unread requests, which the client retries on a new connection. The
+// requests that were dispatched still get their responses, however long those take.
+func (c *conn) shed() {
+	c.shedding.Store(true)
+	c.drain()
+	c.s.wg.Go(func() {
+		// A read in progress must not see the bytes after a gap. Reads exclude each other, so this one waits for it.
+		_, _ = c.nc.Read(nil)
+		for {
+			sockets.DiscardReceived(c.socket.tcp)
+			if sleep.For(c.ctx, shortSampleInterval) != nil {
+				return
+			}
+		}
+	})
 }
 
 // guard recovers from a panic in f (L4).
@@ -275,7 +305,9 @@ func (c *conn) armBody(left int) {
 func (c *conn) dispatch(f *Frame) error {
 	defer f.Release()
 	c.active.Store(c.s.Received.Add(int64(len(f.Body) + 4)))
+	f.from = &c.traffic
 	p, err := c.session.Serve(c.ctx, f)
+	f.Declare(ordinary)
 	if err != nil || p == nil {
 		return err
 	}

@@ -28,7 +28,8 @@
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
 //	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
 //	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.
-//	L10 Stalled connections cannot keep the kernel's socket buffers above twice their budget (socket_memory.go).
+//	L10 Unread requests cannot keep the kernel's socket buffers above three times their budget. Bounding those buffers
+//	    never drops the response to a produce request (socket_memory.go).
 //
 // # Locks
 //

@@ -22,6 +22,8 @@ type Frame struct {
 	large    *memory.Buffer // from largeBuffers
 	reserved reservation
 	refs     atomic.Int32
+
+	from *traffic // of the connection; nil without one, and after Declare
 }
 
 // Retain adds a reference, which the caller must Release.

@@ -43,6 +43,11 @@ func newFake(t *testing.T) *fake {
 
 func (f *fake) Serve(_ context.Context, fr *Frame) (Pending, error) {
 	body := string(fr.Body)
+	if strings.HasSuffix(body, "handshake") {
+		fr.Declare(Handshake)
+	} else if strings.HasSuffix(body, "produce") {
+		fr.Declare(AckedProduce)
+	}
 	f.dispatched <- body
 	switch {
 	case strings.HasPrefix(body, "bad"):

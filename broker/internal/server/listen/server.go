@@ -62,8 +62,7 @@ type Options struct {
 	OnRefused func(listener, ip, why string)
 	Refusals  *problem.Refusals // is told when a limit that all clients share is reached; may be nil
 
-	SocketBytes                         int64 // for the kernel's buffers of all connections; default: unlimited
-	SendBufferBytes, ReceiveBufferBytes int   // of each socket; default: autotuned
+	SocketBytes int64 // for the kernel's buffers of all connections; default: unlimited
 }
 
 func (o *Options) defaults() {
@@ -103,8 +102,8 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	inline    atomic.Int32 // connections that wait for an inline response
 
-	socketBytes   atomic.Int64 // in the kernel's buffers, at the last sample
-	buffersCapped atomic.Bool  // already logged
+	socketBytes        atomic.Int64 // in the kernel's buffers, at the last sample
+	socketsMayOverflow atomic.Bool  // full receive buffers would make the server shed connections
 
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc

@@ -13,65 +13,57 @@ import (
 	"github.com/streambus/streambus/internal/sleep"
 )
 
-// The kernel's socket buffers share Options.SocketBytes (L10). Small fixed buffers would slow distant clients down, and
-// most buffers are empty, so the server limits them in three steps:
-//
-//  1. Each connection has a share for its unsent bytes. That also sizes the receive buffer of a nearby client.
-//  2. While the buffers hold more than the budget, receive buffers shrink to the share.
-//  3. If they still do, the server resets the stalled connections that hold the most.
+// The kernel sizes socket buffers, but cgroup v2 charges them to the process, and kills it if they exceed its limit. Small
+// fixed buffers would slow distant clients down, and most buffers are empty. So the server limits only the unsent bytes of
+// each connection, which leaves its windows alone. It samples what the buffers hold, and intervenes when that exceeds
+// the budget of Options.SocketBytes (L10, planRelief).
 
 const (
+	// These are multiples of the budget.
+	shedAbove    = 2 // The server sheds the producers that retry.
+	shedAllAbove = 3 // The kernel is about to kill the process, so the server sheds any connection.
+
+	shortSampleInterval = 10 * time.Millisecond
+	longSampleInterval  = 200 * time.Millisecond
+
+	// briefStall replaces memory.StallTime above shedAbove.
+	briefStall = 50 * time.Millisecond
+
+	// kafkaReceiveBuffer is Kafka's default of socket.receive.buffer.bytes, as the kernel counts it.
+	kafkaReceiveBuffer = 2 * 102400
+
 	minSocketShare = 32 << 10
 	ampleShare     = 4 << 20 // From this share on, the kernel's own limits apply.
-
-	// A client within nearbyRTT gets a receive buffer for at least nearbyRate bytes a second. Their product is within the
-	// default of net.core.rmem_max.
-	nearbyRTT  = 1500 * time.Microsecond
-	nearbyRate = 256 << 20
 
 	// A distant client acknowledges in bursts, for which the kernel needs unsent bytes at hand: its RTT times this rate.
 	unsentRate = 10 << 20
 )
 
-// socketShare returns a connection's share for each direction. It is a power of two, so that it seldom changes.
+// socketShare returns a connection's share for its unsent bytes. It is a power of two, so that it seldom changes.
 func socketShare(budget int64, conns int) int64 {
 	share := min(max(budget/4/int64(max(conns, 1)), minSocketShare), ampleShare)
 	return 1 << (bits.Len64(uint64(share)) - 1)
 }
 
-// socketState is what the server knows of a connection's buffers. After sizeBuffers, only watchSockets changes it.
+// socketState is what the server knows of a connection's buffers. After initSocket, only watchSockets changes it.
 type socketState struct {
-	tcp        *net.TCPConn  // nil for other connections
-	rtt        time.Duration // of the handshake
-	share      int64
-	autotuned  bool  // the kernel sizes the receive buffer
-	shrunkFrom int64 // the size of the receive buffer before step 2; 0 if it has that size
+	tcp   *net.TCPConn  // nil for other connections
+	rtt   time.Duration // of the handshake
+	share int64
 
 	memory     sockets.Memory // at the last sample
 	active     int64          // conn.active at the last sample
+	kind       RequestKind    // of conn.traffic at the last sample
 	progressed time.Time
 }
 
 func (k *socketState) held() int64 { return k.memory.Received + k.memory.Sent }
 
-// sizeBuffers applies the settings and the share to a new connection.
-func (s *Server) sizeBuffers(k *socketState) {
-	if k.tcp == nil {
-		return
-	}
-	if sockets.SetBuffers(k.tcp, s.o.SendBufferBytes, s.o.ReceiveBufferBytes) && !s.buffersCapped.Swap(true) {
-		s.o.Logger.Warn("the kernel caps socket.send.buffer.bytes or socket.receive.buffer.bytes; raise net.core.wmem_max " +
-			"and net.core.rmem_max, or set them to -1")
-	}
-	if s.o.SocketBytes == 0 {
-		return
-	}
-	k.rtt = sockets.InfoOf(k.tcp).RTT
-	k.setShare(socketShare(s.o.SocketBytes, s.Conns()+1))
-	k.autotuned = s.o.ReceiveBufferBytes <= 0
-	if k.autotuned && k.share < ampleShare && k.rtt <= nearbyRTT {
-		k.autotuned = false
-		sockets.LimitReceived(k.tcp, max(k.share, sockets.MemoryOf(k.tcp).ReceiveBuffer, int64(k.rtt.Seconds()*nearbyRate)))
+// initSocket gives a new connection its share.
+func (s *Server) initSocket(k *socketState) {
+	if k.tcp != nil && s.o.SocketBytes > 0 {
+		k.rtt = sockets.InfoOf(k.tcp).RTT
+		k.setShare(socketShare(s.o.SocketBytes, s.Conns()+1))
 	}
 }
 
@@ -95,45 +87,24 @@ func (k *socketState) observe(now time.Time, m sockets.Memory, active int64) {
 	k.memory, k.active = m, active
 }
 
-// shrink reduces a receive buffer that holds more than its share. TCP stalls unless two packets fit.
-func (k *socketState) shrink() {
-	if k.memory.Received <= k.share {
-		return
-	}
-	if size := max(k.share, 2*sockets.InfoOf(k.tcp).SegmentBytes+4096); size < k.memory.ReceiveBuffer {
-		k.shrunkFrom = max(k.shrunkFrom, k.memory.ReceiveBuffer)
-		sockets.LimitReceived(k.tcp, size)
-	}
-}
-
-// restore undoes shrink.
-func (k *socketState) restore() {
-	sockets.LimitReceived(k.tcp, k.shrunkFrom)
-	if k.autotuned {
-		sockets.Autotune(k.tcp)
-	}
-	k.shrunkFrom = 0
-}
-
-// watchSockets samples the sockets until the server drains. It takes longer pauses with many connections, and while the
-// buffers are nearly empty.
+// watchSockets samples the sockets until the server drains. It takes longer pauses with many connections, to bound its
+// CPU time.
 func (s *Server) watchSockets() {
 	for {
-		pause := max(50*time.Millisecond, time.Duration(s.Conns())*50*time.Microsecond)
-		if s.socketBytes.Load() < s.o.SocketBytes/8 {
-			pause *= 4
+		pause := longSampleInterval
+		if s.socketsMayOverflow.Load() {
+			pause = shortSampleInterval
 		}
-		if sleep.For(s.accepting, pause) != nil {
+		if sleep.For(s.accepting, max(pause, time.Duration(s.Conns())*50*time.Microsecond)) != nil {
 			return
 		}
-		s.limitSockets(time.Now())
+		now := time.Now()
+		s.relieve(planRelief(s.o.SocketBytes, s.sampleSockets(now), now))
 	}
 }
 
-var errSocketMemory = errors.New("socket buffers exceed their eighth of the memory limit; make clients read their " +
-	"responses and open fewer connections, or raise the broker's memory limit")
-
-func (s *Server) limitSockets(now time.Time) {
+// sampleSockets measures all TCP connections, and returns those that are not being shed.
+func (s *Server) sampleSockets(now time.Time) []*conn {
 	s.mu.Lock()
 	conns := make([]*conn, 0, len(s.conns))
 	for c := range s.conns {
@@ -143,58 +114,127 @@ func (s *Server) limitSockets(now time.Time) {
 	}
 	s.mu.Unlock()
 
-	budget, used := s.o.SocketBytes, int64(0)
+	var used, possible int64
 	for _, c := range conns {
-		c.socket.setShare(socketShare(budget, len(conns)))
-		c.socket.observe(now, sockets.MemoryOf(c.socket.tcp), c.active.Load())
-		used += c.socket.held()
+		k := &c.socket
+		k.setShare(socketShare(s.o.SocketBytes, len(conns)))
+		k.observe(now, sockets.MemoryOf(k.tcp), c.active.Load())
+		k.kind = c.traffic.kind()
+		used += k.held()
+		possible += k.memory.ReceiveBuffer + k.memory.Sent
 	}
 	s.socketBytes.Store(used)
-	room := budget/2 - used
+	s.socketsMayOverflow.Store(possible > shedAbove*s.o.SocketBytes)
+	return slices.DeleteFunc(conns, func(c *conn) bool { return c.shedding.Load() })
+}
+
+// relief is what the server does about an excess of socket memory.
+type relief struct {
+	reset, shed []*conn
+	limit       []*conn // get a receive buffer of limitBytes
+	limitBytes  int64
+}
+
+// planRelief chooses the fullest connections, and reorders conns. It never closes one that is within an equal share of
+// the budget: a distant client looks stalled while a response is on its way, and closing it would free nearly nothing.
+func planRelief(budget int64, conns []*conn, now time.Time) (r relief) {
+	var used, unread int64
 	for _, c := range conns {
-		if k := &c.socket; used > budget {
-			k.shrink()
-		} else if k.shrunkFrom > 0 && room > 0 {
-			room -= k.shrunkFrom
-			k.restore()
+		used += c.socket.held()
+		unread += c.socket.memory.Received
+	}
+	if used <= budget {
+		return r
+	}
+	r.limit, r.limitBytes = unackedToLimit(budget, conns)
+	share := budget / int64(len(conns))
+	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(b.socket.held(), a.socket.held()) })
+
+	// Only a reset frees the responses that a client does not read. Those of a producer must not be lost.
+	var open []*conn
+	for _, c := range conns {
+		k := &c.socket
+		stall := now.Sub(k.progressed)
+		stalled := (used > budget && stall >= memory.StallTime) || (used > shedAbove*budget && stall >= briefStall)
+		if stalled && k.kind < AckedProduce && k.memory.Sent > 0 && k.held() > share {
+			r.reset = append(r.reset, c)
+			used, unread = used-k.held(), unread-k.memory.Received
+		} else {
+			open = append(open, c)
 		}
 	}
-	for _, c := range stalledBeyond(budget, used, conns, now) {
-		s.o.Refusals.Add("stalled connections", errSocketMemory.Error())
-		s.turnAway(c, "stalled connection reset", errSocketMemory)
-		_ = c.socket.tcp.SetLinger(0) // This discards the buffers, and fails only if the socket is closed already.
+
+	// Unread requests are the broker's doing, as when its disk stalls. Those of a client that has yet to produce may have
+	// acks=0, so only a known producer is sure to retry them.
+	shed := func(kind RequestKind, above int64) {
+		for _, c := range open {
+			if k := &c.socket; k.kind == kind && k.memory.Received > share && used > above*budget && unread > budget {
+				r.shed = append(r.shed, c)
+				used, unread = used-k.memory.Received, unread-k.memory.Received
+			}
+		}
+	}
+	shed(AckedProduce, shedAbove)
+	for _, kind := range []RequestKind{Handshake, ordinary, UnackedProduce} {
+		shed(kind, shedAllAbove)
+	}
+	return r
+}
+
+// unackedToLimit divides the budget among the producers with acks=0 once their unread requests exceed it. Shedding them
+// would lose records, so this is the one case in which the server resizes an established socket.
+func unackedToLimit(budget int64, conns []*conn) (limit []*conn, bytes int64) {
+	unread := int64(0)
+	for _, c := range conns {
+		if c.socket.kind == UnackedProduce {
+			limit = append(limit, c)
+			unread += c.socket.memory.Received
+		}
+	}
+	if unread <= budget {
+		return nil, 0
+	}
+	bytes = max(budget/int64(len(limit)), kafkaReceiveBuffer)
+	return slices.DeleteFunc(limit, func(c *conn) bool { return c.socket.memory.ReceiveBuffer <= bytes }), bytes
+}
+
+var (
+	errUnreadResponses = errors.New("socket buffers exceed their share of the memory limit; make clients read their " +
+		"responses and open fewer connections, or raise the broker's memory limit")
+	errUnreadRequests = errors.New("socket buffers are full of requests that the broker cannot take yet; check its disk " +
+		"and the clients' quotas, raise its memory limit, or set socket.receive.buffer.bytes")
+)
+
+func (s *Server) relieve(r relief) {
+	for _, c := range r.limit {
+		sockets.LimitReceived(c.socket.tcp, r.limitBytes)
+		s.warnings.warn("limit "+c.ip, "receive buffer of a producer with acks=0 reduced until it reconnects",
+			"remote", c.nc.RemoteAddr(), "bytes", sockets.MemoryOf(c.socket.tcp).ReceiveBuffer, "err", errUnreadRequests)
+	}
+	for _, c := range r.reset {
+		s.o.Refusals.Add("stalled connections", errUnreadResponses.Error())
+		s.turnAway(c, "stalled connection reset", errUnreadResponses)
+		c.socket.resetOnClose()
 		c.close()
+	}
+	for _, c := range r.shed {
+		s.o.Refusals.Add("unread requests", errUnreadRequests.Error())
+		s.turnAway(c, "unread requests discarded; the connection closes after its pending responses", errUnreadRequests)
+		c.shed()
 	}
 }
 
-// stalledBeyond returns the connections to reset, and reorders conns. Clients that do not read go first. Unread requests
-// are the broker's doing, as when its disk is slow, so their clients stay up to twice the budget. Beyond that the kernel
-// may soon kill the process, and a stall of one sample is enough. A connection within an equal share of the budget always
-// stays: a distant client looks stalled while a response is on its way, and its reset would free nearly nothing.
-func stalledBeyond(budget, used int64, conns []*conn, now time.Time) (stalled []*conn) {
-	if used <= budget {
-		return nil
+// resetOnClose makes a close discard the buffers and send a reset.
+func (k *socketState) resetOnClose() {
+	if k.tcp != nil {
+		_ = k.tcp.SetLinger(0) // This fails only if the socket is closed already.
 	}
-	slices.SortFunc(conns, func(a, b *conn) int {
-		return cmp.Or(cmp.Compare(b.socket.memory.Sent, a.socket.memory.Sent), cmp.Compare(b.socket.held(), a.socket.held()))
-	})
-	for _, c := range conns {
-		if c.socket.held() <= budget/int64(len(conns)) {
-			continue
-		}
-		stall := now.Sub(c.socket.progressed)
-		if (used > budget && c.socket.memory.Sent > 0 && stall >= memory.StallTime) || (used > 2*budget && stall > 0) {
-			stalled = append(stalled, c)
-			used -= c.socket.held()
-		}
-	}
-	return stalled
 }
 
 // discardUnsent makes a close discard what the client has not made room for. The kernel would keep that for minutes,
 // outside the budget.
 func (k *socketState) discardUnsent() {
 	if k.tcp != nil && sockets.InfoOf(k.tcp).UnsentBytes > 0 {
-		_ = k.tcp.SetLinger(0)
+		k.resetOnClose()
 	}
 }

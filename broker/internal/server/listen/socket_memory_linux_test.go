@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -11,54 +12,38 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// acceptOne returns a client, and the server's side of its connection.
-func acceptOne(t *testing.T, s *Server) (c *client, k *socketState) {
-	c = connect(t, s)
-	c.send("x")
-	c.recv()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for accepted := range s.conns {
-		k = &accepted.socket
-	}
-	return c, k
-}
-
-func TestBufferSettings(t *testing.T) {
-	s, log := serveFake(t, newFake(t), Options{SendBufferBytes: 50_000, ReceiveBufferBytes: 102_400, SocketBytes: 1 << 20})
-	_, k := acceptOne(t, s)
-	if m := sockets.MemoryOf(k.tcp); m.SendBuffer != 100_000 || m.ReceiveBuffer != 204_800 || log.String() != "" {
-		t.Errorf("%+v; %s", m, log)
-	}
-	s, log = serveFake(t, newFake(t), Options{ReceiveBufferBytes: 1<<31 - 1})
-	acceptOne(t, s)
-	if !strings.Contains(log.String(), "net.core.rmem_max") {
-		t.Error("a capped buffer is not reported")
-	}
-}
-
-func TestReceiveBufferShrinksAndRecovers(t *testing.T) {
-	s, _ := serveFake(t, newFake(t), Options{ReceiveBufferBytes: 200_000})
-	_, k := acceptOne(t, s)
-	k.share, k.memory = minSocketShare, sockets.Memory{Received: 300_000, ReceiveBuffer: 400_000}
-	k.shrink()
-	shrunk := sockets.MemoryOf(k.tcp).ReceiveBuffer
-	k.restore()
-	if restored := sockets.MemoryOf(k.tcp).ReceiveBuffer; shrunk > 300_000 || restored != 400_000 {
-		t.Errorf("the buffer shrinks to %d, and recovers to %d", shrunk, restored)
-	}
-}
-
-// L10: the requests of a throttled client wait in its socket.
-func TestUnreadRequestsAreBounded(t *testing.T) {
-	s, log := serveFake(t, newFake(t), Options{SocketBytes: 8 << 10})
-	c := connect(t, s)
-	c.send("hour")
-	c.recv()
-	c.send(strings.Repeat("x", 40_000))
-	testenv.Eventually(t, "the connection is reset", func() bool { return s.Conns() == 0 && s.Stats().SocketUsed == 0 })
-	if !strings.Contains(log.String(), "socket buffers exceed") {
-		t.Errorf("the log has no reason: %s", log)
+// L10: the reader is blocked by the in-flight limit or by a quota, so further requests wait in the socket.
+func TestShedConnectionGetsItsResponses(t *testing.T) {
+	for name, requests := range map[string][]string{
+		"stalled":   {"w1 produce", "w2 produce", "w3 produce"},
+		"throttled": {"w1", "hour"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake(t)
+			s, log := serveFake(t, f, Options{SocketBytes: 8 << 10, InFlight: 1})
+			c := connect(t, s)
+			c.send(requests...)
+			for range requests {
+				<-f.dispatched
+			}
+			// This is more than the buffers hold, so the write returns only if the server discards it.
+			c.send(slices.Repeat([]string{strings.Repeat("x", 1<<20)}, 8)...)
+			testenv.Eventually(t, "the memory is free", func() bool {
+				return strings.Contains(log.String(), "unread requests discarded") && s.Stats().SocketUsed == 0
+			})
+			close(f.gate)
+			for _, want := range requests {
+				if got := c.recv(); got != want {
+					t.Fatalf("got %.20q, want %q", got, want)
+				}
+			}
+			if name == "throttled" {
+				_ = s.Drain() // This ends the hour.
+			}
+			if rest, err := io.ReadAll(c); len(rest) > 0 || err != nil || len(f.dispatched) > 0 {
+				t.Errorf("%d more bytes and %d more requests follow: %v", len(rest), len(f.dispatched), err)
+			}
+		})
 	}
 }
 
@@ -72,22 +57,34 @@ func TestOnlyStalledConnectionsAreReset(t *testing.T) {
 	}
 	const long = memory.StallTime
 	busy, slow, idle := sampled(long, 30, 30, 1), sampled(long, 31, 30, 0), sampled(long, 0, 0, 0)
-	paused, large, small := sampled(time.Second, 25, 25, 0), sampled(long, 15, 15, 0), sampled(long, 10, 10, 0)
-	waiting := &conn{socket: socketState{memory: sockets.Memory{Received: 40}}} // for the broker
-	for budget, want := range map[int64][]*conn{100: nil, 90: {large}, 50: {large, small}, 1: {paused, large, small, waiting}} {
-		if got := stalledBeyond(budget, 100, []*conn{idle, waiting, small, busy, large, slow, paused}, now); !slices.Equal(got, want) {
-			t.Errorf("a budget of %d resets %d connections, want %d", budget, len(got), len(want))
+	paused, large, small := sampled(time.Second, 25, 25, 0), sampled(long, 24, 24, 0), sampled(long, 15, 15, 0)
+	producer := sampled(long, 26, 26, 0)
+	producer.socket.kind = AckedProduce
+	for budget, want := range map[int64][]*conn{150: nil, 140: {large}, 80: {large, small}, 1: {paused, large, small}} {
+		r := planRelief(budget, []*conn{idle, producer, small, busy, large, slow, paused}, now)
+		if !slices.Equal(r.reset, want) || len(r.shed) > 0 {
+			t.Errorf("a budget of %d resets %d connections and sheds %d, want %d and 0", budget, len(r.reset), len(r.shed), len(want))
 		}
 	}
 }
 
-func TestFloodResetsNoConnectionWithinItsShare(t *testing.T) {
-	now := time.Now()
-	holding := func(m sockets.Memory) *conn {
-		return &conn{socket: socketState{memory: m, progressed: now.Add(-50 * time.Millisecond)}}
+func TestReliefOfUnreadRequests(t *testing.T) {
+	holding := func(kind RequestKind, mib int64) *conn {
+		return &conn{socket: socketState{kind: kind, memory: sockets.Memory{Received: mib << 20, ReceiveBuffer: 64 << 20}}}
 	}
-	distant, flooding := holding(sockets.Memory{Sent: 1000}), holding(sockets.Memory{Received: 3 << 20})
-	if got := stalledBeyond(1<<20, 3<<20+1000, []*conn{distant, flooding}, now); !slices.Equal(got, []*conn{flooding}) {
-		t.Errorf("%d connections are reset, want only the flooding one", len(got))
+	large, small, idle := holding(AckedProduce, 25), holding(AckedProduce, 15), holding(AckedProduce, 0)
+	unknown, unacked := holding(ordinary, 20), holding(UnackedProduce, 30)
+	distant := &conn{socket: socketState{memory: sockets.Memory{Sent: 1000}}} // It is within its share.
+	for mib, want := range map[int64]relief{
+		46: {},
+		40: {shed: []*conn{large}},
+		20: {shed: []*conn{large, small}, limit: []*conn{unacked}},
+		11: {shed: []*conn{large, small, unknown}, limit: []*conn{unacked}},
+		9:  {shed: []*conn{large, small, unknown, unacked}, limit: []*conn{unacked}},
+	} {
+		r := planRelief(mib<<20, []*conn{distant, idle, small, unacked, unknown, large}, time.Now())
+		if len(r.reset) > 0 || !slices.Equal(r.shed, want.shed) || !slices.Equal(r.limit, want.limit) {
+			t.Errorf("with %d MiB, got %+v, want %+v", mib, r, want)
+		}
 	}
 }

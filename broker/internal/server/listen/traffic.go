@@ -1,0 +1,30 @@
+package listen
+
+import "sync/atomic"
+
+// RequestKind says what a client may lose if the server closes its connection. Later kinds have more to lose.
+type RequestKind int32
+
+const (
+	// Handshake is a request that only sets up the connection.
+	Handshake RequestKind = iota
+	// ordinary is a request whose kind the Session does not declare.
+	ordinary
+	// AckedProduce is a produce request with a response. If that is lost, the client's retry may duplicate the records.
+	AckedProduce
+	// UnackedProduce is a produce request with acks=0, which the client never retries.
+	UnackedProduce
+)
+
+// Declare sets the kind of a request, unless it has one. A Session calls it in Serve, before the request takes effect.
+func (f *Frame) Declare(kind RequestKind) {
+	if f.from != nil && kind > f.from.kind() {
+		f.from.highest.Store(int32(kind))
+	}
+	f.from = nil
+}
+
+// traffic is the highest kind among a connection's requests. Only the reader changes it.
+type traffic struct{ highest atomic.Int32 }
+
+func (t *traffic) kind() RequestKind { return RequestKind(t.highest.Load()) }
