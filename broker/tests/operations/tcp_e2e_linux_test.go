@@ -92,7 +92,9 @@ func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
 			for range 5 {
 				for i := range producers {
 					producers[i].offer(t)
-					peak.measure(t, g, metrics)
+					if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
+						peak.measure(t, g, metrics)
+					}
 				}
 			}
 			testenv.Eventually(t, relief, func() bool { return strings.Contains(p.Log.String(), relief) })

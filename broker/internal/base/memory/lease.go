@@ -170,11 +170,10 @@ func (l *Lease) Exclusive(ctx context.Context) error {
 	return l.await(ctx, exclusive, l.size)
 }
 
-// StallsAfter says that the response should have been sent after d. From then on the lease may be evicted.
+// StallsAfter says that the response should have been sent after d. From then on the lease may be evicted. Any
+// goroutine may call it.
 func (l *Lease) StallsAfter(d time.Duration) {
-	if l.Shared() {
-		l.stalls.Store(int64(time.Since(l.account.pool.began) + d))
-	}
+	l.stalls.Store(int64(time.Since(l.account.pool.began) + d))
 }
 
 // Release gives all memory back. The lease may be used again.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/replicas/inflight"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -46,6 +47,7 @@ type pendingProduce struct {
 	order        *requestOrder // the connection's; counts this request until it is flushed
 	work         *listen.Work  // the connection's
 	frame        *listen.Frame // backs the names in resp
+	lease        *memory.Lease // nil unless it is evictable
 	resp         wire.ProduceResponse
 	acks         []ack
 	throttleTime time.Duration
@@ -100,6 +102,10 @@ func (p *pendingProduce) release() {
 // settle unblocks the later requests of the connection that wait for this one.
 func (p *pendingProduce) settle() {
 	if !p.settled.Swap(true) {
+		// An eviction during a disk stall would drop the response, and the client's retry would duplicate the records.
+		if p.lease != nil {
+			p.lease.StallsAfter(brokerDelay + memory.StallTime)
+		}
 		p.order.finished(&p.order.produces)
 	}
 }
@@ -196,6 +202,7 @@ func (p *pendingProduce) recycle() {
 	p.resp.Reset()
 	clear(p.acks)
 	p.order, p.work, p.frame, p.throttleTime, p.deadline = nil, nil, nil, 0, time.Time{}
+	p.lease = nil
 	p.settled.Store(false)
 	p.failed.Store(false)
 	if p.capacity <= maxPooled {
@@ -305,6 +312,7 @@ func produce(r *request) (listen.Pending, error) {
 	if failed != nil {
 		p.failed.Store(true)
 	}
+	p.lease = r.memory.evictable()
 	p.release()
 	if err != nil {
 		<-p.done

@@ -4,10 +4,15 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -94,4 +99,43 @@ func TestFetchSessionsGiveWay(t *testing.T) {
 			t.Errorf("%s: idle sessions are not evicted", name)
 		}
 	}
+}
+
+// A produce request keeps its connection while it waits for the disk, but not if its response stays unsent afterwards.
+func TestProduceIsNotEvictedDuringDiskStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate flushGate
+		f := newFixtureOn(t, gate.disk())
+		f.create(t, "t")
+		f.limitMemory(1 << 20)
+		var closed atomic.Bool
+		producer := f.Session(listen.Peer{Remote: &net.TCPAddr{}, Work: new(listen.Work), Close: func() { closed.Store(true) }})
+		req := produceOf(-1, batch.Builder{}).m.(*wire.ProduceRequest)
+		req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 100)
+		release := gate.hold()
+		p, err := producer.Serve(t.Context(), listen.NewFrame(frameOf(9, req)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		size := f.Memory.Stats().Used
+		exhaustMemory := func() {
+			for range 100 {
+				l := f.Memory.Account(nil).Lease(memory.Normal)
+				defer l.Release()
+				if err := l.Resize(t.Context(), size); err != nil {
+					return
+				}
+			}
+		}
+		exhaustMemory()
+		during := closed.Load()
+		release()
+		exhaustMemory()
+		if during || !closed.Load() {
+			t.Errorf("closed during the stall: %t; afterwards: %t", during, closed.Load())
+		}
+		var o listen.Out
+		_ = p.Finish(t.Context(), &o)
+		o.Discard()
+	})
 }

@@ -93,9 +93,17 @@ func (m *reservation) tryResize(n int) bool {
 
 // stallsAfter lets the connection be closed if the response is unsent after d while other requests wait for memory.
 func (m *reservation) stallsAfter(d time.Duration) {
-	if m.lease != nil {
-		m.lease.StallsAfter(d)
+	if l := m.evictable(); l != nil {
+		l.StallsAfter(d)
 	}
+}
+
+// evictable returns the lease if it holds memory that other connections can use, and otherwise nil.
+func (m *reservation) evictable() *memory.Lease {
+	if m.lease == nil || !m.lease.Shared() {
+		return nil
+	}
+	return m.lease
 }
 
 // footprint is the memory that a response and its encoding take, and the size of the encoding. Both are 0 if nothing is
@@ -363,7 +371,7 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 		r.memory.leased(1)
 		p.memory, grace = r.memory, brokerDelay
 	case *pendingProduce:
-		grace = brokerDelay
+		return nil // pendingProduce.settle starts the clock.
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)
 	return err
