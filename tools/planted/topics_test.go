@@ -2,7 +2,7 @@ package planted
 
 import "slices"
 
-// topics has the guards of the deletion of topics, records and schemas.
+// topics has the guards of the deletion of topics, records, schemas and temporary data directories.
 var topics = slices.Concat(
 	guardsOf("broker/internal/replicas/topics/records.go",
 		guard{"DeleteRecords trims an internal topic", "TestDeleteRecords", never("t.Internal")},
@@ -12,6 +12,14 @@ var topics = slices.Concat(
 		guard{"DeleteRecords trims a follower", "TestDeleteRecordsRefusesAFollower",
 			never("if «!p.Role().Leads()» {\n\t\treturn -1, fmt")},
 		guard{"DeleteRecords passes the high watermark", "TestDeleteRecords", never("to > high")},
+	),
+	guardsOf("internal/tempdir/tempdir.go",
+		guard{"the sweep removes another program's directory", "TestSweep", never("!strings.HasPrefix(e.Name(), prefix)")},
+		guard{"the sweep follows a symbolic link", "TestSweep", never("!e.IsDir()")},
+		guard{"the sweep removes another user's directory", "TestSweep", never("int(info.Sys().(*syscall.Stat_t).Uid) != uid")},
+		guard{"the sweep removes a directory that is being created", "TestSweep", never("info.Size() == 0")},
+		guard{"the sweep removes a running process's directory", "TestSweep", never("held(owner)")},
+		guard{"the sweep removes a running broker's data", "TestSweep", never("held(filepath.Join(dir, lock))")},
 	),
 	guardsOf("broker/internal/replicas/topics/tier.go",
 		guard{"disabling tiered storage deletes the objects without consent", "broker/tests/tier.TestRemoteRecordsNeedConsentToGo",

@@ -24,6 +24,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/tempdir"
 	"golang.org/x/sys/unix"
 )
 
@@ -127,9 +128,12 @@ func (o *brokerOptions) run(given func(flag string) bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if temporary {
+	if temporary != nil {
+		for _, dir := range temporary.Swept {
+			log.Info("removed the temporary data of a broker that was killed", "dir", dir)
+		}
 		log.Info("the data directory is temporary, and is deleted when the broker stops; --data-dir keeps the data")
-		defer func() { err = errors.Join(err, os.RemoveAll(o.dataDir)) }()
+		defer func() { err = errors.Join(err, temporary.Remove()) }()
 	}
 	if given("nodes") {
 		return runNodes(ctx, o, log)
@@ -163,18 +167,21 @@ func (o *brokerOptions) applyFlags(given func(flag string) bool) (err error) {
 }
 
 // complete chooses the data directory and the listener if the configuration leaves them open.
-func (o *brokerOptions) complete() (temporaryDir bool, err error) {
+func (o *brokerOptions) complete() (temporary *tempdir.Dir, err error) {
 	cfg, invalid := o.load()
 	if invalid != nil {
-		return false, nil // reported later: the settings of --nodes are valid only for its brokers
+		return nil, nil // reported later: the settings of --nodes are valid only for its brokers
 	}
 	o.set = append(o.set, imageListeners(cfg, os.Environ(), o.insecure)...)
 	if cfg.DataDir() == "" && o.dev {
-		o.dataDir, err = os.MkdirTemp("", "streambus-")
-		return err == nil, err
+		temporary, err = tempdir.Create("", "streambus-dev-")
+		if err == nil {
+			o.dataDir = filepath.Join(temporary.Path, "data")
+		}
+		return temporary, err
 	}
 	o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, disk.OS{}.IsMountPoint))
-	return false, nil
+	return nil, nil
 }
 
 // announce prints the bootstrap addresses for a script, with --dev.

@@ -55,6 +55,26 @@ func roundTrip(t *testing.T, address string) {
 	}
 }
 
+func TestDevRemovesDataOfKilledBrokers(t *testing.T) {
+	t.Parallel()
+	tmp := testenv.MemDir(t)
+	start := func() (*launch.Process, string) {
+		cmd := exec.Command(testenv.Program(t, "streambus"), "broker", "--dev", "--port", "0")
+		cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
+		p, ready := startDev(t, cmd)
+		return p, ready()
+	}
+	_, live := start()
+	killed, _ := start()
+	killed.Signal(syscall.SIGKILL)
+	_, _ = killed.Wait()
+	start()
+	if left, _ := os.ReadDir(tmp); len(left) != 2 {
+		t.Errorf("two running brokers have the directories %v", left)
+	}
+	roundTrip(t, live)
+}
+
 func TestDev(t *testing.T) {
 	t.Parallel()
 	for brokers, args := range map[int][]string{1: nil, 3: {"--nodes", "3"}} {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
@@ -52,8 +53,7 @@ type Options struct {
 // Cluster is a set of running brokers. Its methods are safe for concurrent use on different nodes.
 type Cluster struct {
 	opts  Options
-	dir   string
-	lock  *os.File // on dir: see sweep.go
+	dir   *tempdir.Dir
 	ports reservation
 	nodes nodes
 	peers *proxy.Net // nil without Options.Links, or with one broker
@@ -111,14 +111,13 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if opts.Kind == Kafka {
 		prepare = kafkaNodes
 	}
-	sweep(opts.Dir)
-	dir, lock, err := createLockedDir(opts.Dir)
+	dir, err := tempdir.Create(opts.Dir, "loadscript-broker-")
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	c.dir, c.lock = dir, lock
+	c.dir = dir
 	if c.ports, err = freePorts(3 * opts.Nodes); err == nil {
-		c.nodes, c.peers, err = prepare(ctx, &c.opts, dir, c.ports.numbers)
+		c.nodes, c.peers, err = prepare(ctx, &c.opts, dir.Path, c.ports.numbers)
 	}
 	if err == nil {
 		err = c.launchAll(ctx)
@@ -251,8 +250,8 @@ func (c *Cluster) Exit() string {
 // FreeSpace returns the free bytes on the brokers' file system, and their data directory.
 func (c *Cluster) FreeSpace() (free int64, dir string, err error) {
 	var st unix.Statfs_t
-	err = unix.Statfs(c.dir, &st)
-	return int64(st.Bavail) * int64(st.Bsize), c.dir, err
+	err = unix.Statfs(c.dir.Path, &st)
+	return int64(st.Bavail) * int64(st.Bsize), c.dir.Path, err
 }
 
 // Stop stops the brokers and removes their data. It is idempotent. forced reports that a broker had to be killed after
@@ -284,8 +283,7 @@ func (c *Cluster) Stop() (forced bool) {
 			c.peers.Close()
 		}
 		c.ports.close()
-		_ = os.RemoveAll(c.dir) // no process uses it any more
-		_ = c.lock.Close()
+		_ = c.dir.Remove() // no process uses it any more
 	})
 	return forced
 }
