@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/httpd"
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/server/listenertls"
 )
@@ -48,6 +49,7 @@ func (b *Broker) openHTTP() (*httpd.Server, error) {
 		return nil, fmt.Errorf("%w for HTTP on %s: %w; choose another address (--set http.listeners=http://%s) or none (--set http.listeners=)",
 			ErrListen, e.Addr(), err, "127.0.0.1:PORT")
 	}
+	ln = sockets.Buffers{}.WithIPv6Loopback(ln, o.Logger)
 	c := httpd.Options{
 		Source: b.health, Native: b.metrics.Native(), Kafka: b.metrics.Kafka(),
 		Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,

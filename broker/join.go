@@ -27,7 +27,7 @@ import (
 // joinCluster bootstraps or joins the cluster, and returns once the broker is registered. If the store replaces a damaged
 // one, rejoin has the addresses of the other brokers.
 func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *config.Live, store *meta.Store, rejoin []string) error {
-	if err := b.listeners.bind(); err != nil {
+	if err := b.listeners.bind(b.o.Logger); err != nil {
 		return err
 	}
 	o := &membership{config: b.o.Config, logger: b.o.Logger, listener: l, store: store}

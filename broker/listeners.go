@@ -68,7 +68,7 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		}
 		d.certificates = append(d.certificates, x)
 	}
-	return errors.Join(d.bind(), d.close())
+	return errors.Join(d.bind(slog.New(slog.DiscardHandler)), d.close())
 }
 
 // warnOfCappedBuffers logs each setting that asks for a larger socket buffer than the kernel allows.
@@ -95,13 +95,19 @@ func (d *listeners) certificate(listener string) *listenertls.Certificate {
 }
 
 // bind binds all listeners, or none.
-func (d *listeners) bind() error {
+func (d *listeners) bind(log *slog.Logger) error {
 	for _, l := range d.configured {
 		ln, err := d.listen(l)
 		if err != nil {
 			return errors.Join(err, d.close())
 		}
 		d.bound = append(d.bound, ln)
+	}
+	// This comes last, because another listener may be configured for the same port of ::1.
+	for i, l := range d.configured {
+		if !l.InterBroker {
+			d.bound[i] = d.buffers.WithIPv6Loopback(d.bound[i], log)
+		}
 	}
 	return nil
 }

@@ -221,7 +221,7 @@ func (b *Broker) openCoordinators(ctx context.Context) error {
 // bindListeners binds the sockets that joining a cluster has not bound.
 func (b *Broker) bindListeners(ctx context.Context) error {
 	if b.membership == nil {
-		if err := b.listeners.bind(); err != nil {
+		if err := b.listeners.bind(b.o.Logger); err != nil {
 			return err
 		}
 	}

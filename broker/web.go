@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/streambus/streambus/broker/internal/base/httpd"
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/authn"
@@ -57,6 +58,7 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 			"choose another address with --set web.listeners=http://127.0.0.1:PORT", "web", e.Addr(), "err", err)
 		return
 	}
+	ln = sockets.Buffers{}.WithIPv6Loopback(ln, log)
 	if port := ln.Addr().(*net.TCPAddr).Port; port != int(e.Port) {
 		handlers.WebURL.Store(new(strings.ToLower(e.Name) + "://" + net.JoinHostPort(e.Host, fmt.Sprint(port))))
 	}

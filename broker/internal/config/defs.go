@@ -129,7 +129,7 @@ var brokerDefs = []Def{
 	{Name: "inter.broker.address.overrides", Kind: List, Check: checkOverrides, Own: true, Importance: Low,
 		Doc: "Addresses to dial instead of other brokers' advertised ones, for NAT or a proxy between brokers: ADVERTISED=ACTUAL,…, each as host:port. The peer's certificate must still match the advertised host."},
 	{Name: "listeners", Kind: List, Default: "PLAINTEXT://127.0.0.1:9092", Check: checkListeners, Importance: High,
-		Doc:           "The addresses to listen on: NAME://host:port,… An empty host means all interfaces. NAME is a security protocol, or a name defined in listener.security.protocol.map. A listener that other hosts can reach needs TLS and authentication, or --insecure.",
+		Doc:           "The addresses to listen on: NAME://host:port,… An empty host means all interfaces. With 127.0.0.1 or localhost, clients can also connect to ::1 if the machine has it. NAME is a security protocol, or a name defined in listener.security.protocol.map. A listener that other hosts can reach needs TLS and authentication, or --insecure.",
 		DefaultReason: "Kafka listens on all interfaces without authentication by default."},
 	{Name: "listener.security.protocol.map", Kind: String, Importance: Low,
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Check: checkProtocolMap,
