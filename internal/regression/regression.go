@@ -80,8 +80,8 @@ func (g *Gate) judge() (undecided []string) {
 	return undecided
 }
 
-// Run measures count rounds of the named benchmarks. It then starts further rounds of the undecided ones until limit
-// has passed. measure runs both versions of the given benchmarks, and adds one pair of samples to each of their rows.
+// Run measures count rounds of the named benchmarks. It then starts further rounds of the undecided ones until a row is
+// worse or limit has passed. measure runs both versions of the given benchmarks, and adds a pair to each of their rows.
 func (g *Gate) Run(names []string, count int, limit time.Duration, measure func(round int, names []string) error) error {
 	g.paired = true
 	for round := range count {
@@ -91,7 +91,8 @@ func (g *Gate) Run(names []string, count int, limit time.Duration, measure func(
 	}
 	for round, began := count, time.Now(); ; round++ {
 		undecided := g.judge()
-		if len(undecided) == 0 || time.Since(began) >= limit {
+		failed := slices.ContainsFunc(g.rows, func(r *row) bool { return r.Verdict == stats.Worse })
+		if failed || len(undecided) == 0 || time.Since(began) >= limit {
 			return nil
 		}
 		if err := measure(round, undecided); err != nil {

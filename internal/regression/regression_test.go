@@ -112,6 +112,21 @@ func TestOnlyUndecidedBenchmarksAreRepeated(t *testing.T) {
 	}
 }
 
+func TestARegressionEndsTheRepeats(t *testing.T) {
+	g := Gate{Alpha: DefaultAlpha}
+	err := g.Run([]string{"A"}, 10, math.MaxInt64, func(round int, _ []string) error {
+		if round == 10 {
+			t.Fatal("the gate had already failed")
+		}
+		g.Add("A", "worse", stats.Metric{}, []float64{1}, []float64{2})
+		g.Add("A", "undecided", stats.Metric{}, []float64{1}, []float64{float64(round % 3)})
+		return nil
+	})
+	if verdict := g.Report(io.Discard); err != nil || !errors.Is(verdict, ErrWorse) {
+		t.Error(err, verdict)
+	}
+}
+
 func TestGoBenchmarks(t *testing.T) {
 	parse := func(line string) Samples {
 		s, err := Parse([]byte(strings.Repeat("BenchmarkOther 1 1 ns/op\nBenchmark"+line+"\n", 8)), "test")
