@@ -23,11 +23,20 @@ func TestHolm(t *testing.T) {
 }
 
 func TestUTest(t *testing.T) {
-	low, high := []float64{3, 1, 2, 4}, []float64{8, 6, 7, 5}
-	if got, want := UTest(low, high), 2.0/70; math.Abs(got-want) > 1e-12 { // two of the 70 orderings separate the samples
-		t.Errorf("disjoint samples: p = %v, want %v", got, want)
-	}
-	if low[0] != 3 || high[0] != 8 {
-		t.Errorf("UTest sorted its arguments: %v %v", low, high)
+	for _, c := range []struct {
+		a, b []float64
+		want float64
+	}{
+		{[]float64{1, 2, 3, 4}, []float64{5, 6, 7, 8}, 2.0 / 70},
+		{[]float64{1, 2, 3}, []float64{4, 5, 6}, 0.1},
+		{[]float64{5, 5, 5}, []float64{5, 5, 5}, 1},
+		// Hollander and Wolfe, Nonparametric Statistical Methods, table 4.1: permeability of membranes, U = 15; R's
+		// wilcox.test gives 0.2544.
+		{[]float64{.80, .83, 1.89, 1.04, 1.45, 1.38, 1.91, 1.64, .73, 1.46}, []float64{1.15, .88, .90, .74, 1.21}, 0.2544},
+	} {
+		first := c.a[0] + c.b[0]
+		if got := UTest(c.a, c.b); math.Abs(got-c.want) > 5e-5 || c.a[0]+c.b[0] != first {
+			t.Errorf("%v against %v: p = %v, want %v and unsorted arguments", c.a, c.b, got, c.want)
+		}
 	}
 }

@@ -266,7 +266,7 @@ func warnings(a, b *Group, ia, ib GroupInfo, rows []Row) (list []string) {
 	case n < 10 || m < 10:
 		list = append(list, fmt.Sprintf("%d and %d runs detect only large changes; use 10 per side, and do not rerun until a result becomes significant", n, m))
 	}
-	if n > 1 && m > 1 && alternations(a, b) == 1 {
+	if n > 1 && m > 1 && (precedes(a, b) || precedes(b, a)) {
 		list = append(list, "the runs were not interleaved, so machine drift can look like a change; `loadscript run --ab` interleaves them")
 	}
 	for _, g := range []*Group{a, b} {
@@ -288,32 +288,8 @@ func hasLowerBound(r *report.Results) bool {
 	return slices.ContainsFunc(r.Scenarios, func(s report.Scenario) bool { return s.MaxRateCaveat != "" })
 }
 
-// alternations counts the changes of side when the runs are ordered by start time.
-func alternations(a, b *Group) int {
-	type run struct {
-		at   int64
-		side int
-	}
-	var runs []run
-	for side, g := range []*Group{a, b} {
-		for _, r := range g.Runs {
-			runs = append(runs, run{r.Started.UnixNano(), side})
-		}
-	}
-	slices.SortStableFunc(runs, func(x, y run) int {
-		if x.at < y.at {
-			return -1
-		}
-		if x.at > y.at {
-			return 1
-		}
-		return 0
-	})
-	n := 0
-	for i := 1; i < len(runs); i++ {
-		if runs[i].side != runs[i-1].side {
-			n++
-		}
-	}
-	return n
+// precedes reports whether no run of a started after a run of b.
+func precedes(a, b *Group) bool {
+	byStart := func(x, y *report.Results) int { return x.Started.Compare(y.Started) }
+	return byStart(slices.MaxFunc(a.Runs, byStart), slices.MinFunc(b.Runs, byStart)) <= 0
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/aclements/go-moremath/mathx"
 	"golang.org/x/perf/benchmath"
 
 	"github.com/streambus/streambus/internal/stats"
@@ -24,11 +25,10 @@ type Summary struct {
 // Summarize returns the median of one value per run.
 func Summarize(values []float64) Summary {
 	s := benchmath.AssumeNothing.Summary(benchmath.NewSample(slices.Clone(values), &benchmath.DefaultThresholds), 1-alpha)
-	out := Summary{N: len(values), Median: s.Center, Values: values}
-	if !math.IsInf(s.Lo, 0) && !math.IsInf(s.Hi, 0) {
-		out.Lo, out.Hi = &s.Lo, &s.Hi
+	if math.IsInf(s.Hi-s.Lo, 0) {
+		return Summary{N: len(values), Median: s.Center, Values: values}
 	}
-	return out
+	return Summary{N: len(values), Median: s.Center, Lo: &s.Lo, Hi: &s.Hi, Values: values}
 }
 
 // ksTest returns the two-sided p-value of the Kolmogorov-Smirnov test, computed exactly by counting lattice paths
@@ -37,27 +37,12 @@ func Summarize(values []float64) Summary {
 func ksTest(a, b []float64) float64 {
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	n, m := len(a), len(b)
-	distance := func(i, j int) int { // between the two empirical distributions, times n*m
-		if d := i*m - j*n; d >= 0 {
-			return d
-		}
-		return j*n - i*m
-	}
+	// distance is that between the two empirical distributions, times n*m.
+	distance := func(i, j int) int { return max(i*m-j*n, j*n-i*m) }
 	worst := 0
-	for i, j := 0, 0; i < n || j < m; {
-		v := math.Inf(1)
-		if i < n {
-			v = a[i]
-		}
-		if j < m {
-			v = min(v, b[j])
-		}
-		for i < n && a[i] == v {
-			i++
-		}
-		for j < m && b[j] == v {
-			j++
-		}
+	for _, v := range slices.Concat(a, b) {
+		i, _ := slices.BinarySearch(a, v)
+		j, _ := slices.BinarySearch(b, v)
 		worst = max(worst, distance(i, j))
 	}
 	// inside[j] is the probability that a random ordering of i values of A and j of B stays below that distance.
@@ -84,12 +69,7 @@ func ksTest(a, b []float64) float64 {
 
 // fisher is the two-sided p-value of Fisher's exact test: a of n on one side passed, b of m on the other.
 func fisher(a, n, b, m int) float64 {
-	choose := func(n, k int) float64 {
-		x, _ := math.Lgamma(float64(n + 1))
-		y, _ := math.Lgamma(float64(k + 1))
-		z, _ := math.Lgamma(float64(n - k + 1))
-		return x - y - z
-	}
+	choose := mathx.Lchoose
 	chance := func(k int) float64 { return math.Exp(choose(n, k) + choose(m, a+b-k) - choose(n+m, a+b)) }
 	seen, p := chance(a), 0.0
 	for k := max(0, a+b-m); k <= min(n, a+b); k++ {

@@ -3,27 +3,7 @@ package compare
 import (
 	"math"
 	"testing"
-
-	"github.com/streambus/streambus/internal/stats"
 )
-
-func TestUTest(t *testing.T) {
-	for _, c := range []struct {
-		a, b []float64
-		want float64
-	}{
-		{[]float64{1, 2, 3, 4}, []float64{5, 6, 7, 8}, 2.0 / 70},
-		{[]float64{1, 2, 3}, []float64{4, 5, 6}, 0.1},
-		{[]float64{5, 5, 5}, []float64{5, 5, 5}, 1},
-		// Hollander and Wolfe, Nonparametric Statistical Methods, table 4.1: permeability of membranes, U = 15; R's
-		// wilcox.test gives 0.2544.
-		{[]float64{.80, .83, 1.89, 1.04, 1.45, 1.38, 1.91, 1.64, .73, 1.46}, []float64{1.15, .88, .90, .74, 1.21}, 0.2544},
-	} {
-		if got := stats.UTest(c.a, c.b); math.Abs(got-c.want) > 5e-5 {
-			t.Errorf("%v against %v: p = %v, want %v", c.a, c.b, got, c.want)
-		}
-	}
-}
 
 func TestKolmogorovSmirnov(t *testing.T) {
 	ten := []float64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}

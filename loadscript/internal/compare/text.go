@@ -14,11 +14,13 @@ import (
 )
 
 // WriteJSON prints the comparison as JSON.
-func WriteJSON(w io.Writer, c *Comparison) error {
+func WriteJSON(w io.Writer, c *Comparison) error { return writeJSON(w, c) }
+
+func writeJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", " ")
 	enc.SetEscapeHTML(false)
-	return enc.Encode(c)
+	return enc.Encode(v)
 }
 
 // WriteText prints the comparison as text, fitted to w if it is a terminal.
@@ -232,8 +234,5 @@ func WriteGroupJSON(w io.Writer, g Group) error {
 	for _, r := range groupRows(&g) {
 		out.Rows = append(out.Rows, row{r.Scenario, r.Metric, r.A})
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", " ")
-	enc.SetEscapeHTML(false)
-	return enc.Encode(out)
+	return writeJSON(w, out)
 }
