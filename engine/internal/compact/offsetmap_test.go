@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestSlotSize(t *testing.T) {
@@ -120,6 +121,7 @@ func TestOffsetMapAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkOffsetMap(b *testing.B) {
+	testenv.Heavy(b)
 	for _, full := range []int{50, 100} {
 		m, err := NewOffsetMap(DefaultMapBytes)
 		if err != nil {
