@@ -3,6 +3,7 @@ package broker
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,7 @@ func TestBrokersBypassPrincipalMapping(t *testing.T) {
 	if err := d.check(c, false, time.Now); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.bind(); err != nil {
+	if err := d.bind(slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	defer d.close()
@@ -58,7 +59,7 @@ func TestBusyPortAmongSeveral(t *testing.T) {
 		{Name: "PLAINTEXT", Bind: config.Endpoint{Host: "127.0.0.1"}},
 		{Name: "BROKERS", Bind: config.Endpoint{Host: "127.0.0.1", Port: busy.Addr().(*net.TCPAddr).Port}},
 	}}
-	if err := d.bind(); err == nil || !strings.Contains(err.Error(), "--set listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:PORT") {
+	if err := d.bind(slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "--set listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:PORT") {
 		t.Error(err)
 	}
 }

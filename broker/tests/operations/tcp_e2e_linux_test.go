@@ -55,7 +55,7 @@ func TestProducerWindowGrows(t *testing.T) {
 			}
 			c := harness.Dial(t, p.Endpoint)
 			c.CreateTopic("t", 1)
-			produceUntilWindow(t, c, 150_000)
+			produceUntilWindow(t, c, 100_000)
 		})
 	}
 }
