@@ -36,7 +36,7 @@ build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, prefli
 .PHONY: demo
 demo: build ## start a broker, run a short spike against it, verify every record, show the verdict (about a minute)
 	bin/loadscript run scripts/spike.star --duration 45s --rate 1k/s \
-		--spike-rate 5k/s --spike-duration 10s --out demo-results
+		--spike-rate 5k/s --spike-duration 10s --correctness-only --out demo-results
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.

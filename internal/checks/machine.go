@@ -30,9 +30,9 @@ const (
 
 // load samples background CPU use and pressure. The caller must be idle meanwhile.
 func (s system) load(ctx context.Context, window time.Duration) []Result {
-	busy := Result{Condition: "CPU used by others", Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown,
+	busy := Result{Condition: busyCPU, Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown,
 		Severity: Warning, Passed: true}
-	steal := Result{Condition: "CPU stolen by the host", Required: fmt.Sprintf("<= %.0f %%", maxSteal*100),
+	steal := Result{Condition: stolenCPU, Required: fmt.Sprintf("<= %.0f %%", maxSteal*100),
 		Current: unknown, Severity: Warning, Passed: true}
 	if b, st, ok := s.sampleCPU(ctx, window); ok {
 		busy.Current, busy.Passed = percent(b), b <= maxBusy
@@ -49,6 +49,21 @@ func (s system) load(ctx context.Context, window time.Duration) []Result {
 		all = append(all, s.pressure(what))
 	}
 	return all
+}
+
+const (
+	busyCPU   = "CPU used by others"
+	stolenCPU = "CPU stolen by the host"
+)
+
+// Contention describes the failed checks that show other work on the machine.
+func Contention(all []Result) (signs []string) {
+	for _, r := range all {
+		if !r.Passed && (r.Condition == busyCPU || r.Condition == stolenCPU || strings.Contains(r.Condition, "pressure")) {
+			signs = append(signs, r.Condition+" "+r.Current)
+		}
+	}
+	return signs
 }
 
 // sampleCPU returns the fractions of CPU time that were busy and stolen during the window.

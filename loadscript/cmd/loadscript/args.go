@@ -155,6 +155,8 @@ type scriptFlags struct {
 	brokers string
 	seed    uint64
 	only    string
+	// correctnessOnly is a flag of run alone.
+	correctnessOnly bool
 
 	allowRead []string
 	maxSteps  uint64
@@ -355,6 +357,9 @@ func (f *scriptFlags) applyTo(flags *pflag.FlagSet, p *plan.Plan) error {
 		for i := range p.Scenarios {
 			p.Scenarios[i].Seed = f.seed
 		}
+	}
+	for i := range p.Scenarios {
+		p.Scenarios[i].CorrectnessOnly = f.correctnessOnly
 	}
 	return nil
 }

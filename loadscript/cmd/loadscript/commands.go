@@ -176,6 +176,8 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
 	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
+	flags.BoolVar(&f.correctnessOnly, "correctness-only", false,
+		"for a busy machine: only warn of missed thresholds on latency, rate and lag, and fail for any rejected record")
 	opts.addClusterFlags(flags)
 	f.useRegistry(&opts.RegistryFlags, secure)
 	opts.Drill.add(flags)

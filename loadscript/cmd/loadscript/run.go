@@ -169,6 +169,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		}
 	}
 	describe(res)
+	res.WarnOfBusyMachine()
 	if code := out.close(opts.Stderr); code != plan.ExitPass {
 		res.Verdict.Fail(code, "the files written during the run are incomplete")
 		return res, code

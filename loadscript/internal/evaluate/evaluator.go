@@ -105,6 +105,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		r.Warnings = ev.warnings(r)
 		r.Bottleneck = ev.bottleneck(r)
 	}
+	if ev.plan.CorrectnessOnly {
+		ev.judgeCorrectnessOnly(r)
+	}
 	setExitCode(r, failures(r, ev.outcome.Interrupted))
 }
 

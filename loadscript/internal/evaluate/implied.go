@@ -14,6 +14,8 @@ import (
 // limit.
 const impliedErrorRate = 0.001
 
+const impliedNoDrops = "dropped <= 0"
+
 // addImplied adds the implied thresholds that failed: few errors, no dropped records, convergence, and some records
 // for every consumer. An interrupted run had little time to drain, so only dropped records count against it.
 func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
@@ -31,7 +33,7 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	}
 	if dropped := ev.uncovered("dropped", t.Dropped, func(c measure.Counts) int64 { return c.Dropped }); dropped > 0 {
 		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: "dropped <= 0", Value: float64(dropped), Shown: plan.FormatCount(dropped),
+			Expr: impliedNoDrops, Value: float64(dropped), Shown: plan.FormatCount(dropped),
 			Detail: "implied: a record that could not be sent in time fails the run unless the script sets a limit for its topic and stage",
 		})
 	}

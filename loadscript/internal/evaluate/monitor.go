@@ -127,7 +127,8 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 			continue // no load is offered, so the rate says nothing about the cluster
 		}
 		w.observe(t)
-		if w.plan.Abort && !w.slo {
+		onlyWarns := m.schedule.Plan.CorrectnessOnly && plan.MeasuresSpeed(w.plan.Metric)
+		if w.plan.Abort && !w.slo && !onlyWarns {
 			if why := w.abortReason(); why != "" {
 				m.abort(w.plan.Expr + ": " + why)
 			}

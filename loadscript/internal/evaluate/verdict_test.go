@@ -52,6 +52,7 @@ type simRun struct {
 	errorsAt           int // if not 0, the second in which all earlier rejections arrive
 	thresholds         []plan.Threshold
 	trends             []plan.Trend
+	correctnessOnly    bool
 }
 
 // evaluate feeds the run through the metrics, the monitor and the evaluator.
@@ -62,6 +63,7 @@ func (run simRun) evaluate() report.Scenario {
 			{Kind: "hold", Name: "peak", Duration: (simSeconds - simPeakAt) * time.Second, From: 2 * simRate, To: 2 * simRate},
 		},
 		Warmup: simWarmup * time.Second, Verify: []plan.Invariant{plan.NoLoss, plan.AllFinished}, Thresholds: run.thresholds, Trends: run.trends,
+		CorrectnessOnly: run.correctnessOnly,
 	}
 	for _, name := range simTopics {
 		sc.Produce = append(sc.Produce, plan.Produce{Topic: plan.Topic{Name: name}})

@@ -143,6 +143,15 @@ func (m Metric) Labels() (list []string) {
 	return list
 }
 
+// MeasuresSpeed reports whether the named metric is a latency, a throughput, or a count of delayed records.
+func MeasuresSpeed(name string) bool {
+	switch m, _ := LookupMetric(name); m.Unit {
+	case UnitDuration, UnitRate, UnitBytesRate:
+		return true
+	}
+	return name == "consume.lag" || name == "late" || name == "dropped"
+}
+
 // LookupMetric finds a metric by name.
 func LookupMetric(name string) (Metric, bool) {
 	for _, m := range metrics {

@@ -67,6 +67,8 @@ type Scenario struct {
 	Seed        uint64      `json:"seed"`
 	// Stream tells the records of a script's scenarios apart: see RecordSeed.
 	Stream int `json:"stream,omitempty"`
+	// CorrectnessOnly makes missed latency and throughput a warning, and any rejected record a failure.
+	CorrectnessOnly bool `json:"correctness_only,omitempty"`
 }
 
 // RecordSeed returns the seed of the scenario's keys, values and headers. Scenarios with one Seed get different random

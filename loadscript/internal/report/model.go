@@ -308,13 +308,14 @@ type Threshold struct {
 	Detail  string  `json:"detail,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"` // Value is only a lower bound, which passes no upper limit
 	Skipped bool    `json:"skipped,omitempty"`  // the run could not evaluate it, as Detail explains; Pass is false
+	Warn    bool    `json:"warn,omitempty"`     // it was missed, which the run only reports; Pass is false
 
 	// Examples describes the first replies that failed the threshold.
 	Examples []string `json:"examples,omitempty"`
 }
 
-// Failed reports whether the threshold was evaluated and did not pass.
-func (t *Threshold) Failed() bool { return !t.Pass && !t.Skipped }
+// Failed reports whether the threshold fails the run.
+func (t *Threshold) Failed() bool { return !t.Pass && !t.Skipped && !t.Warn }
 
 // Event is something that happened while a scenario ran. It is also a line of events.jsonl.
 type Event struct {

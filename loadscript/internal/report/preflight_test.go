@@ -34,3 +34,24 @@ func TestPreflight(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowRunNamesABusyMachine(t *testing.T) {
+	busy := preflight.Result{Condition: "CPU used by others", Current: "99 %"}
+	slow := []Warning{{Kind: Slow}}
+	for name, c := range map[string]struct {
+		warnings []Warning
+		failed   preflight.Result
+		named    bool
+	}{
+		"slow and busy": {slow, busy, true},
+		"fast and busy": {nil, busy, false},
+		"slow and idle": {slow, preflight.Result{Condition: "swap", Current: "on"}, false},
+	} {
+		r := Results{Scenarios: []Scenario{{Warnings: c.warnings}}, Preflight: []preflight.Result{c.failed}}
+		r.WarnOfBusyMachine()
+		got := strings.Join(r.Verdict.Warnings, "")
+		if (got != "") != c.named || c.named && !strings.Contains(got, "CPU used by others 99 %") {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}

@@ -237,8 +237,11 @@ func checks(s *Scenario) (list []check) {
 	}
 	for i, t := range s.Thresholds {
 		c := check{"threshold", s.ThresholdName(i), t.Shown, t.Detail, class(t.Pass), t.Examples}
-		if t.Skipped {
+		switch {
+		case t.Skipped:
 			c.Class = "info"
+		case t.Warn:
+			c.Class = "warn"
 		}
 		list = append(list, c)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	preflight "github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -24,11 +25,23 @@ const (
 	AllowedViolation WarningKind = "allowed_violation"
 	NotSustained     WarningKind = "not_sustained"
 	NotChecked       WarningKind = "not_checked"
+	Slow             WarningKind = "slow"
 )
 
 // Warns reports whether the scenario has a warning of the given kind.
 func (s *Scenario) Warns(kind WarningKind) bool {
 	return slices.ContainsFunc(s.Warnings, func(w Warning) bool { return w.Kind == kind })
+}
+
+// WarnOfBusyMachine follows the warnings of missed speed with their probable cause, if the preflight checks found one.
+func (r *Results) WarnOfBusyMachine() {
+	if !slices.ContainsFunc(r.Scenarios, func(s Scenario) bool { return s.Warns(Slow) }) {
+		return
+	}
+	if signs := preflight.Contention(r.Preflight); len(signs) > 0 {
+		r.Verdict.Warnings = append(r.Verdict.Warnings,
+			"this machine was busy before the run ("+strings.Join(signs, ", ")+"): to measure speed, repeat the run on an idle one")
+	}
 }
 
 // Violation returns the word for the records that violate the invariant, as in "3 lost". It returns "" for all but the
