@@ -16,12 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -242,7 +242,7 @@ func (f *consumeFlow) ready() (assigned, probed, alive bool) {
 }
 
 // deliver accounts for a record delivered at nowNs. base is the offset base of the topic's incarnation.
-func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Recorder) gen.Stamp {
+func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Recorder) stamps.Stamp {
 	stamp, first := read(f.reader, r, base)
 	if !f.started.Load() {
 		f.assignment.mu.Lock()
@@ -269,7 +269,7 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 }
 
 // read passes a record to the ledger.
-func read(reader *ledger.Reader, r *kgo.Record, base int64) (gen.Stamp, bool) {
+func read(reader *ledger.Reader, r *kgo.Record, base int64) (stamps.Stamp, bool) {
 	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, kclient.StampHeader(r))
 }
 

@@ -11,13 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // member is one consumer of a flow: a client and the goroutine that polls it. As in Kafka's consumer, a rebalance waits
@@ -233,7 +233,7 @@ func (m *member) pause(ctx context.Context, r *kgo.Record, owed *time.Duration) 
 	// Think time for the probes would make the member begin the load with a backlog of them. Some arrive after the
 	// load has begun, because the run waits for only one in each partition.
 	if f.plan.ThinkTime > 0 && f.run.clocks.ZeroNs.Load() != 0 {
-		if stamp, _ := gen.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.probeID {
+		if stamp, _ := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.probeID {
 			*owed += f.plan.ThinkTime
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // pipeline is the state that the members of a processing flow share: the output topic, and the records that were read
@@ -33,7 +34,7 @@ type pipeline struct {
 type pendingRecord struct {
 	offset int64
 	at     int64 // time of the first read, in Unix nanoseconds
-	stamp  gen.Stamp
+	stamp  stamps.Stamp
 }
 
 // newPipeline returns the pipeline of a flow that writes to out. The producers of its input topic must be open.

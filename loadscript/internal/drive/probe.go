@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // maxWarmProbes limits the probes, one per producer and partition, that warm up connections.
@@ -307,9 +308,9 @@ func (g *probeBuilder) complete(r *kgo.Record, now int64) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: g.shard.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
 	}
 	var stamp []byte
-	if !g.Values.Stamped() || len(r.Value) < gen.StampSize {
-		stamp = make([]byte, gen.StampSize)
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
+	if !g.Values.Stamped() || len(r.Value) < stamps.Size {
+		stamp = make([]byte, stamps.Size)
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
 	}
-	gen.Encode(gen.Stamp{RunID: g.shard.run.probeID, IntendedNs: now, Partition: r.Partition}, r.Key, r.Value, stamp)
+	stamps.Encode(stamps.Stamp{RunID: g.shard.run.probeID, IntendedNs: now, Partition: r.Partition}, r.Key, r.Value, stamp)
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // A member of a processing flow consumes records, produces new ones, and commits both in one transaction, like Kafka
@@ -180,17 +180,17 @@ func (x *processor) begin() {
 }
 
 // write produces the output record for r.
-func (x *processor) write(r *kgo.Record, stamp gen.Stamp, partition int32) {
+func (x *processor) write(r *kgo.Record, stamp stamps.Stamp, partition int32) {
 	value := x.member.flow.process.value(r.Value)
-	header := make([]byte, gen.StampSize)
-	gen.Encode(stamp, r.Key, value, header)
+	header := make([]byte, stamps.Size)
+	stamps.Encode(stamp, r.Key, value, header)
 	out := &kgo.Record{Topic: x.member.flow.process.out.plan.Name, Partition: partition, Key: r.Key, Value: value}
 	for _, h := range r.Headers {
-		if h.Key != gen.StampHeader {
+		if h.Key != stamps.Header {
 			out.Headers = append(out.Headers, h)
 		}
 	}
-	out.Headers = append(out.Headers, kgo.RecordHeader{Key: gen.StampHeader, Value: header})
+	out.Headers = append(out.Headers, kgo.RecordHeader{Key: stamps.Header, Value: header})
 	x.writing.Add(1)
 	x.session.Produce(context.Background(), out, func(_ *kgo.Record, err error) {
 		if err != nil {

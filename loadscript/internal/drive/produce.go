@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -263,7 +264,7 @@ func codec(name string) kgo.CompressionCodec {
 
 func (sh *shard) newRecord() *record {
 	rec := &record{shard: sh}
-	rec.buf = make([]byte, gen.StampSize, gen.StampSize+gen.MaxKeySize+sh.generators.Values.Size())
+	rec.buf = make([]byte, stamps.Size, stamps.Size+gen.MaxKeySize+sh.generators.Values.Size())
 	rec.ends = make([]int, len(sh.generators.Headers))
 	rec.headers = make([]kgo.RecordHeader, 0, len(sh.generators.Headers)+1)
 	rec.done = rec.finish
@@ -367,8 +368,8 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
 	sh.generators.Begin(now)
-	buf, keyed := sh.generators.Keys.Append(rec.buf[:gen.StampSize], now)
-	keyAt, keyEnd := gen.StampSize, len(buf)
+	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
+	keyAt, keyEnd := stamps.Size, len(buf)
 	buf = sh.generators.Values.Append(buf, now)
 	valueAt, valueEnd := keyEnd, len(buf)
 	if sh.generators.Keys.OfValue() {
@@ -381,7 +382,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		rec.ends[i] = len(buf)
 	}
 	rec.buf = buf // buf may have grown; it is not reallocated below
-	stamp, key, value := buf[:gen.StampSize:gen.StampSize], buf[keyAt:keyEnd:keyEnd], buf[valueAt:valueEnd:valueEnd]
+	stamp, key, value := buf[:stamps.Size:stamps.Size], buf[keyAt:keyEnd:keyEnd], buf[valueAt:valueEnd:valueEnd]
 	if sh.generators.Values.Null() {
 		value = nil
 	}
@@ -416,15 +417,15 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		rec.headers = append(rec.headers, header)
 		headerAt = end
 	}
-	if sh.generators.Values.Stamped() && len(value) >= gen.StampSize {
+	if sh.generators.Values.Stamped() && len(value) >= stamps.Size {
 		stamp = nil
 	} else {
-		rec.headers = append(rec.headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
+		rec.headers = append(rec.headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
 	}
 	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
 	rec.txn, rec.from = p.txn, p
 	rec.seq = rec.stream.Sent()
-	gen.Encode(gen.Stamp{
+	stamps.Encode(stamps.Stamp{
 		RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
 	}, key, value, stamp)
 	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers,

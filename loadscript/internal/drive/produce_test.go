@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -50,7 +51,7 @@ func TestDocumentsWithHeaders(t *testing.T) {
 				if !json.Valid(r.Value) || len(r.Value) != 150 {
 					t.Fatalf("%d bytes, want 150 of JSON: %q", len(r.Value), r.Value)
 				}
-				if len(r.Headers) != 3 || string(r.Headers[0].Value) != "order" || r.Headers[2].Key != gen.StampHeader {
+				if len(r.Headers) != 3 || string(r.Headers[0].Value) != "order" || r.Headers[2].Key != stamps.Header {
 					t.Fatalf("headers %v", r.Headers)
 				}
 				numbers[string(r.Headers[1].Value)] = true

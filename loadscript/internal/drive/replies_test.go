@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 const replyDelay, replyTimeout = 40 * time.Millisecond, 2 * time.Second
@@ -29,7 +29,7 @@ func respond(t *testing.T, b fakeBroker, runID uint64, delays func(n int) []time
 		for n := 0; ctx.Err() == nil; {
 			client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 				after := []time.Duration{replyDelay}
-				if stamp, _ := gen.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID == runID {
+				if stamp, _ := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID == runID {
 					after = delays(n)
 					n++
 				}

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // shareClient is one client of a share group's member. A member that crashes gets a new one.
@@ -101,7 +101,7 @@ func (m *member) pollShare(ctx context.Context) {
 
 // decide returns what a member does with a delivery. It depends only on the seed, the record's identity and the
 // delivery count.
-func decide(share *plan.Share, seed uint64, s gen.Stamp, count int32) (ack ledger.AckType, crash bool) {
+func decide(share *plan.Share, seed uint64, s stamps.Stamp, count int32) (ack ledger.AckType, crash bool) {
 	const mix = 0x9e3779b97f4a7c15
 	var source rand.PCG
 	draw := func() float64 { return float64(source.Uint64()>>11) / (1 << 53) }
@@ -222,7 +222,7 @@ func (c *shareClient) OnBrokerRead(broker kgo.BrokerMetadata, key int16, _ int, 
 // OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered.
 func (c *shareClient) OnFetchRecordBuffered(r *kgo.Record) {
 	f := c.flow
-	if stamp, _ := gen.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.runID || r.Partition >= f.topic.partitions {
+	if stamp, _ := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.runID || r.Partition >= f.topic.partitions {
 		return
 	}
 	d := ledger.Delivery{Partition: r.Partition, Offset: r.Offset, Count: r.DeliveryCount(), Broker: -1, Key: r.Key,

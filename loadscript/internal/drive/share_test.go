@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // queue is a scenario of 300 records for a share group of two.
@@ -193,7 +193,7 @@ func TestDecide(t *testing.T) {
 	share := &plan.Share{Reject: .1, Poison: .05, Release: .2, Crash: .01}
 	counts := map[string]float64{}
 	for i := range n {
-		s := gen.Stamp{Producer: uint32(i % 2), Partition: int32(i / 2 % 5), Sequence: int64(i / 10)}
+		s := stamps.Stamp{Producer: uint32(i % 2), Partition: int32(i / 2 % 5), Sequence: int64(i / 10)}
 		first, crash := decide(share, 1, s, 1)
 		s.RunID, s.IntendedNs = 7, 7
 		same, _ := decide(share, 1, s, 1)

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // Capture returns the cursor on the captured record from which the next record is made, or nil if the flow is no replay.
@@ -178,5 +179,5 @@ func KeepsHeader(flow *plan.Produce, name []byte) bool {
 			return false
 		}
 	}
-	return string(name) != StampHeader
+	return string(name) != stamps.Header
 }

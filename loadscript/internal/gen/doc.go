@@ -1,15 +1,13 @@
-// Package gen generates record keys, values, and the stamp that identifies a record when it is consumed. It does no
-// scheduling (see pace) and no verification (see ledger). All generators are seeded: the same plan and seed give the
-// same keys and values.
+// Package gen generates record keys and values. It does no scheduling (see pace) and no verification (see stamps and
+// ledger). All generators are seeded: the same plan and seed give the same keys and values.
 //
 // Invariants:
 //
 //	G1  A value has exactly the planned size, stamp included. Only JSON and templates whose own text is longer
 //	    exceed it, because truncation would break them.
-//	G2  Decode(Encode(x)) = x, and any change to a stamped record's key, value or stamp is detected (CRC-32C).
-//	G3  Partition(key, n) matches the default partitioner of Kafka's Java client.
-//	G4  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf or JSON Schema that is
+//	G2  Partition(key, n) matches the default partitioner of Kafka's Java client.
+//	G3  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf or JSON Schema that is
 //	    encoded per record is the exception, as are strings with escapes that are encoded or shared.
-//	G5  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
-//	G6  A shared value is drawn at most once per record, so all its uses in the key, value and headers agree.
+//	G4  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
+//	G5  A shared value is drawn at most once per record, so all its uses in the key, value and headers agree.
 package gen

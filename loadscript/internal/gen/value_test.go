@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 func values(t testing.TB, v plan.Value, seed uint64) *Values {
@@ -200,7 +201,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// Every kind of value can be stamped and decoded, and structured values stay unchanged (G2, G5).
+// Every kind of value can be stamped and decoded, and structured values stay unchanged (G2, G4).
 func TestStampFitsEveryKind(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := rapid.SampledFrom(append(leaves, document(900, 2), plan.Value{Kind: "filler", Size: 30})).Draw(t, "value")
@@ -211,11 +212,11 @@ func TestStampFitsEveryKind(t *testing.T) {
 		value := g.Append(nil, at)
 		before := bytes.Clone(value)
 		var header []byte
-		if !g.Stamped() || len(value) < StampSize {
-			header = make([]byte, StampSize)
+		if !g.Stamped() || len(value) < stamps.Size {
+			header = make([]byte, stamps.Size)
 		}
-		Encode(Stamp{RunID: 1, Sequence: 7}, []byte("k"), value, header)
-		if s, condition := Decode([]byte("k"), value, header); condition != Intact || s.Sequence != 7 {
+		stamps.Encode(stamps.Stamp{RunID: 1, Sequence: 7}, []byte("k"), value, header)
+		if s, condition := stamps.Decode([]byte("k"), value, header); condition != stamps.Intact || s.Sequence != 7 {
 			t.Fatalf("read back %+v, condition %d", s, condition)
 		}
 		if v.Kind != "bytes" && !bytes.Equal(before, value) {
@@ -224,7 +225,7 @@ func TestStampFitsEveryKind(t *testing.T) {
 	})
 }
 
-func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
+func TestGeneratingDoesNotAllocate(t *testing.T) { // G3
 	k, err := NewKeys(plan.Key{Kind: "zipf", N: 1000, S: 0.99}, 1, 0, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -234,11 +235,11 @@ func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 		plan.Value{Kind: "json", Fields: []plan.Field{{Name: "s", Value: document(0, -1)}},
 			Sizes: &plan.Sizes{Kind: "lognormal", A: 700, B: 3000, Max: 4000}}) {
 		g := values(t, v, 1)
-		buf, key, header := make([]byte, 0, 4096), make([]byte, 0, MaxKeySize), make([]byte, StampSize)
+		buf, key, header := make([]byte, 0, 4096), make([]byte, 0, MaxKeySize), make([]byte, stamps.Size)
 		if n := testing.AllocsPerRun(100, func() {
 			value := g.Append(buf, at)
 			got, _ := k.Append(key, 0)
-			Encode(Stamp{}, got, value, header)
+			stamps.Encode(stamps.Stamp{}, got, value, header)
 		}); n != 0 {
 			t.Errorf("%s: %v allocations per record, want none", v.Kind, n)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/client"
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // ErrUnreachable wraps an error that prevented the use of the cluster. The measurement is missing or incomplete.
@@ -79,7 +79,7 @@ func GroupMembers(ctx context.Context, admin *kadm.Client, groups []string) map[
 // StampHeader returns the value of a record's stamp header, or nil if it has none.
 func StampHeader(r *kgo.Record) (header []byte) {
 	for _, h := range r.Headers {
-		if h.Key == gen.StampHeader {
+		if h.Key == stamps.Header {
 			header = h.Value
 			if header == nil {
 				header = []byte{}

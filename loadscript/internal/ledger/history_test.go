@@ -11,7 +11,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -22,7 +22,7 @@ var (
 
 // modelRecord is one record and its outcome.
 type modelRecord struct {
-	gen.Stamp
+	stamps.Stamp
 	outcome  string // "acked", "failed", "aborted" or "", which is unknown
 	offset   int64  // the acknowledged offset, even if not reported; -1 if none
 	together int    // its transaction, if undecided; otherwise 0
@@ -138,7 +138,7 @@ func (s *model) watch(r *Reader) *modelReader {
 func (s *model) send(producer uint32, partition int32, n int) (list []*modelRecord) {
 	stream := s.topic.Stream(producer, partition)
 	for range n {
-		d := &modelRecord{Stamp: gen.Stamp{RunID: runID, Producer: producer, Partition: partition, Sequence: stream.Sent()}, offset: -1}
+		d := &modelRecord{Stamp: stamps.Stamp{RunID: runID, Producer: producer, Partition: partition, Sequence: stream.Sent()}, offset: -1}
 		s.deeds, list = append(s.deeds, d), append(list, d)
 	}
 	return list
@@ -348,9 +348,9 @@ type expectation struct {
 }
 
 // expect classifies each record individually and returns the lost ones.
-func (s *model) expect(o *modelReader, starts []int64) (v expectation, lost map[gen.Stamp]int64) {
+func (s *model) expect(o *modelReader, starts []int64) (v expectation, lost map[stamps.Stamp]int64) {
 	type part struct{ seen, absent int }
-	deals, streams, lost := map[int]*part{}, map[[2]uint32][]*modelRecord{}, map[gen.Stamp]int64{}
+	deals, streams, lost := map[int]*part{}, map[[2]uint32][]*modelRecord{}, map[stamps.Stamp]int64{}
 	for _, d := range s.deeds {
 		at, p, start := o.got[d], d.Partition, int64(0)
 		if starts != nil {
@@ -472,7 +472,7 @@ func (s *model) compare(o *modelReader, r *Reader, starts []int64, evicted bool)
 		return nil
 	}
 	for _, e := range found.list {
-		at, is := lost[gen.Stamp{RunID: runID, Producer: e.Producer, Partition: e.Partition, Sequence: e.Sequence}]
+		at, is := lost[stamps.Stamp{RunID: runID, Producer: e.Producer, Partition: e.Partition, Sequence: e.Sequence}]
 		if e.Kind == Lost && (!is || e.Offset >= 0 && e.Offset != at) {
 			return fmt.Errorf("%v: is lost %t, at offset %d", e, is, at)
 		}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // Options configures a Topic. The zero value selects the defaults.
@@ -246,19 +246,19 @@ func (r *Reader) Name() string { return r.name }
 
 // Read decodes a record's stamp and classifies the record. first is true for the first intact delivery of one of this
 // run's records to this reader, which is the one whose latency counts.
-func (r *Reader) Read(partition int32, offset int64, key, value, header []byte) (s gen.Stamp, first bool) {
-	s, condition := gen.Decode(key, value, header)
-	if condition != gen.Damaged { // a record from any producer can supersede ours
+func (r *Reader) Read(partition int32, offset int64, key, value, header []byte) (s stamps.Stamp, first bool) {
+	s, condition := stamps.Decode(key, value, header)
+	if condition != stamps.Damaged { // a record from any producer can supersede ours
 		r.topic.Keyed(partition, key, offset, value == nil, false)
 	}
 	switch {
-	case condition == gen.Intact && s.RunID == r.topic.runID:
+	case condition == stamps.Intact && s.RunID == r.topic.runID:
 		return s, r.Seen(partition, offset, s)
-	case condition == gen.Intact && s.RunID == r.topic.opts.ProbeID && s.RunID != 0:
+	case condition == stamps.Intact && s.RunID == r.topic.opts.ProbeID && s.RunID != 0:
 		r.Skip(partition, offset)
-	case condition == gen.Intact, condition == gen.Unknown && !r.topic.opts.Exclusive:
+	case condition == stamps.Intact, condition == stamps.Unknown && !r.topic.opts.Exclusive:
 		r.Foreign(partition, offset)
-	case condition == gen.Damaged && s.RunID != r.topic.runID && !r.topic.opts.Exclusive:
+	case condition == stamps.Damaged && s.RunID != r.topic.runID && !r.topic.opts.Exclusive:
 		r.Foreign(partition, offset)
 	default:
 		r.Corrupt(partition, offset, s)
@@ -267,7 +267,7 @@ func (r *Reader) Read(partition int32, offset int64, key, value, header []byte) 
 }
 
 // Seen records an intact record of this run and reports whether it is new to this reader.
-func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
+func (r *Reader) Seen(partition int32, offset int64, s stamps.Stamp) (first bool) {
 	t := r.topic
 	stream := t.streams[partition][s.Producer]
 	fp := fingerprint(s.Producer, s.Sequence)
@@ -318,7 +318,7 @@ func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 }
 
 // has reports whether the record was seen. The caller holds p.mu.
-func (p *readerPart) has(s gen.Stamp) bool {
+func (p *readerPart) has(s stamps.Stamp) bool {
 	set := p.streams[s.Producer]
 	if set == nil {
 		return false
@@ -338,7 +338,7 @@ func (p *readerPart) stream(producer uint32) *spans {
 
 // Corrupt records a record that differs from what was sent; s is its possibly corrupt stamp. If the stamp identifies
 // the record, it counts as seen, so that it is not also reported as lost.
-func (r *Reader) Corrupt(partition int32, offset int64, s gen.Stamp) {
+func (r *Reader) Corrupt(partition int32, offset int64, s stamps.Stamp) {
 	t, p := r.topic, r.parts[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()

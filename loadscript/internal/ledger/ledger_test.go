@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 const runID = 7
@@ -19,7 +19,7 @@ type broker struct {
 }
 
 type entry struct {
-	stamp      gen.Stamp
+	stamp      stamps.Stamp
 	key, value []byte
 }
 
@@ -30,9 +30,9 @@ func newBroker(partitions int32) *broker {
 // send sends a record and leaves its outcome open.
 func (b *broker) send(producer uint32, partition int32) entry {
 	stream := b.t.Stream(producer, partition)
-	e := entry{stamp: gen.Stamp{RunID: runID, Sequence: stream.Sent(), Producer: producer, Partition: partition},
+	e := entry{stamp: stamps.Stamp{RunID: runID, Sequence: stream.Sent(), Producer: producer, Partition: partition},
 		key: []byte("k"), value: make([]byte, 80)}
-	gen.Encode(e.stamp, e.key, e.value, nil)
+	stamps.Encode(e.stamp, e.key, e.value, nil)
 	return e
 }
 
@@ -195,14 +195,14 @@ func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 			}, counting{Corrupt: 1}},
 		"never sent": { // L5
 			func(b *broker) {
-				e := entry{stamp: gen.Stamp{RunID: runID, Sequence: 1 << 40, Producer: 1}, value: make([]byte, 80)}
-				gen.Encode(e.stamp, nil, e.value, nil)
+				e := entry{stamp: stamps.Stamp{RunID: runID, Sequence: 1 << 40, Producer: 1}, value: make([]byte, 80)}
+				stamps.Encode(e.stamp, nil, e.value, nil)
 				b.append(0, e)
 			}, counting{Phantom: 1}},
 		"unknown producer": {
 			func(b *broker) {
-				e := entry{stamp: gen.Stamp{RunID: runID, Producer: 55}, value: make([]byte, 80)}
-				gen.Encode(e.stamp, nil, e.value, nil)
+				e := entry{stamp: stamps.Stamp{RunID: runID, Producer: 55}, value: make([]byte, 80)}
+				stamps.Encode(e.stamp, nil, e.value, nil)
 				b.append(0, e)
 			}, counting{Phantom: 1}},
 		"in another partition, too": {
@@ -399,7 +399,7 @@ func TestForeignAndProbes(t *testing.T) {
 	r.Read(0, 0, nil, []byte("hello"), nil)
 	for i, id := range []uint64{99, 5} {
 		value := make([]byte, 60)
-		gen.Encode(gen.Stamp{RunID: id}, nil, value, nil)
+		stamps.Encode(stamps.Stamp{RunID: id}, nil, value, nil)
 		if id == 5 {
 			value[50] ^= 1 // a corrupt record of another run is foreign in a shared topic
 		}
@@ -565,19 +565,19 @@ func TestCompactionIsNoLoss(t *testing.T) {
 	} {
 		topic := NewTopic("table", 1, 7, Options{Compacted: true, Exclusive: true})
 		stream := topic.Stream(0, 0)
-		stamps := map[int64][]byte{}
+		headers := map[int64][]byte{}
 		keys := []string{"a", "b", "a", "b", "a", "b"}
 		for offset := range int64(6) {
 			seq := stream.Sent()
-			value := make([]byte, gen.StampSize)
-			gen.Encode(gen.Stamp{RunID: 7, Sequence: seq}, []byte(keys[offset]), value, nil)
-			stamps[offset] = value
+			value := make([]byte, stamps.Size)
+			stamps.Encode(stamps.Stamp{RunID: 7, Sequence: seq}, []byte(keys[offset]), value, nil)
+			headers[offset] = value
 			stream.Acked(seq, offset)
 			topic.Keyed(0, []byte(keys[offset]), offset, false, true)
 		}
 		r := topic.LogReader("reading back", false)
 		for _, offset := range c.ok {
-			r.Read(0, offset, []byte(keys[offset]), stamps[offset], nil)
+			r.Read(0, offset, []byte(keys[offset]), headers[offset], nil)
 		}
 		r.Complete(0)
 		if v := topic.Verify(nil); v.Lost != c.lost || v.Gone != c.lost || v.Compacted != c.compacted {
@@ -594,8 +594,8 @@ func TestOthersWriteTheSameKeys(t *testing.T) {
 		stream.Acked(stream.Sent(), int64(offset))
 		topic.Keyed(0, []byte(key), int64(offset), false, true)
 	}
-	other := make([]byte, gen.StampSize)
-	gen.Encode(gen.Stamp{RunID: 8}, []byte("a"), other, nil)
+	other := make([]byte, stamps.Size)
+	stamps.Encode(stamps.Stamp{RunID: 8}, []byte("a"), other, nil)
 	r := topic.LogReader("reading back", false)
 	r.Read(0, 3, []byte("a"), other, nil)
 	r.Read(0, 4, []byte("b"), []byte("an application's"), nil)
@@ -610,7 +610,7 @@ func TestOthersWriteTheSameKeys(t *testing.T) {
 func TestTruncatedAndRewrittenLog(t *testing.T) {
 	topic := NewTopic("t", 1, 7, Options{Exclusive: true})
 	stream, group := topic.Stream(0, 0), topic.Reader("group")
-	read := func(r *Reader, seq, offset int64) { r.Seen(0, offset, gen.Stamp{RunID: 7, Sequence: seq}) }
+	read := func(r *Reader, seq, offset int64) { r.Seen(0, offset, stamps.Stamp{RunID: 7, Sequence: seq}) }
 	for i := range int64(10) {
 		stream.Acked(stream.Sent(), i)
 		read(group, i, i)

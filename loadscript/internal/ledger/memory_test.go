@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // heap is what is in use after a collection.
@@ -32,7 +32,7 @@ func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 			stream := streams[offset%producers]
 			seq := stream.Sent()
 			stream.Acked(seq, offset)
-			if !r.Seen(0, offset, gen.Stamp{RunID: runID, Producer: stream.producer, Sequence: seq}) {
+			if !r.Seen(0, offset, stamps.Stamp{RunID: runID, Producer: stream.producer, Sequence: seq}) {
 				t.Fatalf("offset %d was not new", offset)
 			}
 			offset++

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -27,9 +27,9 @@ func TestJoinedLedgersMatchOne(t *testing.T) {
 }
 
 // keyOf is one of a few keys.
-func keyOf(s gen.Stamp) []byte { return []byte{byte(s.Sequence % 7), byte(s.Producer % 2)} }
+func keyOf(s stamps.Stamp) []byte { return []byte{byte(s.Sequence % 7), byte(s.Producer % 2)} }
 
-func acked(l *Stream, s gen.Stamp, offset int64) {
+func acked(l *Stream, s stamps.Stamp, offset int64) {
 	l.Acked(s.Sequence, offset)
 	l.topic.Keyed(l.partition, keyOf(s), offset, false, true)
 }
@@ -43,11 +43,11 @@ func playSplit(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
 	for range processes {
 		parts = append(parts, NewTopic("orders", partitions, runID, Options{Shared: true, Compacted: compacted}))
 	}
-	logs := make([][]gen.Stamp, partitions)
+	logs := make([][]stamps.Stamp, partitions)
 	for range rng.IntN(400) {
 		producer, partition := uint32(rng.IntN(5)), int32(rng.IntN(partitions))
 		streams := []*Stream{all.Stream(producer, partition), parts[producer%processes].Stream(producer, partition)}
-		s := gen.Stamp{RunID: runID, Producer: producer, Partition: partition}
+		s := stamps.Stamp{RunID: runID, Producer: producer, Partition: partition}
 		for _, l := range streams {
 			s.Sequence = l.Sent()
 		}
@@ -57,7 +57,7 @@ func playSplit(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
 			for _, l := range streams {
 				acked(l, s, offset)
 			}
-			logs[partition] = append(logs[partition], gen.Stamp{RunID: 1}) // another record is at its offset
+			logs[partition] = append(logs[partition], stamps.Stamp{RunID: 1}) // another record is at its offset
 		case 1: // twice in the log
 			for _, l := range streams {
 				acked(l, s, offset)
@@ -132,7 +132,7 @@ func FuzzJoin(f *testing.F) {
 	good := NewTopic("orders", 2, runID, Options{})
 	l := good.Stream(1, 0)
 	l.Acked(l.Sent(), 0)
-	good.LogReader("log", false).Seen(0, 0, gen.Stamp{RunID: runID, Producer: 1})
+	good.LogReader("log", false).Seen(0, 0, stamps.Stamp{RunID: runID, Producer: 1})
 	text, _ := json.Marshal(good.State())
 	f.Add(text)
 	f.Add([]byte(`{"topic":"t","partitions":1,"lanes":[{"producer":1,"sent":5,"acked":[[3,1,0,0]]}]}`))

@@ -226,7 +226,7 @@ type garbler struct {
 	armed   atomic.Bool
 }
 
-// magic starts a record's stamp (gen.Stamp). The garbler uses it to find one of the load's records.
+// magic starts a record's stamp (stamps.Stamp). The garbler uses it to find one of the load's records.
 var magic = []byte("LSb1")
 
 func (g *garbler) arm(*kmsg.ProduceRequest) kmsg.Response {

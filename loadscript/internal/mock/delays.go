@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // Lognormal is a distribution of delays whose quantiles are known exactly.
@@ -185,7 +185,7 @@ func (b *Broker) sleep(d time.Duration) {
 }
 
 // stamps reads the stamps of all records of a request.
-func (b *Broker) stamps(req *kmsg.ProduceRequest) (stamps []gen.Stamp) {
+func (b *Broker) stamps(req *kmsg.ProduceRequest) (found []stamps.Stamp) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			var batch kmsg.RecordBatch
@@ -199,11 +199,11 @@ func (b *Broker) stamps(req *kmsg.ProduceRequest) (stamps []gen.Stamp) {
 				return nil
 			}
 			for _, r := range records {
-				if s, condition := gen.Decode(r.Key, r.Value, nil); condition == gen.Intact {
-					stamps = append(stamps, s)
+				if s, condition := stamps.Decode(r.Key, r.Value, nil); condition == stamps.Intact {
+					found = append(found, s)
 				}
 			}
 		}
 	}
-	return stamps
+	return found
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
 // ErrOccupied means that Options.OnlyNewTopics refused an existing topic.
@@ -203,8 +203,8 @@ func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]m
 
 // isForeign reports whether no run wrote the record.
 func isForeign(r *kgo.Record) bool {
-	_, condition := gen.Decode(r.Key, r.Value, kclient.StampHeader(r))
-	return condition == gen.Unknown
+	_, condition := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r))
+	return condition == stamps.Unknown
 }
 
 // readSamples visits the records of one fetch from each of the offsets. It returns the topics that returned anything,

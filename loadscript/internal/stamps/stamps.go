@@ -1,12 +1,14 @@
-package gen
+// Package stamps encodes the stamp that identifies a generated record when it is consumed. Decode(Encode(x)) = x, and
+// Decode detects any change to a stamped record's key, value or stamp.
+package stamps
 
 import (
 	"encoding/binary"
 	"hash/crc32"
 )
 
-// Stamp identifies a record. It is stored at the start of the value or, if the value is shorter than StampSize or must
-// not be overwritten (JSON, text, lines of a file), in a record header named StampHeader.
+// Stamp identifies a record. It is stored at the start of the value or, if the value is shorter than Size or must
+// not be overwritten (JSON, text, lines of a file), in a record header named Header.
 //
 //	 0   4  magic "LSb1"
 //	 4   4  CRC-32C of [8, 48), then the key, then the rest of the value (all of it when the stamp is in a header)
@@ -31,11 +33,11 @@ type Stamp struct {
 	Partition  int32
 }
 
-// StampSize is the size of an encoded stamp in bytes. Records on disk carry it: never change it without a new magic.
-const StampSize = 48
+// Size is the size of an encoded stamp in bytes. Records on disk carry it: never change it without a new magic.
+const Size = 48
 
-// StampHeader is the record header that carries the stamp if the value cannot.
-const StampHeader = "loadscript"
+// Header is the record header that carries the stamp if the value cannot.
+const Header = "loadscript"
 
 const (
 	stampMagic = 0x4c536231 // "LSb1"
@@ -45,12 +47,12 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode writes the stamp to header (StampSize bytes) or, if header is nil, over the start of value, which must be long
+// Encode writes the stamp to header (Size bytes) or, if header is nil, over the start of value, which must be long
 // enough. In both cases the checksum covers the key and value, but no other headers.
 func Encode(s Stamp, key, value, header []byte) {
 	dst, rest := header, value
 	if header == nil {
-		dst, rest = value[:StampSize], value[StampSize:]
+		dst, rest = value[:Size], value[Size:]
 	}
 	keyLen := uint32(len(key))
 	if key == nil {
@@ -76,7 +78,7 @@ func valueLength(value []byte) uint32 {
 }
 
 func checksum(stamp, key, rest []byte) uint32 {
-	sum := crc32.Update(0, castagnoli, stamp[8:StampSize])
+	sum := crc32.Update(0, castagnoli, stamp[8:Size])
 	sum = crc32.Update(sum, castagnoli, key)
 	return crc32.Update(sum, castagnoli, rest)
 }
@@ -91,17 +93,17 @@ const (
 	Unknown                  // no stamp: a foreign record, or its magic is corrupt
 )
 
-// Decode reads a record's stamp. header is the value of the StampHeader header, or nil. Decode does not retain the
+// Decode reads a record's stamp. header is the value of the Header header, or nil. Decode does not retain the
 // slices. For Damaged, the returned stamp may be wrong.
 func Decode(key, value, header []byte) (Stamp, Condition) {
 	src, rest := header, value
 	if header == nil {
-		if len(value) < StampSize {
+		if len(value) < Size {
 			return Stamp{}, Unknown
 		}
-		src, rest = value[:StampSize], value[StampSize:]
+		src, rest = value[:Size], value[Size:]
 	}
-	if len(src) != StampSize || binary.BigEndian.Uint32(src) != stampMagic {
+	if len(src) != Size || binary.BigEndian.Uint32(src) != stampMagic {
 		return Stamp{}, Unknown
 	}
 	s := Stamp{
