@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -59,7 +60,7 @@ func (b *Broker) openTiering() (err error) {
 		return nil
 	}
 	if b.tiering.bucket = b.o.override.Bucket; b.tiering.bucket == nil {
-		if b.tiering.bucket, err = bucket.Open(at, bucket.Options{Credentials: credentials}); err != nil {
+		if b.tiering.bucket, err = s3.Open(at, s3.Options{Credentials: credentials}); err != nil {
 			return fmt.Errorf("remote.storage.url: %w", err)
 		}
 	}
@@ -163,6 +164,6 @@ func (t *tiering) reader() *tier.Reader {
 func (t *tiering) close() {
 	if t.manager != nil {
 		t.manager.Close()
-		bucket.Close(t.bucket)
+		s3.Close(t.bucket)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/status"
@@ -146,11 +147,11 @@ func (f *backupFlags) run(body func(ctx context.Context, c *cobra.Command, s buc
 		} else if at, err = time.Parse(time.RFC3339, f.at); err != nil && f.at != "" {
 			return fmt.Errorf("%w: --at %s: must be a time like 2026-03-01T12:00:00Z, or an age like 90m", errUsage, f.at)
 		}
-		s, err := bucket.Open(where, bucket.Options{Credentials: bucket.Credentials(f.credentials)})
+		s, err := s3.Open(where, s3.Options{Credentials: bucket.Credentials(f.credentials)})
 		if err != nil {
 			return fmt.Errorf("%w: %w", errUsage, err)
 		}
-		defer bucket.Close(s)
+		defer s3.Close(s)
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
 		if err := body(ctx, c, backup.Retrying(s), where, at); err != nil {

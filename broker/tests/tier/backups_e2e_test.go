@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
@@ -52,9 +53,9 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 		buckettest.Contract(t, server.Open(t, "some/prefix"), testenv.Size(10, 1001))
 		at, _ := bucket.Parse(server.URL(""))
 		env := map[string]string{"AWS_ACCESS_KEY_ID": buckettest.AccessKey, "AWS_SECRET_ACCESS_KEY": "hunter2"}
-		s, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }})
+		s, err := s3.Open(at, s3.Options{Getenv: func(key string) string { return env[key] }})
 		harness.Must(t, err)
-		defer bucket.Close(s)
+		defer s3.Close(s)
 		if _, err = bucket.Check(t.Context(), s, "brokers/1", []byte("x")); err == nil ||
 			!strings.Contains(err.Error(), "check the credentials") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("with a wrong key: %v", err)

@@ -145,21 +145,25 @@ func Objects(ctx context.Context, s Store, dir string) (all []Object, err error)
 	return all, err
 }
 
-func checkName(name string) error {
+// CheckName returns an error if a Store must refuse the name of an object.
+func CheckName(name string) error {
 	if !fs.ValidPath(name) || name == "." {
 		return fmt.Errorf("invalid object name %q", name)
 	}
 	return nil
 }
 
-// A loan is a reader that a background goroutine may use until it is revoked (O2). The body of an upload can be
+// A Loan is a reader that a background goroutine may use until it is revoked (O2). The body of an upload can be
 // memory-mapped, and the caller unmaps it when Put has returned.
-type loan struct {
+type Loan struct {
 	mu sync.Mutex
 	r  io.Reader
 }
 
-func (l *loan) Read(p []byte) (int, error) {
+// Lend returns a Loan of the body's reader.
+func (b Body) Lend() *Loan { return &Loan{r: b.Reader} }
+
+func (l *Loan) Read(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.r == nil {
@@ -168,7 +172,8 @@ func (l *loan) Read(p []byte) (int, error) {
 	return l.r.Read(p)
 }
 
-func (l *loan) revoke() {
+// Revoke waits for a running Read, and makes later ones fail.
+func (l *Loan) Revoke() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.r = nil

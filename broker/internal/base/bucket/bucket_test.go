@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 )
 
@@ -127,15 +128,15 @@ func TestS3Requests(t *testing.T) {
 	env := map[string]string{"AWS_ACCESS_KEY_ID": "fromenv", "AWS_SECRET_ACCESS_KEY": "s", "AWS_SESSION_TOKEN": secret,
 		"AWS_SHARED_CREDENTIALS_FILE": keys, "AWS_PROFILE": "p"}
 	open := func(c bucket.Credentials) (bucket.Store, error) {
-		return bucket.Open(bucket.Location{Bucket: "logs", Endpoint: server.URL},
-			bucket.Options{Credentials: c, Getenv: func(k string) string { return env[k] }})
+		return s3.Open(bucket.Location{Bucket: "logs", Endpoint: server.URL},
+			s3.Options{Credentials: c, Getenv: func(k string) string { return env[k] }})
 	}
 	for _, source := range []bucket.Credentials{bucket.EnvCredentials, bucket.FileCredentials} {
 		s, err := open(source)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer bucket.Close(s)
+		defer s3.Close(s)
 		err = s.Put(t.Context(), "SlowDown", bucket.Bytes([]byte("x")))
 		if err == nil || !strings.Contains(err.Error(), "503 SlowDown") || strings.Contains(err.Error(), secret) || len(requests) != 1 {
 			t.Fatalf("%v, after %d requests", err, len(requests))
@@ -169,11 +170,11 @@ func mockS3(t *testing.T, at bucket.Location, handle http.HandlerFunc) bucket.St
 	t.Cleanup(server.Close)
 	at.Bucket, at.Endpoint = "logs", server.URL
 	env := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": secret}
-	s, err := bucket.Open(at, bucket.Options{Getenv: func(k string) string { return env[k] }})
+	s, err := s3.Open(at, s3.Options{Getenv: func(k string) string { return env[k] }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { bucket.Close(s) })
+	t.Cleanup(func() { s3.Close(s) })
 	return s
 }
 

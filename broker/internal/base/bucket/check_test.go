@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/testsupport/buckettest"
 )
 
@@ -83,11 +84,11 @@ func TestS3ThrottlingAndArchives(t *testing.T) {
 		fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 	}))
 	defer server.Close()
-	s, err := bucket.Open(bucket.Location{Bucket: "logs", Endpoint: server.URL}, bucket.Options{Getenv: func(string) string { return "x" }})
+	s, err := s3.Open(bucket.Location{Bucket: "logs", Endpoint: server.URL}, s3.Options{Getenv: func(string) string { return "x" }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer bucket.Close(s)
+	defer s3.Close(s)
 	for response, want := range map[string][]error{
 		"429-TooManyRequests": {bucket.ErrThrottled}, "503-SlowDown": {bucket.ErrThrottled}, "503-ServiceUnavailable": nil,
 		"403-InvalidObjectState": {bucket.ErrRejected, bucket.ErrArchived}, "403-AccessDenied": {bucket.ErrRejected},

@@ -77,12 +77,12 @@ func await[T any](ctx context.Context, d *dir, f func() (T, error)) (none T, err
 func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
 func (d *dir) Put(ctx context.Context, name string, body Body) error {
-	if err := checkName(name); err != nil {
+	if err := CheckName(name); err != nil {
 		return err
 	}
-	lent := &loan{r: body.Reader}
-	defer lent.revoke()
-	defer context.AfterFunc(ctx, lent.revoke)()
+	lent := body.Lend()
+	defer lent.Revoke()
+	defer context.AfterFunc(ctx, lent.Revoke)()
 	body.Reader = lent
 	if _, err := await(ctx, d, func() (any, error) { return nil, d.write(ctx, d.path(name), body) }); err != nil {
 		return fmt.Errorf("put %s: %w", name, err)
@@ -145,7 +145,7 @@ func syncDir(path string) error {
 }
 
 func (d *dir) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	if err := checkName(name); err != nil {
+	if err := CheckName(name); err != nil {
 		return nil, err
 	}
 	f, err := await(ctx, d, func() (*os.File, error) { return os.Open(d.path(name)) }) // closed by its finalizer if abandoned
@@ -222,7 +222,7 @@ func (d *dir) entries(dir string) (out []Object, err error) {
 }
 
 func (d *dir) Delete(ctx context.Context, name string) error {
-	if err := checkName(name); err != nil {
+	if err := CheckName(name); err != nil {
 		return err
 	}
 	_, err := await(ctx, d, func() (any, error) {

@@ -125,3 +125,13 @@ func (l Location) String() string {
 	u.RawQuery = strings.Join(query, "&")
 	return u.String()
 }
+
+// Credentials says where the keys for S3 come from. There is no fallback from one source to another (O4).
+type Credentials string
+
+// The values of remote.storage.credentials.
+const (
+	EnvCredentials  Credentials = "env"  // AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN
+	FileCredentials Credentials = "file" // the profile AWS_PROFILE in AWS_SHARED_CREDENTIALS_FILE or ~/.aws/credentials
+	RoleCredentials Credentials = "role" // the web identity, container or instance role
+)

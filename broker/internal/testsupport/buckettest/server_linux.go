@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -139,7 +140,7 @@ func (s *Server) Open(t testing.TB, prefix string) bucket.Store {
 		t.Fatal(err)
 	}
 	env := map[string]string{"AWS_ACCESS_KEY_ID": AccessKey, "AWS_SECRET_ACCESS_KEY": SecretKey}
-	store, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }, Transport: s.transport(t)})
+	store, err := s3.Open(at, s3.Options{Getenv: func(key string) string { return env[key] }, Transport: s.transport(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package bucket
+package s3
 
 import (
 	"cmp"
@@ -10,35 +10,26 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/streambus/streambus/broker/internal/base/bucket"
 )
 
-// Credentials says where the keys for S3 come from. There is no fallback from one source to another (O4).
-type Credentials string
-
-// The values of remote.storage.credentials.
-const (
-	EnvCredentials  Credentials = "env"  // AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN
-	FileCredentials Credentials = "file" // the profile AWS_PROFILE in AWS_SHARED_CREDENTIALS_FILE or ~/.aws/credentials
-	RoleCredentials Credentials = "role" // the web identity, container or instance role
-)
-
-func (c Credentials) provider(getenv func(string) string) (*credentials.Credentials, error) {
+func provider(c bucket.Credentials, getenv func(string) string) (*credentials.Credentials, error) {
 	switch c {
-	case EnvCredentials, "":
+	case bucket.EnvCredentials, "":
 		id, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
 		if id == "" || secret == "" {
 			return nil, errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
 				"or choose file or role credentials")
 		}
 		return credentials.NewStaticV4(id, secret, getenv("AWS_SESSION_TOKEN")), nil
-	case FileCredentials:
+	case bucket.FileCredentials:
 		f := &keyFile{
 			path:    cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(getenv("HOME"), ".aws", "credentials")),
 			profile: cmp.Or(getenv("AWS_PROFILE"), "default"),
 		}
 		_, err := f.Retrieve()
 		return credentials.New(f), err
-	case RoleCredentials:
+	case bucket.RoleCredentials:
 		return credentials.New(&credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second}}), nil
 	}
 	return nil, fmt.Errorf("credentials must be env, file or role, not %q", string(c))
