@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	shareremote "github.com/streambus/streambus/broker/internal/coordination/share/remote"
 	"github.com/streambus/streambus/broker/internal/recovery/repair"
@@ -15,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/wire"
 )
 
 // components are what a broker opens after it has joined its cluster. Until they are published, it serves only the calls of the
@@ -42,7 +44,7 @@ func (o *membership) whenServing(starting error, of func(*components) callHandle
 
 type callHandler = func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
-var errStarting = errors.New("the broker is starting")
+var errStarting = transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting"))
 
 // serveRepair answers that a starting broker has no replicas. A caller would take an error for an older release, whose replicas
 // count as intact.

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -135,7 +136,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Repair:  o.serveRepair,
 		Verify:  o.whenServing(errStarting, func(c *components) callHandler { return c.verifier.Handle }),
 		Shares:  o.whenServing(coordinators.ErrLoading, func(c *components) callHandler { return c.shares.Handle }),
-		Schemas: o.whenServing(transport.Reject(wire.CodeNotLeaderOrFollower, errStarting),
+		Schemas: o.whenServing(transport.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting")),
 			func(c *components) callHandler { return c.schemas.Handle }),
 		Tier:       o.serveTier,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic,

@@ -91,12 +91,9 @@ func (v *Verifier) call(ctx context.Context, broker int32, call int8, request, r
 	return rpc.Decode(body, response)
 }
 
-// Handle handles rpc.CallDigest, rpc.CallDifference, rpc.CallConfirmReplacement and rpc.CallMembership. Errors: a malformed
-// request, or a nil Verifier.
+// Handle handles rpc.CallDigest, rpc.CallDifference, rpc.CallConfirmReplacement and rpc.CallMembership. Errors:
+// rpc.ErrMalformed.
 func (v *Verifier) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
-	if v == nil {
-		return nil, errors.New("the broker is starting")
-	}
 	switch call {
 	case rpc.CallDifference:
 		var d rpc.Difference

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/broker/internal/coordination/share"
@@ -180,6 +181,17 @@ var codes = []struct {
 	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // never sent
 	{listen.ErrShutdown, wire.CodeRequestTimedOut},
 	{context.DeadlineExceeded, wire.CodeRequestTimedOut},
+	// These are causes that the errors above may wrap, so they come last.
+	{context.Canceled, wire.CodeRequestTimedOut},
+	{transport.ErrNoResponse, wire.CodeRequestTimedOut},
+	{transport.ErrRefused, wire.CodeBrokerNotAvailable},
+	{transport.ErrWrongBroker, wire.CodeBrokerNotAvailable},
+	{rpc.ErrMalformed, wire.CodeInvalidRequest},
+	{quorum.ErrNotLeader, wire.CodeNotController},
+	{quorum.ErrClosed, wire.CodeNotController},
+	{engine.ErrFencedLeader, wire.CodeNotLeaderOrFollower},
+	{engine.ErrNoLog, wire.CodeNotLeaderOrFollower},
+	{window.ErrCorrupt, wire.CodeKafkaStorageError},
 }
 
 // codeOf returns the error code for err, which may be nil. It logs an unmapped error as a bug.

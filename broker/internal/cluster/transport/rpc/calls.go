@@ -69,7 +69,15 @@ func Encode(m Message) []byte {
 }
 
 // Decode reads a JSON body into the message that m points to.
-func Decode(body []byte, m Message) error { return json.Unmarshal(body, m) }
+func Decode(body []byte, m Message) error {
+	if err := json.Unmarshal(body, m); err != nil {
+		return fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	return nil
+}
+
+// ErrMalformed marks the errors of Decode.
+var ErrMalformed = errors.New("malformed inter-broker message")
 
 // EncodeRaft frames a Raft message with its sender's address: from u64 | to u64 | length u8 | address | message.
 func EncodeRaft(from, to quorum.Member, address string, message []byte) []byte {
