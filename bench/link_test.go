@@ -1,11 +1,12 @@
 package bench
 
 import (
-	"io"
 	"net"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/internal/tcpproxy"
 )
 
 // slowLink models a broker's incoming link, for the connections that it dials through proxy. They share one first-in,
@@ -31,32 +32,11 @@ func (l *slowLink) enqueue(bytes int) time.Time {
 
 // proxy returns an address that leads to target until the benchmark ends. What target sends crosses the link.
 func (l *slowLink) proxy(b *testing.B, target string) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(b, err)
-	b.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go l.relay(near, target)
-		}
-	}()
-	return listener.Addr().String()
+	return tcpproxy.Start(b, tcpproxy.Options{Dial: tcpproxy.To(target), Responses: l.relay}).Addr()
 }
 
-// relay serves one connection until either end closes it.
-func (l *slowLink) relay(near net.Conn, target string) {
-	defer near.Close()
-	far, err := net.Dial("tcp", target)
-	if err != nil {
-		return
-	}
-	go func() {
-		_, _ = io.Copy(far, near)
-		_ = far.Close()
-	}()
+// relay copies from far to near, across the link.
+func (l *slowLink) relay(near, far net.Conn) {
 	type packet struct {
 		data    []byte
 		departs time.Time

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/streambus/streambus/internal/tcpproxy"
 )
 
 // call is one API key in one version.
@@ -21,102 +23,70 @@ type call struct{ key, version int16 }
 //
 //	| int32 size | int16 key | int16 version | … |
 type proxy struct {
-	ln      net.Listener
-	backend atomic.Pointer[string] // nil until serve is called
-	wg      sync.WaitGroup
+	tcp     *tcpproxy.Proxy
+	backend atomic.Pointer[string]
+	serving chan struct{} // closed once backend is set
 
 	mu     sync.Mutex
 	calls  map[call]int
-	hungUp map[string]int // connections closed by the peer, by their last request
-	conns  map[net.Conn]bool
-	closed bool
+	last   map[net.Conn]string // the last request of each client
+	hungUp map[string]int      // connections closed by the peer, by their last request
 }
 
-// newProxy listens. Call serve once the peer is up.
+// newProxy listens. Clients wait until serve names the peer.
 func newProxy(t *testing.T) *proxy {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proxy{ln: ln, calls: map[call]int{}, hungUp: map[string]int{}, conns: map[net.Conn]bool{}}
-	t.Cleanup(p.close)
+	p := &proxy{serving: make(chan struct{}), calls: map[call]int{}, last: map[net.Conn]string{}, hungUp: map[string]int{}}
+	p.tcp = tcpproxy.Start(t, tcpproxy.Options{Requests: p.requests, Responses: p.responses,
+		Dial: func() (net.Conn, error) {
+			select {
+			case <-p.serving:
+			case <-t.Context().Done():
+			}
+			if backend := p.backend.Load(); backend != nil {
+				return net.Dial("tcp", *backend)
+			}
+			return nil, net.ErrClosed
+		}})
 	return p
 }
 
-func (p *proxy) addr() string { return p.ln.Addr().String() }
+func (p *proxy) addr() string { return p.tcp.Addr() }
 
 func (p *proxy) serve(backend string) {
-	if p.backend.Swap(&backend) != nil {
-		return // the peer restarted
+	if p.backend.Swap(&backend) == nil {
+		close(p.serving)
 	}
-	p.wg.Go(func() {
-		for {
-			client, err := p.ln.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", *p.backend.Load())
-			if err != nil {
-				client.Close()
-				continue
-			}
-			if !p.keep(client, server) {
-				return
-			}
-			p.wg.Go(func() { p.pass(client, server) })
-		}
-	})
 }
 
 // redirect is serve for another backend. It closes the connections to the last one.
 func (p *proxy) redirect(backend string) {
 	p.serve(backend)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for conn := range p.conns {
-		conn.Close()
+	p.tcp.Disconnect()
+}
+
+func (p *proxy) requests(server, client net.Conn) {
+	for {
+		c, begin, err := forward(server, client)
+		if err != nil {
+			return
+		}
+		p.mu.Lock()
+		p.calls[c]++
+		p.last[client] = fmt.Sprintf("%s that begins %x", c, begin)
+		p.mu.Unlock()
 	}
 }
 
-// pass forwards in both directions until both have ended.
-func (p *proxy) pass(client, server net.Conn) {
-	var mu sync.Mutex
-	var last string
-	done := make(chan struct{})
-	go func() { // ends when the client connection closes, which pass ensures
-		defer close(done)
-		defer server.Close()
-		for {
-			c, begin, err := forward(server, client)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			last = fmt.Sprintf("%s that begins %x", c, begin)
-			mu.Unlock()
-			p.count(c)
-		}
-	}()
+func (p *proxy) responses(client, server net.Conn) {
+	// If the client leaves first, the proxy closes server, and the copy fails.
 	_, err := io.Copy(client, server)
-	select {
-	case <-done: // the client left first
-	default:
-		if err == nil {
-			mu.Lock()
-			p.mu.Lock()
-			p.hungUp[last]++
-			p.mu.Unlock()
-			mu.Unlock()
-		}
-	}
-	client.Close()
-	server.Close()
-	<-done
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.conns, client)
-	delete(p.conns, server)
+	if err == nil {
+		p.hungUp[p.last[client]]++
+	}
+	delete(p.last, client)
 }
 
 // forward forwards one request and returns its first bytes.
@@ -141,25 +111,6 @@ func forward(dst io.Writer, src io.Reader) (c call, begin []byte, err error) {
 	return c, begin, err
 }
 
-func (p *proxy) keep(conns ...net.Conn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range conns {
-		if p.closed {
-			c.Close()
-		} else {
-			p.conns[c] = true
-		}
-	}
-	return !p.closed
-}
-
-func (p *proxy) count(c call) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.calls[c]++
-}
-
 // take returns and resets the counts.
 func (p *proxy) take() (calls map[call]int, hungUp map[string]int) {
 	p.mu.Lock()
@@ -168,15 +119,4 @@ func (p *proxy) take() (calls map[call]int, hungUp map[string]int) {
 	clear(p.calls)
 	clear(p.hungUp)
 	return calls, hungUp
-}
-
-func (p *proxy) close() {
-	p.ln.Close()
-	p.mu.Lock()
-	p.closed = true
-	for c := range p.conns {
-		c.Close()
-	}
-	p.mu.Unlock()
-	p.wg.Wait()
 }

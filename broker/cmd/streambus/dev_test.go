@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/tcpproxy"
 	"github.com/streambus/streambus/tools/testenv"
 	"golang.org/x/sys/unix"
 )
@@ -134,36 +134,17 @@ func TestPortKnownAfterStart(t *testing.T) {
 
 // publish forwards a free port to an address in the network namespace of a process, and returns the port's address.
 func publish(t *testing.T, pid int, inside string) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
 	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() {
-		defer namespace.Close()
-		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
+	t.Cleanup(func() { namespace.Close() })
+	return tcpproxy.Start(t, tcpproxy.Options{Dial: func() (net.Conn, error) {
+		runtime.LockOSThread() // never unlocked, so the thread exits with the connection's goroutine
 		if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
 			t.Error(err)
-			return
+			return nil, err
 		}
-		for {
-			client, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			broker, err := net.Dial("tcp", inside)
-			if err != nil {
-				client.Close()
-				continue
-			}
-			for _, ends := range [][2]net.Conn{{client, broker}, {broker, client}} {
-				go func() { _, _ = io.Copy(ends[0], ends[1]); ends[0].Close() }()
-			}
-		}
-	}()
-	return ln.Addr().String()
+		return net.Dial("tcp", inside)
+	}}).Addr()
 }

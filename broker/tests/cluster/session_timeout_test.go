@@ -6,11 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/internal/tcpproxy"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,7 +31,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 			var servers []string
 			for i := range links {
 				links[i] = newLink(t, c.Members[i].Peer)
-				servers = append(servers, links[i].Addr().String())
+				servers = append(servers, links[i].Addr())
 			}
 			for i := range links {
 				c.Settings[i] = append(c.Settings[i], "advertised.listeners=BROKERS://"+servers[i],
@@ -87,63 +88,18 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 // link is a TCP proxy in front of a broker's inter-broker listener. While it is silent it accepts connections, forwards
 // nothing and closes nothing.
 type link struct {
-	net.Listener
+	*tcpproxy.Proxy
 	silent atomic.Bool
 }
 
 func newLink(t *testing.T, to string) *link {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := &link{Listener: ln}
-	var running sync.WaitGroup
-	t.Cleanup(func() { // runs after the brokers have stopped, which closes their connections
-		ln.Close()
-		running.Wait()
-	})
-	running.Go(func() {
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
+	l := &link{}
+	gate := tcpproxy.Gate(func() bool { return !l.silent.Load() })
+	l.Proxy = tcpproxy.Start(t, tcpproxy.Options{Dial: tcpproxy.To(to), Requests: gate, Responses: gate,
+		BeforeClose: func(net.Conn) { // Only a machine that is back resets the connections from before.
+			for l.silent.Load() && t.Context().Err() == nil {
+				time.Sleep(10 * time.Millisecond)
 			}
-			running.Go(func() { l.serve(conn, to) })
-		}
-	})
+		}})
 	return l
-}
-
-func (l *link) serve(client net.Conn, to string) {
-	defer client.Close()
-	if server, err := net.Dial("tcp", to); err == nil {
-		var responses sync.WaitGroup
-		responses.Go(func() {
-			if l.forward(client, server); !l.silent.Load() {
-				client.Close()
-			}
-		})
-		l.forward(server, client)
-		server.Close()
-		responses.Wait()
-	}
-	// A machine that is back resets the connections from before, when the next packet arrives.
-	for buf := make([]byte, 32<<10); l.silent.Load(); {
-		if _, err := client.Read(buf); err != nil {
-			return
-		}
-	}
-}
-
-// forward copies until either side closes or the link goes silent.
-func (l *link) forward(to, from net.Conn) {
-	for buf := make([]byte, 32<<10); ; {
-		n, err := from.Read(buf)
-		if err != nil || l.silent.Load() {
-			return
-		}
-		if _, err := to.Write(buf[:n]); err != nil {
-			return
-		}
-	}
 }

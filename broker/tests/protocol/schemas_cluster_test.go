@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/internal/tcpproxy"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,40 +51,17 @@ func newRegistryCluster(t *testing.T, set ...string) *registryCluster {
 
 // relay returns an address that leads to another one, for the connections between two brokers.
 func (c *registryCluster) relay(address string, brokers ...int32) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	c.T.Cleanup(func() { ln.Close() })
-	forward := func(to, from net.Conn) {
-		defer to.Close()
-		_, _ = io.Copy(writerFunc(func(p []byte) (int, error) {
-			if slices.Contains(brokers, c.delayed.Load()) {
-				time.Sleep(20 * time.Millisecond)
-			}
-			for slices.Contains(brokers, c.isolated.Load()) && c.T.Context().Err() == nil {
-				time.Sleep(50 * time.Millisecond)
-			}
-			return to.Write(p)
-		}), from)
-	}
-	go func() {
-		for in, err := ln.Accept(); err == nil; in, err = ln.Accept() {
-			out, err := net.Dial("tcp", address)
-			if err != nil {
-				in.Close()
-				continue
-			}
-			go forward(in, out)
-			go forward(out, in)
+	gate := tcpproxy.Gate(func() bool {
+		if slices.Contains(brokers, c.delayed.Load()) {
+			time.Sleep(20 * time.Millisecond)
 		}
-	}()
-	return ln.Addr().String()
+		for slices.Contains(brokers, c.isolated.Load()) && c.T.Context().Err() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+		return true
+	})
+	return tcpproxy.Start(c.T, tcpproxy.Options{Dial: tcpproxy.To(address), Requests: gate, Responses: gate}).Addr()
 }
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // schemasLeader waits until _schemas has three in-sync replicas, and returns the index of its leader.
 func (c *registryCluster) schemasLeader() (index int) {
