@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -46,6 +47,29 @@ type failures struct {
 }
 
 func (f *failures) Error(args ...any) { f.text += fmt.Sprint(args...) }
+
+// failed is a test that has failed, and records its log.
+type failed struct{ failures }
+
+func (f *failed) Failed() bool                    { return true }
+func (f *failed) Logf(format string, args ...any) { f.text += fmt.Sprintf(format, args...) }
+
+func TestFailureNamesTheLogFile(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	t.Setenv("CI", "")
+	var log Log
+	fmt.Fprint(&log, "a line")
+	log.SaveIfFailed(t, "broker 1")
+	if files, _ := os.ReadDir(dir); len(files) > 0 {
+		t.Errorf("a passing test left %v", files)
+	}
+	f := &failed{failures{TB: t}}
+	log.SaveIfFailed(f, "broker 1")
+	if saved, err := os.ReadFile(strings.TrimPrefix(f.text, "the log of broker 1 is in ")); string(saved) != "a line" {
+		t.Errorf("logged %q; the file has %q, %v", f.text, saved, err)
+	}
+}
 
 func TestLoggedBugFailsTheTest(t *testing.T) {
 	for line, bug := range map[string]bool{

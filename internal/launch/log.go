@@ -1,7 +1,9 @@
 package launch
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -39,6 +41,28 @@ func (l *Log) Tail(n int) string {
 	}
 	text = text[len(text)-n:]
 	return text[strings.IndexByte(text, '\n')+1:]
+}
+
+// SaveIfFailed writes the log to a file that outlives the test, if the test has failed, and logs the file's path.
+func (l *Log) SaveIfFailed(t testing.TB, of string) {
+	t.Helper()
+	if !t.Failed() {
+		return
+	}
+	test, _, _ := strings.Cut(t.Name(), "/")
+	f, err := os.CreateTemp("", test+"-*.log")
+	if err == nil {
+		_, err = f.WriteString(l.String())
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		t.Logf("the log of %s cannot be saved (%v); it ends with:\n%s", of, err, l.Tail(tailBytes))
+		return
+	}
+	t.Logf("the log of %s is in %s", of, f.Name())
+	if os.Getenv("CI") != "" { // Its files are gone when somebody reads the failure.
+		t.Logf("it ends with:\n%s", l.Tail(tailBytes))
+	}
 }
 
 // FindBug returns an error that quotes the log if a broker's log reports an internal error.

@@ -60,7 +60,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 }
 
 // Run is Start for a test. When the test ends, it kills the process and checks its log for internal errors. A failed
-// test shows the end of the log, unless the test has killed the process.
+// test names a file with the log, unless the test has killed the process.
 func Run(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
 	p, err := Start(cmd)
@@ -71,8 +71,8 @@ func Run(t testing.TB, cmd *exec.Cmd) *Process {
 		killed := p.killed.Load()
 		p.Kill()
 		CheckLog(t, p.Log.String())
-		if t.Failed() && !killed {
-			t.Logf("end of the output of %s, process %d:\n%s", cmd.Path, p.Pid(), p.Log.Tail(tailBytes))
+		if !killed {
+			p.Log.SaveIfFailed(t, fmt.Sprintf("%s, process %d,", cmd.Path, p.Pid()))
 		}
 	})
 	return p

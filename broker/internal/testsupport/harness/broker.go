@@ -75,6 +75,7 @@ func TryStart(ctx context.Context, t *testing.T, o broker.Options, dir string, s
 	}
 	b := &Broker{T: t, Dir: dir, Logs: &launch.Log{}}
 	o.Config, o.Logger = c, slog.New(slog.NewTextHandler(b.Logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	t.Cleanup(func() { b.Logs.SaveIfFailed(t, fmt.Sprint("broker ", c.Int("node.id"))) })
 	if b.Broker, err = broker.New(ctx, o); err != nil {
 		return nil, err
 	}
@@ -96,11 +97,6 @@ func (b *Broker) Stop() {
 func (b *Broker) WantLog(words ...string) {
 	b.T.Helper()
 	found := false
-	defer func() {
-		if !found {
-			b.T.Logf("the log:\n%s", b.Logs)
-		}
-	}()
 	testenv.Eventually(b.T, fmt.Sprintf("a line of the log has %q", words), func() bool {
 		for line := range strings.Lines(b.Logs.String()) {
 			found = found || !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) })
