@@ -28,7 +28,7 @@ import (
 )
 
 // releases are the commits from which a rolling upgrade must work. The first has no schema registry.
-var releases = []string{"dc86f5ea", "b95aee68", "6892f369", "e08eeefc"}
+var releases = []string{"dc86f5ea", "b95aee68", "6892f369", "e08eeefc", "fc645f23"}
 
 func lastRelease() string { return releases[len(releases)-1] }
 

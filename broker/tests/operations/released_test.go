@@ -10,11 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The data directory of the last release opens whole after a kill, also if it needs a repair without a copy of its checkpoint.
+// The data directories of the last releases open whole after a kill, also after a repair. e08eeefc kept no copy of its
+// checkpoint.
 func TestDirectoryOfTheLastRelease(t *testing.T) {
 	t.Parallel()
+	for _, release := range []string{"e08eeefc", "fc645f23"} {
+		t.Run(release, func(t *testing.T) { opensWhole(t, release) })
+	}
+}
+
+func opensWhole(t *testing.T, release string) {
 	for _, repaired := range []bool{false, true} {
-		dir := harness.ReleasedDir(t, "e08eeefc")
+		dir := harness.ReleasedDir(t, release)
 		if fs := harness.DiskOf(dir); repaired {
 			harness.Must(t, errors.Join(fs.Remove(filepath.Join(dir, "checkpoint")), engine.RebuildCheckpoint(fs, dir)))
 		}
