@@ -15,6 +15,7 @@ import (
 // The simulator takes what replicas report in an election from its model. This test takes each fact from a real broker.
 // The partition's only eligible replica is down, so nothing repairs the other or admits it to the ISR.
 func TestElectionFacts(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	for name, x := range map[string]struct {
 		happens func(c *harness.OrdersCluster) // to broker 1, which is stopped before and afterwards

@@ -12,11 +12,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // What is released for macOS passes the type checker there. That takes seconds, where a cross-compilation with an empty
 // build cache takes minutes; `make test-portable` does that.
 func TestTypesForMacOS(t *testing.T) {
+	testenv.Slow(t)
 	const broken = "./testdata/linuxonly"
 	errs := typeErrors(t, "../broker/cmd/streambus", "../broker/brokertest", "../loadscript/cmd/loadscript", broken)
 	detected := false

@@ -3,11 +3,13 @@ package wire
 import (
 	"bytes"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Splicing the records in at the cuts gives the frame that copying them gives.
 func TestShareFetchSplice(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	const prefix = "an earlier response"
 	for round := range 200 {
 		version := int16(1 + round%2)

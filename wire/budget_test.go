@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The largest messages of real clusters decode within the budget, even with short names and high counts.
 func TestBudgetFitsRealTraffic(t *testing.T) {
+	testenv.Slow(t)
 	for _, m := range []Message{
 		bigMetadataRequest(20000), bigMetadataResponse(5000, 10),
 		bigOffsetCommit(2000), bigOffsetFetchResponse(2000),

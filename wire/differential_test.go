@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -12,7 +13,7 @@ const differentialRounds = 40
 
 // A message encoded by kmsg decodes to the same values and re-encodes to the same bytes.
 func TestDifferentialFromKmsg(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range differentialRounds {
 			in := s.kmsg(k, version)
@@ -29,7 +30,7 @@ func TestDifferentialFromKmsg(t *testing.T) {
 
 // kmsg decodes our encoding to the same values and re-encodes it to the same bytes.
 func TestDifferentialFromOurs(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range differentialRounds {
 			in := randomOurs(rng, s, k, version)
@@ -48,7 +49,7 @@ func TestDifferentialFromOurs(t *testing.T) {
 
 // Unknown tags do not affect decoding.
 func TestDifferentialUnknownTags(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range differentialRounds / 4 {
 			in := s.kmsg(k, version)

@@ -3,10 +3,12 @@ package wire
 import (
 	"testing"
 	"unsafe"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMeasureAgreesWithAppend(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range 10 {
 			m := randomOurs(rng, s, k, version)

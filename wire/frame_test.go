@@ -6,6 +6,8 @@ import (
 	"io"
 	"testing"
 	"testing/iotest"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestReadFrame(t *testing.T) {
@@ -95,7 +97,7 @@ func TestReadFrameGet(t *testing.T) {
 
 // ReadFrame and the header decoders parse what the frame appenders write.
 func TestFramesRoundTrip(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		m := randomOurs(rng, s, k, version)
 		body := Append(nil, m, version)

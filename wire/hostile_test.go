@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire/prim"
 )
 
@@ -96,7 +97,7 @@ func smallBody(rng *rand.Rand, s side, k Key, version int16) []byte {
 
 // A body truncated at any byte is malformed and cheap to reject.
 func TestTruncated(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		body := smallBody(rng, s, k, version)
 		bodies := [][]byte{append(slices.Clone(body), 0)}
@@ -123,7 +124,8 @@ var falseCounts = []string{
 
 // A false count at any offset, followed by nothing or by many plausible bytes, stays within the memory and step limits.
 func TestFalseCounts(t *testing.T) {
-	rng := newRand(t)
+	testenv.Slow(t)
+	rng := testenv.Rand(t)
 	paddings := make([][]byte, 3)
 	for i := range paddings {
 		paddings[i] = make([]byte, 24<<10)
@@ -152,7 +154,7 @@ func TestFalseCounts(t *testing.T) {
 // Arrays of minimal elements have the largest ratio of decoded to encoded size. They stay within the limits, whether
 // accepted or not.
 func TestDensestArrays(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	forEach(func(s side, k Key, version int16) {
 		for head := range 8 {
 			head = 3*head + rng.IntN(3)
@@ -172,6 +174,7 @@ func TestDensestArrays(t *testing.T) {
 
 // Well-formed messages with very many empty elements at each nesting level either decode or exhaust the budget.
 func TestDensestMessages(t *testing.T) {
+	testenv.Slow(t)
 	const many = 5000
 	refused := 0
 	forEach(func(s side, k Key, version int16) {
@@ -219,7 +222,7 @@ func widen(v reflect.Value, widths []int) {
 // empty element must have exactly that size. For the hand-written codecs, TestTruncated and the differential tests
 // catch a minimum that is too large.
 func TestMinSizes(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	least := map[string]int{} // smallest element seen, by message and claim
 	forEach(func(s side, k Key, version int16) {
 		v := visitor{version: version, flexible: k.flexible(version)}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // splice returns the bytes that the socket would send: buf with each partition's records inserted at its cut.
@@ -23,7 +25,7 @@ func splice(buf []byte, cuts []Cut, records func(topic, partition int) []byte) [
 
 // A frame with spliced records is identical to one with the same records in memory.
 func TestFetchFrameCuts(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for version := int16(4); version <= 18; version++ {
 		for range 200 {
 			whole := randomOurs(rng, sides[1], KeyFetch, version).(*FetchResponse)
@@ -224,7 +226,7 @@ func TestHeldMemory(t *testing.T) {
 
 // Decoding into a reused struct gives the same result as decoding into a new one (W3).
 func TestReusedHotStructs(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for _, c := range []struct {
 		s side
 		k Key

@@ -2,34 +2,17 @@ package wire
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"reflect"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 // kmsg is the oracle: an independent codec generated from Kafka's schemas. This file builds random messages with both
 // codecs and compares them.
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: see testenv.Seed")
-
-// newRand returns a random source, and logs how to replay the test if it fails.
-func newRand(t testing.TB) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("seed %d; to repeat: go test ./wire -run '^%s$' -seed=%d", seed, strings.Split(t.Name(), "/")[0], seed)
-		}
-	})
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // side is one direction of an API: requests or responses.
 type side struct {

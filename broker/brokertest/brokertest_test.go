@@ -59,6 +59,7 @@ func wantRecords(t *testing.T, c *brokertest.Cluster, want ...string) {
 }
 
 func TestKillLeader(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("orders", 1))
 	cl := client(t, c.Addrs())

@@ -169,7 +169,7 @@ func (w *world) finish(focus []*feature) {
 
 // defaultSeeds is the number of seeds of TestSeeds unless a flag asks for new ones. They are fixed, except in a nightly run,
 // so that a change does not fail on an unrelated bug.
-var defaultSeeds = testenv.Size(48, 20_000)
+var defaultSeeds = testenv.Sample(48, 20_000)
 
 // TestSeeds combines all features. The other tests concentrate on some, and so reach their rare schedules sooner.
 func TestSeeds(t *testing.T) { seeds(t, 1) }
@@ -211,7 +211,7 @@ func seeds(t *testing.T, divisor int, focus ...*feature) {
 	began, n, steps, acked, ended, commits, lossy := time.Now(), 0, 0, 0, 0, 0, 0
 	covered := map[schedule]int{}
 	unreached := func() []schedule {
-		if len(focus) != 1 {
+		if len(focus) != 1 || testenv.Short() { // A rare schedule can take hundreds of seeds.
 			return nil
 		}
 		return slices.DeleteFunc(slices.Clone(focus[0].schedules), func(s schedule) bool { return covered[s] > 0 })

@@ -2,23 +2,14 @@ package disk
 
 import (
 	"bytes"
-	"flag"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var crashSeed = flag.Uint64("crash.seed", 0, "seed of the random crashes; 0 uses the test tier's seed")
-
-func newRand(t *testing.T) *rand.Rand {
-	seed := testenv.Seed(*crashSeed)
-	t.Logf("repeat with: go test ./engine/disk -run '^%s$' -crash.seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
-
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	old, gone := 0, 0
 	for range 300 {
 		m := NewMem()
@@ -66,7 +57,7 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 }
 
 func TestCrashOfNamesKeepsTheirOrder(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	seen := map[int]bool{}
 	for range 200 {
 		m := NewMem()
@@ -88,7 +79,7 @@ func TestCrashOfNamesKeepsTheirOrder(t *testing.T) {
 }
 
 func TestSyncedRenameReplaces(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	m := NewMem()
 	write := func(name, text string) {
 		f := must[File](t)(m.Create(name))

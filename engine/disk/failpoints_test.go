@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // batchingFS is a BatchReader and BatchSyncer that records its calls.
@@ -255,7 +257,7 @@ func everywhereOver(t *testing.T, p *Failpoints, f func(t *testing.T, d FS, dir 
 // TestFailpointsFullUsesNoSpace runs random operations. On a full disk none may use space, and all that need none must
 // succeed.
 func TestFailpointsFullUsesNoSpace(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	inner := NewMem()
 	inner.Capacity = 1 << 30
 	var p Failpoints

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestReplaceFileIsOldOrNew cuts the power after every operation, including the directory sync.
 func TestReplaceFileIsOldOrNew(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	old, content := strings.Repeat("old", 500), strings.Repeat("new!", 700)
 	for n := range 8 {
 		for range 20 {

@@ -66,7 +66,7 @@ func TestEveryFlipIsFound(t *testing.T) {
 	flips := 0
 	for name, b := range all {
 		may := covered(t, mem, name, len(b))
-		rounds := testenv.Size(10, 60)
+		rounds := testenv.Sample(10, 60)
 		for range rounds {
 			i := rng.IntN(len(b))
 			if strings.HasSuffix(name, ".commit") && rng.IntN(2) == 0 {

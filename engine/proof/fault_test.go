@@ -171,6 +171,7 @@ const faultBatches = 40
 // operation, every errno, once and permanently, at every position. It then clears the fault and checks the ledger, with
 // and without a power cut.
 func TestEveryOperationFails(t *testing.T) {
+	testenv.Slow(t)
 	seed, repeat := seeded(t)
 	for h := range *faultsFlag {
 		seed := seed + uint64(h)

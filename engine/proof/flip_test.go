@@ -372,6 +372,7 @@ func (im *image) corruptions(flips int, rng *rand.Rand) (out []corruption) {
 // TestCorruption opens copies of a data directory with one corruption each: a flipped bit, or a file that is truncated,
 // zeroed, swapped, deleted or stale. Any data that the engine serves must be what was written.
 func TestCorruption(t *testing.T) {
+	testenv.Slow(t)
 	seed, repeat := seeded(t)
 	flips := *flipsFlag / 2
 	if *flipsFlag < 0 {

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -40,6 +41,7 @@ func TestPassedChecksNeedAll(t *testing.T) {
 
 // The file names the broker and its CA. The broker closes a connection at its second request, like Kafka's SASL listeners.
 func TestCommandConfig(t *testing.T) {
+	testenv.RealTime(t)
 	const files = "../../internal/client/testdata/"
 	pair, err := tls.LoadX509KeyPair(files+"server.pem", files+"server.key")
 	if err != nil {
@@ -102,6 +104,7 @@ func TestChecklist(t *testing.T) {
 
 // The probe of a TLS listener succeeds only with TLS and a trusted certificate.
 func TestTLS(t *testing.T) {
+	testenv.RealTime(t)
 	web := httptest.NewTLSServer(nil) // only for its certificate, which is valid for 127.0.0.1
 	defer web.Close()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: web.TLS.Certificates}))
@@ -142,6 +145,7 @@ func TestTLS(t *testing.T) {
 }
 
 func TestFatal(t *testing.T) {
+	testenv.RealTime(t)
 	code, out, _ := preflight("--window", "10ms", "--dir", t.TempDir(), "--need-space", "1000000TiB")
 	if code != exitFailure || !strings.Contains(out, "free some") {
 		t.Errorf("exit code %d\n%s", code, out)

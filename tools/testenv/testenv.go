@@ -1,16 +1,17 @@
 // Package testenv tells a test which tier it runs in, and provides what the tiers share: seeds, sizes, built programs
 // and polling.
 //
-//	make test           in-process tests with fixed seeds and small sizes; they need nothing but Go
+//	make test           in-process tests that pass at any machine speed, with -short; they need nothing but Go
+//	make test FULL=1    all in-process tests, with fixed seeds and the sizes that CI uses
 //	make test-e2e       tests in files tagged e2e: real processes, disks, a browser, the guides
-//	make test-nightly   both tiers with TEST_NIGHTLY=1: fresh seeds and large sizes
+//	make test-nightly   all of them with TEST_NIGHTLY=1: fresh seeds and large sizes
 //
 // Only tests import this package.
 package testenv
 
 import (
-	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -20,6 +21,28 @@ import (
 // Nightly reports whether this is a long run with fresh seeds.
 func Nightly() bool { return os.Getenv("TEST_NIGHTLY") != "" }
 
+// Short reports whether this is a plain `make test`. The race run also passes -short, but is a tier of CI. Unlike
+// testing.Short, it works before the flags are parsed, so it can set their defaults.
+func Short() bool {
+	return !Race && !Nightly() && (slices.Contains(os.Args, "-test.short=true") || slices.Contains(os.Args, "-test.short"))
+}
+
+// RealTime leaves a test to `make test FULL=1`, because it waits for real timers, or a starved machine can fail it.
+func RealTime(t testing.TB) {
+	t.Helper()
+	if Short() {
+		t.Skip("needs real time; FULL=1 runs it")
+	}
+}
+
+// Slow leaves an expensive test to `make test FULL=1`. Cheaper tests must cover its subsystem.
+func Slow(t testing.TB) {
+	t.Helper()
+	if Short() {
+		t.Skip("slow; FULL=1 runs it")
+	}
+}
+
 // Size returns quick in the per-commit tiers and nightly in a long run.
 func Size[T any](quick, nightly T) T {
 	if Nightly() {
@@ -28,19 +51,26 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
-// Rounds is Size for the number of rounds of a random test. The race detector makes each several times slower, so it
-// gets a quarter.
-func Rounds(quick, nightly int) int {
-	if Race {
-		return Size(quick, nightly) / 4
+// Sample is Size for the number of rounds of a random test. A short run gets a quarter.
+func Sample(quick, nightly int) int {
+	if Short() {
+		return max(quick/4, 1)
 	}
 	return Size(quick, nightly)
 }
 
-// Stride is the step of a test that repeats itself for each operation of a history. The per-commit race run takes a sample,
-// since `make test` covers every operation.
+// Rounds is Sample with a quarter also for the race detector, which makes each round several times slower.
+func Rounds(quick, nightly int) int {
+	if Race {
+		return Size(quick, nightly) / 4
+	}
+	return Sample(quick, nightly)
+}
+
+// Stride is the step of a test that repeats itself for each operation of a history. A short run and the per-commit race
+// run take a sample, since `make test FULL=1` covers every operation.
 func Stride() int64 {
-	if Race && !Nightly() {
+	if Short() || Race && !Nightly() {
 		return 5
 	}
 	return 1
@@ -52,21 +82,6 @@ func SkipSlowRace(t testing.TB) {
 	if Race && !Nightly() {
 		t.Skip("too slow under the race detector; the nightly race run has it")
 	}
-}
-
-// fixedSeed is the seed of every random test in the per-commit tiers.
-const fixedSeed = 1
-
-// Seed returns the seed of a random test: the value of its flag if that is not 0, otherwise a fixed seed, or a fresh
-// one in a nightly run. The test must log the seed, so that a failure can be replayed.
-func Seed(flag uint64) uint64 {
-	switch {
-	case flag != 0:
-		return flag
-	case Nightly():
-		return rand.Uint64()>>1 | 1
-	}
-	return fixedSeed
 }
 
 // hangTimeout only turns a hang into a failure. No test may depend on its value.

@@ -7,11 +7,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // TestSwappedAddresses restarts a cluster with two brokers on each other's address, so the metadata names the wrong ones.
 func TestSwappedAddresses(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	for _, n := range nodes {

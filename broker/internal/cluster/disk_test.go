@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // leadsNothing is a Partitions.
@@ -27,6 +28,7 @@ func (l leadsNothing) Depose() {
 // TestDiskHangsInAWrite stalls the controller's disk during a metadata write. It can neither transfer leadership nor
 // receive messages, and the election timeout is a minute.
 func TestDiskHangsInAWrite(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	var hung atomic.Int32

@@ -18,6 +18,7 @@ import (
 // TestVotersSurviveARack starts the first three brokers in two racks. A vote must move to the third rack, and away from a
 // voter that stays down.
 func TestVotersSurviveARack(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 4)
 	for i, n := range nodes {
@@ -82,6 +83,7 @@ func TestFlappingBrokerStaysFenced(t *testing.T) {
 // TestCutLinkMovesLeadership makes one follower of the controller unable to dial the other. A broker that keeps losing
 // its leadership in that way is reported as flapping.
 func TestCutLinkMovesLeadership(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	blackHole, err := net.Listen("tcp", "127.0.0.1:0")

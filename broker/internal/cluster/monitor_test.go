@@ -14,6 +14,7 @@ import (
 // TestLearnerMissesTheController hangs the only voter of two brokers. Raft does not tell the learner, which must notice
 // by itself.
 func TestLearnerMissesTheController(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 2)
 	for _, n := range nodes {

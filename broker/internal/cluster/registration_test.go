@@ -18,6 +18,7 @@ import (
 // dead disk, the broker comes back; if it is a live broker, the old one stops. It must find that out itself, because it
 // is no longer a member.
 func TestReplaced(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	nodes := newNodes(t, 4)
 	for _, n := range nodes {

@@ -20,7 +20,7 @@ import (
 // record.
 func TestThreeBrokers(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, "leader.imbalance.check.interval.seconds=1")
+	c := harness.StartClusterAtAnySpeed(t, "leader.imbalance.check.interval.seconds=1")
 	ctx := harness.Within(t, 2*harness.Timeout)
 	cl := c.Client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)

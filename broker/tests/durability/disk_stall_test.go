@@ -103,6 +103,7 @@ var stalledMetric = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds (
 
 // A standalone broker cannot fail over, so its log, /readyz and a metric explain why clients wait.
 func TestDiskStallOnStandaloneBroker(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	disk, own := harness.NewFailpoints(t, harness.NoFault)
 	b := harness.StartWith(t, broker.Options{Failpoints: own}, harness.MemDir(t), harness.AnyHTTP)

@@ -16,6 +16,7 @@ import (
 // The controller refuses a dead-letter topic that can never work, whichever broker coordinates the group, and the
 // coordinator reports one that may.
 func TestShareDeadLetterSetting(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 1))
 	cl := harness.QuickClient(t.Context(), t, c.Addrs())

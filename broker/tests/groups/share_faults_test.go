@@ -199,6 +199,7 @@ func groupCoordinatedApart(t testing.TB, c *brokertest.Cluster, adm *kadm.Client
 // A queue loses no job, and repeats no confirmed one, while its leader and its coordinator are killed and all brokers
 // lose power.
 func TestShareFailover(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators)
 	cl := harness.QuickClient(t.Context(), t, c.Addrs())
@@ -231,6 +232,7 @@ func TestShareFailover(t *testing.T) {
 
 // Dead letters that were pending when their leader failed are written although no consumer returns.
 func TestShareDeadLettersResume(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators)
 	cl := harness.QuickClient(t.Context(), t, c.Addrs())

@@ -52,6 +52,7 @@ func startMirroredSites(t *testing.T, topics ...string) (a, b *site) {
 }
 
 func TestStandbyFollowsTopicChanges(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	topics := []string{"deleted", "recreated", "grown"}
 	for name, selected := range map[string][]string{"all topics": nil, "named topics": topics} {
@@ -125,6 +126,7 @@ func (s *site) backdate(topic string, reported time.Duration) {
 }
 
 func TestDeletedCopiesExpire(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	topics := []string{"deleted", "recreated", "in-use", "retained", "retained-too"}
 	a, b := startMirroredSites(t, topics...)
@@ -187,6 +189,7 @@ func TestFailoverAfterADeletion(t *testing.T) {
 }
 
 func TestDeletedCopyStaysUntilTheCutover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "deleted", "t")
 	a.delete("deleted")
@@ -204,6 +207,7 @@ func TestDeletedCopyStaysUntilTheCutover(t *testing.T) {
 }
 
 func TestRehearsalKeepsRecords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rehearsal := admin.MirrorOptions{Rehearse: true}
 	a, b := startMirroredSites(t, "recreated", "trimmed")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A DENY that makes the mirror read-only on the source must not lock it out of the target.
@@ -40,6 +41,7 @@ func TestOwnGrantIsNotRevoked(t *testing.T) {
 
 // An operator stops a topic's only producer with a DENY, which follows.
 func TestDenialOfTheProducer(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
@@ -72,6 +74,7 @@ func TestDenialAfterTheLastComparison(t *testing.T) {
 
 // A DENY for every user would keep even a forced cutover from writing the last records, or the mirror's state.
 func TestDenialOfEveryone(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, topic := range []string{"*", "app-1"} {
 		t.Run(topic, func(t *testing.T) {

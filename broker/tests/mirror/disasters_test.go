@@ -169,6 +169,7 @@ func TestSourceIsNotThePrimary(t *testing.T) {
 // Topics are created, re-created and deleted around a failover. The cutover names what the mirror had seen, and the reversal
 // saves the records of each.
 func TestReverseAccountsForEveryTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b, dir := startSite(t), startSite(t), t.TempDir()
 	a.create(nil, "deleted-there", "recreated-here", "recreated-there", "same", "_own")
@@ -220,6 +221,7 @@ func TestReverseAccountsForEveryTopic(t *testing.T) {
 
 // A mirror topic gets the source's replication factor. A topic that a reversal replaces keeps its own, and its settings.
 func TestRoundTripKeepsTheTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cluster := func() *site {
 		return newSite(t, harness.StartCluster(t, "default.replication.factor=1", "min.insync.replicas=1").Brokers[0].Endpoint)
@@ -257,6 +259,7 @@ func TestRoundTripKeepsTheTopic(t *testing.T) {
 
 // Each lasting difference is in the mirror's status until it is removed, and a forced cutover names it.
 func TestLastingDifferences(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	allow := func(principal, operation, resource, name string) admin.ACL {
 		return admin.ACL{Principal: principal, Host: "*", Permission: "ALLOW", Operation: operation, Resource: resource, Name: name, Pattern: "LITERAL"}

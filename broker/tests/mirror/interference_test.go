@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -47,6 +48,7 @@ func TestOvertakenSwitchKeepsTheFence(t *testing.T) {
 }
 
 func TestSwitchOpensNothingAfterAnotherLiftedTheFence(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "t")
 	_, err := b.SwitchMirror(b.ctx, a.Client, beforeOpening(func() {
@@ -159,6 +161,7 @@ func TestForcedCutoverBesideARollback(t *testing.T) {
 
 // The opening of an earlier switch does not keep a later one from lifting its fence.
 func TestRollbackAfterARoundTrip(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "t")
 	for range 2 {

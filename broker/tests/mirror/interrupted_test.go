@@ -56,6 +56,7 @@ func interrupt(t *testing.T, stride int64, command func(context.Context) error, 
 
 // Wherever a reversal stops, the unmirrored record is in the topic or in the file, and the next run completes it.
 func TestStandbyReverseInterrupted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b, dir := startSite(t), startSite(t), t.TempDir()
 	a.create(nil, "kept", "t")
@@ -184,6 +185,7 @@ func startStaleCopy(t *testing.T, targetSettings ...string) (source, target *sit
 
 // Wherever a rebuild stops, the target has a complete copy, old or new, and verification passes only with the new one.
 func TestMirrorRebuildInterrupted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source, target := startStaleCopy(t)
 	copies := func() (complete, siblings int) {

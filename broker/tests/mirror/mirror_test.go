@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/testsupport/mirrortest"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,6 +80,7 @@ func TestMirrorCompactedTail(t *testing.T) {
 
 // The number of round trips to the source does not grow with the number of topics.
 func TestMirrorBatchesRequests(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	names := make([]string, 150)
 	for i := range names {

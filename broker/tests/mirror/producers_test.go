@@ -48,6 +48,7 @@ func (s *site) newProducerID() batch.ProducerID {
 
 // A producer keeps its ID and its sequence while it moves to the standby and back, beside a producer of the standby.
 func TestRunningProducerChangesClusters(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	a, b := startSite(t), startSite(t)
 	a.create(nil, "t")
@@ -120,6 +121,7 @@ func (c olderRelease) Write(request []byte) (int, error) {
 // A target's broker that could confuse producer IDs makes the mirror unready, stops a cutover, and fails a forced one, which
 // still opens the topics.
 func TestTargetOfAnOlderRelease(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const row = "broker producer-ids/"
 	for name, finish := range map[string]func(a, b *site) ([]admin.Result, error){

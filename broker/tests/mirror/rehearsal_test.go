@@ -32,6 +32,7 @@ func startSecuredSite(t *testing.T, acls []admin.ACL) (*site, *admin.Client) {
 // Each permission is revoked in turn from a mirror that has caught up. The applications then go on between the rehearsal and
 // the command itself, which must agree, and must open all topics or none.
 func TestRehearsalAgreesWithoutEachPermission(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source, target, err := admin.MirrorACLs(standbyOptions, "User:mirror")
 	if err != nil {

@@ -365,6 +365,7 @@ func TestStandbyReverseAfterTruncation(t *testing.T) {
 // The mirror of the first direction never stops (Strimzi 10942). Both clusters assign the same producer IDs (Redpanda
 // 31659). No record, offset, ACL or quota loops or is dropped, and those that were revoked meanwhile stay revoked.
 func TestStandbyBesideTheOldMirror(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	secured := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
 	a, b := startSite(t, secured...), startSite(t, secured...)
@@ -412,6 +413,7 @@ func TestStandbyBesideTheOldMirror(t *testing.T) {
 // In a chain, the producer IDs of two origins meet in one partition, the later one with the lower epoch (from the discussion
 // of KIP-1279).
 func TestStandbyOfAMigratedCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	origin, a, b := startSite(t), startSite(t), startSite(t)
 	origin.create(nil, "t")

@@ -10,12 +10,14 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // A producer runs through each of three switches, beside a mirror. The registry moves without a gap.
 func TestSwitchUnderLoad(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	primary, standby := harness.Start(t, harness.MemDir(t), harness.AnyWeb), harness.Start(t, harness.MemDir(t), harness.AnyWeb)
 	a, b := newSite(t, primary.Endpoint), newSite(t, standby.Endpoint)
@@ -50,6 +52,7 @@ func TestSwitchUnderLoad(t *testing.T) {
 }
 
 func TestSwitchWaitsForClients(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "t")
 	member := a.client(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
@@ -97,6 +100,7 @@ func TestInterruptedSwitchLiftsTheFence(t *testing.T) {
 
 // A switch loses a cluster after one of its writes. At most one cluster accepts producers, and the same command finishes it.
 func TestSwitchResumes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ source, target string }{
 		"the handover is recorded": {source: `"handover","cluster"`},

@@ -46,6 +46,7 @@ func (s *site) hide(resource, pattern string) admin.ACL {
 
 // A filtered listing is a lasting difference, unless the mirror needs nothing that the broker omits.
 func TestFilteredListings(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		cause  func(a, b *site)
@@ -251,6 +252,7 @@ func TestOffsetsCatchUpWithoutWaivedGroup(t *testing.T) {
 
 // A failover would have no schemas. A planned cutover leaves the registry to a later one anyway.
 func TestUnreadableRegistry(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, operation := range []string{"DESCRIBE", "DESCRIBE_CONFIGS", "READ"} {
 		t.Run(operation, func(t *testing.T) {
@@ -270,6 +272,7 @@ func TestUnreadableRegistry(t *testing.T) {
 
 // A forced cutover that leaves the source's schemas out fails, whether or not the source answers.
 func TestRegistryLeftOut(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	compact := map[string]string{"cleanup.policy": "compact"}
 	for want, own := range map[string]bool{"a schema registry of its own": true, "stays a mirror topic": false} {

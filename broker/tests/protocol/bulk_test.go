@@ -151,6 +151,7 @@ func runBulk(tb testing.TB, mode string, n int) (costs []bulkCost) {
 // The bytes allocated per topic or ACL hardly depend on how many there are. One copy of all of them
 // per change would break the limit. The test is not parallel, because it counts the allocations of the whole process.
 func TestBulkChangesScale(t *testing.T) {
+	testenv.Slow(t)
 	if testenv.Race {
 		t.Skip("the race detector makes allocations of its own")
 	}

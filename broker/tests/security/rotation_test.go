@@ -186,6 +186,7 @@ func TestWaitingBrokerReloadsCertificate(t *testing.T) {
 }
 
 func TestExpiredCertificateShowsInHealth(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	dir := t.TempDir()
 	renew := func(at time.Time) time.Time {

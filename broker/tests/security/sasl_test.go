@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -161,6 +162,7 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 
 // A session with a lifetime ends unless the client reauthenticates, with either handshake version (KAFKA-9241).
 func TestSessionLifetime(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	const life = 4 * time.Second // a request can be slow on a busy machine
 	b := harness.StartSASL(t, harness.MemDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))

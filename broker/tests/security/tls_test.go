@@ -85,6 +85,7 @@ func TestTLS(t *testing.T) {
 
 // The broker picks up a new certificate without a signal.
 func TestCertificateFilesAreReloaded(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	dir, trusting := harness.NewCerts(t)
 	b := harness.Start(t, harness.MemDir(t), harness.OverTLS(dir)...)

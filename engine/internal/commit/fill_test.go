@@ -316,7 +316,7 @@ func TestRestartFindsUnwrittenSpace(t *testing.T) {
 // TestPowerCutWhileFilesAreFilled cuts the power before random disk operations while files are created, filled, taken
 // half filled and left early. Replay must return every flushed entry, and only entries that were enqueued.
 func TestPowerCutWhileFilesAreFilled(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	cuts, rounds := 0, testenv.Size(5, 20)
 	for range rounds {
 		synctest.Test(t, func(t *testing.T) {

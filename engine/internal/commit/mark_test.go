@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -16,14 +15,6 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
-
-func newRand(t testing.TB) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./engine/internal/commit -run '^%s$' -seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // stepWriter writes frames and marks as the committer would, one step at a time, so that a test can cut the power
 // between steps.
@@ -137,7 +128,7 @@ func (s *stepWriter) check(rng *rand.Rand, keep float64) *disk.Mem {
 // TestMarksLoseNothing cuts the power at every step, tearing marks, the frames that overwrite them, or both. Replay
 // must succeed and return all flushed entries.
 func TestMarksLoseNothing(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	states, rounds := 0, testenv.Size(6, 15)
 	for range rounds {
 		s := newStepWriter(t, rng.IntN(2) == 0)

@@ -241,6 +241,7 @@ func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
 
 // No log waits for a turn five seconds after the disk can write the load twice again.
 func TestLatencyReturnsAfterCongestion(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	disks := map[string]simVolume{
 		"fast":         {Limits: diskmodel.Limits{Throughput: 2e9, IOPS: 100_000}, latency: 300 * time.Microsecond},
@@ -312,6 +313,7 @@ func TestOnlyBusyLogsTakeTurnsOnAFastDisk(t *testing.T) {
 
 // A plan must not cost throughput, whether the queue is full or the producers wait for their acknowledgements.
 func TestAPlanKeepsTheThroughput(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	seeks := diskmodel.Limits{Throughput: 150e6, IOPS: 150}
 	for _, c := range []struct {

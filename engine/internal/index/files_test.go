@@ -13,11 +13,12 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestOpenRejectsCorruption(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	var d *disk.Mem
 	var size int64
 	var next batch.Offset
@@ -131,7 +132,7 @@ func TestAnEmptyIndex(t *testing.T) {
 func TestAFaultIsAnError(t *testing.T) {
 	checkLeaks(t)
 	dir := t.TempDir()
-	all, size := log(newRand(t), 1000)
+	all, size := log(testenv.Rand(t), 1000)
 	_, x, _ := both(t, disk.OS{}, dir, all, size, 1)
 	for _, suffix := range []string{OffsetSuffix, TimeSuffix} {
 		f, err := disk.OS{}.Open(fileName(dir, base, suffix))
@@ -158,7 +159,7 @@ func TestAFaultIsAnError(t *testing.T) {
 func TestMappingLimit(t *testing.T) {
 	checkLeaks(t)
 	d := disk.NewMem()
-	all, size := log(newRand(t), 100)
+	all, size := log(testenv.Rand(t), 100)
 	_, _, sums := both(t, d, "/", all, size, 300)
 	b := Bounds{size, all[len(all)-1].NextOffset(), &sums}
 	fail := func(op disk.Op, err error) disk.FS {
@@ -226,7 +227,7 @@ func FuzzOpen(f *testing.F) {
 // The disk changes a mapped page after Open has verified it (I1, I5).
 func TestLookupsAvoidEntriesThatChanged(t *testing.T) {
 	checkLeaks(t)
-	rng, dir := newRand(t), t.TempDir()
+	rng, dir := testenv.Rand(t), t.TempDir()
 	all, size := log(rng, 300)
 	starts := map[int64]bool{}
 	for i, p := range all {

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -14,14 +13,6 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
-
-func newRand(t testing.TB) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./engine/internal/index -run '^%s$' -seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 const base = batch.Offset(5000)
 
@@ -101,7 +92,7 @@ type unmappable struct{ disk.FS } // an FS that cannot map
 // TestBothFormsFloorAlike checks I1 and I2 against a linear search, on every kind of FS.
 func TestBothFormsFloorAlike(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for name, d := range map[string]disk.FS{"os": disk.OS{}, "mem": disk.NewMem(), "unmapped": unmappable{disk.NewMem()}} {
 		for i, interval := range []int64{1, 500, 0, 1 << 20} {
 			t.Run(fmt.Sprintf("%s/%d", name, interval), func(t *testing.T) {
@@ -209,7 +200,7 @@ func TestHeapIsSmall(t *testing.T) {
 
 // TestLookupsAllocateNothing is I4.
 func TestLookupsAllocateNothing(t *testing.T) {
-	all, size := log(newRand(t), 300)
+	all, size := log(testenv.Rand(t), 300)
 	h, x, _ := both(t, disk.OS{}, t.TempDir(), all, size, 100)
 	for _, x := range []Index{h, x} {
 		if n := testing.AllocsPerRun(100, func() {

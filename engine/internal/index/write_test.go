@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestKafkaReadsTheFiles compares the files with an independent model of Kafka's LogSegment, and thus with what
@@ -18,7 +19,7 @@ import (
 // with its offset.
 func TestKafkaReadsTheFiles(t *testing.T) {
 	const interval = 700
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	var all []placed
 	var size int64
 	var offsets, times [][2]int64 // what is expected
@@ -92,7 +93,7 @@ func TestAnEntryIsDueBeyondTheInterval(t *testing.T) {
 
 // TestWriterLeavesNothingBehind fails each operation of a Writer.
 func TestWriterLeavesNothingBehind(t *testing.T) {
-	all, _ := log(newRand(t), 200)
+	all, _ := log(testenv.Rand(t), 200)
 	broken := errors.New("broken")
 	for n := 0; ; n++ {
 		mem, left := disk.NewMem(), n
@@ -166,7 +167,7 @@ func TestWriterRejectsDecreasingEntries(t *testing.T) {
 
 // TestCrash cuts the power after every write operation. Files under their final names must be complete (I3).
 func TestCrash(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	all, size := log(rng, 200)
 	clean := disk.NewMem()
 	_, _, sums := both(t, clean, "/", all, size, 100)

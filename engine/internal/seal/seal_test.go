@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"hash/crc32"
 	"io/fs"
 	"math/rand/v2"
@@ -19,14 +18,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 	"github.com/streambus/streambus/tools/testenv"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
-
-func newRand(t testing.TB) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./engine/internal/seal -run '^%s$' -seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 const (
 	base    = batch.Offset(7000)
@@ -125,7 +116,7 @@ func verify(t testing.TB, d disk.FS) (all []Corruption) {
 }
 
 func TestBuildDescribesTheSegment(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for _, size := range []int{0, 1, BlockSize, 3*step + 12345} {
 		for _, record := range []int{300, 700 << 10, 2 * step} { // also batches larger than a step
 			log, all := fill(rng, size, record)
@@ -195,7 +186,7 @@ func (c *countingReader) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestBuildReadsOnceInSteps(t *testing.T) {
-	log, _ := fill(newRand(t), 5*step+777, 100<<10)
+	log, _ := fill(testenv.Rand(t), 5*step+777, 100<<10)
 	s := source(log)
 	r := &countingReader{Reader: bytes.NewReader(log)}
 	asked := 0
@@ -228,7 +219,7 @@ func newScan(s Source) (Header, error) {
 
 // TestBuildRejectsInvalidLogs checks L2.
 func TestBuildRejectsInvalidLogs(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	log, all := fill(rng, 200<<10, 2000)
 	last := all[len(all)-1]
 	stamped := func(i int, o batch.Offset) []byte {
@@ -294,7 +285,7 @@ func TestBuildRejectsInvalidLogs(t *testing.T) {
 
 // CheckEnds detects a shorter file, and any flip in the first or last 4 KiB.
 func TestCheckEnds(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for _, size := range []int{0, 300, 4000, 9000, 70_000} {
 		log, _ := fill(rng, size, 500)
 		_, h := sealed(t, log)
@@ -319,7 +310,7 @@ func TestCheckEnds(t *testing.T) {
 
 // ReadTable rejects a seal that was replaced, corrupted or removed after it was opened.
 func TestReadTableRejectsAChangedSeal(t *testing.T) {
-	log, _ := fill(newRand(t), 3*BlockSize, 2000)
+	log, _ := fill(testenv.Rand(t), 3*BlockSize, 2000)
 	d, h := sealed(t, log)
 	name := Name("/", base)
 	b := content(t, d, name)
@@ -354,7 +345,7 @@ func TestReadTableRejectsAChangedSeal(t *testing.T) {
 // TestCrash cuts the power after every operation of Build. A surviving seal must be complete, and must reject indexes
 // that are not its own.
 func TestCrash(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	log, _ := fill(rng, 3*BlockSize, 2000)
 	_, want := sealed(t, log)
 	old, _ := fill(rng, 2*BlockSize, 1500) // an earlier seal of the same segment, of other bytes

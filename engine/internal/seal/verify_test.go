@@ -16,7 +16,7 @@ import (
 
 // TestEveryFlipIsReported flips every bit of a segment of 64 KiB and of its side files (L3).
 func TestEveryFlipIsReported(t *testing.T) {
-	log, all := fill(newRand(t), BlockSize-6500, 2000)
+	log, all := fill(testenv.Rand(t), BlockSize-6500, 2000)
 	d, h := sealed(t, log)
 	flips := 0
 	for _, name := range []string{logName, Name("/", base), "/00000000000000007000.index",
@@ -61,7 +61,7 @@ func TestEveryFlipIsReported(t *testing.T) {
 // TestCorruptionIsLocated flips random bits of a larger segment. Verify must report exactly the changed blocks, and
 // offsets that cover every overlapping batch and little more.
 func TestCorruptionIsLocated(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	rounds := testenv.Size(9, 60)
 	for round := range rounds {
 		log, all := fill(rng, 1<<20+rng.IntN(3<<20), []int{500, 30_000, 300_000}[round%3])
@@ -160,7 +160,7 @@ func checkTouched(t *testing.T, all []placed, h Header, x Corruption, changed ma
 }
 
 func TestVerifyMissingAndResizedFiles(t *testing.T) {
-	log, _ := fill(newRand(t), 3*BlockSize, 2000)
+	log, _ := fill(testenv.Rand(t), 3*BlockSize, 2000)
 	size := int64(len(log))
 	fresh := func() *disk.Mem { d, _ := sealed(t, log); return d }
 	cut := func(d disk.FS, name string, to int64) {
@@ -217,7 +217,7 @@ func TestVerifyMissingAndResizedFiles(t *testing.T) {
 
 // EIO is corruption of the affected block. Other errors abort Verify.
 func TestVerifyReadErrors(t *testing.T) {
-	log, all := fill(newRand(t), 5*BlockSize, 2000)
+	log, all := fill(testenv.Rand(t), 5*BlockSize, 2000)
 	mem, _ := sealed(t, log)
 	d := badSector{mem, 2*BlockSize + 100, syscall.EIO}
 	bad := verify(t, d)
@@ -281,7 +281,7 @@ func (f badFile) ReadAt(p []byte, off int64) (int, error) {
 
 // Verify only reads, whatever it finds.
 func TestVerifyChangesNothing(t *testing.T) {
-	log, _ := fill(newRand(t), 2*BlockSize, 2000)
+	log, _ := fill(testenv.Rand(t), 2*BlockSize, 2000)
 	d, _ := sealed(t, log)
 	f, _ := d.Open(logName)
 	_ = f.WriteVec([][]byte{{1, 2, 3}}, 70_000)

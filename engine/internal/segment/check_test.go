@@ -177,7 +177,7 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 // range overlaps as precisely as possible, and report nothing else.
 func TestCorruptionIsLocated(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	rounds := testenv.Size(4, 30)
 	for round := range rounds {
 		d := disk.NewMem()
@@ -306,7 +306,7 @@ func (f failing) ReadAt([]byte, int64) (int, error) { return 0, f.err }
 // Sums are taken under the lock and checked without it, during appends and Seal. Run it with -race.
 func TestCheckDuringAppends(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	d := disk.NewMem()
 	s, _ := sized(t, d, "/d", 10)
 	var mu sync.Mutex

@@ -90,7 +90,7 @@ func TestTrustExpires(t *testing.T) {
 }
 
 func readThroughEvictions(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	steps := testenv.Size(40, 400)
 	found, passed := 0, 0
 	for round := range 6 {

@@ -11,13 +11,14 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/seal"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestSealFailsCleanly fails each operation of Seal. Seal must report the error and leave the segment usable and
 // sealable.
 func TestSealFailsCleanly(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	broken := errors.New("broken")
 	for n := 0; ; n++ {
 		d := disk.NewMem()
@@ -67,7 +68,7 @@ func reopen(t testing.TB, d disk.FS, left *atomic.Int64, name string, old disk.F
 // segment or ErrUnsealed, and the .log must stay intact (S5).
 func TestSealCrash(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	opened, unsealed := 0, 0
 	for _, older := range []bool{false, true} {
 		for n := 0; ; n++ {
@@ -159,7 +160,7 @@ func grow(t testing.TB, d disk.FS, all []placed, rng *rand.Rand) (*Segment, []pl
 // Once Unseal has returned, no crash restores the seal, which could otherwise vouch for changed data.
 func TestUnsealCrash(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	mem := disk.NewMem()
 	s, _ := rolled(t, mem, "/d", 0, 40, 300, rng)
 	if err := s.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
@@ -185,7 +186,7 @@ func TestUnsealCrash(t *testing.T) {
 // RemoveLeftovers must not touch other files.
 func TestRemoveCrash(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	whole, none := 0, 0
 	for n := 0; ; n++ {
 		mem := disk.NewMem()

@@ -27,7 +27,7 @@ import (
 // .log, and the .txnindex if there is one.
 func TestOpenSealedReadsLittle(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	want := map[string]int{"open .log": 1, "size .log": 1, "read .log": 2, "open .seal": 1, "size .seal": 1,
 		"read .seal": 1, "map .index": 1, "map .timeindex": 1}
 	for _, aborted := range []bool{false, true} {
@@ -92,7 +92,7 @@ func resize(t testing.TB, d disk.FS, name string, by int64) {
 // different error.
 func TestOpenSealedDistinguishesErrors(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	names := map[string]string{}
 	for _, suffix := range append([]string{Suffix}, sideSuffixes...) {
 		names[suffix] = "/d/00000000000000000300" + suffix
@@ -227,7 +227,7 @@ func reseal(t testing.TB, d disk.FS, log uint64) {
 // A segment that reuses a name must not inherit the old seal.
 func TestCreateTrustsNoOldSeal(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	d := disk.NewMem()
 	s, _ := rolled(t, d, "/d", 0, 40, 300, rng)
 	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {

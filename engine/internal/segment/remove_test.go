@@ -14,12 +14,13 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestRetire(t *testing.T) {
 	checkLeaks(t)
 	d := disk.NewMem()
-	s, all := rolled(t, d, "/d", 0, 50, 300, newRand(t))
+	s, all := rolled(t, d, "/d", 0, 50, 300, testenv.Rand(t))
 	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -79,14 +80,14 @@ func TestHiddenTwice(t *testing.T) {
 		var files []disk.File
 		var hidden []*Segment
 		for range 2 {
-			s, _ := rolled(t, d, dir, 0, 50, 300, newRand(t))
+			s, _ := rolled(t, d, dir, 0, 50, 300, testenv.Rand(t))
 			s.Acquire()
 			if err := errors.Join(Hide(d, dir, 0), s.Retire(func(f disk.File) { files = append(files, f) })); err != nil {
 				t.Fatal(err)
 			}
 			hidden = append(hidden, s)
 		}
-		third, all := rolled(t, d, dir, 0, 50, 300, newRand(t))
+		third, all := rolled(t, d, dir, 0, 50, 300, testenv.Rand(t))
 		release(t, hidden[0])
 		if err := Sweep(d, dir, 0, files[0], unpaced); err != nil {
 			t.Error(err)

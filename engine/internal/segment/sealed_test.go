@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -30,14 +29,6 @@ const (
 	logID  = 77
 	farEnd = batch.Offset(1) << 40
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
-
-func newRand(t testing.TB) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./engine/internal/segment -run '^%s$' -seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // checkLeaks fails the test if it ends with more mappings than it began with.
 func checkLeaks(t testing.TB) {
@@ -161,7 +152,7 @@ func everywhere(t *testing.T, f func(t *testing.T, d disk.FS, dir string)) {
 
 // Lookups return the same results before sealing, after it, and after reopening.
 func TestSealPreservesLookups(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	everywhere(t, func(t *testing.T, d disk.FS, dir string) {
 		for i, n := range []int{0, 1, 400} {
 			base := batch.Offset(i) * 100_000
@@ -241,7 +232,7 @@ func (w *switching) await(count *atomic.Int64) {
 // TestReadersDuringTheSwitch reads with and without the log's lock while the segment is sealed and retired. Run it with
 // -race.
 func TestReadersDuringTheSwitch(t *testing.T) {
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	everywhere(t, func(t *testing.T, d disk.FS, dir string) {
 		for round := range 10 {
 			base := batch.Offset(round) * 10_000
@@ -289,7 +280,7 @@ func TestReadersDuringTheSwitch(t *testing.T) {
 
 func TestSealRejectsCorruption(t *testing.T) {
 	checkLeaks(t)
-	rng := newRand(t)
+	rng := testenv.Rand(t)
 	for what, corrupt := range map[string]func(d *disk.Mem, s *Segment){
 		"a flip in a batch": func(d *disk.Mem, s *Segment) { flip(t, d, s.Path, s.Size()-5) },
 		"trailing bytes":    func(d *disk.Mem, s *Segment) { _ = s.Write([][]byte{{1}}, s.Size()) },
@@ -336,7 +327,7 @@ func TestSealRejectsCorruption(t *testing.T) {
 func TestIndexFaultFallsBackToByteZero(t *testing.T) {
 	checkLeaks(t)
 	d, dir := disk.OS{}, t.TempDir()
-	s, all := rolled(t, d, dir, 0, 1000, 1, newRand(t))
+	s, all := rolled(t, d, dir, 0, 1000, 1, testenv.Rand(t))
 	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}

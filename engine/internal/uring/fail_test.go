@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestSyncBatch syncs ring files, foreign files and closed files.
@@ -91,7 +92,7 @@ func TestFailureFallsBackToSystemCalls(t *testing.T) {
 		"invalid slot":     func(q *memQueue) { q.inject(completion{tag: 1 << 20, res: 1}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			rng, seed := newRand(t)
+			rng, seed := testenv.RandAndSeed(t)
 			q := newMemQueue(seed, 8)
 			s := newFS(disk.OS{}, q, 8)
 			reported := make(chan error, 10)

@@ -2,7 +2,6 @@ package uring
 
 import (
 	"errors"
-	"flag"
 	"io/fs"
 	"math/rand/v2"
 	"path"
@@ -21,14 +20,6 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-var seedFlag = flag.Uint64("uring.seed", 0, "seed of the random tests; 0 uses the test tier's seed")
-
-func newRand(t *testing.T) (*rand.Rand, uint64) {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./engine/internal/uring -run '^%s$' -uring.seed=%d", t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 0)), seed
-}
-
 // openers are the queues that the tests below run on; with the tag the kernel's is one of them.
 var openers = map[string]func(t *testing.T, seed uint64, entries int) queue{
 	"memory": func(_ *testing.T, seed uint64, entries int) queue { return newMemQueue(seed, entries) },
@@ -42,7 +33,7 @@ var openers = map[string]func(t *testing.T, seed uint64, entries int) queue{
 func everywhere(t *testing.T, entries int, f func(t *testing.T, s *FS, rng *rand.Rand)) {
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
-			rng, seed := newRand(t)
+			rng, seed := testenv.RandAndSeed(t)
 			s := newFS(disk.OS{}, open(t, seed, entries), entries)
 			f(t, s, rng)
 			if err := s.Close(); err != nil {
@@ -213,7 +204,7 @@ func TestInCachePassesThrough(t *testing.T) {
 
 // Batches still reach the ring through failpoints, and writes to a full disk still fail.
 func TestUnderFailpoints(t *testing.T) {
-	rng, seed := newRand(t)
+	rng, seed := testenv.RandAndSeed(t)
 	q := newMemQueue(seed, 8)
 	syncs := 0
 	q.syncResult = func(request) int32 { syncs++; return 0 }

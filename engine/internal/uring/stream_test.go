@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // breaking is a ring whose submissions fail from some call on.
@@ -93,7 +94,7 @@ func readAll(s *FS, ops []disk.ReadOp) {
 
 // onKernel runs a test of reads, which need the kernel's ring.
 func onKernel(t *testing.T, f func(t *testing.T, s *FS, rng *rand.Rand)) {
-	rng, seed := newRand(t)
+	rng, seed := testenv.RandAndSeed(t)
 	s := newFS(disk.OS{}, openers["kernel"](t, seed, 4), 4)
 	f(t, s, rng)
 	if err := s.Close(); err != nil {

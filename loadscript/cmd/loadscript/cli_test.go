@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -71,10 +70,8 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 // The first signal ends the context, so that the report can be written; the second ends the process with 130.
 func TestSignals(t *testing.T) {
 	t.Parallel()
+	testenv.RestoreSignals()
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
-		if signal.Ignored(sig) { // under nohup
-			continue
-		}
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), waitEnv+"=1")
 		out, err := cmd.StdoutPipe()

@@ -79,6 +79,8 @@ func switchedCluster(t *testing.T, dir string, n int) string {
 }
 
 func TestHooks(t *testing.T) {
+	testenv.RealTime(t)
+	testenv.RestoreSignals()
 	t.Parallel()
 	const (
 		down    = `touch down.$BROKER_ID; until [ -e down.$BROKER_ID.seen ]; do sleep 0.1; done; echo down$BROKER_ID >>calls`

@@ -45,6 +45,7 @@ var newerFlags = []string{"allow_captured_topic", "allow_read", "schema_registry
 
 // TestScriptsKeepTheirParameters: a new flag breaks no script.
 func TestScriptsKeepTheirParameters(t *testing.T) {
+	testenv.Slow(t)
 	for _, name := range newerFlags {
 		file := filepath.Join(t.TempDir(), "load.star")
 		text := fmt.Sprintf("n = param(%q, 2)\nscenario(\"load\", produce(\"t\", producers = n), rate = \"1/s\", duration = \"1s\")\n", name)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func fakeCluster(t *testing.T) []string {
@@ -138,6 +139,7 @@ func TestSourcesAreTheScriptAndItsModules(t *testing.T) {
 }
 
 func TestRepeatAndCompare(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	brokers := fakeCluster(t)
 	dir := t.TempDir()
@@ -188,6 +190,7 @@ func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
 
 // A run's notes do not follow its number on the same line.
 func TestRepeatWithProgress(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 1}

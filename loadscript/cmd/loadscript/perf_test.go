@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestProducerPerfTest(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"payloads": "a;;b;", "config": "acks=1\nbatch.size=100\ntransactional.id=mine\n"} {

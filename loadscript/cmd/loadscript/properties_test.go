@@ -12,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A run takes its brokers, credentials and client settings from the file, and its results list them without the password.
 func TestRunWithCommandConfig(t *testing.T) {
+	testenv.RealTime(t)
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "hunter2"))
 	if err != nil {
 		t.Fatal(err)

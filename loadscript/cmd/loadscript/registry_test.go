@@ -23,6 +23,7 @@ import (
 
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const registryPassword = "made/up+secret"
@@ -116,6 +117,7 @@ func TestSecurityFilesWithByteOrderMarks(t *testing.T) {
 
 // The output of two process members has the schema ID, unique IDs and the send time, and no result has the password.
 func TestRunWithRegistry(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	dir := t.TempDir()
 	s := securedRegistry(t, dir)
@@ -168,6 +170,7 @@ func TestRunWithRegistry(t *testing.T) {
 
 // Without a script, a topic gets keys and values from its subjects, and plan shows them.
 func TestTopicIsLoadedFromItsSubjects(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	responses := map[string]string{
 		"/subjects/orders-key/versions/latest":   `{"id": 3, "schema": "\"int\""}`,

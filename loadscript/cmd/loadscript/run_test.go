@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // tinyPlan offers 300 records in 0.3 s. Its latency threshold keeps a busy machine from invalidating the run; see the
@@ -40,6 +41,7 @@ func tinyPlan() *plan.Plan {
 }
 
 func TestRunPlanAgainstBrokers(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
@@ -74,6 +76,7 @@ func TestRunPlanWithoutBinary(t *testing.T) {
 
 // If the broker disappears for good, the report keeps what was acknowledged and the verdict says what to check.
 func TestRunPlanWhenBrokersGoAway(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {

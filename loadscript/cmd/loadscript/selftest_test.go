@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Every invariant fires on its injected fault and on no other, and every invariant has such a fault.
@@ -57,6 +58,7 @@ func TestVerdicts(t *testing.T) {
 // Measured percentiles are within 1 % of the known distribution. The in-memory network and virtual clock exclude noise
 // from a busy machine.
 func TestPercentilesOfAKnownDistribution(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := measureDelays(t.Context(), 1, &mock.Network{})

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // screen emulates a terminal with the features that the display uses: line feed, carriage return, cursor up, erase
@@ -86,6 +87,7 @@ func (s *screen) put(b byte) {
 }
 
 func TestDisplayOnATerminal(t *testing.T) {
+	testenv.RealTime(t)
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -177,6 +179,7 @@ func TestTextsFitATerminal(t *testing.T) {
 }
 
 func TestDumbTerminalGetsNoEscapeSequences(t *testing.T) {
+	testenv.RealTime(t)
 	t.Setenv("TERM", "dumb")
 	opts := runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text"}
 	p := tinyPlan()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // topicCluster is a cluster with the topic t, of one partition.
@@ -136,6 +137,7 @@ func TestAnExistingTopicGetsItsOwnFormatOrNothing(t *testing.T) {
 }
 
 func TestEarlierRunsDoNotHideATopicsFormat(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	run := "run -q --topic t --records 20 --rate max --brokers BROKER --out " + t.TempDir()
 	foreign, own := newTopicCluster(t, kgo.StringRecord("{}")), newTopicCluster(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // service simulates an application that copies orders to invoices, and commits as group billing. Like librdkafka, it
@@ -89,6 +90,7 @@ func (s service) commit(ctx context.Context, admin *kadm.Client, positions []ato
 }
 
 func TestApplicationVerdicts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const (
 		brief   = `rate = "20/s", duration = "5s", `
@@ -185,6 +187,7 @@ func TestReusedIDsDoNotBlameTheApplication(t *testing.T) {
 }
 
 func TestApplicationCapacity(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const capacity = 30
 	for flow, slo := range map[string]string{`watch("billing")`: "consume.lag.max < 1M", `replies("invoices", timeout = "4s")`: "reply.latency.p50 < 1m"} {

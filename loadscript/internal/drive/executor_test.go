@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // under replaces the stages by an executor.
@@ -18,6 +19,7 @@ func under(e plan.Executor) func(*plan.Scenario) {
 }
 
 func TestRecordsAreCounted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, n := range []int64{1, 3, 10_007} {
 		res := run(t, loopback(t), load(under(plan.Executor{Kind: "records", Records: n}), withGroup(1)))

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // bubble runs a test in virtual time, which advances only when all goroutines are blocked. The test takes no longer
@@ -41,13 +42,19 @@ type fakeBroker struct {
 func fake(t *testing.T, opts ...kfake.Opt) fakeBroker {
 	t.Helper()
 	network := &mock.Network{}
-	b := loopback(t, append(opts, kfake.Ports(9092), kfake.ListenFn(network.Listen))...)
+	b := startFake(t, append(opts, kfake.Ports(9092), kfake.ListenFn(network.Listen))...)
 	b.dial = network.DialContext
 	return b
 }
 
 // loopback starts a broker on a TCP port, for a test in real time.
 func loopback(t *testing.T, opts ...kfake.Opt) fakeBroker {
+	t.Helper()
+	testenv.RealTime(t)
+	return startFake(t, opts...)
+}
+
+func startFake(t *testing.T, opts ...kfake.Opt) fakeBroker {
 	t.Helper()
 	c, err := kfake.NewCluster(append([]kfake.Opt{
 		kfake.NumBrokers(1),

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // outage stands between a run and its broker, and imitates restarts.
@@ -145,6 +146,7 @@ func TestLossInAnIncidentIsFound(t *testing.T) {
 }
 
 func TestOperationHoldsTheLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rate := plan.Threshold{Expr: "produce.rate > 18/s", Metric: "produce.rate", Op: ">", Value: 18}
 	windows := plan.Threshold{Expr: "errors.rate <= 0%", Metric: "errors.rate", Op: "<=", Window: 3 * time.Second, OfWindows: 1}
@@ -183,6 +185,7 @@ func TestOperationHoldsTheLoad(t *testing.T) {
 
 // The command only begins the roll, like `kubectl rollout restart`.
 func TestOperationAwaitsItsRestarts(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		after time.Duration // from the command to the restart

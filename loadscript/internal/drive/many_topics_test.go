@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // With more topics than recorders, workers share recorders and every record is still counted.
 func TestManyTopics(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const topics = 150
 	res := runVirtual(t, load(func(sc *plan.Scenario) {
@@ -38,6 +40,7 @@ func TestManyTopics(t *testing.T) {
 
 // Many topics and one very wide topic are created with a few bounded requests.
 func TestManyTopicsArePrepared(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := fake(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // runWithHook runs a plan's first scenario like Run, and calls during in a new goroutine once the load has started.
@@ -141,6 +142,7 @@ func TestRefusedCommits(t *testing.T) {
 // Of two groups on a topic, one is rate-limited. Each has its own lag; the limited one stays within its rate, and the
 // run does not wait for it.
 func TestRateOfAGroup(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		const limit = 200

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const replyDelay, replyTimeout = 40 * time.Millisecond, 2 * time.Second
@@ -146,6 +147,7 @@ func TestReplyThresholds(t *testing.T) {
 }
 
 func TestRepliesThatCannotBeMatched(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for want, c := range map[string]struct {
 		code   plan.ExitCode

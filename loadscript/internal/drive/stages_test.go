@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // aloneAndMerged runs a test with one generator, and with two segments whose results are merged.
@@ -19,6 +20,7 @@ func aloneAndMerged(t *testing.T, p func() *plan.Plan, check func(*testing.T, *r
 
 // The rates of a stage, and the thresholds on them, exclude its neighbours even if it begins or ends within a second.
 func TestStageRatesCoverOnlyTheirStage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	aloneAndMerged(t, func() *plan.Plan {
 		return load(withGroup(2), func(sc *plan.Scenario) {

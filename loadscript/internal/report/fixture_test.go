@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // pages is the directory in which tests keep their pages: go test ./loadscript/internal/report -run Page -args -pages
@@ -212,6 +213,7 @@ func realisticRun(secs int, seed uint64) *Results {
 }
 
 func TestPageOfAnHour(t *testing.T) {
+	testenv.Slow(t)
 	html := render(t, realisticRun(3600, 1))
 	keepPage(t, "hour", html)
 	if n := len(html); n > 500_000 {

@@ -3,7 +3,6 @@ package quorum
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,14 +18,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: fixed, or fresh in a nightly run")
-
-// newRand also seeds raft's election timeouts.
-func newRand(t *testing.T) *rand.Rand {
-	seed := testenv.Seed(*seedFlag)
-	t.Logf("repeat with: go test ./broker/internal/cluster/quorum -run '^%s$' -seed=%d", t.Name(), seed)
+// seedRaft is testenv.Rand that also seeds raft's election timeouts.
+func seedRaft(t *testing.T) *rand.Rand {
+	rng, seed := testenv.RandAndSeed(t)
 	cryptotest.SetGlobalRandom(t, seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rng
 }
 
 // disk is a Machine whose stored records survive a restart.
@@ -100,7 +96,7 @@ type envelope struct {
 }
 
 func newWorld(t *testing.T, first Member, others ...Member) *world {
-	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{first: {stored: Bootstrap(first)}},
+	w := &world{t: t, rng: seedRaft(t), disks: map[Member]*disk{first: {stored: Bootstrap(first)}},
 		cores: map[Member]*Core{}, cut: map[[2]Member]bool{}}
 	for _, m := range others {
 		w.disks[m] = &disk{}

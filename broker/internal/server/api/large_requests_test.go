@@ -15,6 +15,7 @@ import (
 
 // The memory of a request for very many partitions is not pooled.
 func TestLargeRequestsAreNotPooled(t *testing.T) {
+	testenv.Slow(t)
 	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -52,8 +53,25 @@ func StartClusterOn(t *testing.T, disks []disk.FS, set ...string) *Cluster {
 	return c.StartAll()
 }
 
-// NewCluster configures a cluster in the data directories that newDir returns, and starts nothing.
+// NewCluster configures a cluster in the data directories that newDir returns, and starts nothing. Its
+// elections and sessions use real time, so a short run skips the test.
 func NewCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *Cluster {
+	t.Helper()
+	testenv.RealTime(t)
+	return newCluster(t, newDir, set...)
+}
+
+// StartClusterAtAnySpeed is StartCluster for a test in which no session or election has to time out. A short run does
+// not skip it, but raises those timeouts beyond any stall of the machine.
+func StartClusterAtAnySpeed(t *testing.T, set ...string) *Cluster {
+	t.Helper()
+	if testenv.Short() {
+		set = slices.Concat(set, []string{"broker.session.timeout.ms=60000", "controller.quorum.election.timeout.ms=30000"})
+	}
+	return newCluster(t, MemDir, set...).StartAll()
+}
+
+func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{T: t, Members: launch.NewCluster(freeport.Find(t, 6)), set: set}
 	for _, m := range c.Members {
@@ -79,13 +97,6 @@ func NewMember(t *testing.T, id int) launch.Member {
 // StartAll starts the three brokers.
 func (c *Cluster) StartAll() *Cluster {
 	c.T.Helper()
-	c.T.Cleanup(func() {
-		for i, b := range c.Brokers {
-			if b != nil && c.T.Failed() {
-				c.T.Logf("end of broker %d's log:\n%s", i+1, b.Logs.Tail(4000))
-			}
-		}
-	})
 	c.Start(0, 1, 2)
 	return c
 }
