@@ -1,16 +1,31 @@
-# StreamBus. A bare `make` lists the targets.
+# StreamBus. A bare `make` lists the everyday targets, and `make help-all` all of them.
 GO        ?= go
 TAGS      := iouring
 LDFLAGS   := -checklinkname=0
 PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
 MODULE     = $(shell $(GO) list -m)
 TOOL       = $(GO) tool -modfile=tools/dev/go.mod
+PROGRESS  := sh tools/progress.sh
 .DEFAULT_GOAL := help
 
 # A line "##@ Heading" starts or continues a group of targets. The groups are listed in the order of their first line.
 ##@ Everyday
-.PHONY: help
-help: ## list the targets
+.PHONY: help help-all
+help:
+	@printf '  %-18s %s\n' \
+		demo 'build, start a broker, run a load spike, verify every record' \
+		build 'build the programs into bin/' \
+		test 'the quick tests; FULL=1 for those that CI runs' \
+		test-e2e 'tests with real processes, disks and a browser' \
+		lint 'gofmt, go vet and staticcheck' \
+		docs 'regenerate the reference pages' \
+		benchmark-storage 'measure the storage engine' \
+		benchmark-baseline 'save this commit as the baseline' \
+		benchmark-compare 'compare this tree with the baseline' \
+		clean 'remove build output'
+	@printf '\n`make help-all` lists all targets and their variables.\n'
+
+help-all: ## list all targets
 	@awk -F ':.*## ' 'function wrap(name, text,  words, count, i, line, out) { \
 			count = split(text, words, " "); line = sprintf("  %-20s", name); \
 			for (i = 1; i <= count; i++) { \
@@ -21,17 +36,10 @@ help: ## list the targets
 		/^[a-z0-9-]+:.*## / {list[g] = list[g] wrap($$1, $$2)} \
 		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
-# go build -v names each package that it compiles. The loop counts those lines, and passes the others on.
 .PHONY: build
 build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
-	@echo 'building the programs in bin/'
-	@{ $(GO) build -v -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS) 2>&1 || echo 'the build failed'; } | \
-		while IFS= read -r line; do case $$line in \
-		'the build failed') exit 1 ;; \
-		''|*[!A-Za-z0-9_./~-]*) printf '%s\n' "$$line" >&2 ;; \
-		*) n=$$(($${n:-0} + 1)); [ $$((n % 50)) != 0 ] || \
-			echo "  compiled $$n of up to $${all:=$$($(GO) list -deps -tags $(TAGS) $(PROGRAMS) | wc -l)} packages" ;; \
-		esac; done
+	@echo 'building the programs in bin/; the first build takes a few minutes'
+	@$(PROGRESS) compiling $(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
 
 .PHONY: demo
 demo: build ## start a broker, run a short spike against it, verify every record, show the verdict (about a minute)
@@ -55,17 +63,18 @@ CORES   := $(shell getconf _NPROCESSORS_ONLN)
 WIDE     = -p $(shell expr $(CORES) + 1)
 TIMEOUT ?= $(if $(TEST_NIGHTLY),3h,15m)
 # STRICT=1 fails a run in which a test was skipped, unless that test belongs to the nightly tier.
-TESTED   = $(GO) run ./tools/tested$(if $(STRICT), -may-skip TEST_NIGHTLY)
+TESTED   = $(PROGRESS) 'compiling and testing' $(GO) run ./tools/tested$(if $(STRICT), -may-skip TEST_NIGHTLY)
 # -vet=off: `make lint` runs go vet.
-TEST     = -count=1 -vet=off -timeout $(TIMEOUT) $(WIDE)
+CACHED   = -vet=off -timeout $(TIMEOUT) $(WIDE)
+TEST     = -count=1 $(CACHED)
 E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
 # GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
 test: export GOGC ?= 400
 test: WIDE = -p $(shell expr $(CORES) + 2)
-test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./... STRICT=1
-	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
+test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; PACKAGES=./... STRICT=1
+	@$(TESTED) $(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TEST),-short $(CACHED)) $(or $(PACKAGES),./...)
 
 ##@ More tests
 .PHONY: test-programs
@@ -130,7 +139,7 @@ test-portable: ## compile for macOS, and make test for the engine and the broker
 
 .PHONY: test-uring
 test-uring: ## make test for the engine and its io_uring backend
-	$(MAKE) test PACKAGES='./engine ./engine/internal/uring'
+	$(MAKE) test FULL=1 PACKAGES='./engine ./engine/internal/uring'
 
 # Test binaries write profiles. The programs that they start write counters to GOCOVERDIR, which -exec sets because go
 # test would point it at a temporary directory.
@@ -148,7 +157,7 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 	$(GO) tool cover -func $(COVERAGE)/all.cover | tail -1
 
 # RELEASE is the commit of the last release.
-RELEASE ?= e08eeefc
+RELEASE ?= fc645f23
 
 include bench/suites.mk bench/compare.mk
 

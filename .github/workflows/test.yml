@@ -39,7 +39,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - run: make test
+      - run: make test FULL=1
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: sudo -E env "PATH=$PATH" make test-e2e test-peers

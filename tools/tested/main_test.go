@@ -4,19 +4,24 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-// module has tests that pass, skip, fail in a subtest, fail with long output, panic and hang.
+// module has tests that pass, skip, fail in a subtest, panic and do not compile.
 var module = map[string]string{
 	"go.mod": "module example.org/m\n\ngo 1.26\n",
 	"a/a_test.go": `package a
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestGood(t *testing.T) { t.Log("hidden output") }
 func TestTool(t *testing.T) { t.Log("looking for it"); t.Skip("promtool is not installed\n(apt-get install prometheus)") }
@@ -25,29 +30,23 @@ func TestMute(t *testing.T) { t.SkipNow() }
 `,
 	"b/b_test.go": `package b
 
-import ("strings"; "testing")
+import (
+	"testing"
+)
 
 func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("2 is not 3") }) }
-func TestLogs(t *testing.T) { t.Error("the cause"); t.Log("the log:" + strings.Repeat("\na line", 100)) }
-func TestMany(t *testing.T) { for i := range 100 { t.Error("wrong", i) } }
 `,
 	"c/c_test.go": "package c\n\nimport \"testing\"\n\nfunc TestPanic(t *testing.T) { panic(\"out of cheese\") }\n",
 	"d/d_test.go": "package d\n\nvar x int = \"text\"\n",
-	"e/e.go":      "package e\n",
-	"f/f_test.go": `package f
-
-import ("runtime/debug"; "testing"; "time")
-
-func TestLater(t *testing.T) { t.Parallel() }
-func TestHang(t *testing.T) {
-	go func() { debug.SetTraceback("all"); time.Sleep(time.Second); panic("overdue") }()
-	select {}
-}
-`,
 }
 
-// enter creates a module from files and changes into its directory.
-func enter(t *testing.T, files map[string]string) {
+// enter creates a module from files and changes into its directory. It returns a function that runs tested.
+func enter(t *testing.T, files map[string]string) func(args []string, out, errs io.Writer) (int, error) {
+	gotestsum, err := buildGotestsum(testenv.Root())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOTESTSUM_JSONFILE", "")
 	dir := t.TempDir()
 	for name, text := range files {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
@@ -58,29 +57,21 @@ func enter(t *testing.T, files map[string]string) {
 		}
 	}
 	t.Chdir(dir)
+	return func(args []string, out, errs io.Writer) (int, error) { return runner{gotestsum, out, errs}.run(args) }
 }
 
 func TestReport(t *testing.T) {
-	enter(t, module)
+	run := enter(t, module)
 	for _, c := range []struct {
 		packages string
 		code     int
 		want     []string
 		never    string
 	}{
-		{"./a", 0, []string{`(?m)^ok\s+example.org/m/a\s`,
-			`(?m)^  promtool is not installed \(apt-get install prometheus\)\n\s+example.org/m/a TestOther/x, example.org/m/a TestTool$`,
-			`no reason given\n\s+\S+ TestMute`, `Finished in \d+s\.\n2 passed, 0 failed, 3 skipped\n$`},
-			"hidden output|=== RUN|looking for|Failures"},
-		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`,
-			`cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
-			`e\s+\[no test files\]`, `3 skipped\n$`,
-			`(?s)Failures:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`,
-			`  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
-			`  FAIL \S+/b TestLogs\n +b_test.go:6: the cause\n +b_test.go:6: the log:\n( +a line\n){2}  FAIL`,
-			`  FAIL \S+/b TestMany\n +b_test.go:7: wrong 0\n(.*\n){15} +b_test.go:7: wrong 99\n`,
-			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`},
-			`hidden output|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
+		{"./a", 0, []string{"DONE 5 tests, 3 skipped", "skipped 2 tests: promtool is not installed",
+			"skipped TestMute: no reason given"}, "hidden output|looking for|FAIL"},
+		{"./...", 1, []string{"b_test.go:5: 2 is not 3", "TestBad/x", "panic: out of cheese", `cannot use "text"`},
+			"hidden output"},
 	} {
 		var out, errs strings.Builder
 		code, err := run([]string{c.packages}, &out, &errs)
@@ -99,7 +90,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestMaySkip(t *testing.T) {
-	enter(t, module)
+	run := enter(t, module)
 	var out strings.Builder
 	if code, err := run([]string{"-may-skip", "promtool", "-skip", "TestMute", "./a"}, &out, &out); code != 0 || err != nil {
 		t.Errorf("only allowed skips: code %d, %v\n%s", code, err, out.String())
@@ -117,22 +108,19 @@ func TestOften(t *testing.T) {
 	for i := range 9 {
 		text += fmt.Sprintf("func Test%d(t *testing.T) { later(t) }\n", i)
 	}
-	enter(t, map[string]string{"go.mod": module["go.mod"], "a_test.go": text})
+	run := enter(t, map[string]string{"go.mod": module["go.mod"], "a_test.go": text})
 	for often, want := range map[string]int{"2": 0, "4": 1, "many": 2} {
 		var out strings.Builder
 		code, err := run([]string{"-often", often, "."}, &out, &out)
 		if code != want || (err != nil) != (want == 2) || strings.Contains(out.String(), "not this time") != (want == 1) {
 			t.Errorf("-often %s: code %d, %v\n%s", often, code, err, out.String())
 		}
-		if _, short, _ := strings.Cut(out.String(), "Failures:"); strings.Count(short, " Test0\n") > 1 {
-			t.Errorf("a test that failed twice is listed twice:%s", short)
-		}
 	}
 }
 
 func TestOnly(t *testing.T) {
 	const head = "package a\n\nimport \"testing\"\n\n"
-	enter(t, map[string]string{
+	run := enter(t, map[string]string{
 		"go.mod":        module["go.mod"],
 		"a/a_test.go":   head + "func TestUntagged(t *testing.T) { t.Fail() }\n",
 		"a/e2e_test.go": "//go:build e2e\n\n" + head + "func TestTagged(t *testing.T) {}\n",
@@ -140,7 +128,7 @@ func TestOnly(t *testing.T) {
 	})
 	var out strings.Builder
 	code, err := run([]string{"-only", "e2e", "-tags", "e2e", "./..."}, &out, &out)
-	if code != 0 || err != nil || !strings.HasSuffix(out.String(), "1 passed, 0 failed, 0 skipped\n") {
+	if code != 0 || err != nil || !strings.Contains(out.String(), "DONE 1 tests in") {
 		t.Errorf("code %d, %v\n%s", code, err, out.String())
 	}
 	if code, err := run([]string{"-only", "e2e", "./b"}, &out, &out); code != 2 || err == nil {
