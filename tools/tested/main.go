@@ -111,6 +111,11 @@ func (r runner) test(args []string) (code int, _ *results, err error) {
 	} else if err != nil {
 		return 0, nil, err
 	}
-	results, err := readResults(events)
+	f, err := os.Open(events)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer f.Close()
+	results, err := readResults(f)
 	return code, results, err
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestOnlyQuickTestsAreRepeated(t *testing.T) {
-	r := newReport(new(strings.Builder))
+	var events strings.Builder
 	for _, e := range []string{
 		`"pass","Package":"b","Test":"TestB","Elapsed":0.1`,
 		`"pass","Package":"b","Test":"TestA","Elapsed":0`,
@@ -18,7 +18,11 @@ func TestOnlyQuickTestsAreRepeated(t *testing.T) {
 		`"pass","Package":"c","Test":"TestParallel/inside","Elapsed":5`,
 		`"pass","Package":"c","Test":"TestParallel","Elapsed":0`,
 	} {
-		r.line([]byte(`{"Action":` + e + `}`))
+		events.WriteString(`{"Action":` + e + "}\n")
+	}
+	r, err := readResults(strings.NewReader(events.String()))
+	if err != nil {
+		t.Fatal(err)
 	}
 	const want = "[[-count 7 -timeout 1h -run ^(TestSlow)$ a] [-count 7 -timeout 1h -run ^(TestA|TestB)$ b]]"
 	if got := fmt.Sprint(r.took.repeats(7)); got != want {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,22 +22,17 @@ type results struct {
 // message matches the first line of a test's message.
 var message = regexp.MustCompile(`^\s*\S+\.go:\d+: (.*)`)
 
-// readResults reads a file of events, as `go doc test2json` describes them.
-func readResults(path string) (*results, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
+// readResults reads events, as `go doc test2json` describes them.
+func readResults(events io.Reader) (*results, error) {
 	r, lastMessage := &results{skipped: map[string][]test{}, took: times{}}, map[test]string{}
-	for decoder := json.NewDecoder(f); decoder.More(); {
+	for decoder := json.NewDecoder(events); decoder.More(); {
 		var e struct {
 			test
 			Action, Output string
 			Elapsed        float64
 		}
 		if err := decoder.Decode(&e); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("read the events of go test: %w", err)
 		}
 		switch m := message.FindStringSubmatch(e.Output); {
 		case e.Test == "":

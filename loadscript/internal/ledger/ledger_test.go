@@ -565,19 +565,19 @@ func TestCompactionIsNoLoss(t *testing.T) {
 	} {
 		topic := NewTopic("table", 1, 7, Options{Compacted: true, Exclusive: true})
 		stream := topic.Stream(0, 0)
-		headers := map[int64][]byte{}
+		values := map[int64][]byte{}
 		keys := []string{"a", "b", "a", "b", "a", "b"}
 		for offset := range int64(6) {
 			seq := stream.Sent()
 			value := make([]byte, stamps.Size)
 			stamps.Encode(stamps.Stamp{RunID: 7, Sequence: seq}, []byte(keys[offset]), value, nil)
-			headers[offset] = value
+			values[offset] = value
 			stream.Acked(seq, offset)
 			topic.Keyed(0, []byte(keys[offset]), offset, false, true)
 		}
 		r := topic.LogReader("reading back", false)
 		for _, offset := range c.ok {
-			r.Read(0, offset, []byte(keys[offset]), headers[offset], nil)
+			r.Read(0, offset, []byte(keys[offset]), values[offset], nil)
 		}
 		r.Complete(0)
 		if v := topic.Verify(nil); v.Lost != c.lost || v.Gone != c.lost || v.Compacted != c.compacted {
