@@ -75,7 +75,7 @@ func TestAgesSurviveRestarts(t *testing.T) {
 							t.Errorf("run %d: %q has lost a record that is %v old", run, name, kept)
 						}
 					}
-					w.end = 0
+					w.Reset(0)
 					appendAll(t, l, w, makeBatch("v", 1, stamps[name]()))
 				}
 				written = append(written, time.Now())

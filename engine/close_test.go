@@ -21,7 +21,7 @@ func TestCloseTimesOutOnAFullDisk(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return w.wait(at.Last + 1)
+			return w.Wait(at.Last + 1)
 		},
 		"a trim": func(_ *Engine, l *Log, _ *watcher) error { return l.Trim(1) },
 		"a cut":  func(_ *Engine, l *Log, _ *watcher) error { return l.Truncate(1) },
@@ -43,7 +43,7 @@ func TestCloseTimesOutOnAFullDisk(t *testing.T) {
 					for {
 						at, err := l.Append(makeBatch(strings.Repeat("x", 30<<10), 1, 0), 1, nil)
 						if err == nil {
-							err = w.wait(at.Last + 1)
+							err = w.Wait(at.Last + 1)
 						}
 						if err != nil {
 							ended <- err

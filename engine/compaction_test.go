@@ -99,7 +99,7 @@ func appendWithoutEpoch(t *testing.T, l *Log, w *watcher, b batch.Batch) {
 	t.Helper()
 	b.Stamp(l.EndOffset(), batch.NoEpoch)
 	must(t, ReplicaOf(l).Receive(b, nil))
-	must(t, w.wait(l.EndOffset()))
+	must(t, w.Wait(l.EndOffset()))
 }
 
 // compactOnce compacts a log, if it is due, and seals nothing.
@@ -372,9 +372,7 @@ func TestTruncateInAGapOfACompactedLog(t *testing.T) {
 			if err := l.Truncate(to); err != nil || l.EndOffset() != to {
 				t.Fatalf("cut to %d: %v, it ends at %d", to, err, l.EndOffset())
 			}
-			w.mu.Lock()
-			w.end = to
-			w.mu.Unlock()
+			w.Reset(to)
 		}
 		for n := range 4 {
 			crashed := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)

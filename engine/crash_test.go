@@ -94,7 +94,7 @@ func TestVerifyDuringADrop(t *testing.T) {
 	b := makeBatch("after a gap", 1, 0)
 	b.Stamp(2, 1)
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	if err := errors.Join(ReplicaOf(l).Receive(b, nil), w.wait(3), e.checkpoints.await()); err != nil {
+	if err := errors.Join(ReplicaOf(l).Receive(b, nil), w.Wait(3), e.checkpoints.await()); err != nil {
 		t.Fatal(err)
 	}
 	doomed.Store(true)
@@ -291,9 +291,7 @@ func runProcess(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 	}()
 	defer func() { // flushed, although the test did not wait for it
 		for name, w := range watch {
-			w.mu.Lock()
-			logs[name].acked = max(logs[name].acked, int(w.end))
-			w.mu.Unlock()
+			logs[name].acked = max(logs[name].acked, int(w.End()))
 		}
 	}()
 	for range 10 + rng.IntN(60) {
@@ -455,7 +453,7 @@ func appendOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	if rng.IntN(3) == 0 {
 		return true // several in flight
 	}
-	if w.wait(at.Last+1) != nil {
+	if w.Wait(at.Last+1) != nil {
 		return false
 	}
 	m.acked = max(m.acked, int(at.Last)+1)
@@ -491,10 +489,10 @@ func trimOne(rng *rand.Rand, l *Log, m *model) bool {
 // restartOne restarts a follower at a random offset.
 func restartOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	at := rng.IntN(int(l.EndOffset()) + 10)
-	if w.wait(l.EndOffset()) != nil {
+	if w.Wait(l.EndOffset()) != nil {
 		return false
 	}
-	w.forget()
+	w.Reset(0)
 	m.restarting = true
 	if retry(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at ||
 		int(l.EndOffset()) != at {
@@ -517,17 +515,15 @@ func cutOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	if to < max(m.asked, m.common) {
 		return true
 	}
-	if w.wait(l.EndOffset()) != nil {
+	if w.Wait(l.EndOffset()) != nil {
 		return false
 	}
 	m.acked = min(m.acked, to)
-	w.forget()
+	w.Reset(0)
 	if retry(func() error { return l.Truncate(batch.Offset(to)) }) != nil || int(l.EndOffset()) != to {
 		return false
 	}
-	w.mu.Lock()
-	w.end = batch.Offset(to)
-	w.mu.Unlock()
+	w.Reset(batch.Offset(to))
 	m.values = m.values[:to]
 	for m.bases[len(m.bases)-1] >= to {
 		if m.bases = m.bases[:len(m.bases)-1]; len(m.bases) == 0 {

@@ -364,7 +364,7 @@ func TestEpochEndSurvivesARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := w.wait(at.Last + 1); err != nil {
+		if err := w.Wait(at.Last + 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -393,7 +393,7 @@ func TestRetention(t *testing.T) {
 	w := newWatcher()
 	fill := func(name string, lo LogOptions, at func(i int) time.Time) *Log {
 		lo.Observer, lo.SegmentBytes = w, 1000
-		w.end = 0
+		w.Reset(0)
 		l := mustLog(t, e, name, lo)
 		for i := range 10 { // one batch a segment
 			appendAll(t, l, w, makeBatch(strings.Repeat("x", 900), 1, at(i).UnixMilli()))
@@ -458,7 +458,7 @@ func TestClockIsWrongForAWhile(t *testing.T) {
 				if name == "appended" {
 					at = o.Now()
 				}
-				w.end = 0
+				w.Reset(0)
 				appendAll(t, l, w, makeBatch(strings.Repeat("x", 900), 1, at.UnixMilli()))
 			}
 		}
@@ -559,7 +559,7 @@ func TestCommitLogResumesWhenSpaceIsFreed(t *testing.T) {
 		for range 100 { // several times what the files hold
 			at, err := l.Append(makeBatch(strings.Repeat("x", 8000), 1, 0), 1, nil)
 			if err == nil {
-				err = w.wait(at.Last + 1)
+				err = w.Wait(at.Last + 1)
 			}
 			if err != nil {
 				done <- err

@@ -25,55 +25,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/internal/flushwatch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// watcher is an Observer that lets a test wait for a flush.
-type watcher struct {
-	mu     sync.Mutex
-	cond   sync.Cond
-	end    batch.Offset
-	err    error
-	fails  int
-	fallen bool // end went back
-}
+type watcher = flushwatch.Watcher
 
-func newWatcher() *watcher {
-	w := &watcher{}
-	w.cond.L = &w.mu
-	return w
-}
-
-func (w *watcher) Flushed(end batch.Offset) {
-	w.mu.Lock()
-	w.fallen = w.fallen || end < w.end
-	w.end = end
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-func (w *watcher) Failed(err error) {
-	w.mu.Lock()
-	w.err = err
-	w.fails++
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-// wait blocks until all offsets below end are flushed, or returns the error that prevents it.
-func (w *watcher) wait(end batch.Offset) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for w.end < end && w.err == nil {
-		w.cond.Wait()
-	}
-	if w.end >= end {
-		return nil
-	}
-	return w.err
-}
+var newWatcher = flushwatch.New
 
 type released struct{ n atomic.Int64 }
 
@@ -128,7 +88,7 @@ func appendAll(t *testing.T, l *Log, w *watcher, batches ...batch.Batch) {
 		if err != nil {
 			t.Fatalf("Append: %v", err)
 		}
-		if err := w.wait(at.Last + 1); err != nil {
+		if err := w.Wait(at.Last + 1); err != nil {
 			t.Fatalf("flush: %v", err)
 		}
 	}
@@ -570,7 +530,7 @@ func TestNothingIsFlushedIntoADeletedDirectory(t *testing.T) {
 	}
 	_, err := l.Append(makeBatch("lost", 1, 1), 0, nil)
 	if err == nil {
-		err = w.wait(2)
+		err = w.Wait(2)
 	}
 	if !errors.Is(err, ErrFailed) || l.FlushedEnd() != 1 {
 		t.Errorf("%v; flushed up to %d", err, l.FlushedEnd())
@@ -608,7 +568,7 @@ func TestFullDisk(t *testing.T) {
 			full = err
 			break
 		}
-		if err := w.wait(at.Last + 1); err != nil {
+		if err := w.Wait(at.Last + 1); err != nil {
 			t.Fatal(err)
 		}
 		n++
@@ -656,7 +616,7 @@ func failAt(t *testing.T, mem *disk.Mem, n int) (hit bool) {
 	for i := range 60 { // enough for rolls, a new commit-log file, and a checkpoint
 		at, err := l.Append(makeBatch(strings.Repeat("x", 8000)+fmt.Sprint(i), 1, 0), 0, nil)
 		if err == nil {
-			err = w.wait(at.Last + 1)
+			err = w.Wait(at.Last + 1)
 		}
 		if err != nil {
 			if !errors.Is(err, ErrFailed) || !errors.Is(err, syscall.EIO) {
@@ -676,8 +636,8 @@ func failAt(t *testing.T, mem *disk.Mem, n int) (hit bool) {
 		}
 	}
 	_ = e.Close()
-	if w.fails > 1 || w.fallen {
-		t.Fatalf("n=%d: Failed was called %d times, end went back: %v", n, w.fails, w.fallen)
+	if w.Failures() > 1 || w.Regressed() {
+		t.Fatalf("n=%d: Failed was called %d times, end went back: %v", n, w.Failures(), w.Regressed())
 	}
 	again := mustOpen(t, smallOptions(mem, "/d"))
 	if got := values(t, mustLog(t, again, "t-0", LogOptions{}), 0, 1<<20); len(got) < int(acked) {
@@ -706,7 +666,7 @@ func TestManyWritersManyLogs(t *testing.T) {
 				k := rng.IntN(logs)
 				at, err := ls[k].Append(makeBatch(fmt.Sprintf("w%d-%d-%s", w, i, strings.Repeat("y", rng.IntN(2000))), 1, 0), 0, nil)
 				if err == nil {
-					err = ws[k].wait(at.Last + 1)
+					err = ws[k].Wait(at.Last + 1)
 				}
 				if err == nil {
 					_, err = readValues(ls[k], at.Base, 1)
@@ -996,7 +956,7 @@ func TestMaxTimestampBesideAppends(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			if err := errors.Join(w.wait(l.EndOffset()), l.writeOut()); err != nil {
+			if err := errors.Join(w.Wait(l.EndOffset()), l.writeOut()); err != nil {
 				t.Error(err)
 				return
 			}

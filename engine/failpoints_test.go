@@ -139,7 +139,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 				return refused, fmt.Errorf("Append after freeing space: %w", err)
 			}
 			// while it is full, the commit log may have to wait for a checkpoint
-			if err := l.w.wait(batch.Offset(len(l.values))); err != nil {
+			if err := l.w.Wait(batch.Offset(len(l.values))); err != nil {
 				return refused, fmt.Errorf("flush: %w", err)
 			}
 			got, err := readValues(l.Log, 0, 1<<20)
@@ -168,7 +168,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 			if err := add(l, 100); err != nil && !errors.Is(err, ErrFull) {
 				return refused, fmt.Errorf("Append: %w", err)
 			}
-			if err := l.w.wait(batch.Offset(len(l.values))); err != nil {
+			if err := l.w.Wait(batch.Offset(len(l.values))); err != nil {
 				return refused, fmt.Errorf("flush: %w", err)
 			}
 		}

@@ -247,7 +247,7 @@ func TestRefusedPlacement(t *testing.T) {
 			armed.Store(true)
 			if c.fatal {
 				at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil)
-				if err != nil || !errors.Is(w.wait(at.Last+1), c.err) {
+				if err != nil || !errors.Is(w.Wait(at.Last+1), c.err) {
 					t.Errorf("Append: %v; the engine says %v", err, e.Err())
 				}
 				return
@@ -286,7 +286,7 @@ func TestRefusedPlacementCutAnywhere(t *testing.T) {
 			armed.Store(true)
 			b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
 			at, err := l.Append(b, 3, nil)
-			acked = err == nil && w.wait(at.Last+1) == nil
+			acked = err == nil && w.Wait(at.Last+1) == nil
 			cut.off.Store(true)
 			_ = e.Close() // the power is off
 			if rotated := e.committer.File() > 1; acked && (!refused.Load() || rotated != (fileBytes < 100<<10)) {
@@ -370,7 +370,7 @@ func TestSyncsFollowTheCostOfAFlush(t *testing.T) {
 			time.Sleep(5 * time.Second) // for the mark and the next commit log file
 			armed.Store(true)
 			at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil)
-			if err != nil || !errors.Is(w.wait(at.Last+1), syscall.ENOSPC) {
+			if err != nil || !errors.Is(w.Wait(at.Last+1), syscall.ENOSPC) {
 				t.Fatalf("Append: %v, or it was acknowledged", err)
 			}
 			if got := []disk.Op{<-ops, <-ops, <-ops, <-ops}; !slices.Equal(got, want) {
@@ -519,7 +519,7 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 		all := appendLarge(t, l, w, 2)
 		b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
 		killed.Store(true)
-		if at, err := l.Append(b, 3, nil); err != nil || w.wait(at.Last+1) == nil {
+		if at, err := l.Append(b, 3, nil); err != nil || w.Wait(at.Last+1) == nil {
 			t.Fatalf("Append: %v, or it was acknowledged", err)
 		}
 		_ = e.Close()
@@ -550,7 +550,7 @@ func TestRecoveryAfterAFailedSyncOfAPlacedBatch(t *testing.T) {
 		}
 		b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
 		failing.Store(true)
-		if at, err := l.Append(b, 3, nil); err != nil || w.wait(at.Last+1) == nil {
+		if at, err := l.Append(b, 3, nil); err != nil || w.Wait(at.Last+1) == nil {
 			t.Fatalf("Append: %v, or it was acknowledged", err)
 		}
 		_ = e.Close()
@@ -604,7 +604,7 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})
 		all := appendLarge(t, l, w, 2)
 		doomed.Store(true)
-		if at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil); err != nil || w.wait(at.Last+1) == nil {
+		if at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil); err != nil || w.Wait(at.Last+1) == nil {
 			t.Fatalf("Append: %v, or it was acknowledged", err)
 		}
 		torn := crashed(mem, 1)

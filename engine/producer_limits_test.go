@@ -57,7 +57,7 @@ func TestIdempotenceSurvivesNewProducers(t *testing.T) {
 	if !refused || next-recent < maxRecentProducers {
 		t.Fatalf("%d more producers are accepted", next-recent)
 	}
-	must(t, w.wait(l.EndOffset()))
+	must(t, w.Wait(l.EndOffset()))
 	o.FS = fs.Crash(rand.New(rand.NewPCG(1, 2)), 0)
 	for _, l := range []*Log{l, mustLog(t, mustOpen(t, o), "t-0", LogOptions{})} {
 		wantDuplicate(t, l, producedBy(1, 0, true))

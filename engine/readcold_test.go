@@ -64,7 +64,7 @@ func (c *coldLog) addCached(t *testing.T, epoch batch.Epoch, sizes ...int) {
 		b.Stamp(at.Last-1, epoch)
 		c.batches = append(c.batches, b)
 	}
-	must(t, c.w.wait(c.EndOffset()))
+	must(t, c.w.Wait(c.EndOffset()))
 }
 
 // evict drops the log's segments from the page cache.

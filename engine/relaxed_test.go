@@ -55,7 +55,7 @@ func TestFailedFlushByCountIsNotAcknowledged(t *testing.T) {
 	broken.Store(true)
 	_, err := l.Append(makeBatch("value", 2, 0), 0, nil)
 	must(t, err)
-	if w.wait(2) == nil {
+	if w.Wait(2) == nil {
 		t.Error("the records were acknowledged")
 	}
 }

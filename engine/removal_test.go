@@ -79,7 +79,7 @@ func TestTombstonesWaitForALaggingReplica(t *testing.T) {
 		if err := copyLog(c.l, away); err != nil {
 			t.Fatal(err)
 		}
-		must(t, w.wait(away.EndOffset()))
+		must(t, w.Wait(away.EndOffset()))
 	}
 	var producer client
 	c.put("deleted", "x")

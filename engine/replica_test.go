@@ -71,7 +71,7 @@ func mustCopy(t *testing.T, from, to *Log, w *watcher) {
 	if err := copyLog(from, to); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.wait(to.EndOffset()); err != nil {
+	if err := w.Wait(to.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
 	want, err := bytesOf(from, from.StartOffset())
@@ -154,7 +154,7 @@ func TestManyOffsetsAreMissing(t *testing.T) {
 				}
 				want = append(want, fmt.Sprintf("%d=r-0", base))
 			}
-			if err := w.wait(l.EndOffset()); err != nil {
+			if err := w.Wait(l.EndOffset()); err != nil {
 				t.Fatal(err)
 			}
 			for _, base := range []batch.Offset{-1, 0, 6, 1 << 60, 1<<63 - 1} {
@@ -207,7 +207,7 @@ func TestRestart(t *testing.T) {
 					check(when, mustLog(t, e, "t-0", LogOptions{Durability: d}), want)
 				}
 				reopen("after a power cut", mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), 0)
-				w.forget()
+				w.Reset(0)
 				for i := range 20 {
 					appendAll(t, l, w, makeBatch(fmt.Sprint("new", i), 1, 0))
 				}
@@ -255,7 +255,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	if got, n := latest(t, l); n < 7 || len(got) != 7 {
 		t.Errorf("with what was not committed, the last record of a key has gone: %v", got)
 	}
-	w.forget()
+	w.Reset(0)
 	fill()
 	r.SetHighWatermark(150)
 	lo.Compact, lo.RetentionBytes = false, 1
@@ -406,7 +406,7 @@ func TestRetentionSparesARestartedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := l.segments.retention(e.vol.SteadyTime(), e.vol.Elapsed())
-	w.forget()
+	w.Reset(0)
 	if err := ReplicaOf(l).Restart(0); err != nil {
 		t.Fatal(err)
 	}

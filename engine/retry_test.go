@@ -102,7 +102,7 @@ func (s *retryingLog) send() error {
 	x.base = at.Base
 	s.sent[id] = append(s.sent[id], x)
 	s.heard[id] = max(s.heard[id], len(s.sent[id])-5)
-	return s.w.wait(at.Last + 1)
+	return s.w.Wait(at.Last + 1)
 }
 
 func (s *retryingLog) batch(id int, x sentBatch) batch.Batch {
@@ -140,9 +140,7 @@ func (s *retryingLog) cut() error {
 		return err
 	}
 	to = s.l.EndOffset()
-	s.w.mu.Lock()
-	s.w.end = to
-	s.w.mu.Unlock()
+	s.w.Reset(to)
 	for id, all := range s.sent {
 		for len(all) > 0 && all[len(all)-1].base >= to {
 			all = all[:len(all)-1]

@@ -37,7 +37,7 @@ func received(at batch.Offset) step {
 		if err := ReplicaOf(l).Receive(b, nil); err != nil {
 			return err
 		}
-		return l.opts().Observer.(*watcher).wait(b.NextOffset())
+		return l.opts().Observer.(*watcher).Wait(b.NextOffset())
 	}
 }
 
@@ -47,7 +47,7 @@ func appended(n int) step {
 		if err != nil {
 			return err
 		}
-		return l.opts().Observer.(*watcher).wait(at.Last + 1)
+		return l.opts().Observer.(*watcher).Wait(at.Last + 1)
 	}
 }
 
@@ -58,9 +58,7 @@ func cutAt(to batch.Offset) step {
 // syncWatcher tells the observer where the log ends now.
 func syncWatcher(l *Log, err error) error {
 	w := l.opts().Observer.(*watcher)
-	w.mu.Lock()
-	w.end = l.EndOffset()
-	w.mu.Unlock()
+	w.Reset(l.EndOffset())
 	return err
 }
 

@@ -27,7 +27,7 @@ func TestScrubberResumesAfterARestart(t *testing.T) {
 			restartRepeatedly(t, n, 0, o, logs, func(run int, logs map[string]*Log) {
 				if size == 0 {
 					for _, l := range logs {
-						w.end = 0
+						w.Reset(0)
 						for range 20 {
 							appendAll(t, l, w, makeBatch(strings.Repeat("x", 4000), 1, time.Now().UnixMilli()))
 						}

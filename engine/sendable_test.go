@@ -68,7 +68,7 @@ func TestFollowersReadDuringTheFlush(t *testing.T) {
 			defer s.Release()
 
 			close(resume)
-			if err := w.wait(2); !errors.Is(err, c.outcome) {
+			if err := w.Wait(2); !errors.Is(err, c.outcome) {
 				t.Errorf("flush: %v, want %v", err, c.outcome)
 			}
 			_ = e.Close()

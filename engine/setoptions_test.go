@@ -159,7 +159,7 @@ func TestDurabilityMayChangeBesideAppends(t *testing.T) {
 			for n := range each {
 				at, err := l.Append(makeBatch(fmt.Sprintf("w%d-%d", i, n), 1, 0), 1, nil)
 				if err == nil && n%5 == 0 {
-					err = w.wait(at.Last + 1)
+					err = w.Wait(at.Last + 1)
 				}
 				if err != nil {
 					t.Error(err)
@@ -174,12 +174,12 @@ func TestDurabilityMayChangeBesideAppends(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if err := w.wait(writers * each); err != nil {
+	if err := w.Wait(writers * each); err != nil {
 		t.Fatal(err)
 	}
 	got := values(t, l, 0, 1000)
-	if len(got) != writers*each || w.fallen {
-		t.Fatalf("%d records, want %d; the flushed end went back: %t", len(got), writers*each, w.fallen)
+	if len(got) != writers*each || w.Regressed() {
+		t.Fatalf("%d records, want %d; the flushed end went back: %t", len(got), writers*each, w.Regressed())
 	}
 	next := make([]int, writers)
 	for at, v := range got {
@@ -258,7 +258,7 @@ func changingHistory(fs disk.FS) (appended []string, sure int, done bool) {
 		for j := range 4 {
 			appended = append(appended, fmt.Sprintf("%d=v%d.%d-%s-0", len(appended), i, j, strings.Repeat("x", 300)))
 			at, err := l.Append(makeBatch(fmt.Sprintf("v%d.%d-%s", i, j, strings.Repeat("x", 300)), 1, 0), 1, nil)
-			if err != nil || w.wait(at.Last+1) != nil {
+			if err != nil || w.Wait(at.Last+1) != nil {
 				return appended, sure, false
 			}
 			if d == Fsync {

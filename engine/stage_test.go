@@ -48,7 +48,7 @@ func TestAppendStagesEarly(t *testing.T) {
 	if early != 4 && early != 5 { // the queue may still have counted the last flushed batch
 		t.Errorf("%d batches were staged early, want those that fit a quarter of the cache", early)
 	}
-	if err := w.wait(l.EndOffset()); err != nil || own.n.Load() != 8 {
+	if err := w.Wait(l.EndOffset()); err != nil || own.n.Load() != 8 {
 		t.Fatalf("%d batches are released: %v", own.n.Load(), err)
 	}
 	holds(t, smallOptions(crashed(mem, 0), "/d"), all)
@@ -75,7 +75,7 @@ func TestStagedBatchesKeepTheirBytes(t *testing.T) {
 					b := makeBatch(strings.Repeat(string(rune('a'+i)), size), 3, 0)
 					at, err := l.Append(slices.Clone(b), 3, nil)
 					if err == nil && i%3 == 2 {
-						err = w.wait(at.Last + 1)
+						err = w.Wait(at.Last + 1)
 					}
 					if err != nil {
 						t.Error(err)

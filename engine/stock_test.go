@@ -53,7 +53,7 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 			}
 		}
 		for i, l := range logs {
-			if watchers[i].wait(l.EndOffset()) != nil {
+			if watchers[i].Wait(l.EndOffset()) != nil {
 				return e, acked
 			}
 			acked[i] = append(acked[i], sent[i]...)

@@ -31,7 +31,7 @@ func TestTimes(t *testing.T) {
 			w = newWatcher()
 			l, err = e.OpenLog("t-0", LogOptions{Observer: w, SegmentBytes: 1200, IndexIntervalBytes: 200})
 			if err == nil {
-				w.end = l.FlushedEnd()
+				w.Reset(l.FlushedEnd())
 			}
 			return err
 		}
@@ -56,7 +56,7 @@ func TestTimes(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if err := w.wait(at.Last + 1); err != nil {
+				if err := w.Wait(at.Last + 1); err != nil {
 					return err
 				}
 			case n < 65:
@@ -72,9 +72,7 @@ func TestTimes(t *testing.T) {
 					return err
 				}
 				times = times[:l.EndOffset()]
-				w.mu.Lock()
-				w.end = l.EndOffset()
-				w.mu.Unlock()
+				w.Reset(l.EndOffset())
 				fmt.Fprintln(told, "cut", to)
 			case n < 75:
 				c, _ := l.locks.lockMaintenance()

@@ -148,7 +148,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	w = newWatcher()
 	lo.Observer = w
 	l = mustLog(t, e, "t-0", lo)
-	w.end = l.FlushedEnd()
+	w.Reset(l.FlushedEnd())
 	if got := l.Stable(l.FlushedEnd()); got != stable {
 		t.Errorf("stable after a start is %d, want %d", got, stable)
 	}

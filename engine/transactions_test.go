@@ -259,7 +259,8 @@ func (s *txnHistory) open() (err error) {
 		Replicated: s.compact, Compact: s.compact, MinDirtyRatio: 0.01}); err != nil {
 		return err
 	}
-	s.settled, s.w.end = 0, s.l.FlushedEnd() // not reported to the observer
+	s.settled = 0
+	s.w.Reset(s.l.FlushedEnd()) // not reported to the observer
 	return s.restarted()
 }
 
@@ -355,7 +356,7 @@ func (s *txnHistory) append() error {
 	if s.rng.IntN(3) > 0 {
 		return nil
 	}
-	return s.w.wait(at.Last + 1)
+	return s.w.Wait(at.Last + 1)
 }
 
 // cut truncates the newest batches.
@@ -372,9 +373,7 @@ func (s *txnHistory) cut() error {
 	}
 	s.run("truncate at %d", to)
 	s.settled, s.ever = 0, 0
-	s.w.mu.Lock()
-	s.w.end = to
-	s.w.mu.Unlock()
+	s.w.Reset(to)
 	return s.restarted()
 }
 
@@ -399,7 +398,7 @@ func (s *txnHistory) crash() error {
 	keep := s.rng.Float64()
 	after := s.mem.Crash(s.rng, keep)
 	for range s.rng.IntN(2) { // everything acknowledged before the disk is copied must survive
-		_ = s.w.wait(s.l.EndOffset())
+		_ = s.w.Wait(s.l.EndOffset())
 	}
 	err := s.e.Close()
 	s.e, s.mem = nil, after

@@ -49,15 +49,8 @@ func cutLog(t *testing.T, mem *disk.Mem, shortage *atomic.Bool) (e *Engine, l *L
 	if len(cut) > 0 {
 		t.Fatalf("Truncate returned %v before its checkpoint", <-cut)
 	}
-	w.forget()
+	w.Reset(0)
 	return e, l, w, cut
-}
-
-// forget resets a watcher, whose flushed end is stale after a Truncate.
-func (w *watcher) forget() {
-	w.mu.Lock()
-	w.end = 0
-	w.mu.Unlock()
 }
 
 // Until a checkpoint records a truncation, recovery would restore the removed batches and skip any appended after them.
@@ -77,7 +70,7 @@ func TestNoAppendBeforeTruncateIsDurable(t *testing.T) {
 			t.Fatal("Truncate or Append went on without a checkpoint")
 		}
 		shortage.Store(false)
-		if err := errors.Join(<-cut, <-appended, w.wait(8)); err != nil {
+		if err := errors.Join(<-cut, <-appended, w.Wait(8)); err != nil {
 			t.Fatal(err)
 		}
 		after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 1), "/d"))
@@ -160,7 +153,7 @@ func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 	resize(9000) // neighbors are merged
 	fill()
 	compactNow(t, e, l)
-	w.forget()
+	w.Reset(0)
 	if err := l.Truncate(second); err != nil {
 		t.Fatal(err)
 	}
@@ -281,7 +274,7 @@ func TestTruncateReadsLittle(t *testing.T) {
 		if n := bytes.Load(); n > 3*200_000 {
 			t.Errorf("%s: %d bytes were read to cut 3 batches off %d", name, n, l.SizeBytes())
 		}
-		w.forget()
+		w.Reset(0)
 		appendAll(t, l, w, producer(3997))
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
@@ -307,7 +300,7 @@ func TestTruncateBelowStart(t *testing.T) {
 	if start, end := l.StartOffset(), l.EndOffset(); start != 0 || end != 0 {
 		t.Errorf("the log is [%d, %d), want none", start, end)
 	}
-	w.forget()
+	w.Reset(0)
 	appendAll(t, l, w, makeBatch("new", 1, 0))
 	want := values(t, l, 0, 1000)
 	e = mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 2)), 0), "/d"))
@@ -344,7 +337,7 @@ func TestNothingBlocksWithoutACheckpoint(t *testing.T) {
 		if err := gap(); err != nil {
 			t.Error(err)
 		}
-		if err := w.wait(6); err != nil {
+		if err := w.Wait(6); err != nil {
 			t.Error(err)
 		}
 		if got := values(t, l, 0, 10); !slices.Equal(got, []string{"0=a-0", "5=r-0"}) {

@@ -174,7 +174,7 @@ func TestStaleHighWatermarkExposesNothing(t *testing.T) {
 	b := makeBatch("uncommitted", 4, 0)
 	b.Stamp(2, 2)
 	must(t, ReplicaOf(l).Receive(b, nil))
-	must(t, l.opts().Observer.(*watcher).wait(6))
+	must(t, l.opts().Observer.(*watcher).Wait(6))
 	if high := restoredHigh(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)); high > 2 {
 		t.Errorf("high watermark %d, but only the records below 2 are committed", high)
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,52 +16,16 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/internal/flushwatch"
 	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// watcher is an Observer that lets a test wait for a flush.
-type watcher struct {
-	mu   sync.Mutex
-	cond sync.Cond
-	end  batch.Offset
-	err  error
-}
-
-func newWatcher() *watcher {
-	w := &watcher{}
-	w.cond.L = &w.mu
-	return w
-}
-
-func (w *watcher) Flushed(end batch.Offset) {
-	w.mu.Lock()
-	w.end = end
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-func (w *watcher) Failed(err error) {
-	w.mu.Lock()
-	w.err = err
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-func (w *watcher) wait(end batch.Offset) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for w.end < end && w.err == nil {
-		w.cond.Wait()
-	}
-	return w.err
-}
-
 // log is an open log and the number of batches appended to it.
 type log struct {
 	*engine.Log
-	w *watcher
+	w *flushwatch.Watcher
 	n int
 }
 
@@ -84,7 +47,7 @@ func openStore(fs disk.FS, dir string) (*store, error) {
 }
 
 func (s *store) open(name string, d engine.Durability) (*log, error) {
-	w := newWatcher()
+	w := flushwatch.New()
 	l, err := s.OpenLog(name, engine.LogOptions{Durability: d, SegmentBytes: 6 << 10, IndexIntervalBytes: 1 << 10,
 		FlushInterval: time.Hour, Observer: w,
 		Compact: name == "a", MinDirtyRatio: 0.01})
@@ -140,7 +103,7 @@ func (l *log) transactions(n int) error {
 		for _, b := range all {
 			at, err := l.Append(b, 1, nil)
 			if err == nil {
-				err = l.w.wait(at.Last + 1)
+				err = l.w.Wait(at.Last + 1)
 			}
 			if err != nil {
 				return err
@@ -161,7 +124,7 @@ func (l *log) append(n int) error {
 		if err != nil {
 			return err
 		}
-		if err := l.w.wait(at.Last + 1); err != nil {
+		if err := l.w.Wait(at.Last + 1); err != nil {
 			return err
 		}
 		l.n++

@@ -28,7 +28,7 @@ func TestOffsetGapsOfAFollowerAreNotCorrupt(t *testing.T) {
 				must(t, replicalog.Of(l.Log).Receive(b, nil))
 			}
 			end := l.EndOffset()
-			must(t, l.w.wait(end))
+			must(t, l.w.Wait(end))
 
 			crashed := synced(mem)
 			if found := inspectPath(t, crashed, "/d", inspect.Options{Verify: true}).corruption(); len(found) > 0 {
@@ -58,7 +58,7 @@ func TestOffsetGapNeedsTheCheckpointFlag(t *testing.T) {
 	b := makeBatch(0)
 	b.Stamp(3, 1)
 	must(t, replicalog.Of(l.Log).Receive(b, nil))
-	must(t, l.w.wait(l.EndOffset()))
+	must(t, l.w.Wait(l.EndOffset()))
 
 	all := files(t, synced(mem), "/d")
 	all["/d/checkpoint"] = outdated
@@ -81,7 +81,7 @@ func TestOffsetGapTruncationIsNotCorrupt(t *testing.T) {
 		last = makeBatch(i)
 		last.Stamp(l.EndOffset()+3, 1)
 		must(t, replicalog.Of(l.Log).Receive(last, nil))
-		must(t, l.w.wait(l.EndOffset()))
+		must(t, l.w.Wait(l.EndOffset()))
 	}
 	must(t, l.Truncate(last.BaseOffset()-1))
 	must(t, s.Close())

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,25 +17,10 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/repair"
+	"github.com/streambus/streambus/internal/flushwatch"
 )
 
 const records = 12
-
-// watcher waits for the end of a log.
-type watcher struct {
-	mu   sync.Mutex
-	cond *sync.Cond
-	end  batch.Offset
-}
-
-func (w *watcher) Flushed(end batch.Offset) {
-	w.mu.Lock()
-	w.end = end
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-func (w *watcher) Failed(err error) { panic(err) }
 
 // data returns a closed data directory with one log of several sealed segments.
 func data(t *testing.T) string {
@@ -50,11 +34,9 @@ func data(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	w.mu.Lock()
-	for w.end < records {
-		w.cond.Wait()
+	if err := w.Wait(records); err != nil {
+		t.Fatal(err)
 	}
-	w.mu.Unlock()
 	if _, err := e.Verify(nil); err != nil { // forces write-back, after which the segments are sealed
 		t.Fatal(err)
 	}
@@ -65,14 +47,13 @@ func data(t *testing.T) string {
 	return dir
 }
 
-func open(t *testing.T, dir string) (*engine.Engine, *engine.Log, *watcher) {
+func open(t *testing.T, dir string) (*engine.Engine, *engine.Log, *flushwatch.Watcher) {
 	t.Helper()
 	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, CommitFileBytes: 64 << 10, ReserveBytes: -1, ScrubInterval: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &watcher{}
-	w.cond = sync.NewCond(&w.mu)
+	w := flushwatch.New()
 	l, err := e.OpenLog("orders-0", engine.LogOptions{SegmentBytes: 600, IndexIntervalBytes: 100, Observer: w})
 	if err != nil {
 		t.Fatal(err)

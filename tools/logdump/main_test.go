@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/flushwatch"
 )
 
 // TestMain lets the test binary act as logdump, to test exit codes and pipes with a real process.
@@ -33,21 +33,6 @@ func TestMain(m *testing.M) {
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
-type watcher struct {
-	mu   sync.Mutex
-	cond *sync.Cond
-	end  batch.Offset
-}
-
-func (w *watcher) Flushed(end batch.Offset) {
-	w.mu.Lock()
-	w.end = end
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
-
-func (w *watcher) Failed(err error) { panic(err) }
-
 // dataDir creates a data directory with one log. It has a sealed segment, a compressed batch, and batches with and
 // without a producer ID.
 func dataDir(t *testing.T) string {
@@ -55,18 +40,13 @@ func dataDir(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "data")
 	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, CommitFileBytes: 64 << 10, ReserveBytes: -1, ScrubInterval: -1})
 	must(t, err)
-	w := &watcher{}
-	w.cond = sync.NewCond(&w.mu)
+	w := flushwatch.New()
 	l, err := e.OpenLog("orders-0", engine.LogOptions{SegmentBytes: 600, IndexIntervalBytes: 100, Observer: w})
 	must(t, err)
 	for i := range 6 {
 		at, err := l.Append(makeBatch(i), batch.Epoch(i/2), nil)
 		must(t, err)
-		w.mu.Lock()
-		for w.end <= at.Last {
-			w.cond.Wait()
-		}
-		w.mu.Unlock()
+		must(t, w.Wait(at.Last+1))
 	}
 	// the log has rolled; wait until the first segment is sealed
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {

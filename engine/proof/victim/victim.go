@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/flushwatch"
 )
 
 // cacheBytes is small, so that some reads are served from memory and some from files.
@@ -367,55 +368,24 @@ func (s Scribbler) Release() {
 }
 
 // Watcher is an Observer that lets a goroutine wait for a flush.
-type Watcher struct {
-	mu   sync.Mutex
-	cond sync.Cond
-	end  batch.Offset
-	err  error
-}
+type Watcher struct{ watcher *flushwatch.Watcher }
 
 // NewWatcher returns a Watcher at offset 0. For a log with records, the first Flushed call sets the end.
-func NewWatcher() *Watcher {
-	w := &Watcher{}
-	w.cond.L = &w.mu
-	return w
-}
+func NewWatcher() *Watcher { return &Watcher{flushwatch.New()} }
 
 // Flushed implements engine.Observer.
 func (w *Watcher) Flushed(end batch.Offset) {
-	w.mu.Lock()
-	if end < w.end {
-		panic(fmt.Sprintf("flushed end went back from %d to %d", w.end, end))
+	if was := w.End(); end < was {
+		panic(fmt.Sprintf("flushed end went back from %d to %d", was, end))
 	}
-	w.end = end
-	w.mu.Unlock()
-	w.cond.Broadcast()
+	w.watcher.Flushed(end)
 }
 
 // Failed implements engine.Observer.
-func (w *Watcher) Failed(err error) {
-	w.mu.Lock()
-	w.err = err
-	w.mu.Unlock()
-	w.cond.Broadcast()
-}
+func (w *Watcher) Failed(err error) { w.watcher.Failed(err) }
 
 // Wait blocks until all offsets below end are flushed, or returns the error that prevents it.
-func (w *Watcher) Wait(end batch.Offset) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for w.end < end && w.err == nil {
-		w.cond.Wait()
-	}
-	if w.end >= end {
-		return nil
-	}
-	return w.err
-}
+func (w *Watcher) Wait(end batch.Offset) error { return w.watcher.Wait(end) }
 
 // End returns the flushed end offset.
-func (w *Watcher) End() batch.Offset {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.end
-}
+func (w *Watcher) End() batch.Offset { return w.watcher.End() }
