@@ -48,6 +48,7 @@ func restartRepeatedly(t *testing.T, n int, each time.Duration, o Options, logs 
 // A segment is rolled and deleted at the configured times, across any number of restarts, even if its record timestamps
 // are implausible.
 func TestAgesSurviveRestarts(t *testing.T) {
+	testenv.Slow(t)
 	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")

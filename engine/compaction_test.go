@@ -217,6 +217,7 @@ const young = 1_900_000_000_000
 
 // A power cut at any operation of a compaction leaves the last value of every key, and a usable log.
 func TestCompactionCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat: go test ./engine -run '^%s$' -crash.seed=%d", t.Name(), seed)

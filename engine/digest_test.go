@@ -230,6 +230,7 @@ func (h *digestHistory) compare() {
 // Replicas roll, compact, remove tombstones, markers and aborted records, trim and upload at different times, also
 // during a digest. They copy each other's compacted logs, and their cleanup policy keeps changing.
 func TestDigestsAgreeWhateverTheCleanerDoes(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	t.Parallel()
 	histories, first := uint64(4), testenv.Seed(*digestSeed)

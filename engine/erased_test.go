@@ -85,6 +85,7 @@ func (x *erasing) record() Erased { r, _ := ReplicaOf(x.l).Erased(); return r }
 
 // TestErasedSurvivesAPowerCut checks erased.X1 at each operation of a round that removes a tombstone.
 func TestErasedSurvivesAPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for n, over := int64(0), false; !over; n++ {
 		mem, cut := disk.NewMem(), &cutter{}

@@ -36,6 +36,7 @@ func hangingDisk(kind disk.Op) *hanging {
 // TestFlushingReportsAHungDisk hangs each operation of a kind in turn, while appends need a flush, more space and a new
 // segment. Whenever an append waits, Flushing must report for how long.
 func TestFlushingReportsAHungDisk(t *testing.T) {
+	testenv.Slow(t)
 	step := int64(1)
 	if testenv.Race {
 		step = 7

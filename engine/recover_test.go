@@ -311,6 +311,7 @@ func TestDamageThatReplayHeals(t *testing.T) {
 // One bit of the commit log is flipped, in a frame that was flushed. The start refuses, and a salvage keeps all records
 // that are intact anywhere, also if the power fails during it.
 func TestSalvageOfTheCommitLog(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	const all, gap, ends = "0 1 2 3 4 5 6 7 8 9 10 11", "0 1 2 3 5 6 7 8 9 10 11", "0 1 2 3"
 	for name, c := range map[string]struct {

@@ -169,6 +169,7 @@ func TestRepairRevivesNoDeletedRecord(t *testing.T) {
 
 // The power is cut throughout a compaction, and the checkpoint is lost, with or without its copy.
 func TestRepairAfterAnInterruptedCompaction(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for n, finished := int64(0), false; !finished; n++ {
 		mem, cut, w, m := disk.NewMem(), &cutter{}, newWatcher(), &model{}

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A process that restarts every night still scrubs everything once a day, and a pass that outlasts a run continues in
 // the next.
 func TestScrubberResumesAfterARestart(t *testing.T) {
+	testenv.Slow(t)
 	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")

@@ -255,6 +255,7 @@ var regressionSeeds string
 
 // TestRegressionSeeds runs the seeds that once found a bug. A line begins with the features in focus, joined by "+".
 func TestRegressionSeeds(t *testing.T) {
+	testenv.Slow(t)
 	for line := range strings.Lines(regressionSeeds) {
 		number, what, _ := strings.Cut(strings.TrimSpace(line), " ")
 		names, seedText, _ := strings.Cut(number, ":")
@@ -271,6 +272,7 @@ func TestRegressionSeeds(t *testing.T) {
 
 // TestDeterminism checks that a seed produces the same trace on each run.
 func TestDeterminism(t *testing.T) {
+	testenv.Slow(t)
 	sum := func(seed uint64, f *feature) uint64 {
 		w, failure := simulate(t, seed, true, f)
 		h := fnv.New64a()

@@ -427,6 +427,7 @@ func differing(a, b map[string][]byte) (names []string) {
 // TestVerifyFindsBytesAfterAnySegment lengthens every segment. Above the checkpoint, only the frames tell where a rolled
 // segment without a seal ends.
 func TestVerifyFindsBytesAfterAnySegment(t *testing.T) {
+	testenv.Slow(t)
 	seed, repeat := seeded(t)
 	found := newFindings()
 	for n := range testenv.Size[uint64](4, 50) {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // survival says which parts of a write survive a power cut.
@@ -44,6 +45,7 @@ func everySubset(t *testing.T, n int, play func(groupCut) error) {
 
 // TestGroupCutAtEverySubset checks which batches of a group survive a power cut, and that acknowledged data is unharmed.
 func TestGroupCutAtEverySubset(t *testing.T) {
+	testenv.Slow(t)
 	everySubset(t, len(survivals), func(c groupCut) error {
 		mem := disk.NewMem()
 		return c.play(mem, "/d", func() (disk.FS, error) { return mem.Crash(newRand(1, 1), 0), nil })

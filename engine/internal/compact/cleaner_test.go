@@ -433,6 +433,7 @@ func roundOver(t testing.TB, c *Cleaner, bs []batch.Batch, out []byte) []byte {
 
 // TestMemoryIsBounded checks K6 with the worst case: many tiny tombstones, which grow when they get a horizon.
 func TestMemoryIsBounded(t *testing.T) {
+	testenv.Slow(t)
 	const limit = 2 << 20
 	var records []rec
 	for i := range limit / 11 {

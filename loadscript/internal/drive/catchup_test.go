@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A consume-only scenario reads existing records, and a threshold can limit how long that takes.
@@ -68,6 +69,7 @@ func TestConsumeOnly(t *testing.T) {
 
 // The consumer handles 100 records a second while 20 arrive, so it needs 2.5 s for the backlog of 10 s.
 func TestLateConsumerDrainsBesideProducers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, group := range []string{"", "billing"} {
 		p := lightLoad(20*time.Second, plan.Threshold{Expr: "consume.catch_up < 4s", Metric: "consume.catch_up", Op: "<", Value: 4e9},

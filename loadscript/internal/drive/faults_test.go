@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // withFaults makes the run last for d and gives it faults.
@@ -106,6 +107,7 @@ func TestCutOffReader(t *testing.T) {
 }
 
 func TestRebalanceFault(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(2),
 		withFaults(time.Minute, plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 10 * time.Second,

@@ -70,6 +70,7 @@ var (
 )
 
 func TestIncidentsAreObserved(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		lasts time.Duration // negative: nothing happens

@@ -174,6 +174,7 @@ func TestRateOfAGroup(t *testing.T) {
 // The classic protocol runs in real time, because its client waits on a mutex during a rebalance, which stops a virtual
 // clock.
 func TestMembersComeAndGo(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	t.Run("classic", func(t *testing.T) {
 		t.Parallel()
@@ -243,6 +244,7 @@ func TestDeliveredAgain(t *testing.T) {
 // A broker freeze that is recorded as a fault yields stalls and a recovery time, and thresholds outside faults exclude
 // it.
 func TestAFaultIsMeasured(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const pause = 3 * time.Second
 	virtual(t, mock.Options{Bug: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {

@@ -9,11 +9,13 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Re-creating a topic during a run loses only its earlier records. Producers and consumers continue with the new topic,
 // and the verdict reports no other violation.
 func TestTopicRecreatedUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, reader := range map[string]func(*plan.Scenario){
 		"group": withGroup(2),

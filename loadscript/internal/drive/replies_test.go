@@ -123,6 +123,7 @@ func TestRepliesAreCounted(t *testing.T) {
 }
 
 func TestReplyThresholds(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	limits := []plan.Threshold{
 		{Metric: "reply.missing", Value: 9}, {Metric: "reply.missing", During: "down", Value: 3},

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // testLead exceeds any scheduling delay of a generator on a busy machine.
@@ -52,6 +53,7 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 
 // Four segments give the same counts, ledger and threshold samples as a single generator.
 func TestFourSegmentsAreOneRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		p := load(withGroup(6), func(sc *plan.Scenario) {

@@ -6,10 +6,12 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The load has 1,500 values of 200 bytes, half of each compressible.
 func TestWireFigures(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for codec, ratio := range map[string][2]float64{"none": {1, 1}, "snappy": {1.3, 3}} {
 		aloneAndMerged(t, func() *plan.Plan {
