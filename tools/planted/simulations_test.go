@@ -36,7 +36,7 @@ var restartKeepsEpoch = []edit{{brokers,
 var plantedIdempotence = []bug{
 	{"a log accepts any sequence from an unknown producer", []edit{{"engine/internal/producer/producer.go",
 		"return s != nil && s.epoch == b.ProducerEpoch() &&", "return s == nil || s.epoch == b.ProducerEpoch() &&"}}},
-	{"a batch overtakes its predecessor on one connection", []edit{{inflightCore, "before = outstanding", "before = unseen"}}},
+	{"a batch overtakes its predecessor on one connection", []edit{{inflightCore, "case s.holdsBack(b):", "case false:"}}},
 	{"a new producer overtakes its first batch at a new leader", []edit{{inflightCore, "&& remembered())", "&& false)"}}},
 	{"a forgotten producer never continues", []edit{{inflightCore, " && remembered())", ")"}}},
 }

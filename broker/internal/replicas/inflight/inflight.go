@@ -37,7 +37,8 @@ import (
 
 // Batch identifies a batch of an idempotent producer.
 type Batch struct {
-	Key         uint64 // identifies the partition and the producer ID
+	Key         uint64 // identifies the topic, the partition and the producer ID
+	AnyTopicKey uint64 // is Key without the topic
 	Epoch       batch.ProducerEpoch
 	First, Last batch.Sequence
 }
@@ -53,6 +54,10 @@ type Result struct {
 type Tracker struct {
 	streams  map[uint64]*stream
 	arrivals uint64 // numbers the batches, from 1
+
+	// These belong to the latest batch.
+	last            *stream
+	lastAnyTopicKey uint64
 }
 
 // stream is what one producer has sent to one partition in one epoch.
@@ -69,6 +74,12 @@ type stream struct {
 }
 
 func (s *stream) outstanding() bool { return s.committed.Load() < s.number }
+
+// holdsBack reports whether b is behind an outstanding batch. It checks a range, because a producer may send a new batch between
+// the retries of two earlier ones.
+func (s *stream) holdsBack(b Batch) bool {
+	return s.outstanding() && s.epoch == b.Epoch && follows(b.First, s.first) && !follows(b.First, s.next)
+}
 
 // predecessor is what a connection knows about the batch before an arriving one.
 type predecessor uint8
@@ -90,15 +101,18 @@ type Arrival struct {
 // Arrive must see every batch, in the order of the connection, and each needs a Record before the next arrives. The Tracker keeps
 // at most twice limit keys, and F1 holds while at most limit of them have uncommitted batches.
 func (t *Tracker) Arrive(b Batch, limit int) Arrival {
+	if t.last != nil && t.last.refusal == wire.CodeUnknownTopicID { // for addStream
+		t.put(t.lastAnyTopicKey, t.last, limit)
+	}
 	t.arrivals++
 	s, before := t.streams[b.Key], unseen
 	switch {
 	case s == nil || s.epoch != b.Epoch:
-		t.makeRoom(limit)
-		s = &stream{epoch: b.Epoch, next: b.First}
-		t.streams[b.Key] = s
-	case s.outstanding() && follows(b.First, s.first) && !follows(b.First, s.next):
-		// This is a range, because a producer may send a new batch between the retries of two earlier ones.
+		s = t.addStream(b, limit)
+		if s.outstanding() {
+			before = outstanding
+		}
+	case s.holdsBack(b):
 		before = outstanding
 	case b.First == s.next:
 		before = resolved
@@ -106,21 +120,33 @@ func (t *Tracker) Arrive(b Batch, limit int) Arrival {
 	if next := b.Last.Add(1); follows(next, s.next) || !s.outstanding() {
 		s.next = next
 	}
+	t.last, t.lastAnyTopicKey = s, b.AnyTopicKey
 	return Arrival{s, t.arrivals, b.First, b.Last, before}
 }
 
-// makeRoom prepares for one more key.
-func (t *Tracker) makeRoom(limit int) {
+// addStream begins the stream of b. A re-created topic has a new ID, and so a new Key, and the broker no longer knows the name that
+// the old ID had. So the stream continues one that was refused for its topic ID, if the sequences match.
+func (t *Tracker) addStream(b Batch, limit int) *stream {
+	s := &stream{epoch: b.Epoch, next: b.First}
+	if old := t.streams[b.AnyTopicKey]; old != nil && old.refusal == wire.CodeUnknownTopicID && old.holdsBack(b) {
+		s.next, s.refusal, s.first, s.number = old.next, old.refusal, old.first, old.number
+	}
+	t.put(b.Key, s, limit)
+	return s
+}
+
+// put stores a stream, and makes room for it.
+func (t *Tracker) put(key uint64, s *stream, limit int) {
 	if t.streams == nil {
 		t.streams = map[uint64]*stream{}
 	}
-	if len(t.streams) < 2*limit {
-		return
+	if len(t.streams) >= 2*limit {
+		maps.DeleteFunc(t.streams, func(_ uint64, s *stream) bool { return !s.outstanding() })
+		if len(t.streams) > limit {
+			clear(t.streams)
+		}
 	}
-	maps.DeleteFunc(t.streams, func(_ uint64, s *stream) bool { return !s.outstanding() })
-	if len(t.streams) > limit {
-		clear(t.streams)
-	}
+	t.streams[key] = s
 }
 
 // InSequence reports whether the log must refuse the batch unless it has the predecessor (F1, F2). If the connection has no

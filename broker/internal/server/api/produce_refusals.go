@@ -27,14 +27,13 @@ var refusalSeed = maphash.MakeSeed()
 
 // identifyBatch identifies a batch. The key is a hash, so that its size does not depend on the topic's name.
 func identifyBatch(t *wire.ProduceRequestTopic, index int32, b batch.Batch) inflight.Batch {
-	type key struct {
-		name     uint64
-		id       wire.UUID
-		producer batch.ProducerID
-		index    int32
+	anyTopic := maphash.Comparable(refusalSeed, [2]int64{int64(b.ProducerID()), int64(index)})
+	topic := t.Name
+	if len(topic) == 0 {
+		topic = t.TopicID[:]
 	}
-	k := key{maphash.Bytes(refusalSeed, t.Name), t.TopicID, b.ProducerID(), index}
-	return inflight.Batch{Key: maphash.Comparable(refusalSeed, k), Epoch: b.ProducerEpoch(), First: b.BaseSequence(), Last: b.LastSequence()}
+	return inflight.Batch{Key: maphash.Comparable(refusalSeed, [2]uint64{anyTopic, maphash.Bytes(refusalSeed, topic)}),
+		AnyTopicKey: anyTopic, Epoch: b.ProducerEpoch(), First: b.BaseSequence(), Last: b.LastSequence()}
 }
 
 // recordArrival tracks a batch, if it is an idempotent producer's.

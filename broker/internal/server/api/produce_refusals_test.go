@@ -149,6 +149,36 @@ func TestFirstBatchBeforeTopicCreation(t *testing.T) {
 	}
 }
 
+// A producer learns the ID of a re-created topic while a batch with the old ID is in flight.
+func TestBatchBehindAnOldTopicID(t *testing.T) {
+	f := newFixture(t)
+	f.partition(t)
+	old, current := wire.UUID{1}, wire.UUID(f.Topics.Topic("t").ID)
+	for n, c := range []struct {
+		producer batch.ProducerID
+		topic    wire.UUID
+		sequence batch.Sequence
+		want     wire.ErrorCode
+	}{
+		{5, old, 3, wire.CodeUnknownTopicID},
+		{6, old, 3, wire.CodeUnknownTopicID},
+		{5, current, 4, wire.CodeUnknownTopicID},
+		{5, current, 3, wire.CodeNone},
+		{5, current, 4, wire.CodeNone},
+		{6, current, 3, wire.CodeNone},
+		{7, current, 4, wire.CodeNone},
+	} {
+		b := batch.Builder{Sequenced: true, ProducerID: c.producer, BaseSequence: c.sequence}
+		b.Add(time.UnixMilli(1), nil, nil)
+		var resp wire.ProduceResponse
+		f.call(t, 13, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{TopicID: c.topic,
+			Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
+		if got := resp.Topics[0].Partitions[0].ErrorCode; got != c.want {
+			t.Errorf("batch %d: got %v, want %v", n, got, c.want)
+		}
+	}
+}
+
 // KafkaJS and Sarama set new timestamps for a retry.
 func TestRetryWithNewTimestamps(t *testing.T) {
 	f := newFixture(t)
