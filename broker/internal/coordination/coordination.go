@@ -53,6 +53,7 @@ type Coordinators struct {
 	Shares      *share.Manager // the share partitions that this broker leads; see OpenShares
 
 	leaders     dispatch.Locator
+	epochEnds   *epochEnds
 	waits       peerWaits
 	restored    atomic.Bool        // while a standalone broker opens a copy of its data directory
 	allMarkers  *txnremote.Markers // routes to any leader
@@ -97,6 +98,7 @@ func (c *Coordinators) Start(tasks *periodic.Tasks) {
 	c.deadLetters.Coordinators = c
 	tasks.EveryWithContext(deadLettersInterval, c.deadLetters.round)
 	tasks.Run((&foreignTransactions{topics: c.Topics, clock: c.Clock, log: c.Logger}).run)
+	tasks.Run(c.epochEnds.verifyOffsets)
 	tasks.EveryWithContext(probeInterval, (&shareProber{Coordinators: c}).round)
 }
 

@@ -12,11 +12,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // openGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
 func (c *Coordinators) openGroups(ctx context.Context) error {
+	c.epochEnds = &epochEnds{c: c, known: map[epochKey]batch.Offset{}}
 	limits := c.GroupLimits()
+	limits.Leaders, limits.Logger = c.epochEnds, c.Logger
 	c.Groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
 		Open: func(_ context.Context, log partition.Leadership) (*group.Coordinator, error) {
 			offsets, err := group.OpenOffsets(log, c.Clock)

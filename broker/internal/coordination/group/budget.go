@@ -15,7 +15,7 @@ const (
 	newerGroupBytes    = 1 << 10 // what a consumer or share group takes beyond that
 	groupOffsetsBytes  = 144
 	groupTopicBytes    = 48 // a group in offsetCache.byTopic
-	offsetBytes        = 60
+	offsetBytes        = 68
 	offsetIndexBytes   = 64 // an offset in offsetTable.index
 	offsetExtraBytes   = 32
 	pendingOffsetBytes = 256

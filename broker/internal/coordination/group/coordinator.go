@@ -151,6 +151,7 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
 	}
 	err := checkNames(names...)
 	if err == nil && missing == nil {
+		c.verifyIfEmpty(id)
 		err = c.admitGroup(id, j.Holder)
 	}
 	if len(j.Protocols) > maxProtocols {
@@ -290,6 +291,7 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	}
 	err := cmp.Or(checkNames(names...), h.Check()) // takes precedence over ErrNotFound
 	if err == nil && h.Epoch == consumer.JoinEpoch {
+		c.verifyIfEmpty(id)
 		err = c.admitGroup(id, h.Holder)
 	}
 	if err != nil {
@@ -406,7 +408,7 @@ type FetchRequest struct {
 }
 
 // FetchOffsets returns a group's committed offsets. An unknown group has none, which is not an error. Group-level
-// errors: ErrUnknownMember, ErrStaleEpoch, ErrNotAvailable.
+// errors: ErrUnknownMember, ErrStaleEpoch, ErrNotAvailable, ErrUnverified.
 func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 	e, open := c.groups.find(r.Group, false)
 	if !open {
@@ -421,10 +423,16 @@ func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 		}
 	}
 	if r.All {
-		return c.Offsets.Fetch(r.Group, nil, r.RequireStable), nil
-	}
-	if r.Partitions == nil {
+		r.Partitions = nil
+	} else if r.Partitions == nil {
 		r.Partitions = []TopicPartition{}
 	}
-	return c.Offsets.Fetch(r.Group, r.Partitions, r.RequireStable), nil
+	fetched := c.Offsets.Fetch(r.Group, r.Partitions, r.RequireStable)
+	verified := c.verifyFetched(r.Group, fetched)
+	// One unreachable leader must not stop members, whom a later rewind removes, or a tool that lists all offsets. Only a
+	// consumer that assigns its own partitions has to wait.
+	if !verified && !r.All && !c.hasMembers(r.Group) {
+		return nil, ErrUnverified
+	}
+	return fetched, nil
 }

@@ -29,6 +29,7 @@
 //	expire.go             expirer: deletes expired offsets and groups.
 //	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses.
 //	offsets.go            Offsets: commits, fetches and writes in flight; offset_cache.go: their state.
+//	rewind.go             keeps committed offsets within logs that have lost records.
 //	writer.go             appends to __consumer_offsets; load.go: replays it; record/: its records, in Kafka's schemas.
 //
 // States of a classic group (KIP-62, KIP-134, KIP-345, KIP-394):
@@ -54,6 +55,7 @@
 //	    continue with their next heartbeat.
 //	G9  An offset applies to the topic that it was committed for, never to a later topic of the same name. (A record
 //	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
+//	G10 A bound offset counts only up to the end of its leader epoch in the current leader's log.
 //
 // # One coordinator per partition
 //
@@ -74,6 +76,20 @@
 // TxnOffsetCommit appends a batch under the producer's ID. Its offsets are pending (groupOffsets.pending) until
 // Offsets.Marker appends the transaction's marker to that partition; meanwhile OffsetFetch with require_stable returns
 // ErrUnstable. A load replays the markers and reaches the same state.
+//
+// # Logs that lose records
+//
+// A log that has lost its last records reuses their offsets, always in a new leader epoch. So a commit is bound to the
+// partition's current epoch, and is rewound to the end of that epoch if it lies beyond it (G10). Share partitions
+// follow the same rule (state.State.LogEpoch). Both facts are durable, so the comparison can be made at any later time:
+// when the offset is fetched, before a member replaces it, and in the background. A rewind removes the group's members,
+// whose positions are beyond it too.
+//
+// An offset is unbound, and never rewound, if it was committed beyond the log's end, for a mirror topic, or by an older
+// release. Coordinator.VerifyOffsets binds it when it finds it within the log of an ordinary topic.
+//
+// The epoch that a client commits cannot be the binding: many send none, or an outdated one. Nor can the leader
+// notify the coordinators before it accepts writes: it may not know of the loss, and they may be down.
 //
 // # Protocol migration
 //

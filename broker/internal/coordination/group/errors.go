@@ -31,3 +31,6 @@ var (
 	ErrInvalidRequest       = consumer.ErrInvalidRequest              // INVALID_REQUEST
 	ErrUnsupportedVersion   = errors.New("unsupported version")       // UNSUPPORTED_VERSION
 )
+
+// ErrUnverified reports that a committed offset has yet to be compared with the log of a new leader. Clients retry.
+var ErrUnverified = errors.New("the committed offset is being verified with the partition's leader")

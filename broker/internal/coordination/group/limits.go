@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
 	"time"
 
@@ -45,6 +46,9 @@ type Limits struct {
 
 	// Clock dates the states, and expires offsets; nil dates by the time of the step. Session and rebalance timeouts ignore it.
 	Clock clock.Clock
+
+	Leaders Leaders      // nil: offsets are never rewound
+	Logger  *slog.Logger // required with Leaders
 }
 
 func (l *Limits) defaults() {

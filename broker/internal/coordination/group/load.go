@@ -108,7 +108,8 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 	if err := record.Decode(r.Value, &v); err != nil {
 		return err
 	}
-	s := stored{Committed: Committed{tp, v.Topic, batch.Offset(v.Offset), batch.Epoch(v.Epoch), v.Metadata}, committedMs: v.CommitMs}
+	s := stored{Committed: Committed{tp, v.Topic, batch.Offset(v.Offset), batch.Epoch(v.Epoch), v.Metadata, bindingIn(r)},
+		committedMs: v.CommitMs}
 	if v.HasExpiry {
 		s.expireMs = v.ExpireMs
 	}

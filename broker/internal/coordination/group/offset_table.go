@@ -24,6 +24,7 @@ type offsetRow struct {
 	topic                       unique.Handle[topicIdentity]
 	partition                   int32
 	epoch                       batch.Epoch
+	bound                       binding
 	offset                      batch.Offset
 	committedMs, changedMs, seq int64
 	extra                       *offsetExtra // nil if it would be zero, as it usually is
@@ -42,8 +43,8 @@ type offsetExtra struct {
 func (r *offsetRow) key() TopicPartition { return TopicPartition{r.topic.Value().name, r.partition} }
 
 func (r *offsetRow) unpack() stored {
-	s := stored{Committed: Committed{TopicPartition: r.key(), TopicID: r.topic.Value().id, Offset: r.offset, Epoch: r.epoch},
-		committedMs: r.committedMs, changedMs: r.changedMs, seq: r.seq}
+	s := stored{Committed: Committed{TopicPartition: r.key(), TopicID: r.topic.Value().id, Offset: r.offset, Epoch: r.epoch,
+		bound: r.bound}, committedMs: r.committedMs, changedMs: r.changedMs, seq: r.seq}
 	if r.extra != nil {
 		s.Metadata, s.expireMs = r.extra.metadata, r.extra.expireMs
 	}
@@ -74,7 +75,7 @@ func (t *offsetTable) get(tp TopicPartition) (s stored, ok bool) {
 
 func (t *offsetTable) set(s stored) {
 	row := offsetRow{topic: unique.Make(topicIdentity{s.Topic, s.TopicID}), partition: s.Partition, epoch: s.Epoch, offset: s.Offset,
-		committedMs: s.committedMs, changedMs: s.changedMs, seq: s.seq}
+		bound: s.bound, committedMs: s.committedMs, changedMs: s.changedMs, seq: s.seq}
 	if s.Metadata != "" || s.expireMs != 0 {
 		row.extra = &offsetExtra{s.Metadata, s.expireMs}
 	}

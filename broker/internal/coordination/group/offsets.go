@@ -1,9 +1,11 @@
 package group
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/clock"
@@ -26,6 +28,8 @@ type Committed struct {
 	Offset   batch.Offset
 	Epoch    batch.Epoch
 	Metadata string
+
+	bound binding // see Coordinator.Bind
 }
 
 // recreated reports whether the topic has been recreated since the commit.
@@ -41,6 +45,8 @@ type Offsets struct {
 
 	mu    sync.Mutex
 	cache offsetCache
+
+	dropping atomic.Int32 // batches of tombstones that are appended, but not yet applied
 
 	loaded map[string]*loadedGroup // groups read by OpenOffsets, until Start takes them
 }
@@ -146,15 +152,41 @@ func offsetRecords(group string, all []Committed, now time.Time, retention time.
 	if retention > 0 {
 		expire = now.Add(retention).UnixMilli()
 	}
-	rows, kvs = make([]stored, len(all)), make([]keyValue, len(all))
+	rows = make([]stored, len(all))
 	for i, c := range all {
 		rows[i] = stored{Committed: c, committedMs: ms, expireMs: expire}
-		kvs[i] = keyValue{offsetKey(group, c.TopicPartition), &record.OffsetValue{
-			Offset: int64(c.Offset), Epoch: int32(c.Epoch), Metadata: c.Metadata, CommitMs: ms, ExpireMs: expire,
-			HasExpiry: expire > 0, Topic: c.TopicID,
-		}}
 	}
-	return rows, kvs
+	return rows, recordsOf(group, rows)
+}
+
+func recordsOf(group string, rows []stored) []keyValue {
+	kvs := make([]keyValue, len(rows))
+	for i, s := range rows {
+		kvs[i] = keyValue{offsetKey(group, s.TopicPartition), &boundOffset{record.OffsetValue{
+			Offset: int64(s.Offset), Epoch: int32(s.Epoch), Metadata: s.Metadata, CommitMs: s.committedMs, ExpireMs: s.expireMs,
+			HasExpiry: s.expireMs > 0, Topic: s.TopicID,
+		}, s.bound}}
+	}
+	return kvs
+}
+
+// boundOffset is the record of a committed offset. Its binding is the record header "epoch", a big-endian int32, because
+// the value's version with an expiry has no tagged fields. Kafka's tools and older releases ignore the header.
+type boundOffset struct {
+	record.OffsetValue
+	bound binding
+}
+
+const bindingHeader = "epoch"
+
+// bindingIn returns the binding in the record of a committed offset.
+func bindingIn(r batch.Record) binding {
+	for _, h := range r.Headers() {
+		if string(h.Key) == bindingHeader && len(h.Value) == 4 {
+			return max(bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value))), 0)
+		}
+	}
+	return 0
 }
 
 func offsetKey(group string, tp TopicPartition) record.Key {
@@ -224,17 +256,20 @@ func (o *Offsets) dropLocked(group string, all []TopicPartition, more []keyValue
 			kvs[i] = keyValue{key: offsetKey(group, tp)}
 		}
 		last := chunk[len(chunk)-1] == all[len(all)-1]
+		o.dropping.Add(1)
 		err := o.writer.writeWith(o.writer.appendLocked, kvs, func(err error) {
 			if err == nil {
 				o.mu.Lock()
 				o.cache.remove(group, chunk...)
 				o.mu.Unlock()
 			}
+			o.dropping.Add(-1)
 			if last && len(more) == 0 {
 				w.Done(err)
 			}
 		})
 		if err != nil {
+			o.dropping.Add(-1)
 			return err
 		}
 	}

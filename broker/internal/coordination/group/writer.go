@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/binary"
 	"fmt"
 	"sync"
 	"time"
@@ -69,7 +70,12 @@ func build(b *batch.Builder, now time.Time, kvs []keyValue) (batch.Batch, error)
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", p.key.Group, err)
 		}
-		b.Add(now, key, value)
+		if o, ok := p.value.(*boundOffset); ok && o.bound != 0 {
+			epoch := binary.BigEndian.AppendUint32(make([]byte, 0, 4), uint32(o.bound.epoch()))
+			b.Add(now, key, value, batch.Header{Key: []byte(bindingHeader), Value: epoch})
+		} else {
+			b.Add(now, key, value)
+		}
 	}
 	return b.Batch(), nil
 }

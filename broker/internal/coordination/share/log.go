@@ -103,13 +103,18 @@ func (l *sourceLog) resetOffset(ctx context.Context, r config.OffsetReset) (batc
 }
 
 // survivingEnd returns the offset up to which the log still has the records that it had in an earlier leader epoch.
-// It is lower than it was then only if unflushed records were lost, or after an unclean election.
-func (l *sourceLog) survivingEnd(epoch batch.Epoch) batch.Offset {
+// It is lower than it was then only if records were lost. Errors: those of tier.Log.EpochEnd.
+func (l *sourceLog) survivingEnd(ctx context.Context, epoch batch.Epoch, w *window.Window) (batch.Offset, error) {
 	high := l.HighWatermark()
-	if _, end, ok := l.Log().EpochEnd(epoch); ok {
-		return min(end, high)
+	_, end, ok := l.Log().EpochEnd(epoch)
+	switch {
+	case !ok:
+		return high, nil
+	case w.Start() == end && w.End() == end: // A group that has finished the epoch must not depend on the bucket.
+		return min(end, high), nil
 	}
-	return high
+	_, end, _, err := l.records.EpochEnd(ctx, epoch)
+	return min(end, high), err
 }
 
 // chunk is the result of one read.

@@ -218,7 +218,11 @@ func (p *sharePartition) open() (last state.Save, err error) {
 		return last, errors.Join(err, errors.New("after a rollback, upgrade this broker again; otherwise reset the group "+
 			"to its start offset, which repeats finished records but skips none"))
 	}
-	if end := p.log.survivingEnd(batch.Epoch(got.LogEpoch)); end < w.End() {
+	end, err := p.log.survivingEnd(p.ctx, batch.Epoch(got.LogEpoch), w)
+	if err != nil {
+		return last, err
+	}
+	if end < w.End() {
 		p.m.o.Logger.Warn("a share group's position is beyond the log; moving it back",
 			p.logArgs("start_offset", w.Start(), "end_offset", w.End(), "log_end_offset", end)...)
 		w.Truncate(end)

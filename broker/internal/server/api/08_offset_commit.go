@@ -33,11 +33,15 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	done := partition.NewFuture()
 	// Simple consumers may commit under the group "", as in Kafka.
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
+	commit := group.CommitRequest{
+		Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+		Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
+	}
 	if err == nil {
-		err = g.CommitOffsets(group.CommitRequest{
-			Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
-			Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
-		}, done)
+		err = r.bindCommit(g, commit)
+	}
+	if err == nil {
+		err = g.CommitOffsets(commit, done)
 	}
 	if err != nil {
 		commitFailed(r.s, resp, err)
@@ -52,6 +56,14 @@ func offsetCommit(r *request) (listen.Pending, error) {
 		}
 		return resp
 	}), nil
+}
+
+// bindCommit is group.Coordinator.Bind. Its wait for other brokers does not count against the client's quota.
+func (r *request) bindCommit(g *group.Coordinator, commit group.CommitRequest) error {
+	begin := time.Now()
+	err := g.Bind(r.ctx, commit)
+	r.waited += time.Since(begin)
+	return err
 }
 
 // refusedCommit returns a response with code in every partition.

@@ -74,13 +74,15 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 			return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
-	return guard.Do(func() error {
-		return g.CommitOffsets(group.CommitRequest{
-			Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
-			Generation: group.Generation(req.GenerationID),
-			Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
-		}, done)
-	})
+	commit := group.CommitRequest{
+		Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+		Generation: group.Generation(req.GenerationID),
+		Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
+	}
+	if err := r.bindCommit(g, commit); err != nil {
+		return err
+	}
+	return guard.Do(func() error { return g.CommitOffsets(commit, done) })
 }
 
 // refusedTxnCommit returns a response with code in every partition.

@@ -115,6 +115,7 @@ var codes = []struct {
 	{group.ErrMaxSize, wire.CodeGroupMaxSizeReached},
 	{group.ErrOffsetsSize, wire.CodeInvalidCommitOffsetSize},
 	{group.ErrNotAvailable, wire.CodeCoordinatorNotAvailable},
+	{group.ErrUnverified, wire.CodeCoordinatorLoadInProgress},
 	{group.ErrUnstable, wire.CodeUnstableOffsetCommit},
 	{group.ErrNotFound, wire.CodeGroupIDNotFound},
 	{group.ErrNotEmpty, wire.CodeNonEmptyGroup},

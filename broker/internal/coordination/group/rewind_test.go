@@ -1,0 +1,299 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// rewindTest is the coordinator of group g, and the Leaders of partition t-0, which begins with 100 records.
+type rewindTest struct {
+	*testing.T
+	c       *Coordinator
+	log     memLog
+	request CommitRequest // without offsets
+
+	ends   []batch.Offset // by leader epoch
+	status LeaderStatus
+	mirror bool
+	asked  int
+}
+
+func (x *rewindTest) Epoch(Committed) batch.Epoch {
+	if x.mirror {
+		return batch.NoEpoch
+	}
+	return batch.Epoch(len(x.ends) - 1)
+}
+
+func (x *rewindTest) EpochEnds(_ context.Context, all []EpochQuery) (out []EpochEnd) {
+	for _, q := range all {
+		current := x.Epoch(q.Committed)
+		if q.Of == batch.NoEpoch {
+			q.Of = current
+		}
+		out, x.asked = append(out, EpochEnd{x.status, current, x.ends[q.Of]}), x.asked+1
+	}
+	return out
+}
+
+// elect begins an epoch with the surviving records, and appends up to end.
+func (x *rewindTest) elect(surviving, end batch.Offset) {
+	for i := range x.ends {
+		x.ends[i] = min(x.ends[i], surviving)
+	}
+	x.ends = append(x.ends, end)
+}
+
+func (x *rewindTest) restart() {
+	if x.c != nil {
+		x.c.Close()
+	}
+	l := newFakeTopics(fourPartitions).limits()
+	l.Leaders, l.Logger = x, slog.New(slog.DiscardHandler)
+	x.c = startOn(x.T, l, &x.log)
+}
+
+func (x *rewindTest) join() {
+	x.request.Identity.Member, x.request.Generation = formGroup(x.T, x.c, "g", "t"), 1
+}
+
+func (x *rewindTest) is(got, want error) {
+	x.Helper()
+	if !errors.Is(got, want) {
+		x.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func (x *rewindTest) commitAt(o batch.Offset, epoch batch.Epoch) error {
+	r := x.request
+	r.Offsets = []Committed{at("t", 0, o)}
+	r.Offsets[0].Epoch = epoch
+	if err := x.c.Bind(x.Context(), r); err != nil {
+		return err
+	}
+	return x.c.CommitOffsets(r, partition.NewFuture())
+}
+
+func (x *rewindTest) commit(o batch.Offset) {
+	x.Helper()
+	x.is(x.commitAt(o, batch.NoEpoch), nil)
+}
+
+func (x *rewindTest) fetch() ([]Fetched, error) {
+	return x.c.FetchOffsets(FetchRequest{Group: "g", Epoch: NoGeneration, Partitions: []TopicPartition{{"t", 0}}})
+}
+
+func (x *rewindTest) want(o batch.Offset) {
+	x.Helper()
+	if got, err := x.fetch(); err != nil || got[0].Offset != o {
+		x.Fatalf("fetched %+v, %v; want offset %d", got, err, o)
+	}
+}
+
+func (x *rewindTest) heartbeat() error {
+	return x.c.Heartbeat("g", x.request.Identity, x.request.Generation)
+}
+
+func runRewindTests(t *testing.T, all map[string]func(x *rewindTest)) {
+	for name, run := range all {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := &rewindTest{T: t, ends: []batch.Offset{100}, status: LeaderResponded,
+					request: CommitRequest{Group: "g", Generation: NoGeneration}}
+				x.restart()
+				defer func() { x.c.Close() }()
+				run(x)
+			})
+		})
+	}
+}
+
+func TestLostOffsetsAreRewound(t *testing.T) {
+	runRewindTests(t, map[string]func(x *rewindTest){
+		"two losses while the coordinator is down": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.elect(150, 300)
+			x.restart()
+			x.want(10)
+			x.elect(5, 300)
+			x.restart()
+			x.want(5)
+		},
+		"the rewind cannot be stored": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.log.appendErr = ErrNotAvailable
+			x.want(10)
+			x.restart()
+			x.want(10)
+		},
+		"an offset with its own expiry": func(x *rewindTest) {
+			x.request.Retention = time.Hour
+			x.commit(100)
+			x.elect(10, 200)
+			x.restart()
+			time.Sleep(50 * time.Minute)
+			x.want(10)
+			time.Sleep(40 * time.Minute)
+			x.want(-1)
+		},
+		"a transaction that ends after the loss": func(x *rewindTest) {
+			x.request.Producer = &Producer{ID: 1}
+			x.commit(100)
+			x.elect(10, 200)
+			x.is(x.c.Offsets.Marker(Producer{ID: 1}, 0, 0, true, partition.NewFuture()), nil)
+			x.want(10)
+		},
+		"an offset of an older release": func(x *rewindTest) {
+			commitOffset(x.T, x.c, "g", "t", 100)
+			x.c.VerifyOffsets(x.Context())
+			x.elect(10, 200)
+			x.restart()
+			x.want(10)
+		},
+		"a running member continues": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(10, 200)
+			x.commit(100)
+			x.is(x.commitAt(200, 1), ErrUnverified)
+			x.restart()
+			x.is(x.commitAt(200, 1), ErrUnknownMember)
+			x.want(10)
+		},
+		"a member commits lost records late": func(x *rewindTest) {
+			x.join()
+			x.commit(5)
+			x.elect(10, 20)
+			x.commit(100)
+			x.ends[1] = 200
+			x.want(10)
+			x.is(x.heartbeat(), ErrUnknownMember)
+		},
+		"a member has started while the partition was offline": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.status = LeaderOffline
+			joined := beat(x.T, x.c, "g", full("m", 0))
+			x.want(100)
+			x.status = LeaderResponded
+			x.c.VerifyOffsets(x.Context())
+			x.is(wait(x.T, x.c.ConsumerHeartbeat("g", minimal("m", joined.Epoch))).Err, ErrUnknownMember)
+			x.want(10)
+		},
+		"the leader is unreachable": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(10, 200)
+			x.status = LeaderUnreachable
+			x.want(100)
+			x.is(x.commitAt(200, 1), ErrUnverified)
+			x.c.Leave("g", []Identity{x.request.Identity})
+			_, err := x.fetch()
+			x.is(err, ErrUnverified)
+			_, err = x.c.FetchOffsets(FetchRequest{Group: "g", Epoch: NoGeneration, All: true})
+			x.is(err, nil)
+			if x.c.VerifyOffsets(x.Context()) {
+				x.Error("the verification counts as complete")
+			}
+			x.status = LeaderResponded
+			x.want(10)
+		},
+	})
+}
+
+func TestIntactOffsetsAreNotRewound(t *testing.T) {
+	runRewindTests(t, map[string]func(x *rewindTest){
+		"a clean failover, and a client with an outdated epoch": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(100, 200)
+			x.want(100)
+			x.is(x.commitAt(200, 0), nil)
+			x.elect(200, 300)
+			x.want(200)
+			x.is(x.heartbeat(), nil)
+		},
+		"a commit of the current epoch asks no leader": func(x *rewindTest) {
+			x.join()
+			x.is(cmp.Or(x.commitAt(50, 0), x.commitAt(60, 0)), nil)
+			x.want(60)
+			if x.asked > 0 {
+				x.Errorf("%d queries", x.asked)
+			}
+		},
+		"the coordinator's metadata is stale": func(x *rewindTest) {
+			x.status = LeaderFenced
+			x.commit(150)
+			x.status = LeaderResponded
+			x.elect(100, 200)
+			x.want(150)
+		},
+		"a deliberate commit beyond the end": func(x *rewindTest) {
+			x.commit(50)
+			x.elect(100, 100)
+			x.commit(1000)
+			x.c.VerifyOffsets(x.Context())
+			x.elect(100, 200)
+			x.want(1000)
+		},
+		"a deliberate commit after the loss": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.commit(100)
+			x.want(100)
+		},
+		"a mirror copies the records again": func(x *rewindTest) {
+			x.mirror = true
+			x.commit(100)
+			x.elect(10, 100)
+			x.mirror = false
+			x.c.VerifyOffsets(x.Context())
+			x.want(100)
+		},
+		"a new member reaches the same offset": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 100)
+			x.join()
+			x.want(10)
+			x.commit(100)
+			x.want(100)
+		},
+		"a commit is in flight": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.log.manual = true
+			x.commit(150)
+			x.want(10)
+			x.log.flush(nil)
+			x.want(150)
+		},
+		"a transaction is open": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.request.Producer = &Producer{ID: 1}
+			x.commit(150)
+			x.want(10)
+			x.is(x.c.Offsets.Marker(Producer{ID: 1}, 0, 0, true, partition.NewFuture()), nil)
+			x.want(150)
+		},
+		"a deletion is in flight": func(x *rewindTest) {
+			x.commit(100)
+			x.elect(10, 200)
+			x.log.manual = true
+			x.is(x.c.Admin.Delete("g", partition.NewFuture()), nil)
+			x.want(10)
+			x.log.flush(nil)
+			x.want(-1)
+		},
+	})
+}
