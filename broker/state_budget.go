@@ -54,19 +54,26 @@ func (b *Broker) followState() {
 	divide()
 	b.tasks.Every(time.Second, divide)
 
+	// A search visits every ID, so one that finds too little is repeated only after a pause, or when much state has arrived.
 	var next time.Time
+	var left int64
 	b.tasks.EveryWithContext(time.Second, func(ctx context.Context) {
-		if excess := b.state.Excess(); excess > 0 && time.Now().After(next) && b.reclaimState(ctx, excess) < excess/2 {
+		excess := b.state.ExcessAfterFailover(len(b.topics.Store().Image().Registered))
+		if excess == 0 || (time.Now().Before(next) && excess < left+b.state.Limit/32) {
+			return
+		}
+		next, left = time.Time{}, excess-b.reclaimState(ctx, excess)
+		if left > excess/2 {
 			next = time.Now().Add(reclaimBackoff)
 		}
 	})
 }
 
 // reclaimState expires idle producers and transactional IDs early, and returns the bytes of the latter. Producers keep a
-// sixteenth of the budget, since less is not worth their state.
+// sixteenth of the budget, since less is not worth their state. A failover adds none, because followers track them too.
 func (b *Broker) reclaimState(ctx context.Context, bytes int64) int64 {
 	producers := b.state.UsedBy(memory.Producers)
-	if keep := max(producers-bytes, b.state.Limit/16); keep < producers {
+	if keep := max(producers-b.state.Excess(), b.state.Limit/16); keep < producers {
 		b.engine.Control().ReclaimProducers(keep / api.ProducerBytes)
 	}
 	return txn.Reclaim(ctx, b.coordinators.Txns.Loaded(), bytes)

@@ -96,11 +96,12 @@ func (l *Log) admitProducer(b batch.Batch) error {
 }
 
 // writeTime returns the time at which the producer of the next batch counts as having written. That is now, unless the
-// replica is catching up and the batch's timestamp is older too. Clients choose their timestamps, so even then the
-// producer is dated back only until it is no longer recent: its state stays unless new producers need the room. The
-// caller holds mu.
+// batch's timestamp is older and it is a late copy: from a mirror, or on a replica that is catching up. Clients choose
+// their timestamps, so even then the producer is dated back only until it is no longer recent: its state stays unless new
+// producers need the room. The caller holds mu.
 func (l *Log) writeTime(b batch.Batch, now time.Time) time.Time {
-	if !l.replica.follows.Load() || !l.replica.catchingUp.Load() || b.MaxTimestamp() < 0 {
+	late := b.ProducerID().Foreign() || (l.replica.follows.Load() && l.replica.catchingUp.Load())
+	if !late || b.MaxTimestamp() < 0 {
 		return now
 	}
 	// A short producer expiration must still leave the time for a retry.

@@ -139,6 +139,32 @@ func TestCopiedProducersGiveWayOnlyIfOld(t *testing.T) {
 	}
 }
 
+// The producers of old mirrored batches give way to new ones after a cutover, on the leader and in the ISR.
+func TestMirroredProducersGiveWayOnlyIfOld(t *testing.T) {
+	for _, epoch := range []batch.Epoch{0, followerEpoch} {
+		for age, giveWay := range map[time.Duration]bool{time.Hour: true, time.Minute: false} {
+			synctest.Test(t, func(t *testing.T) {
+				o := smallOptions(disk.NewMem(), "/d")
+				o.MaxProducers, o.TidyInterval = 8, time.Second
+				l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{})
+				time.Sleep(time.Minute)
+				for id := range batch.ProducerID(10) {
+					builder := batch.Builder{ProducerID: id, Sequenced: true}
+					builder.Add(time.Now().Add(-age), nil, []byte("v"))
+					b := builder.Batch()
+					b.Stamp(batch.Offset(id), 0)
+					b.Adopt(0)
+					must(t, replicaOf(l).ReceiveAsLeader(epoch, b, nil))
+				}
+				time.Sleep(3 * time.Second)
+				if _, refused := flood(t, l, 100, 6); refused == giveWay {
+					t.Errorf("after batches that are %v old, new producers are refused: %t", age, refused)
+				}
+			})
+		}
+	}
+}
+
 // ReclaimProducers expires the longest idle producers first, and never one that may still retry.
 func TestReclaimProducers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -196,11 +196,26 @@ func (s *State) standing(of Kind, holder string) (held, used int64) {
 
 // Excess returns how many bytes should be reclaimed. That begins at seven eighths of the limit, before any refusal or
 // alert, and frees a further thirty-second so that it is rare.
-func (s *State) Excess() int64 {
-	if over := s.Used() - s.Limit/8*7; over > 0 {
+func (s *State) Excess() int64 { return s.ExcessAfterFailover(1) }
+
+// ExcessAfterFailover is Excess if one of that many brokers stopped, and the others shared its transactional IDs.
+func (s *State) ExcessAfterFailover(brokers int) int64 {
+	over := s.Used() - s.Limit/8*7
+	if n := int64(brokers); n > 1 {
+		// Every broker reclaims, so each ID that expires here also stands for a part of one that is not inherited.
+		over = max(over, (over+s.UsedBy(TransactionalIDs)/(n-1))/n*(n-1))
+	}
+	if over > 0 {
 		return over + s.Limit/32
 	}
 	return 0
+}
+
+// Reclaimable reports whether the budget would have room without the kinds that expire early. A refusal is then
+// temporary, and its error must be one that clients retry.
+func (s *State) Reclaimable() bool {
+	expiring := s.UsedBy(TransactionalIDs) + s.UsedBy(Producers)
+	return expiring > s.Limit/16 && s.Used()-expiring < s.Limit-s.Limit/16
 }
 
 const (

@@ -94,3 +94,21 @@ func TestRequestsGiveWayToState(t *testing.T) {
 		t.Error("an unlimited plan changes")
 	}
 }
+
+// After reclaiming its excess, a broker has room for its part of a stopped one's transactional IDs, and no more than needed.
+func TestExcessLeavesRoomForAFailover(t *testing.T) {
+	for brokers := 2; brokers < 10; brokers++ {
+		s := &State{Limit: 100_000}
+		s.Set(Groups, new(Charge), "app", 80_000)
+		if excess := s.ExcessAfterFailover(brokers); excess != 0 {
+			t.Errorf("%d brokers without IDs have an excess of %d", brokers, excess)
+		}
+		s = &State{Limit: 100_000}
+		s.Set(Groups, new(Charge), "app", 10_000)
+		s.Set(TransactionalIDs, new(Charge), "sink", 75_000)
+		kept := 75_000 - s.ExcessAfterFailover(brokers)
+		if after := 10_000 + kept + kept/int64(brokers-1); after > 87_500 || after < 80_000 || s.Excess() != 0 {
+			t.Errorf("one of %d brokers stops, and another has %d bytes", brokers, after)
+		}
+	}
+}

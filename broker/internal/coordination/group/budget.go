@@ -21,7 +21,16 @@ const (
 	pendingOffsetBytes = 256
 )
 
-// admitGroup checks that a group exists or may be created. Errors: ErrMaxSize.
+// unlessReclaimable returns an error that clients treat as fatal, or the retriable ErrNotAvailable while state that
+// expires early fills the budget.
+func unlessReclaimable(budget *memory.State, fatal error) error {
+	if budget.Reclaimable() {
+		return ErrNotAvailable
+	}
+	return fatal
+}
+
+// admitGroup checks that a group exists or may be created. Errors: ErrMaxSize, ErrNotAvailable.
 func (c *Coordinator) admitGroup(id, holder string) error {
 	budget, bytes := c.limits.Budget, bytesOfEntry(id)
 	if budget.Fits(memory.Groups, holder, bytes) {
@@ -33,7 +42,7 @@ func (c *Coordinator) admitGroup(id, holder string) error {
 	if c.Offsets.Has(id) && budget.FitsExisting(memory.Groups, holder, bytes) {
 		return nil
 	}
-	return budget.Refuse(memory.Groups, ErrMaxSize, holder, "group", id)
+	return budget.Refuse(memory.Groups, unlessReclaimable(budget, ErrMaxSize), holder, "group", id)
 }
 
 // smallMetadata is the length up to which the metadata of an existing offset may always grow.
@@ -65,7 +74,7 @@ func (c *Coordinator) admitOffsets(r CommitRequest) error {
 	if exists && budget.FitsExisting(memory.Groups, r.Holder, growth) {
 		return nil
 	}
-	return budget.Refuse(memory.Groups, ErrOffsetsSize, r.Holder, "group", r.Group)
+	return budget.Refuse(memory.Groups, unlessReclaimable(budget, ErrOffsetsSize), r.Holder, "group", r.Group)
 }
 
 func bytesOfEntry(id string) int64 { return int64(entryBytes + len(id)) }
@@ -127,7 +136,8 @@ func (o *Offsets) setHolder(group, holder string) {
 // pendingBytes estimates the memory of a member ID that a client has yet to join with.
 const pendingBytes = 512
 
-// admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize.
+// admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize,
+// ErrNotAvailable.
 func (c *core) admitGrowth(bytes int64, adds bool) error {
 	budget := c.limits.Budget
 	if budget.Fits(memory.Members, c.holder, bytes) {
@@ -136,7 +146,7 @@ func (c *core) admitGrowth(bytes int64, adds bool) error {
 	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(memory.Members, c.holder, bytes) {
 		return nil
 	}
-	return budget.Refuse(memory.Members, ErrMaxSize, c.holder, "group", c.id)
+	return budget.Refuse(memory.Members, unlessReclaimable(budget, ErrMaxSize), c.holder, "group", c.id)
 }
 
 // admitHeartbeat is admitGrowth for a heartbeat that makes a member of size bytes.

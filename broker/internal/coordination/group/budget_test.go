@@ -303,3 +303,22 @@ func TestEstimatesCoverTheHeap(t *testing.T) {
 		c.Close()
 	}
 }
+
+// State that expires early makes a new group wait, and never fail.
+func TestReclaimableStateIsNotFatal(t *testing.T) {
+	for _, kind := range []memory.Kind{memory.TransactionalIDs, memory.Producers} {
+		budget := memberBudget()
+		c := startOn(t, Limits{Budget: budget}, &memLog{})
+		defer c.Close()
+		var charge memory.Charge
+		for _, bytes := range []int64{2 * budget.Limit, 0} {
+			budget.Set(kind, &charge, "", bytes)
+			joined := wait(t, c.ConsumerHeartbeat("g", full("m", 0))).Err
+			committed := c.Commit("simple", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, partition.NewFuture())
+			if errors.Is(joined, ErrNotAvailable) != (bytes > 0) || (bytes == 0 && errors.Join(joined, committed) != nil) ||
+				errors.Is(committed, ErrOffsetsSize) {
+				t.Errorf("with %d bytes of kind %d, a join gets %v, and a commit %v", bytes, kind, joined, committed)
+			}
+		}
+	}
+}

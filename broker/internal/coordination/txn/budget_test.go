@@ -270,3 +270,21 @@ func TestReclaimCountsDowntimeThatIsAcceptedLater(t *testing.T) {
 		t.Errorf("%d bytes are reclaimed before, and %d after", before, after)
 	}
 }
+
+func TestReclaimFreesWhatAFailoverHasLoaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		env, budget := new(fakeEnv), newBudget(200*bytesOfID("job-000"))
+		first := env.start(t)
+		for n := range 300 {
+			initID(t, first, fmt.Sprintf("job-%03d", n))
+		}
+		first.Close()
+		time.Sleep(minIdle)
+		c := env.start(t, func(o *Options) { o.Budget = budget })
+		defer c.Close()
+		Reclaim(t.Context(), []*Coordinator{c}, budget.Excess())
+		if percent := budget.Used() * 100 / budget.Limit; percent != 84 {
+			t.Errorf("the budget is %d %% full", percent)
+		}
+	})
+}

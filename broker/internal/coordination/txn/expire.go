@@ -62,8 +62,10 @@ const (
 // Reclaim expires about that many bytes of idle IDs early, the largest holder's oldest first, and returns how many it has
 // freed. The coordinators must share a Budget.
 func Reclaim(ctx context.Context, all []*Coordinator, bytes int64) (freed int64) {
-	for working := all; len(working) > 0; {
-		chosen := reclaimable(working, bytes-freed)
+	for working := all; len(working) > 0 && freed < bytes; {
+		// The candidates take memory, which is short, so a large excess takes several rounds.
+		goal := min(bytes, freed+max(all[0].opts.Budget.Limit/8, 1))
+		chosen := reclaimable(working, goal-freed)
 		var succeeded []*Coordinator
 		for _, c := range working {
 			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -74,7 +76,7 @@ func Reclaim(ctx context.Context, all []*Coordinator, bytes int64) (freed int64)
 				succeeded = append(succeeded, c)
 			}
 		}
-		if len(succeeded) == len(working) {
+		if len(succeeded) == len(working) && freed < goal {
 			break
 		}
 		// A partition without an ISR soon has all of the oldest IDs, and must not stop the others.
@@ -97,8 +99,6 @@ type candidate struct {
 // newest IDs, wherever they are.
 func reclaimable(all []*Coordinator, bytes int64) map[*Coordinator][]namedIdleID {
 	surplusOf := surpluses(all[0].opts.Budget)
-	// The candidates take memory, which is short.
-	bytes = min(bytes, all[0].opts.Budget.Limit/8)
 	ofSeries := newSeriesBytes(-all[0].opts.Budget.Limit / seriesDivisor)
 	for _, c := range all {
 		c.countSeries(&ofSeries)
