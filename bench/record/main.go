@@ -67,7 +67,7 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	keep := f.Bool("record", false, "save the output in -dir")
 	f.StringVar(&q.dir, "dir", recordedDir, "directory for recorded results")
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
-	f.BoolVar(&q.brief, "brief", false, "print progress instead of the results")
+	f.BoolVar(&q.brief, "brief", false, "print progress instead of the results, unless standard output alone is redirected")
 	f.StringVar(&q.summary, "summary", "", "command to run at the end, with the saved output as its last argument")
 	f.BoolVar(&q.program, "exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
@@ -104,7 +104,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
 	shown := out
-	if q.brief {
+	if q.brief && !feedsProgram(out, errs) {
 		width := cmp.Or(columns.Of(out), 120)
 		shown = &progress{out: out, width: width, counts: !q.program, expected: q.expectedCases(c.String())}
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
@@ -198,4 +198,15 @@ func keep(dir, stem string, b []byte) (name string, err error) {
 		return name, errors.Join(err, f.Close())
 	}
 	return "", fmt.Errorf("%s already has %d results for this day and commit; remove some", dir, maxFiles)
+}
+
+// feedsProgram reports whether standard output alone is redirected, as in `make benchmark-storage >new.txt`. Its reader
+// then expects the raw lines. A terminal, or a log that has both streams, is for a person.
+func feedsProgram(out, errs io.Writer) bool {
+	stat := func(w io.Writer) os.FileInfo {
+		f, _ := w.(*os.File)
+		info, _ := f.Stat() // nil for another writer
+		return info
+	}
+	return columns.Of(out) == 0 && !os.SameFile(stat(out), stat(errs))
 }

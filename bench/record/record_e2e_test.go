@@ -45,12 +45,22 @@ func TestLatestOutputIsSaved(t *testing.T) {
 	}
 }
 
-func TestBriefOutputHasNoRawLinesInAPipe(t *testing.T) {
-	var out bytes.Buffer
-	err := run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-brief", "-summary", "grep -c ^BenchmarkX", "-exec", "--",
-		"echo", "BenchmarkX 1 5 ns/op"}, &out, io.Discard)
-	if err != nil || out.String() != "1\n" {
-		t.Errorf("%v: printed %q, want only the summary of the saved file", err, out.String())
+func TestRawLinesGoToProgramsButNotToLogs(t *testing.T) {
+	for _, log := range []bool{true, false} {
+		out, err := os.Create(filepath.Join(t.TempDir(), "out"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		errs := io.Discard
+		if log {
+			errs = out
+		}
+		err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-brief", "-exec", "--",
+			"echo", "BenchmarkX 1 5 ns/op"}, out, errs)
+		out.Close()
+		if text, _ := os.ReadFile(out.Name()); err != nil || bytes.Contains(text, []byte("5 ns/op")) == log {
+			t.Errorf("with both streams in one file: %t; printed %q, %v", log, text, err)
+		}
 	}
 }
 
