@@ -19,9 +19,7 @@ var module = map[string]string{
 	"go.mod": "module example.org/m\n\ngo 1.26\n",
 	"a/a_test.go": `package a
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestGood(t *testing.T) { t.Log("hidden output") }
 func TestTool(t *testing.T) { t.Log("looking for it"); t.Skip("promtool is not installed\n(apt-get install prometheus)") }
@@ -30,9 +28,7 @@ func TestMute(t *testing.T) { t.SkipNow() }
 `,
 	"b/b_test.go": `package b
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("2 is not 3") }) }
 `,
