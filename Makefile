@@ -69,12 +69,15 @@ CACHED   = -vet=off -timeout $(TIMEOUT) $(WIDE)
 TEST     = -count=1 $(CACHED)
 E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
+# Go's test cache misses variables that are read before the tests start, as rapid's and some seeds are.
+UNCACHED = $(or $(TEST_SEED),$(filter-out 1,$(RAPID_SEED)),$(filter-out RAPID_SEED,$(filter RAPID_%,$(.VARIABLES))))
+
 # GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
 test: export GOGC ?= 400
 test: WIDE = -p $(shell expr $(CORES) + 2)
 test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; PACKAGES=./... STRICT=1
-	@$(TESTED) $(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TEST),-short $(CACHED)) $(or $(PACKAGES),./...)
+	@$(TESTED) $(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TEST),-short $(if $(UNCACHED),$(TEST),$(CACHED))) $(or $(PACKAGES),./...)
 
 ##@ More tests
 .PHONY: test-programs
@@ -143,14 +146,14 @@ test-uring: ## make test for the engine and its io_uring backend
 
 # Test binaries write profiles. The programs that they start write counters to GOCOVERDIR, which -exec sets because go
 # test would point it at a temporary directory.
-COVERAGE := $(CURDIR)/bin/coverage
-COVER     = -coverpkg=./... -covermode=set -exec 'env GOCOVERDIR=$(COVERAGE)/counters'
+COVERAGE := bin/coverage
+COVER     = -coverpkg=./... -covermode=set -exec 'env "GOCOVERDIR=$(abspath $(COVERAGE))/counters"'
 
 .PHONY: coverage
-coverage: export TEST_BIN := $(COVERAGE)/bin
+coverage: export TEST_BIN := $(abspath $(COVERAGE))/bin
 coverage: ## statement coverage of make test and make test-e2e together, programs included: bin/coverage/all.cover
 	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)/counters && cp go.mod go.sum $(COVERAGE)
-	$(GO) build -cover -coverpkg=./... -covermode=set -o $(TEST_BIN)/ $(PROGRAMS) $(STANDINS)
+	$(GO) build -cover -coverpkg=./... -covermode=set -o $(COVERAGE)/bin/ $(PROGRAMS) $(STANDINS)
 	$(TESTED) -tags $(TAGS),e2e $(TEST) -timeout 40m $(COVER) -coverprofile=$(COVERAGE)/tests.cover $(or $(PACKAGES),./...)
 	$(GO) tool covdata textfmt -i $(COVERAGE)/counters -o $(COVERAGE)/programs.cover
 	awk 'FNR > 1 || NR == 1' $(COVERAGE)/tests.cover $(COVERAGE)/programs.cover >$(COVERAGE)/all.cover
@@ -232,7 +235,7 @@ test-applications: build ## loadscript tests a Kafka Streams application and a l
 
 .PHONY: test-integrations
 test-integrations: build ## OpenTofu with the Kafka provider, topicctl and Burrow against three brokers, through a restart; needs .ci/install integrations
-	$(GO) test -v -tags $(TAGS),e2e,clients $(TEST) -run '^TestIntegrations$$' ./broker/clients -args -integrations=$(CURDIR)/bin/integrations
+	$(GO) test -v -tags $(TAGS),e2e,clients $(TEST) -run '^TestIntegrations$$' ./broker/clients -args -integrations="$(CURDIR)/bin/integrations"
 
 # Fuzz functions are discovered, so a new one needs no entry here.
 .PHONY: fuzz

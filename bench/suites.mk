@@ -81,7 +81,7 @@ benchmark-failover: build ## write unavailability when one broker of three is ki
 benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, 3 runs of about 2 minutes; OTHER=path/streambus RECORD=1
 	@echo '== degraded: one broker of three has a slow disk or a backlog; then full load'
 	@$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
-		-args -degraded $(if $(OTHER),-degraded.other=$(abspath $(OTHER)))
+		-args -degraded $(if $(OTHER),-degraded.other="$(abspath $(OTHER))")
 
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
 FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(2)' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
@@ -126,7 +126,7 @@ benchmark-share: build ## share group throughput against Apache Kafka, under two
 	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
 	sh bench/peers/install.sh
 	@$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
-		-args -kafka=$(abspath $(or $(KAFKA_JARS),bin/peers-kafka)) -share.rounds=$(COUNT)
+		-args -kafka="$(abspath $(or $(KAFKA_JARS),bin/peers-kafka))" -share.rounds=$(COUNT)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5
