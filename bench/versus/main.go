@@ -73,10 +73,12 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		return errors.New("want -keep DIR, or -base DIR with -out DIR, a positive -count and a -margin of 0 or more")
 	}
 	if *keep != "" {
-		if err := o.build(ctx, *keep); err != nil {
-			return err
-		}
-		return o.record(ctx, *keep)
+		return replaceBaseline(*keep, func(staging string) error {
+			if err := o.build(ctx, staging); err != nil {
+				return err
+			}
+			return o.record(ctx, staging)
+		})
 	}
 	if _, err := os.Stat(filepath.Join(*base, commitFile)); err != nil {
 		return fmt.Errorf("no baseline: %w (run make benchmark-baseline on the commit to compare with)", err)
@@ -93,6 +95,32 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	return o.compare(ctx, *base, programs, *dir, out)
 }
 
+// replaceBaseline moves the files that create writes into dir. If create fails, dir keeps the previous baseline: a mix
+// of two builds would let a later comparison measure this tree against itself.
+func replaceBaseline(dir string, create func(staging string) error) error {
+	staging := filepath.Join(dir, ".staging")
+	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(staging, 0o755)); err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(staging) }()
+	if err := create(staging); err != nil {
+		return err
+	}
+	files, err := os.ReadDir(staging)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := os.Rename(filepath.Join(staging, f.Name()), filepath.Join(dir, f.Name())); err != nil {
+			return err
+		}
+	}
+	if err := os.Remove(filepath.Join(dir, brokerFile)); !os.IsNotExist(err) {
+		return err
+	}
+	return nil
+}
+
 // record saves the results of the programs in dir beside them.
 func (o *options) record(ctx context.Context, dir string) error {
 	s, err := o.open(ctx, dir)
@@ -107,7 +135,7 @@ func (o *options) record(ctx context.Context, dir string) error {
 			}
 		}
 	}
-	return o.save(s, filepath.Join(dir, "results.txt"))
+	return os.WriteFile(filepath.Join(dir, "results.txt"), s.results, 0o644)
 }
 
 // compare runs the programs of two directories in pairs, saves their results in dir and prints the verdict.

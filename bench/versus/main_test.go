@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -16,5 +19,28 @@ func TestCommandLine(t *testing.T) {
 	err := run(context.Background(), []string{"-base", t.TempDir(), "-out", t.TempDir()}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "make benchmark-baseline") {
 		t.Errorf("a missing baseline: %v", err)
+	}
+}
+
+func TestOnlyACompleteBaselineReplacesThePrevious(t *testing.T) {
+	for want, failure := range map[string]error{"commit=old notes=old streambus=old": context.Canceled, "commit=new notes=old": nil} {
+		dir := t.TempDir()
+		for _, name := range []string{commitFile, brokerFile, "notes"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := replaceBaseline(dir, func(staging string) error {
+			return errors.Join(os.WriteFile(filepath.Join(staging, commitFile), []byte("new"), 0o644), failure)
+		})
+		var got []string
+		files, _ := os.ReadDir(dir)
+		for _, f := range files {
+			text, _ := os.ReadFile(filepath.Join(dir, f.Name()))
+			got = append(got, f.Name()+"="+string(text))
+		}
+		if !errors.Is(err, failure) || strings.Join(got, " ") != want {
+			t.Errorf("got %s and %v, want %s and %v", got, err, want, failure)
+		}
 	}
 }

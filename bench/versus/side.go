@@ -50,9 +50,6 @@ func (o *options) build(ctx context.Context, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(dir, brokerFile)); err != nil && !os.IsNotExist(err) {
-		return err
-	}
 	for _, s := range o.suites() {
 		fmt.Fprintln(o.errs, "building ./"+s.pkg)
 		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags", o.tags, "-ldflags=-checklinkname=0",
@@ -95,7 +92,7 @@ func (o *options) open(ctx context.Context, dir string) (*side, error) {
 		}
 	}
 	if len(s.found) == 0 {
-		return nil, fmt.Errorf("no benchmark in %s matches %q: list them with go test -list Benchmark ./wire ./engine ./bench", dir, o.bench)
+		return nil, fmt.Errorf("no benchmark of commit %s matches %q: list them with go test -list Benchmark ./wire ./engine ./bench", commit, o.bench)
 	}
 	return s, nil
 }
