@@ -78,11 +78,15 @@ func (ev *Evaluator) bottleneck(r *report.Scenario) *report.Bottleneck {
 	d.locate()
 	for _, c := range causes {
 		if evidence := c.evidence(d); evidence != "" {
-			return &report.Bottleneck{Cause: c.name, Text: "The bottleneck is " + evidence + "."}
+			return blame(c.name, evidence)
 		}
 	}
 	return &report.Bottleneck{Cause: "unclear",
 		Text: "The evidence is unclear: no partition, broker, consumer, quota, rebalance or limit of loadscript explains the result."}
+}
+
+func blame(cause, evidence string) *report.Bottleneck {
+	return &report.Bottleneck{Cause: cause, Text: "The bottleneck is " + evidence + "."}
 }
 
 // selectPeriod selects the measurements of the symptom's stage and topic. The last stage includes the drain.

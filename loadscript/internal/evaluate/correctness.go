@@ -23,6 +23,12 @@ func (ev *Evaluator) judgeCorrectnessOnly(r *report.Scenario) {
 			warn(r.ThresholdName(i), fmt.Sprintf("missed %s: %s", label(*t), t.Shown))
 		}
 	}
+	for i := range r.Trends {
+		if t := &r.Trends[i]; t.Failed() && plan.MeasuresSpeed(ev.plan.Trends[i].Metric) {
+			t.Warn = true
+			warn(t.Expr, fmt.Sprintf("missed %s: %s", t.Expr, t.Shown))
+		}
+	}
 	for i := range r.Validity.Findings {
 		if f := &r.Validity.Findings[i]; f.Generator && !f.Pass {
 			f.Pass, f.Warn, f.Detail = true, true, "the latencies and rates do not describe the cluster"
@@ -34,4 +40,12 @@ func (ev *Evaluator) judgeCorrectnessOnly(r *report.Scenario) {
 		Expr: "no record is rejected", Value: float64(rejected), Shown: plan.FormatCount(rejected) + " rejected",
 		Pass: rejected == 0, Detail: "implied by --correctness-only",
 	})
+	d := diagnosis{ev: ev, result: r, symptom: plan.Threshold{Metric: "errors.rate"}}
+	if evidence := d.rejectedRecords(); evidence != "" {
+		// Explain what fails the run, instead of a threshold that now only warns.
+		r.Bottleneck = blame("rejected", evidence)
+	} else if r.Bottleneck != nil && r.Bottleneck.Cause == "unclear" {
+		// It would contradict the warnings that name the generator or the busy machine.
+		r.Bottleneck = nil
+	}
 }

@@ -16,6 +16,12 @@ func TestCorrectnessOnly(t *testing.T) {
 		}
 		return run
 	}
+	slowing := simRun{trends: []plan.Trend{{Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e6, Per: 30 * time.Second}}}
+	for i := range slowing.seconds {
+		slowing.seconds[i].delay = time.Duration(i) * 5 * time.Millisecond
+	}
+	leaking := always(simSecond{leaked: 8 << 20})
+	leaking.trends = []plan.Trend{{Metric: "broker.memory.rss", Op: "<", Value: 8 << 20, Per: 30 * time.Second}}
 	for name, c := range map[string]struct {
 		run           simRun
 		without, with plan.ExitCode
@@ -23,6 +29,8 @@ func TestCorrectnessOnly(t *testing.T) {
 	}{
 		"healthy":        {simRun{}, plan.ExitPass, plan.ExitPass, false},
 		"high latency":   {always(simSecond{delay: time.Second}), plan.ExitThreshold, plan.ExitPass, true},
+		"rising latency": {slowing, plan.ExitThreshold, plan.ExitPass, true},
+		"memory leak":    {leaking, plan.ExitThreshold, plan.ExitThreshold, false},
 		"dropped":        {always(simSecond{dropped: [2]int64{1}}), plan.ExitThreshold, plan.ExitPass, true},
 		"busy generator": {always(simSecond{generatorBusy: true}), plan.ExitInvalid, plan.ExitPass, true},
 		"lost":           {simRun{lost: 1}, plan.ExitInvariant, plan.ExitInvariant, false},
@@ -42,5 +50,22 @@ func TestCorrectnessOnly(t *testing.T) {
 		if r := c.run.evaluate(); r.ExitCode != int(c.with) || r.Warns(report.Slow) != c.slow {
 			t.Errorf("%s: exit code %d, %q, %v", name, r.ExitCode, r.Reasons, r.Warnings)
 		}
+	}
+}
+
+func TestCorrectnessOnlyExplainsTheFailure(t *testing.T) {
+	t.Parallel()
+	run := simRun{correctnessOnly: true, thresholds: []plan.Threshold{
+		{Metric: "produce.latency", Stat: "p50", Op: "<", Value: 1},
+		{Metric: "errors.rate", Op: "<", Value: 0.5},
+	}}
+	if r := run.evaluate(); r.Bottleneck != nil || !r.Warns(report.Slow) {
+		t.Errorf("a missed latency: %+v, %v", r.Bottleneck, r.Warnings)
+	}
+	for i := range run.seconds {
+		run.seconds[i].rejected[0] = 2
+	}
+	if b := run.evaluate().Bottleneck; b == nil || b.Cause != "rejected" {
+		t.Errorf("rejected records: %+v", b)
 	}
 }

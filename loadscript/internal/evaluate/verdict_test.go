@@ -106,6 +106,9 @@ func (run simRun) evaluate() report.Scenario {
 			c.Sent.Add(sent)
 			c.Acked.Add(sent - failed)
 			c.Failed.Add(failed)
+			for range failed {
+				m.CountError("MESSAGE_TOO_LARGE")
+			}
 			c.Dropped.Add(s.dropped[j])
 			for range sent - failed {
 				if run.stallFrom <= i && i < run.stallTo {

@@ -90,6 +90,7 @@ func junitScenario(s *Scenario) junitSuite {
 	for _, c := range checks(s) {
 		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
+		warning := slices.IndexFunc(s.Warnings, func(w Warning) bool { return w.Check == c.Name })
 		switch {
 		case c.Class == "bad":
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}
@@ -97,10 +98,10 @@ func junitScenario(s *Scenario) junitSuite {
 				jc.Failure.Text = strings.TrimSpace(jc.Failure.Text + "\n" + suite.Out)
 			}
 			suite.Failures++
-		case c.Class != "ok" && c.Kind != "validity": // JUnit has no status for a warning.
+		case c.Class != "ok" && (c.Kind != "validity" || warning >= 0): // JUnit has no status for a warning.
 			jc.Skipped = &junitText{c.Measured, c.Detail}
-			if i := slices.IndexFunc(s.Warnings, func(w Warning) bool { return w.Check == c.Name }); i >= 0 {
-				jc.Skipped.Message = s.Warnings[i].Text
+			if warning >= 0 {
+				jc.Skipped.Message = s.Warnings[warning].Text
 			}
 			suite.Skipped++
 		}

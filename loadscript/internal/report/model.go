@@ -394,10 +394,11 @@ type Trend struct {
 	Pass   bool    `json:"pass"`
 	Weak   bool    `json:"weak"`             // the run was too short or too noisy to tell the slope from its limit
 	Detail string  `json:"detail,omitempty"` // what the slope was fitted to, or why it is weak
+	Warn   bool    `json:"warn,omitempty"`   // it was missed, which the run only reports; Pass is false
 }
 
 // Failed reports whether the trend fails the run. A weak one proves nothing, so it is only a warning.
-func (t *Trend) Failed() bool { return !t.Pass && !t.Weak }
+func (t *Trend) Failed() bool { return !t.Pass && !t.Weak && !t.Warn }
 
 // Probe is one trial of find_max_rate. A rate may have several.
 type Probe struct {

@@ -55,3 +55,13 @@ func TestSlowRunNamesABusyMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestJUnitSkipsTheChecksOfASlowRun(t *testing.T) {
+	s := Scenario{Ran: true,
+		Trends:   []Trend{{Expr: "latency", Warn: true}},
+		Validity: Validity{Findings: []Finding{{Name: "lag", Pass: true, Warn: true}, {Name: "harmless", Pass: true, Warn: true}}},
+		Warnings: []Warning{{Kind: Slow, Check: "latency"}, {Kind: Slow, Check: "lag"}}}
+	if got := junitScenario(&s); got.Tests != 3 || got.Skipped != 2 || got.Failures != 0 {
+		t.Errorf("%+v", got)
+	}
+}

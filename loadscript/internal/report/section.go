@@ -247,7 +247,7 @@ func checks(s *Scenario) (list []check) {
 	}
 	for _, t := range s.Trends {
 		c := check{"trend", t.Expr, t.Shown, t.detail(), class(t.Pass), nil}
-		if t.Weak {
+		if t.Weak || t.Warn {
 			c.Class = "warn"
 		}
 		list = append(list, c)
