@@ -36,16 +36,23 @@ type Kafka struct {
 	Dir       string     // exists, and receives server.properties and the log directory, data
 	Listeners []Listener // the first is also the inter-broker listener
 	Settings  []string   // key=value
+
+	// A node of a cluster has the controller addresses of all nodes, and its own index among them. Node IDs start at 1.
+	Voters []string
+	Index  int
 }
 
 // Command writes the node's configuration, formats its log directory unless an earlier run has, and returns its command.
 func (k Kafka) Command() (*exec.Cmd, error) {
-	controller, err := child.FreeAddr("127.0.0.1")
-	if err != nil {
-		return nil, err
+	if k.Voters == nil {
+		controller, err := child.FreeAddr("127.0.0.1")
+		if err != nil {
+			return nil, err
+		}
+		k.Voters = []string{controller}
 	}
 	config := filepath.Join(k.Dir, "server.properties")
-	if err := os.WriteFile(config, []byte(k.properties(controller)), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(k.properties()), 0o600); err != nil {
 		return nil, err
 	}
 	format := Java(k.Jars, QuickJVM, "kafka.tools.StorageTool", "format", "--ignore-formatted", "-t", "U3RyZWFtQnVzQ2xpZW50cw", "-c", config)
@@ -55,8 +62,11 @@ func (k Kafka) Command() (*exec.Cmd, error) {
 	return exec.Command("java", Java(k.Jars, cmp.Or(k.JVM, QuickJVM), "kafka.Kafka", config)...), nil
 }
 
-func (k Kafka) properties(controller string) string {
-	var listeners, advertised, protocols []string
+func (k Kafka) properties() string {
+	var listeners, advertised, protocols, voters []string
+	for i, addr := range k.Voters {
+		voters = append(voters, fmt.Sprint(i+1, "@", addr))
+	}
 	for _, l := range k.Listeners {
 		listeners = append(listeners, l.Name+"://"+l.Addr)
 		advertised = append(advertised, l.Name+"://"+cmp.Or(l.Advertised, l.Addr))
@@ -64,11 +74,11 @@ func (k Kafka) properties(controller string) string {
 	}
 	return strings.Join(append([]string{
 		"process.roles=broker,controller",
-		"node.id=1",
-		"controller.quorum.voters=1@" + controller,
+		fmt.Sprint("node.id=", k.Index+1),
+		"controller.quorum.voters=" + strings.Join(voters, ","),
 		"controller.listener.names=CONTROLLER",
 		"inter.broker.listener.name=" + k.Listeners[0].Name,
-		"listeners=" + strings.Join(listeners, ",") + ",CONTROLLER://" + controller,
+		"listeners=" + strings.Join(listeners, ",") + ",CONTROLLER://" + k.Voters[k.Index],
 		"advertised.listeners=" + strings.Join(advertised, ","),
 		"listener.security.protocol.map=" + strings.Join(protocols, ",") + ",CONTROLLER:PLAINTEXT",
 		"log.dirs=" + filepath.Join(k.Dir, "data"),

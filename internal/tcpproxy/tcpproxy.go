@@ -13,6 +13,8 @@ import (
 type Options struct {
 	// Dial connects to the server, once for each client.
 	Dial func() (net.Conn, error)
+	// Listener replaces the default, which has a free port. Closing it ends the proxy.
+	Listener net.Listener
 	// Requests and Responses copy one direction each. When either returns, the proxy closes both connections. The
 	// default is io.Copy.
 	Requests, Responses func(to, from net.Conn)
@@ -40,9 +42,13 @@ type Proxy struct {
 // connections are closed.
 func Start(t testing.TB, o Options) *Proxy {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	listener := o.Listener
+	if listener == nil {
+		var err error
+		listener, err = net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	p := &Proxy{o: o, listener: listener}
 	p.connected, p.disconnect = context.WithCancel(context.Background())
