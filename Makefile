@@ -48,11 +48,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-release test-docs test-clients test-clients-once test-delivery test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -220,9 +220,15 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./internal/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
-test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, and two switches between clusters; installs them
+test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, the short differential test, and two switches between clusters; installs them
 	sh broker/clients/install.sh
-	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches|TestDeliveryReports|TestForgottenProducersContinue)$$' ./broker/clients
+	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches|TestDeliveryReports|TestDifferential(Docs|Facts)?)$$' ./broker/clients
+
+.PHONY: test-differential
+test-differential: export TEST_NIGHTLY := 1
+test-differential: build ## real clients in the same situations on three brokers of Apache Kafka and of StreamBus; RECORD=1 rewrites Kafka's results; needs strace and root
+	sh broker/clients/install.sh
+	$(GO) test -v -count=1 -tags $(TAGS),e2e,clients -timeout 40m -run '^TestDifferential' ./broker/clients $(if $(RECORD),-args -record)
 
 .PHONY: test-delivery
 test-delivery: build ## new Java, librdkafka and franz-go producers through FOR=20m of faults on three brokers; compares their delivery reports with the logs
@@ -253,7 +259,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 .PHONY: docs
 docs: ## regenerate docs/reference and the package map from the source and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/admin/internal/mirror ./broker/internal/server/metrics ./broker/internal/server/api -run '^Test(Docs|Served)$$' -rewrite
-	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|EdgeCases)$$' -rewrite
+	$(GO) test -count=1 -tags $(TAGS),e2e,clients ./broker/clients -run '^Test(Docs|DifferentialDocs|EdgeCases)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) test -count=1 ./docs -run '^TestPackageMap$$' -rewrite
 	$(GO) run ./tools/benchreport docs

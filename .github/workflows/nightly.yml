@@ -140,6 +140,8 @@ jobs:
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
       - if: matrix.peer == 'cluster'
         run: sudo -E env "PATH=$PATH" make test-delivery
+      - if: matrix.peer == 'kafka'
+        run: sudo -E env "PATH=$PATH" make test-differential
       - if: matrix.peer == 'streambus'
         run: sudo -E env "PATH=$PATH" make test-applications
 

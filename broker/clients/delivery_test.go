@@ -36,14 +36,14 @@ type deliveryRun struct {
 	resumed int
 }
 
-func startDeliveryRun(t *testing.T, limit time.Duration, set ...string) *deliveryRun {
+func startDeliveryRun(t *testing.T, limit time.Duration, libraries ...string) *deliveryRun {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	c := startTestCluster(t, append(set, "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false")...)
+	c := startTestCluster(t, "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.members.Clients()...), kgo.MetadataMinAge(50*time.Millisecond))
 	harness.Must(t, err)
 	t.Cleanup(cl.Close)
-	d := &deliveryRun{testCluster: c, ctx: ctx, adm: kadm.NewClient(cl), producers: startReporters(t, c.members.Clients())}
+	d := &deliveryRun{testCluster: c, ctx: ctx, adm: kadm.NewClient(cl), producers: startReporters(t, c.members.Clients(), libraries...)}
 	c.awaitFullISR(ctx, d.adm)
 	return d
 }
@@ -98,36 +98,44 @@ func (d *deliveryRun) rotateLeaders(topics []string, times int32) {
 	}
 }
 
-// committed returns the numbers of each producer's committed records, and checks their order in each partition.
-func (d *deliveryRun) committed(topics ...string) map[string][]int {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(d.members.Clients()...), kgo.ConsumeTopics(topics...),
+// readCommitted returns the committed records of some topics, except those that have a key.
+func readCommitted(ctx context.Context, t *testing.T, seeds []string, partitions int, topics ...string) (records []*kgo.Record) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(topics...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
-	harness.Must(d.t, err)
+	harness.Must(t, err)
 	defer cl.Close()
 	var ends []*kgo.Record // a consumer gets them only after all earlier transactions have ended
 	for _, topic := range topics {
-		for p := range int32(deliveryPartitions) {
+		for p := range int32(partitions) {
 			ends = append(ends, &kgo.Record{Topic: topic, Partition: p, Key: fmt.Append(nil, rand.Uint64())})
 		}
 	}
-	harness.Must(d.t, cl.ProduceSync(d.ctx, ends...).FirstErr())
-	stored, next := map[string][]int{}, map[string]int{}
+	harness.Must(t, cl.ProduceSync(ctx, ends...).FirstErr())
 	for len(ends) > 0 {
-		for _, r := range cl.PollFetches(d.ctx).Records() {
-			if r.Key != nil {
+		for _, r := range cl.PollFetches(ctx).Records() {
+			if r.Key == nil {
+				records = append(records, r)
+			} else {
 				ends = slices.DeleteFunc(ends, func(end *kgo.Record) bool { return slices.Equal(end.Key, r.Key) })
-				continue
 			}
-			name, n := "", 0
-			_, err := fmt.Sscan(string(r.Value), &name, &n)
-			harness.Must(d.t, err)
-			where := fmt.Sprintf("%s in partition %d", name, r.Partition)
-			if n < next[where] {
-				d.t.Errorf("record %d of %s is duplicated or reordered", n, where)
-			}
-			stored[name], next[where] = append(stored[name], n), n+1
 		}
-		harness.Must(d.t, d.ctx.Err())
+		harness.Must(t, ctx.Err())
+	}
+	return records
+}
+
+// committed returns the numbers of each producer's committed records, and checks their order in each partition.
+func (d *deliveryRun) committed(topics ...string) map[string][]int {
+	stored, next := map[string][]int{}, map[string]int{}
+	for _, r := range readCommitted(d.ctx, d.t, d.members.Clients(), deliveryPartitions, topics...) {
+		name, n := "", 0
+		_, err := fmt.Sscan(string(r.Value), &name, &n)
+		harness.Must(d.t, err)
+		where := fmt.Sprintf("%s in partition %d", name, r.Partition)
+		if n < next[where] {
+			d.t.Errorf("record %d of %s is duplicated or reordered", n, where)
+		}
+		stored[name], next[where] = append(stored[name], n), n+1
 	}
 	return stored
 }
@@ -138,8 +146,7 @@ func (d *deliveryRun) compare(topics ...string) {
 	d.producers.await(d.ctx)
 	stored, producers, records := d.committed(topics...), map[string]int{}, 0
 	for name, acked := range d.producers.acked {
-		library, _, _ := strings.Cut(name, "-")
-		producers[library]++
+		producers[libraryOf(name)]++
 		records += len(acked)
 		if lost := slices.DeleteFunc(slices.Clone(acked), func(n int) bool { return slices.Contains(stored[name], n) }); len(lost) > 0 {
 			d.t.Errorf("%s reports the records %v as delivered, but the log lacks them", name, lost)
@@ -150,7 +157,7 @@ func (d *deliveryRun) compare(topics ...string) {
 			d.t.Errorf("a transaction of %s is split: %v", name, numbers)
 		}
 	}
-	if len(producers) < len(d.producers.libraries) {
+	if len(producers) < len(d.producers.drivers) {
 		d.t.Errorf("a library has delivered nothing: %v", d.producers.errs)
 	}
 	d.t.Logf("%d delivered records; producers: %v; %d got an error: %v", records, producers, len(d.producers.errs), d.producers.errs)
@@ -160,7 +167,7 @@ func (d *deliveryRun) compare(topics ...string) {
 // one reports as delivered is in the log, once and in order, and no transaction is split.
 func TestDeliveryReports(t *testing.T) {
 	t.Parallel()
-	d := startDeliveryRun(t, *faultsFor+2*rowLimit)
+	d := startDeliveryRun(t, *faultsFor+2*rowLimit, "java", "librdkafka", "franz")
 	topics := []string{"min-isr-3", "min-isr-2"} // the first refuses writes whenever a broker is down
 	d.createTopic(topics[0], "3")
 	d.createTopic(topics[1], "2")
@@ -221,7 +228,7 @@ func TestDeliveryReports(t *testing.T) {
 func (d *deliveryRun) resume(when string) {
 	d.t.Helper()
 	clear(d.producers.acked)
-	for _, name := range []string{"plain", "txn"} {
+	for _, name := range []string{"idempotent", "txn"} {
 		d.producers.send(burst{name: name, topic: "t", partitions: deliveryPartitions, first: d.resumed, count: burstRecords, keep: true})
 	}
 	d.resumed += burstRecords
@@ -231,45 +238,11 @@ func (d *deliveryRun) resume(when string) {
 	}
 }
 
-// TestForgottenProducersContinue keeps producers running while the partitions lose their sequences. None may get an error.
-func TestForgottenProducersContinue(t *testing.T) {
-	t.Parallel()
-	d := startDeliveryRun(t, rowLimit, "producer.id.expiration.ms=2000", "log.retention.check.interval.ms=200")
-	d.createTopic("t", "2")
-	d.producers.addKafkaJSAndSarama()
-	expire := func() {
-		testenv.Eventually(t, "the producers expire", func() bool {
-			known, err := d.adm.DescribeProducers(d.ctx, kadm.TopicsSet{"t": nil})
-			return err == nil && len(known.SortedPartitions()) == deliveryPartitions && len(known.SortedProducers()) == 0
-		})
-	}
-	d.resume("at first")
-	expire()
-	d.resume("after their expiry")
-
-	ends, err := d.adm.ListEndOffsets(d.ctx, "t")
-	harness.Must(t, err)
-	deleted, err := d.adm.DeleteRecords(d.ctx, ends.Offsets())
-	harness.Must(t, err)
-	harness.Must(t, deleted.Error())
-	expire()
-	d.resume("after the deletion of their records")
-
-	_, err = d.adm.DeleteTopic(d.ctx, "t")
-	harness.Must(t, err)
-	d.createTopic("t", "2")
-	for _, c := range d.producers.franz.Range { // franz-go keeps a topic's old ID until then, with any broker
-		c.(*kgo.Client).PurgeTopicsFromClient("t")
-	}
-	d.resume("after the topic's re-creation")
-}
-
 // TestEvictedProducersContinue has so many other producers in one partition that it evicts the idle ones. That takes five minutes.
 func TestEvictedProducersContinue(t *testing.T) {
 	t.Parallel()
-	d := startDeliveryRun(t, engine.MinProducerExpiration+2*rowLimit)
+	d := startDeliveryRun(t, engine.MinProducerExpiration+2*rowLimit, "java", "librdkafka", "franz", "kafkajs", "sarama")
 	d.createTopic("t", "2")
-	d.producers.addKafkaJSAndSarama()
 	d.resume("at first")
 
 	// A partition admits half of these producers within five minutes, and cannot track all of them.

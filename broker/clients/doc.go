@@ -27,6 +27,20 @@
 //	                       testdata/deviations.txt (make docs)
 //	edge_kafka_test.go      TestEdgeCasesOfKafka (build tag): Kafka's match edge_cases.txt; make test-clients RECORD=1 rewrites it
 //
+// # Differential test
+//
+// A third table holds situations, such as an expired producer or a partition below min ISR. Each runs with all libraries
+// at once on three brokers, and yields facts for each client: "stored 0-23", "reordered", "error KIND" for an error that
+// reached the application, and "Produce NOT_ENOUGH_REPLICAS" for one in a response. Steps wait for events, and facts
+// have no times or retry counts, so that Kafka's can be recorded. `make test-differential` runs the long form.
+//
+//	differential_situations_test.go  the table; its steps are in differential_trial_test.go and differential_admin_test.go
+//	differential_reasons_test.go     the reason for each difference; docs/reference/compatibility.md lists them (make docs)
+//	differential_test.go             compares StreamBus, and Kafka itself, with testdata/differential.txt
+//	reporting_test.go                drives the libraries, each in one process
+//
+// # Other tests
+//
 // TestDeliveryReports compares the delivery reports of new producers with the logs, under faults; -faults.for makes it longer.
 //
 // TestSwitches moves running producers between two clusters that mirror each other.

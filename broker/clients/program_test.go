@@ -8,11 +8,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -94,16 +96,24 @@ func (r *run) readResults(out io.Reader) {
 	_, _ = io.Copy(io.Discard, out)
 }
 
-// compileJava compiles a source file against the jars, unless its class is up to date.
-func compileJava(ctx context.Context, jars, source string) (classes string, err error) {
-	classes = filepath.Join(installed(), "classes-"+filepath.Base(jars))
-	made, source := filepath.Join(classes, strings.TrimSuffix(source, ".java")+".class"), filepath.Join("java", source)
-	if a, err := os.Stat(made); err == nil {
-		if b, err := os.Stat(source); err == nil && a.ModTime().After(b.ModTime()) {
-			return classes, nil
-		}
+// compiling keeps parallel tests from loading a class that javac is still writing.
+var compiling sync.Mutex
+
+// compileJava compiles a source file against the jars, unless this version of it has been compiled.
+func compileJava(ctx context.Context, jars, name string) (classes string, err error) {
+	source := filepath.Join("java", name)
+	content, err := os.ReadFile(source)
+	if err != nil {
+		return "", err
 	}
-	out, err := exec.CommandContext(ctx, "javac", "-nowarn", "-d", classes, "-cp", filepath.Join(jars, "*"), source).CombinedOutput()
+	compiling.Lock()
+	defer compiling.Unlock()
+	classes = filepath.Join(installed(), "classes-"+filepath.Base(jars), fmt.Sprintf("%08x", crc32.ChecksumIEEE(content)))
+	if _, err := os.Stat(filepath.Join(classes, strings.TrimSuffix(name, ".java")+".class")); err == nil {
+		return classes, nil
+	}
+	out, err := exec.CommandContext(ctx, "javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-nowarn",
+		"-d", classes, "-cp", filepath.Join(jars, "*"), source).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("javac: %w\n%s", err, out)
 	}
