@@ -86,7 +86,8 @@
 // whose positions are beyond it too.
 //
 // An offset is unbound, and never rewound, if it was committed beyond the log's end, for a mirror topic, or by an older
-// release. Coordinator.VerifyOffsets binds it when it finds it within the log of an ordinary topic.
+// release. Coordinator.VerifyOffsets binds it when it finds it within the log of an ordinary topic. If the leader does
+// not respond, a loss may follow, so it binds all but those that are known to be beyond the end.
 //
 // The epoch that a client commits cannot be the binding: many send none, or an outdated one. Nor can the leader
 // notify the coordinators before it accepts writes: it may not know of the loss, and they may be down.

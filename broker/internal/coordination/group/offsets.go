@@ -172,6 +172,7 @@ func recordsOf(group string, rows []stored) []keyValue {
 
 // boundOffset is the record of a committed offset. Its binding is the record header "epoch", a big-endian int32, because
 // the value's version with an expiry has no tagged fields. Kafka's tools and older releases ignore the header.
+// It is -1 for beyondLog.
 type boundOffset struct {
 	record.OffsetValue
 	bound binding
@@ -183,7 +184,10 @@ const bindingHeader = "epoch"
 func bindingIn(r batch.Record) binding {
 	for _, h := range r.Headers() {
 		if string(h.Key) == bindingHeader && len(h.Value) == 4 {
-			return max(bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value))), 0)
+			if b := bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value))); b > 0 {
+				return b
+			}
+			return beyondLog
 		}
 	}
 	return 0

@@ -50,16 +50,22 @@ func (e EpochEnd) Retriable() bool { return e.Status == LeaderUnreachable || e.S
 // binding is the leader epoch in which an offset was committed, plus one. The zero value means that the offset is unbound.
 type binding int32
 
+// beyondLog marks an offset that is unbound because it was found beyond the end of its log.
+const beyondLog binding = -1
+
 func bindTo(e batch.Epoch) binding   { return binding(e + 1) }
-func (b binding) epoch() batch.Epoch { return batch.Epoch(b - 1) }
+func (b binding) epoch() batch.Epoch { return batch.Epoch(max(b, 0) - 1) }
 
 // before reports whether the offset is bound to an epoch before e.
-func (b binding) before(e batch.Epoch) bool { return b != 0 && b.epoch() < e }
+func (b binding) before(e batch.Epoch) bool { return b > 0 && b.epoch() < e }
 
 // bindingOf returns the binding of an offset, given the end of the current epoch. An offset beyond the log stands for no
 // record that could be lost.
 func (e EpochEnd) bindingOf(o batch.Offset) binding {
-	if e.below(o) || e.Status == LeaderFenced {
+	switch {
+	case e.below(o):
+		return beyondLog
+	case e.Status == LeaderFenced:
 		return 0
 	}
 	return bindTo(e.Current)
@@ -78,7 +84,7 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		o := &r.Offsets[i]
 		current := leaders.Epoch(*o)
 		old := c.Offsets.predecessor(r.Group, *o)
-		if member && old.bound != 0 && old.Offset == o.Offset { // An idle member repeats its position.
+		if member && old.bound > 0 && old.Offset == o.Offset { // An idle member repeats its position.
 			o.bound = old.bound
 			continue
 		}
@@ -205,7 +211,7 @@ func (x correction) rewinds() bool { return x.to.Offset < x.from.Offset }
 func correct(o Committed, end EpochEnd) (fix correction, due bool) {
 	to := o
 	switch {
-	case o.bound == 0:
+	case o.bound == 0, o.bound == beyondLog && end.Status == LeaderResponded:
 		to.bound = end.bindingOf(o.Offset)
 	case end.below(o.Offset):
 		to.Offset, to.Epoch, to.bound = end.End, batch.NoEpoch, bindTo(end.Current)

@@ -160,6 +160,21 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.restart()
 			x.want(10)
 		},
+		"an offset of an older release, loaded while its partition is offline": func(x *rewindTest) {
+			commitOffset(x.T, x.c, "g", "t", 100)
+			x.status = LeaderOffline
+			x.c.VerifyOffsets(x.Context())
+			x.status = LeaderResponded
+			x.elect(10, 200)
+			x.want(10)
+		},
+		"the log has reached an offset that was beyond its end": func(x *rewindTest) {
+			x.commit(150)
+			x.elect(100, 200)
+			x.c.VerifyOffsets(x.Context())
+			x.elect(10, 200)
+			x.want(10)
+		},
 		"a running member continues": func(x *rewindTest) {
 			x.join()
 			x.commit(100)
@@ -245,6 +260,17 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 			x.c.VerifyOffsets(x.Context())
 			x.elect(100, 200)
 			x.want(1000)
+		},
+		"a deliberate commit beyond the end, and a restart of the leader": func(x *rewindTest) {
+			x.commit(1000)
+			for _, status := range []LeaderStatus{LeaderOffline, LeaderUnreachable} {
+				x.status = status
+				x.restart()
+				x.c.VerifyOffsets(x.Context())
+				x.status = LeaderResponded
+				x.elect(100, 100)
+				x.want(1000)
+			}
 		},
 		"a deliberate commit after the loss": func(x *rewindTest) {
 			x.commit(100)
