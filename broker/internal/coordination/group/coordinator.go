@@ -99,6 +99,9 @@ func (c *Coordinator) finishStep(e *entry) {
 		c.limits.Log.record(now, t)
 		e.remember(now, t)
 	}
+	if !e.group.empty() {
+		e.rejoinBy = time.Time{}
+	}
 	e.shrink()
 	e.charge()
 	c.arm(e)
@@ -378,7 +381,11 @@ func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 			if e.closed {
 				return ErrNotAvailable
 			}
-			if err := e.group.checkCommit(time.Now(), r); err != nil {
+			now := time.Now()
+			if err := e.checkRejoined(now, r); err != nil {
+				return err
+			}
+			if err := e.group.checkCommit(now, r); err != nil {
 				return err
 			}
 			return c.append(r, w) // under the lock, so the generation cannot change between the check and the append

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -251,14 +252,19 @@ func (c *Coordinator) apply(group string, all []correction) {
 // The caller holds e.mu.
 func (c *Coordinator) removeMembers(e *entry) {
 	var members []Identity
+	var session time.Duration
 	if g := e.group.consumer; g != nil {
+		session = c.limits.settings(e.group.id).Session
 		for _, m := range g.Describe().Members {
 			members = append(members, Identity{Member: m.ID})
 		}
 	} else {
 		for _, m := range e.group.classic.members.order {
-			members = append(members, m.Identity)
+			members, session = append(members, m.Identity), max(session, m.sessionTimeout)
 		}
+	}
+	if len(members) > 0 {
+		e.rejoinBy = time.Now().Add(session)
 	}
 	ticket := Ticket(c.tickets.Add(1))
 	e.parked[ticket] = func(any) {}
@@ -266,6 +272,16 @@ func (c *Coordinator) removeMembers(e *entry) {
 	fx, kvs := e.group.step(time.Now(), Leave{ticket, members, reasons})
 	e.chargeMembers(e.group.memberBytes())
 	e.execute(c.Offsets, fx, kvs)
+}
+
+// checkRejoined refuses a commit without a generation while the sessions that removeMembers has ended would still last,
+// as a group with members does. Some clients, such as aiokafka, commit their old positions that way before they rejoin,
+// which would undo the rewind. The caller holds e.mu.
+func (e *entry) checkRejoined(now time.Time, r CommitRequest) error {
+	if r.Generation < 0 && r.Producer == nil && now.Before(e.rejoinBy) {
+		return fmt.Errorf("%w: the members of group %q have yet to rejoin after a rewind", ErrUnknownMember, r.Group)
+	}
+	return nil
 }
 
 // applicable returns the corrections that would supersede no commit, transaction or tombstone, and their rows, which

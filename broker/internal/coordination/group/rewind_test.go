@@ -102,6 +102,15 @@ func (x *rewindTest) heartbeat() error {
 	return x.c.Heartbeat("g", x.request.Identity, x.request.Generation)
 }
 
+// rewindMember has a rewind from 100 to 10 remove a member. Later commits have no generation.
+func (x *rewindTest) rewindMember() {
+	x.join()
+	x.commit(100)
+	x.elect(10, 200)
+	x.want(10)
+	x.request.Identity, x.request.Generation = Identity{}, NoGeneration
+}
+
 func runRewindTests(t *testing.T, all map[string]func(x *rewindTest)) {
 	for name, run := range all {
 		t.Run(name, func(t *testing.T) {
@@ -183,6 +192,12 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.is(x.commitAt(200, 1), ErrUnverified)
 			x.restart()
 			x.is(x.commitAt(200, 1), ErrUnknownMember)
+			x.want(10)
+		},
+		"a removed member commits without its generation": func(x *rewindTest) {
+			x.rewindMember()
+			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
+			x.join()
 			x.want(10)
 		},
 		"a member commits lost records late": func(x *rewindTest) {
@@ -275,6 +290,18 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 		"a deliberate commit after the loss": func(x *rewindTest) {
 			x.commit(100)
 			x.elect(10, 200)
+			x.commit(100)
+			x.want(100)
+		},
+		"a reset after the removed members have rejoined and left": func(x *rewindTest) {
+			x.rewindMember()
+			x.c.Leave("g", []Identity{{Member: formGroup(x.T, x.c, "g", "t")}})
+			x.commit(100)
+			x.want(100)
+		},
+		"a reset after the removed members have stayed away": func(x *rewindTest) {
+			x.rewindMember()
+			time.Sleep(time.Minute)
 			x.commit(100)
 			x.want(100)
 		},
