@@ -4,7 +4,7 @@
 # BASELINE is the directory with the older build and its results. A comparison runs COUNT rounds, and then repeats the
 # undecided benchmarks for up to LIMIT. A verdict needs at least 8 rounds.
 BASELINE ?= bin/baseline
-VERSUS = $(GO) run ./bench/versus -tags '$(TAGS)' -count $(COUNT) -round $(BENCHTIME) -bench '$(value BENCH)'
+VERSUS = $(PROGRESS) 'building and measuring' $(GO) run ./bench/versus -tags '$(TAGS)' -count $(COUNT) -round $(BENCHTIME) -bench '$(value BENCH)'
 
 .PHONY: benchmark-baseline
 benchmark-baseline: BENCHTIME ?= 300ms
