@@ -1,13 +1,19 @@
 package operations
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestLocalhostOverIPv6(t *testing.T) {
@@ -38,4 +44,26 @@ func TestLocalhostOverIPv6(t *testing.T) {
 	b = harness.Start(t, harness.MemDir(t), fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", ports[3]))
 	harness.Must(t, harness.SendAPIVersions(harness.Dial(t, b.Endpoint)))
 	b.WantLog("in use on ::1")
+}
+
+func TestACLsForLocalhostApplyOverIPv6(t *testing.T) {
+	t.Parallel()
+	probe, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		t.Skipf("this machine has no IPv6: %v", err)
+	}
+	probe.Close()
+	b := harness.Start(t, harness.MemDir(t), harness.EnforceACLs, "allow.everyone.if.no.acl.found=true")
+	b.CreateTopic("orders")
+	b.CreateACL(true, kadm.OpDescribe, "orders")
+	_, err = b.Admin().CreateACLs(harness.Context(t), kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe).
+		ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:ANONYMOUS").DenyHosts("127.0.0.1"))
+	harness.Must(t, err)
+
+	overIPv6 := b.Client(kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("tcp", strings.Replace(b.Endpoint, "127.0.0.1", "[::1]", 1))
+	}))
+	if m, err := kadm.NewClient(overIPv6).Metadata(harness.Context(t), "orders"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("the client has evaded the denial: %v, %v", m.Topics, err)
+	}
 }

@@ -183,11 +183,12 @@ func (l limitListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if host := hostOf(c.RemoteAddr().String()); l.slots.TryAcquire(host) {
+		remote := sockets.ClientAddr(l.Listener, c)
+		if host := hostOf(remote.String()); l.slots.TryAcquire(host) {
 			if tcp, ok := c.(*net.TCPConn); ok {
 				sockets.LimitUnsent(tcp, 64<<10) // An unread response must not sit in the kernel's memory.
 			}
-			return &limitConn{Conn: c, slots: l.slots, host: host}, nil
+			return &limitConn{Conn: c, slots: l.slots, remote: remote, host: host}, nil
 		}
 		_ = c.Close() // nothing was sent or read
 	}
@@ -196,10 +197,14 @@ func (l limitListener) Accept() (net.Conn, error) {
 // limitConn releases its slot when it is closed.
 type limitConn struct {
 	net.Conn
-	slots *fair.Slots
-	host  string
-	once  sync.Once
+	slots  *fair.Slots
+	remote net.Addr
+	host   string
+	once   sync.Once
 }
+
+// RemoteAddr implements net.Conn.
+func (c *limitConn) RemoteAddr() net.Addr { return c.remote }
 
 // Close implements net.Conn.
 func (c *limitConn) Close() error {

@@ -30,6 +30,16 @@ func (b Buffers) WithIPv6Loopback(ln net.Listener, log *slog.Logger) net.Listene
 	return d
 }
 
+// ClientAddr returns the address by which ACLs, quotas and limits know a client of ln. A client of the ::1 that
+// WithIPv6Loopback has added counts as 127.0.0.1, so it cannot evade the rules for the configured address.
+func ClientAddr(ln net.Listener, c net.Conn) net.Addr {
+	_, dual := ln.(*dualListener)
+	if tcp, ok := c.RemoteAddr().(*net.TCPAddr); ok && dual && tcp.IP.Equal(net.IPv6loopback) {
+		return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: tcp.Port}
+	}
+	return c.RemoteAddr()
+}
+
 // dualListener accepts connections from two sockets. Its address is that of the first.
 type dualListener struct {
 	net.Listener

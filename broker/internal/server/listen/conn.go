@@ -54,7 +54,7 @@ type conn struct {
 func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
 	c := &conn{s: s, listener: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
 	c.socket.tcp, _ = nc.(*net.TCPConn)
-	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+	if tcp, ok := sockets.ClientAddr(d.Socket, nc).(*net.TCPAddr); ok {
 		c.ip = tcp.IP.String()
 		if tcp.Zone != "" {
 			c.ip += "%" + tcp.Zone

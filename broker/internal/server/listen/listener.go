@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/sleep"
 )
@@ -48,7 +49,8 @@ type Peer struct {
 
 // setUp performs the TLS handshake, if any, and creates the session.
 func (c *conn) setUp() (err error) {
-	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.listener.Name, UID: -1, Close: c.close, Ready: c.ready, Work: &c.work}
+	peer := Peer{Remote: sockets.ClientAddr(c.listener.Socket, c.nc), Listener: c.listener.Name, UID: -1,
+		Close: c.close, Ready: c.ready, Work: &c.work}
 	if u, ok := c.nc.(*net.UnixConn); ok {
 		if peer.UID, err = peerUID(u); err != nil {
 			return err
