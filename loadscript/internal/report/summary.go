@@ -102,7 +102,11 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	if s.Partial {
 		t.wrap("  ", t.paint.bad("PARTIAL RESULTS: the scenario did not finish, and its records were not verified"))
 	}
-	if !s.Validity.Valid {
+	switch {
+	case s.Validity.Valid:
+	case plan.ExitCode(s.ExitCode) == plan.ExitPass && s.Warns(Slow):
+		t.wrap("  ", t.paint.warn("The latencies and rates below do not reflect the planned load."))
+	default:
 		t.wrap("  ", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
 	}
 	t.failedChecks(s, "", reasons)
