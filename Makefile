@@ -71,13 +71,15 @@ E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
 # Go's test cache misses variables that are read before the tests start, as rapid's and some seeds are.
 UNCACHED = $(or $(TEST_SEED),$(filter-out 1,$(RAPID_SEED)),$(filter-out RAPID_SEED,$(filter RAPID_%,$(.VARIABLES))))
+# A quick run checks a quarter of each property's cases, as testenv.Sample does for the other random tests.
+QUICK    = RAPID_CHECKS=$(or $(RAPID_CHECKS),25) $(TESTED) -short $(if $(UNCACHED),$(TEST),$(CACHED))
 
 # GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
 test: export GOGC ?= 400
 test: WIDE = -p $(shell expr $(CORES) + 2)
 test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; PACKAGES=./... STRICT=1
-	@$(TESTED) $(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TEST),-short $(if $(UNCACHED),$(TEST),$(CACHED))) $(or $(PACKAGES),./...)
+	@$(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TESTED) $(TEST),$(QUICK)) $(or $(PACKAGES),./...)
 
 ##@ More tests
 .PHONY: test-programs

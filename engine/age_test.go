@@ -86,6 +86,7 @@ func TestAgesSurviveRestarts(t *testing.T) {
 
 // An idle log still ages, and ends up empty.
 func TestQuietLogAgesOverRestarts(t *testing.T) {
+	testenv.Slow(t)
 	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
@@ -237,6 +238,7 @@ func TestProducersOfOldRecordsAreRemembered(t *testing.T) {
 
 // Many producers that write once each expire early, oldest first, which bounds memory.
 func TestProducersAreBounded(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	const most, logs, minutes = 1000, 10, 24 * 60
 	o := smallOptions(disk.NewMem(), "/d")

@@ -533,6 +533,7 @@ func trimAndClose(t *testing.T, n int64) (more bool) {
 // With a maximum lag, a rolled segment is compacted although no record follows it. A power cut at any operation of that
 // compaction, or after the next append, leaves a log that opens whole.
 func TestQuietLogIsCompacted(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for _, durability := range []Durability{Fsync, PageCache} {
 		for n, done := int64(0), false; !done; n++ {

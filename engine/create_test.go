@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // openConcurrently opens logs t-0 to t-(n-1) concurrently and returns those that opened.
@@ -81,6 +82,7 @@ func TestConcurrentCreationsShareASync(t *testing.T) {
 // The power is cut at each operation of concurrent log creation. Each log is complete or absent, and present if OpenLog
 // returned it.
 func TestConcurrentCreationsCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	const logs = 5
 	for n := int64(0); ; n++ {
 		for _, keep := range []float64{0, 0.5, 1} {

@@ -512,6 +512,7 @@ func TestDrop(t *testing.T) {
 }
 
 func TestSecondOpenerIsRefused(t *testing.T) {
+	testenv.RealTime(t)
 	dir := t.TempDir()
 	mustOpen(t, smallOptions(disk.OS{}, dir))
 	_, err := Open(context.Background(), smallOptions(disk.OS{}, dir))

@@ -51,6 +51,7 @@ func lostDir(t *testing.T, how string) string {
 // TestOneLostLogIsOffline damages a log's directory in every way. That log stays offline across restarts and is not
 // recreated, and the others are served. The remedy in its error restores it, and it can be dropped.
 func TestOneLostLogIsOffline(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	move := func(t *testing.T, dir, from, to string) {
 		must(t, os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)))
@@ -219,6 +220,7 @@ func givenUp(e *Engine) error {
 
 // The power is cut at each operation of ResetLostLog. Afterwards the log is reset, or ResetLostLog can be repeated.
 func TestResetLostLogCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for n := int64(0); ; n++ {
 		cut := &cutter{}
@@ -247,6 +249,7 @@ func TestResetLostLogCutAnywhere(t *testing.T) {
 
 // Two consecutive operations of ResetLostLog run out of a resource. A later retry succeeds.
 func TestResetLostLogDuringAShortage(t *testing.T) {
+	testenv.Slow(t)
 	for n := int64(1); ; n++ {
 		var left atomic.Int64 // -2: no more
 		left.Store(-2)

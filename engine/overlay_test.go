@@ -96,6 +96,7 @@ func (r removal) check(t *testing.T, e *Engine, mem *disk.Mem, files map[string]
 }
 
 func TestRemovalFromALowerLayerSurvivesACrashAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for _, r := range removals {
 		t.Run(r.name, func(t *testing.T) {

@@ -589,6 +589,7 @@ func (f cachedFile) ReadAt(p []byte, off int64) (int, error) { return f.cached.R
 // TestRecoveryOfATornPortionCutAnywhere tears the first portion of a new segment, and cuts the power at each operation of
 // the recovery.
 func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		var doomed atomic.Bool
@@ -623,6 +624,7 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 // TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery adopts the segment after a sealed one,
 // or empties it and removes the empty one after that. No state in between is corruption.
 func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem, w := disk.NewMem(), newWatcher()

@@ -37,6 +37,7 @@ func wantDuplicate(t *testing.T, l *Log, b batch.Batch) {
 // A flood that lasts fills the log's table. Each recent producer, and each open transaction, survives its evictions and a
 // rebuild from the batches.
 func TestIdempotenceSurvivesNewProducers(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	fs, w := disk.NewMem(), newWatcher()
 	o := smallOptions(fs, "/d")

@@ -190,6 +190,7 @@ func TestColdReadOfDirtyPages(t *testing.T) {
 }
 
 func TestColdReadsServeNoCorruptBytes(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	onEachDisk(t, func(t *testing.T, o Options) {
 		e, sizes := mustOpen(t, o), slices.Repeat([]int{50_000}, 24)

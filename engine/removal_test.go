@@ -189,6 +189,7 @@ func TestFollowerTrimsItsActiveSegment(t *testing.T) {
 // A log is closed at each directory operation of its compaction. What the next start considers clean must be clean, or
 // tombstones would be removed too early.
 func TestCloseBesideACompaction(t *testing.T) {
+	testenv.Slow(t)
 	n := int64(0)
 	for closeDuringCompaction(t, n) {
 		n += testenv.Stride()

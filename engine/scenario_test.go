@@ -253,6 +253,7 @@ func atEachOperation(t *testing.T, f func(t *testing.T, d *scenario, outcomes []
 
 // The power is cut, or the process killed, at each operation of each scenario.
 func TestScenarioCutAnywhere(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	atEachOperation(t, func(t *testing.T, d *scenario, outcomes []string, n int64) bool {
 		rng := rand.New(rand.NewPCG(uint64(n), 7))

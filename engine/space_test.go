@@ -92,6 +92,7 @@ func TestRetentionOnADiskThatAnotherProgramHasFilled(t *testing.T) {
 
 // Compaction needs space only for what it keeps. If even that is lacking, it leaves nothing behind.
 func TestCompactionOnAFullDisk(t *testing.T) {
+	testenv.Slow(t)
 	for keys, shrinks := range map[int]bool{3: true, 1 << 30: false} {
 		onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
 			const segmentBytes = testReserve + 1<<20

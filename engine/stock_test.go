@@ -90,6 +90,7 @@ func TestPlacingKeepsToTheDescriptorLimit(t *testing.T) {
 
 // The power fails while the portions of many logs are written or synced together.
 func TestPowerCutUnderStockLoad(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for _, writes := range []int{20, 70, 100} {
 		synctest.Test(t, func(t *testing.T) {

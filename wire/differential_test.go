@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const differentialRounds = 40
+var differentialRounds = testenv.Sample(40, 40)
 
 // A message encoded by kmsg decodes to the same values and re-encodes to the same bytes.
 func TestDifferentialFromKmsg(t *testing.T) {

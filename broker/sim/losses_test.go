@@ -8,12 +8,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestLosses replays data-loss and liveness bugs of other systems. The invariants are checked after each step, and the
 // cluster must recover at the end. Tests run in file order, so this one runs before TestSeeds and finds most planted
 // bugs quickly.
 func TestLosses(t *testing.T) {
+	testenv.Slow(t)
 	for _, x := range slices.Concat(replicationLosses, controllerLosses, diskLosses) {
 		t.Run(x.name, func(t *testing.T) {
 			s := newScenario(t, x)

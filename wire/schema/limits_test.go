@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // allocated returns the bytes that f allocates. Unlike time, that does not depend on the machine's load; a loop that
@@ -111,6 +113,7 @@ func live() int64 {
 
 // R13: ReferenceCost covers what a Protobuf schema keeps of an import, and stays near it. A second importer shares it.
 func TestReferenceCost(t *testing.T) {
+	testenv.Slow(t)
 	const n = 1000
 	long := strings.Repeat("n", 400)
 	for _, text := range []string{
@@ -203,6 +206,7 @@ func TestIndirectImports(t *testing.T) {
 
 // R13: Cost covers the memory that a parsed schema keeps, with a margin for what only the parser needs.
 func TestCost(t *testing.T) {
+	testenv.Slow(t)
 	const n = 2000
 	long := strings.Repeat("n", 400)
 	for kind, texts := range map[Type][]string{
@@ -274,6 +278,7 @@ func TestDecodeLimits(t *testing.T) {
 
 // R13: comparing is bounded, and ordinary large schemas stay within the bound.
 func TestCheckLimits(t *testing.T) {
+	testenv.Slow(t)
 	// Two cycles of coprime lengths meet in every pair of their types.
 	cycle := func(n int) string {
 		return `{"$ref": "#/$defs/0", "$defs": {` + each(n, `"%[1]d": {"items": {"$ref": "#/$defs/%[2]d"}}`, ",") +

@@ -170,6 +170,7 @@ func TestDecommissionBroker(t *testing.T) {
 
 // Misconfigured brokers refuse to start, with an error that says how to fix them.
 func TestMisconfiguredClusters(t *testing.T) {
+	testenv.RealTime(t)
 	t.Parallel()
 	members := launch.NewCluster(freeport.Find(t, 6))
 	first, found := harness.Start(t, harness.MemDir(t), members[0].Settings()...), members[0].Peer

@@ -61,6 +61,7 @@ func populated(t testing.TB, n int) (*harness.Visitor, *admin.Client) {
 
 // W12: a table has at most 100 rows, so a first load transfers under 150 KB whatever the size of the cluster.
 func TestConsoleFirstLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testenv.Size(105, 1000)
 	v, _ := populated(t, n)

@@ -137,6 +137,7 @@ func TestShareRedrive(t *testing.T) {
 
 // A letter that cannot be redriven stays pending, and holds back no other.
 func TestShareRedriveFailures(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	b := harness.Start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	large := make([]byte, 5000)
@@ -168,6 +169,7 @@ func TestShareRedriveFailures(t *testing.T) {
 
 // Redrives at the same time produce each job once, and warn of what would change the order of its key.
 func TestShareRedriveConcurrently(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	b := harness.Start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	var jobs []*kgo.Record

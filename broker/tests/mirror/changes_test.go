@@ -151,6 +151,7 @@ func TestDeletedCopiesExpire(t *testing.T) {
 
 // The mirror and the target share a clock, which was slow at the deletion or has jumped since.
 func TestWrongDateExpiresNoCopy(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "recent", "due", "t")
 	a.delete("recent")
@@ -165,6 +166,7 @@ func TestWrongDateExpiresNoCopy(t *testing.T) {
 }
 
 func TestHiddenTopicIsNotDeleted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "hidden", "t")
 	a.hide("TOPIC", "hidden")
@@ -239,6 +241,7 @@ func TestRehearsalKeepsRecords(t *testing.T) {
 }
 
 func TestLongerKeepDeletedBindsOtherMirrors(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "deleted", "t")
 	a.delete("deleted")
@@ -278,6 +281,7 @@ func TestDeletionIsTheDisaster(t *testing.T) {
 }
 
 func TestExclusionFromBucketsFollows(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const key = "remote.storage.enable"
 	a, b := startSite(t), startSite(t, "remote.storage.url="+t.TempDir(), "remote.upload.interval.ms=1000")

@@ -10,6 +10,7 @@ import (
 
 // A DENY that makes the mirror read-only on the source must not lock it out of the target.
 func TestOwnDenialIsNotMirrored(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
@@ -23,6 +24,7 @@ func TestOwnDenialIsNotMirrored(t *testing.T) {
 }
 
 func TestOwnGrantIsNotRevoked(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	b.setACL("ALLOW", "ANONYMOUS", "WRITE", "TRANSACTIONAL_ID", "__streambus_mirror")
@@ -63,6 +65,7 @@ func TestDenialOfTheProducer(t *testing.T) {
 
 // The source is lost before a mirror has compared access again.
 func TestDenialAfterTheLastComparison(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")

@@ -67,6 +67,7 @@ func TestSwitchOpensNothingAfterAnotherLiftedTheFence(t *testing.T) {
 
 // A switch that has lost the target cannot know whether a forced cutover has opened it.
 func TestSwitchWithoutTheTargetKeepsTheFence(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "t")
 	var severed atomic.Bool
@@ -177,6 +178,7 @@ func TestRollbackAfterARoundTrip(t *testing.T) {
 }
 
 func TestSwitchOpensNoUnfencedTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "t")
 	_, err := b.SwitchMirror(b.ctx, a.Client, atNote(fencedNote, func() { a.create(nil, "new") }))
@@ -188,6 +190,7 @@ func TestSwitchOpensNoUnfencedTopic(t *testing.T) {
 }
 
 func TestCutoverNoticesNewLogs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startMirroredSites(t, "grown", "recreated")
 	_, err := b.Cutover(b.ctx, a.Client, beforeOpening(func() {

@@ -6,10 +6,12 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // No waiver makes a forced cutover succeed without records that the source has delivered.
 func TestTargetRefusesTheLastRecords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.setACL("ALLOW", "*", "ALL", "TOPIC", "*")

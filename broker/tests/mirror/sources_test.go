@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,6 +41,7 @@ func fakeSource(t *testing.T, limits map[kmsg.Key]int16) (*kfake.Cluster, *admin
 
 // The source offers the requests that identify topics by ID, but its metadata has no IDs.
 func TestMirrorWithoutTopicIDs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.Metadata: 9})
 	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
@@ -60,6 +62,7 @@ func TestMirrorWithoutTopicIDs(t *testing.T) {
 
 // Without the source's settings, records are mirrored, but the cutover needs a waiver.
 func TestMirrorWithoutDescribeConfigs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.DescribeConfigs: -1, kmsg.DescribeACLs: -1})
 	ctx, b := harness.Context(t), harness.Start(t, harness.MemDir(t))
@@ -91,6 +94,7 @@ func TestMirrorNamesHiddenTopics(t *testing.T) {
 
 // A source that lets everyone in has no ACLs to mirror, and the target must not lock its applications out.
 func TestMirrorProvesAccess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source, target := harness.StartSASL(t, harness.MemDir(t), "allow.everyone.if.no.acl.found=true"), harness.StartSASL(t, harness.MemDir(t))
 	source.CreatePartitionedTopic("t", 1)
@@ -115,6 +119,7 @@ func TestMirrorProvesAccess(t *testing.T) {
 
 // A principal that may not read the target's ACLs and broker settings can mirror, but its cutover proves nothing.
 func TestMirrorCutoverNeedsEvidence(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source := startSite(t)
 	target := startSite(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")

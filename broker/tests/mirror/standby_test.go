@@ -337,6 +337,7 @@ func TestStandbyReverse(t *testing.T) {
 // The former primary has lost mirrored records, as in an unclean election, and reused their offsets. Its log ends where the
 // cutover was, so the offset alone does not show the divergence (from the discussion of KIP-1279).
 func TestStandbyReverseAfterTruncation(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	data, earlier, dir := t.TempDir(), t.TempDir(), t.TempDir()
 	run := func(data string) (*harness.Broker, *site) {
@@ -431,6 +432,7 @@ func TestStandbyOfAMigratedCluster(t *testing.T) {
 
 // While the source is down, the status ages. When it returns, the offsets follow again (Strimzi 5533).
 func TestStandbyOutlastsItsSource(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	data, listener := harness.MemDir(t), fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", freeport.Find(t, 1)[0])
 	source := harness.Start(t, data, listener)

@@ -81,6 +81,7 @@ func atNote(text string, f func()) admin.MirrorOptions {
 }
 
 func TestInterruptedSwitchLiftsTheFence(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	primary := harness.Start(t, harness.MemDir(t), harness.AnyWeb)
 	a, b := newSite(t, primary.Endpoint), startSite(t)

@@ -96,6 +96,7 @@ func TestFilteredListings(t *testing.T) {
 }
 
 func TestFilteredListingIsWaived(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.hide("TRANSACTIONAL_ID", "pay")
@@ -105,6 +106,7 @@ func TestFilteredListingIsWaived(t *testing.T) {
 }
 
 func TestFilteredGroupsAfterRevocation(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.write("app-1", "one")
@@ -117,6 +119,7 @@ func TestFilteredGroupsAfterRevocation(t *testing.T) {
 }
 
 func TestFilteredTopicInForcedCutover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	b.catchUp(a)
@@ -151,6 +154,7 @@ func TestFilteredListingsInReverse(t *testing.T) {
 
 // Without the ACLs, a reversal cannot know that it sees every group and transaction. It fences, but deletes nothing.
 func TestReverseWithUnknownACLs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	b.takeOver(a)
@@ -170,6 +174,7 @@ func TestReverseWithUnknownACLs(t *testing.T) {
 
 // A topic that was never mirrored is in neither cluster's state, and keeps accepting producers if it is hidden.
 func TestReverseWithHiddenNewTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	b.takeOver(a)
@@ -184,6 +189,7 @@ func TestReverseWithHiddenNewTopic(t *testing.T) {
 
 // The waiver with which a switch passes its rehearsal also covers its reversal.
 func TestSwitchWithHiddenTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	a.hide("TOPIC", "app-2")
@@ -225,6 +231,7 @@ func TestRebuildSparesLocalGroups(t *testing.T) {
 
 // Kafka before 3.0 can neither list nor describe transactions, which no permission changes.
 func TestMirrorWithoutListTransactions(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.DescribeTransactions: -1})
 	b := startSite(t)
@@ -294,6 +301,7 @@ func TestRegistryLeftOut(t *testing.T) {
 
 // Verification agrees with readiness until a planned cutover, after which the operator imports the schemas.
 func TestVerifyWithOwnRegistry(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startSite(t), startSite(t)
 	compact := map[string]string{"cleanup.policy": "compact"}
@@ -311,6 +319,7 @@ func TestVerifyWithOwnRegistry(t *testing.T) {
 
 // No mirror has recorded the hidden topic. A producer keeps the second cutover from verifying.
 func TestHiddenTopicInForcedCutover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a, b := startOpenSites(t)
 	c := startSite(t, openACLs...)
@@ -325,6 +334,7 @@ func TestHiddenTopicInForcedCutover(t *testing.T) {
 
 // Kafka never responds to a request for all users from a principal that lacks DESCRIBE on the cluster.
 func TestUsersAreNotListedWithoutPermission(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source, from := fakeSource(t, nil)
 	source.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {

@@ -198,6 +198,7 @@ func TestRestoreIsANewGeneration(t *testing.T) {
 
 // A restored registry skips IDs only at its next registration, so even a verified copy does not show them.
 func TestCutoverFromRestoredClusterSkipsIDs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	store := new(buckettest.Memory)
 	old := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store),
@@ -216,6 +217,7 @@ func TestCutoverFromRestoredClusterSkipsIDs(t *testing.T) {
 }
 
 func TestLagCountsWhatNoBackupHas(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), harness.Context(t)
 	b := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store), append(eagerBackups, "transaction.state.log.num.partitions=1")...)

@@ -195,6 +195,7 @@ func TestBackupRestore(t *testing.T) {
 }
 
 func TestBackupCollection(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), harness.Context(t)
 	b := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store), "remote.backup.interval.ms=10", "remote.backup.retention.ms=1",
@@ -237,6 +238,7 @@ func TestBackupCollection(t *testing.T) {
 // TestBackupOfCompactedTopic: a key stays deleted although the bucket was down for longer than its tombstone's lifetime. The
 // restore is interrupted by a power cut at each disk operation in turn.
 func TestBackupOfCompactedTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), harness.Context(t)
 	b := harness.StartTiered(t, harness.MemDir(t), buckettest.Wrap(store), append(eagerBackups, "log.cleanup.policy=compact")...)

@@ -214,6 +214,7 @@ func TestConfiguredLimitsPreventCongestion(t *testing.T) {
 }
 
 func TestTheEstimateSettlesAndStaysSettled(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	for _, logs := range []int{16, 200} {
 		s, load := newSim(1, cloudLimits, diskmodel.Limits{}, simWriteOnce), simLoad{rate: 80e6, logs: logs}

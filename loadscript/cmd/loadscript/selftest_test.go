@@ -13,6 +13,7 @@ import (
 
 // Every invariant fires on its injected fault and on no other, and every invariant has such a fault.
 func TestInvariantsFire(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	tried := map[string]bool{}
 	for _, trial := range trials {

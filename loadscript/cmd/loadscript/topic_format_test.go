@@ -91,6 +91,7 @@ func formatRegistry(t *testing.T) string {
 }
 
 func TestAnExistingTopicGetsItsOwnFormatOrNothing(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const id, text, order = "\x00\x00\x00\x00", "\x00\x00\x00\x00\x04\x02a", "\x00\x00\x00\x00\x05\x02\x02"
 	registry := formatRegistry(t)

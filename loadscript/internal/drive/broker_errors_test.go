@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // nonIdempotent disables idempotence, because kfake rejects the sequence gaps that some injected bugs cause.
@@ -204,6 +205,7 @@ func TestCoordinatedOmission(t *testing.T) {
 }
 
 func TestTooLateIsDroppedAndFailsTheRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	virtual(t, mock.Options{Bug: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		p := load(func(sc *plan.Scenario) { sc.MaxInFlight = 8 })

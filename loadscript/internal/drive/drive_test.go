@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // all lists the invariants that every scenario can verify.
@@ -311,6 +312,7 @@ func TestReadersThatAreBehind(t *testing.T) {
 // A group's offsets for an earlier topic of the same name must not make it skip records. The group is deleted with the
 // topic, unless it has offsets in other topics.
 func TestOldCommitsOfANewTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		for _, elsewhere := range []bool{false, true} {

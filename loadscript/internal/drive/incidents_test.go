@@ -249,6 +249,7 @@ func TestVerifiesWithoutTheBootstrapBroker(t *testing.T) {
 }
 
 func TestMergeHasIncidents(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
 		o := newOutage(&opts)

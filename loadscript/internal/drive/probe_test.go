@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestRowsThatAreSentOnceArriveOnce(t *testing.T) {
@@ -53,6 +54,7 @@ func TestRowsThatAreSentOnceArriveOnce(t *testing.T) {
 
 // The run's entry in the run list is a committed offset, which lag monitors read like any other.
 func TestRunListDoesNotLag(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := fake(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // processed adds a group that turns orders into invoices, and two groups that read the invoices.
@@ -103,6 +104,7 @@ func TestProcessing(t *testing.T) {
 
 // A cluster that exposes aborted records or undoes a commit violates only exactly_once.
 func TestProcessingViolationsAreDetected(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, bug := range []mock.Bug{mock.ShowAborted, mock.UndoCommit} {
 		t.Run(string(bug), func(t *testing.T) {

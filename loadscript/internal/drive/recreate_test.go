@@ -76,6 +76,7 @@ func recreateTopic(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 
 // The records of a deleted topic are reported as lost, not as an unreachable cluster.
 func TestTopicDeletedUnderTheLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	virtual(t, mock.Options{}, topicDeleted)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // expiring makes a scenario send 200 records in 10 s to one partition with retention.
@@ -46,6 +47,7 @@ func skipOffsets(lo, hi int64) func(fakeBroker) {
 
 // Retention passes the first half of the log before the load ends. Only records that were read by then are verified.
 func TestRetentionHidesNoLoss(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	single := func(sc *plan.Scenario) { sc.Consume[0].Members, sc.Consume[0].Share.MaxRecords = 1, 1 }
 	retrying := plan.Share{Acquire: "record_limit", Release: .2}

@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // queue is a scenario of 300 records for a share group of two.
@@ -130,6 +131,7 @@ func TestRowsThatAreSentOnceReachAShareGroupOnce(t *testing.T) {
 }
 
 func TestShareGroupViolations(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for want, types := range map[string][2]kgo.AckStatus{
 		"all_finished: 299 finished, 1 skipped":      {kgo.AckRelease, kgo.AckAccept},

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // shop is an application with the same group ("billing") and topic ("orders") as the test scripts.
@@ -186,6 +187,7 @@ func TestOnlyNewTopics(t *testing.T) {
 
 // Of two runs that share a topic, the last one deletes it, regardless of which created it.
 func TestTheLastRunDeletesTheTopic(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := fake(t)

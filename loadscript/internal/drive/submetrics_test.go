@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // twoTopics adds a second topic with its own rate, and a group for each topic.
@@ -81,6 +82,7 @@ func TestSingleTopicHasNoSubmetrics(t *testing.T) {
 
 // Concurrent scenarios have their own stages, records and verdicts, and the sink receives both.
 func TestConcurrentScenarios(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		p := load(withGroup(1))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // transactional produces in transactions of 50 records, and adds a group for each isolation level.
@@ -72,6 +73,7 @@ func TestTransactionsAreAborted(t *testing.T) {
 // If a commit fails because the producer is fenced, the transaction is aborted and the producer continues with a new
 // client. If the response is lost, the outcome is unknown.
 func TestCommitsThatFail(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	refused := func(n report.Totals) bool { return n.Failed == 50 && n.Aborted+n.Unknown == 0 }
 	unknown := func(n report.Totals) bool { return n.Aborted == 0 && n.Unknown == 50 }

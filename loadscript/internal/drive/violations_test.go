@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // slowLoad is 20 s at 20 records a second into one partition, which one consumer reads. Duplicates are not verified.
@@ -28,6 +29,7 @@ func slowLoad(config ...plan.Config) *plan.Plan {
 
 // A violation reaches the terminal, the events, the samples and the checkpoints long before the load ends (D11, D12).
 func TestViolationsAreAnnounced(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for bug, invariant := range map[mock.Bug]string{mock.NoBug: "", mock.Rollback: "no_loss", mock.Repeat: "no_duplicates", mock.Corrupt: "no_corruption"} {
 		t.Run(string(bug), func(t *testing.T) {
@@ -71,6 +73,7 @@ func TestViolationsAreAnnounced(t *testing.T) {
 // A loss stays in the verdict after retention has passed it, and records that expire unread are not lost but
 // unverified.
 func TestLossAndRetention(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, expired := range map[string]bool{"skipped above the log start": false, "expired before the consumer came": true} {
 		t.Run(name, func(t *testing.T) {

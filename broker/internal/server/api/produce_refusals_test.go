@@ -102,6 +102,7 @@ func TestUnknownSequence(t *testing.T) {
 
 // A connection's refusals are bounded, but suffice for a producer that starts in every partition at once.
 func TestRefusalsOfManyPartitions(t *testing.T) {
+	testenv.Slow(t)
 	testenv.SkipSlowRace(t)
 	const partitions = 2*spareStreams + 10
 	f := newFixture(t)
