@@ -54,6 +54,7 @@ func lost(t *testing.T) *site {
 
 // One forced cutover opens the topics and the registry, however the primary has failed.
 func TestForcedCutoverNeedsNothingFromTheSource(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, fail := range map[string]func(*testing.T, *harness.Broker) admin.Options{
 		"silent": func(t *testing.T, _ *harness.Broker) admin.Options { return admin.Options{Brokers: lost(t).addrs} },

@@ -23,6 +23,7 @@ func beforeOpening(f func()) admin.MirrorOptions {
 }
 
 func TestOvertakenSwitchKeepsTheFence(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, overtake := range map[string]func(b, a *site){
 		"by a failover": (*site).forceTakeOver,
@@ -104,6 +105,7 @@ func (s *site) pausedAt(text string, command func(*admin.Client) error) (resume 
 
 // One of a forced cutover and a failing switch pauses before a step, while the other runs. Exactly one cluster ends up open.
 func TestForcedCutoverBesideARollback(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	opens := setsMirrorEnable("false")
 	for name, c := range map[string]struct {

@@ -83,6 +83,7 @@ func TestStandbyReverseInterrupted(t *testing.T) {
 // A cutover that comes just before the request with which a reversal or a rebuild deletes a topic keeps that topic, even if
 // another reversal has fenced it again.
 func TestMirrorDeletionLosesToCutover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, fenced := range []string{"false", "true"} {
 		t.Run("mirror.enable="+fenced, func(t *testing.T) { testDeletionLosesToCutover(t, fenced) })

@@ -20,6 +20,7 @@ import (
 
 // TestMirror runs the mirror's scenarios with StreamBus as the source. broker/clients runs them with Apache Kafka.
 func TestMirror(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	source := harness.StartSASL(t, harness.MemDir(t), mirrortest.SourceSettings...)
 	mirrortest.Run(t, mirrortest.Source{Addr: source.Endpoint, SASLAddr: source.Address("SASL_PLAINTEXT").String()},

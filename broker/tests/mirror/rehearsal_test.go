@@ -105,6 +105,7 @@ func TestCutoverOpensAllOrNone(t *testing.T) {
 
 // The topics and the state are as a cutover leaves them if it is killed after it has opened some topics, or all.
 func TestCutoverResumes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, opened := range [][]string{{"t"}, {"t", "u"}} {
 		t.Run(fmt.Sprint(opened), func(t *testing.T) {

@@ -503,6 +503,7 @@ func TestStandbyFailsOverWithOffsetsAndSchemas(t *testing.T) {
 
 // The new primary is lost too, after the reversal and before a mirror has run.
 func TestStandbyFailsBackBeforeAMirrorHasRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, diverged := range map[string]bool{"topics are kept": false, "topics are emptied": true} {
 		t.Run(name, func(t *testing.T) {

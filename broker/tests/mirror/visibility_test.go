@@ -130,6 +130,7 @@ func TestFilteredTopicInForcedCutover(t *testing.T) {
 }
 
 func TestFilteredListingsInReverse(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for resource, want := range map[string]string{"TOPIC": "topic", "TRANSACTIONAL_ID": "transactional ID"} {
 		t.Run(resource, func(t *testing.T) {
@@ -202,6 +203,7 @@ func TestSwitchWithHiddenTopic(t *testing.T) {
 
 // A rebuild deletes the topic, and with it the offsets of the target's own groups, visible or not.
 func TestRebuildSparesLocalGroups(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for want, hidden := range map[string]map[string]string{
 		"group local consumes it":      nil,
