@@ -77,6 +77,10 @@ func impliedRun(root *cobra.Command, args []string) []string {
 	case has("--scenario") || has("--import-omb") || slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".star") }):
 		return append([]string{"run"}, args...)
 	case has("--brokers") || has("--bootstrap-server"):
+		// The script has no thresholds. Unless the user asks for a rate, a busy machine is only worth a warning.
+		if !has("--rate") {
+			args = append([]string{"--correctness-only"}, args...)
+		}
 		return append([]string{"run", plainScript}, args...)
 	}
 	return args

@@ -10,8 +10,9 @@ import (
 
 func TestFlagsImplyRun(t *testing.T) {
 	for line, prefix := range map[string]string{
-		"--brokers b:1": "run @std/load.star ", "--rate 5 --bootstrap-server=b:1": "run @std/load.star ",
-		"--brokers b:1 --scenario spike": "run ", "--brokers b:1 my.star": "run ",
+		"--brokers b:1":                   "run @std/load.star --correctness-only ",
+		"--rate 5 --bootstrap-server=b:1": "run @std/load.star ",
+		"--brokers b:1 --scenario spike":  "run ", "--brokers b:1 my.star": "run ",
 		"--brokers b:1 plan my.star": "", "rnu --brokers b:1": "", "--version": "", "": "",
 	} {
 		if got := strings.Join(impliedRun(newRoot(io.Discard, io.Discard), strings.Fields(line)), " "); got != prefix+line {
