@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -22,33 +23,38 @@ Choose the number beforehand: adding runs until the result changes invalidates t
 
 --gate exits with 0 only on evidence that nothing regressed. It exits with 99 if a metric is worse, or if a candidate
 fails more of its runs than the baseline, and with 96 if a candidate violated an invariant. It exits with 95 if a run is
-invalid or unfinished, or if a metric is undecided. Rare events decide p99, p99.9, the error rate and the recovery time,
-so these may stay undecided if they have not risen significantly and cannot have doubled.`
+invalid or unfinished, or if a metric of the baseline is undecided. Rare events decide the tails: p99, p99.9, the error
+rate and the recovery time. They often need long runs, or a margin of their own with --tail-margin.`
 
 func newCompare(stdout io.Writer) *cobra.Command {
 	var asJSON, gate bool
 	var page string
-	var margin float64
+	var margin, tail float64
 	cmd := &cobra.Command{
 		Use: "compare A B [C…]", Short: "Compare runs for significant differences", Long: compareLong,
 		Example: `  loadscript compare out/base out/cand
   loadscript compare 'results/monday-*' 'results/tuesday-*' --html compare.html
-  loadscript compare out/base out/cand --gate --margin 3  # for CI`,
+  loadscript compare out/base out/cand --gate --tail-margin 50  # for CI`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return usagef("compare needs at least two sides: loadscript compare out/base out/cand")
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error {
-			if margin < 0 {
-				return usagef("--margin %v: want a percentage, such as 5", margin)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("tail-margin") {
+				tail = margin
+			}
+			for _, name := range []string{"margin", "tail-margin"} {
+				if percent, _ := cmd.Flags().GetFloat64(name); percent < 0 {
+					return usagef("--%s %v: want a percentage, such as 5", name, percent)
+				}
 			}
 			groups, err := compare.Load(args)
 			if err != nil {
 				return usagef("%s", strings.TrimPrefix(strings.TrimPrefix(err.Error(), "compare: "), "report: "))
 			}
-			c := compare.Compare(groups, margin/100)
+			c := compare.Compare(groups, compare.Margins{Margin: margin / 100, Tail: tail / 100})
 			if page != "" {
 				if err := writeComparePage(page, c, groups); err != nil {
 					return &exit{code: plan.ExitInternal, msg: err.Error()}
@@ -69,21 +75,18 @@ func newCompare(stdout io.Writer) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().StringVar(&page, "html", "", "write an HTML comparison to this `file`")
-	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "tolerate a regression of up to this `percent`")
+	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargins.Margin, "tolerate a regression of up to this `percent`")
+	cmd.Flags().Float64Var(&tail, "tail-margin", 0, "tolerate this `percent` in the tails (default: --margin)")
 	cmd.Flags().BoolVar(&gate, "gate", false, "fail on a regression beyond the margin, or if the runs could not have shown one")
 	return cmd
 }
 
 func writeComparePage(path string, c *compare.Comparison, groups []compare.Group) error {
-	f, err := os.Create(path)
-	if err != nil {
+	var page bytes.Buffer
+	if err := compare.WritePage(&page, c, groups); err != nil {
 		return fmt.Errorf("write comparison page: %w", err)
 	}
-	err = compare.WritePage(f, c, groups)
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err != nil {
+	if err := os.WriteFile(path, page.Bytes(), 0o666); err != nil {
 		return fmt.Errorf("write comparison page: %s", describeFileError(err))
 	}
 	return nil

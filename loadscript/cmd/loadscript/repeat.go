@@ -167,7 +167,7 @@ func summarize(opts runOptions, root string, dirs []string) error {
 		}
 		return compare.WriteGroup(opts.Stdout, groups[0])
 	}
-	c := compare.Compare(groups, compare.DefaultMargin)
+	c := compare.Compare(groups, compare.DefaultMargins)
 	if err := writeComparePage(filepath.Join(root, comparePage), c, groups); err != nil {
 		return err
 	}

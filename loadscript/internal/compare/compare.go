@@ -11,8 +11,8 @@ import (
 
 // Comparison holds the results of comparing the first group with each other group.
 type Comparison struct {
-	Alpha  float64     `json:"alpha"`
-	Margin float64     `json:"margin"` // the tolerated regression, as a fraction
+	Alpha float64 `json:"alpha"`
+	Margins
 	Groups []GroupInfo `json:"groups"`
 	Pairs  []Pair      `json:"pairs"`
 }
@@ -75,17 +75,30 @@ type Row struct {
 	tail       bool
 }
 
-// DefaultMargin is the tolerated regression, as a fraction.
-const DefaultMargin = 0.05
+// Margins are the tolerated regressions, as fractions.
+type Margins struct {
+	Margin float64 `json:"margin"`
+	Tail   float64 `json:"tail_margin"` // for the metrics that rare events decide
+}
 
-// Compare compares the first group with each other group. margin is a fraction.
-func Compare(groups []Group, margin float64) *Comparison {
-	c := &Comparison{Alpha: alpha, Margin: margin}
+// DefaultMargins treat all metrics alike.
+var DefaultMargins = Margins{0.05, 0.05}
+
+func (m Margins) of(r *Row) float64 {
+	if r.tail {
+		return m.Tail
+	}
+	return m.Margin
+}
+
+// Compare compares the first group with each other group.
+func Compare(groups []Group, margins Margins) *Comparison {
+	c := &Comparison{Alpha: alpha, Margins: margins}
 	for i := range groups {
 		c.Groups = append(c.Groups, info(&groups[i]))
 	}
 	for i := range groups[1:] {
-		c.Pairs = append(c.Pairs, comparePair(&groups[0], &groups[i+1], c.Groups[0], c.Groups[i+1], margin))
+		c.Pairs = append(c.Pairs, comparePair(&groups[0], &groups[i+1], c.Groups[0], c.Groups[i+1], margins))
 	}
 	return c
 }
@@ -103,7 +116,7 @@ func info(g *Group) GroupInfo {
 	return out
 }
 
-func comparePair(a, b *Group, ia, ib GroupInfo, margin float64) Pair {
+func comparePair(a, b *Group, ia, ib GroupInfo, margins Margins) Pair {
 	p := Pair{A: a.Label, B: b.Label, Differences: differences(a.Runs[0], b.Runs[0])}
 	p.VerdictP = fisher(ia.Passed, len(a.Runs), ib.Passed, len(b.Runs))
 	p.Verdict = verdict(ia, ib, p.VerdictP)
@@ -114,7 +127,7 @@ func comparePair(a, b *Group, ia, ib GroupInfo, margin float64) Pair {
 			}
 		}
 	}
-	testRows(p.Rows, margin)
+	testRows(p.Rows, margins)
 	p.Warnings = warnings(a, b, ia, ib, p.Rows)
 	return p
 }
@@ -187,7 +200,7 @@ func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 }
 
 // testRows tests a pair's rows jointly.
-func testRows(rows []Row, margin float64) {
+func testRows(rows []Row, margins Margins) {
 	var tested []*Row
 	var p, spread []float64
 	for i := range rows {
@@ -212,13 +225,13 @@ func testRows(rows []Row, margin float64) {
 	test := stats.Test{Alpha: alpha, Metrics: max(1, len(tested))}
 	for i := range rows {
 		if r := &rows[i]; r.P != nil || r.Outcome == Same {
-			r.result = test.Compare(stats.Metric{Higher: r.Higher, Margin: margin}, r.A.Values, r.B.Values)
+			r.result = test.Compare(stats.Metric{Higher: r.Higher, Margin: margins.of(r)}, r.A.Values, r.B.Values)
 			r.Verdict, r.Ratio, r.RatioLo, r.RatioHi = r.result.Verdict, finite(r.result.Ratio), finite(r.result.Lo), finite(r.result.Hi)
 		}
 	}
 	for i, h := range stats.Holm(p) {
 		r := tested[i]
-		r.Holm, r.Outcome = &h, outcome(r, h, margin)
+		r.Holm, r.Outcome = &h, outcome(r, h, margins.of(r))
 		if test.Enough(r.A.N, r.B.N) {
 			r.Detectable = detectable(r.result, len(tested))
 		} else if r.Outcome == Noise {

@@ -79,7 +79,7 @@ func rowOf(t *testing.T, c *Comparison, metric string) Row {
 }
 
 func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
-	c := Compare(groups(10, .03, 1.2, 1), DefaultMargin)
+	c := Compare(groups(10, .03, 1.2, 1), DefaultMargins)
 	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != Worse || *r.Effect < .12 || *r.Effect > .28 || *r.Holm > .01 {
 		t.Errorf("p99: %s, %v, p=%v", r.Outcome, *r.Effect, *r.Holm)
 	}
@@ -104,7 +104,7 @@ func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
 }
 
 func TestOneRunAllowsNoInference(t *testing.T) { // C1
-	c := Compare(groups(1, .03, 3, 1), DefaultMargin)
+	c := Compare(groups(1, .03, 3, 1), DefaultMargins)
 	for _, r := range c.Pairs[0].Rows {
 		if r.Verdict != stats.Undecided || r.Outcome != NoInference || r.P != nil {
 			t.Errorf("%s: %s", r.Metric, r.Outcome)
@@ -117,7 +117,7 @@ func TestOneRunAllowsNoInference(t *testing.T) { // C1
 }
 
 func TestFewRunsAreTooFew(t *testing.T) {
-	c := Compare(groups(3, .03, 3, 1), DefaultMargin)
+	c := Compare(groups(3, .03, 3, 1), DefaultMargins)
 	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Detectable != nil ||
 		!strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
 		t.Errorf("%+v", r)
@@ -125,7 +125,7 @@ func TestFewRunsAreTooFew(t *testing.T) {
 }
 
 func TestASlightChangeIsNoRegression(t *testing.T) {
-	c := Compare(groups(10, .001, 1.02, 1), DefaultMargin)
+	c := Compare(groups(10, .001, 1.02, 1), DefaultMargins)
 	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != SlightWorse || len(c.Regressed()) != 0 {
 		t.Errorf("%s, %d regressions", r.Outcome, len(c.Regressed()))
 	}
@@ -141,7 +141,7 @@ func TestTheSameMedianAndEverySecondRunSlow(t *testing.T) {
 		rows[0].A.Values, rows[0].B.Values = append(rows[0].A.Values, quick), append(rows[0].B.Values, slow)
 	}
 	rows[0].A, rows[0].B = Summarize(rows[0].A.Values), Summarize(rows[0].B.Values)
-	testRows(rows, DefaultMargin)
+	testRows(rows, DefaultMargins)
 	if rows[0].Outcome != Noise || !strings.Contains(rows[0].finding(), "distributions differ, p=0.0") {
 		t.Errorf("%s: %s", rows[0].Outcome, rows[0].finding())
 	}
@@ -155,7 +155,7 @@ func TestWarnings(t *testing.T) {
 		r.Verdict.Pass = false
 	}
 	g[1].Runs[0].Scenarios[0].Validity.Valid = false
-	p := Compare(g, DefaultMargin).Pairs[0]
+	p := Compare(g, DefaultMargins).Pairs[0]
 	all := strings.Join(append(p.Warnings, p.Differences...), "\n")
 	for _, want := range []string{"not interleaved", "4 and 4 runs", "1 of 4 runs are invalid", "--linger: 0ms → 5ms"} {
 		if !strings.Contains(all, want) {
@@ -169,7 +169,7 @@ func TestWarnings(t *testing.T) {
 
 func TestText(t *testing.T) {
 	for name, runs := range map[string]int{"regression": 10, "few-runs": 2} {
-		c := Compare(groups(runs, .03, 1.2, 1), DefaultMargin)
+		c := Compare(groups(runs, .03, 1.2, 1), DefaultMargins)
 		golden.Terminal(t, name, *rewrite, func(width int) string { return comparisonText(c, width) })
 	}
 }
@@ -177,7 +177,7 @@ func TestText(t *testing.T) {
 func TestJSONHasNoInfinities(t *testing.T) {
 	for _, n := range []int{1, 3, 10} {
 		var b bytes.Buffer
-		if err := WriteJSON(&b, Compare(groups(n, .03, 1.2, 1), DefaultMargin)); err != nil || !json.Valid(b.Bytes()) {
+		if err := WriteJSON(&b, Compare(groups(n, .03, 1.2, 1), DefaultMargins)); err != nil || !json.Valid(b.Bytes()) {
 			t.Errorf("%d runs: %v", n, err)
 		}
 	}
@@ -189,7 +189,7 @@ func TestPage(t *testing.T) {
 	g[1].Runs[3].Scenarios[0].Name = "other" // one run without the scenario
 	g[1].Runs[0].Script = hostile
 	var b bytes.Buffer
-	if err := WritePage(&b, Compare(g, DefaultMargin), g); err != nil {
+	if err := WritePage(&b, Compare(g, DefaultMargins), g); err != nil {
 		t.Fatal(err)
 	}
 	html := b.String()
@@ -203,7 +203,7 @@ func TestPage(t *testing.T) {
 	if *pages != "" {
 		b.Reset()
 		g := groups(10, .03, 1.2, 1)
-		if err := WritePage(&b, Compare(g, DefaultMargin), g); err != nil {
+		if err := WritePage(&b, Compare(g, DefaultMargins), g); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(filepath.Join(*pages, "compare.html"), b.Bytes(), 0o644); err != nil {
@@ -259,7 +259,7 @@ func TestLoad(t *testing.T) {
 func TestALowerBoundIsPointedOut(t *testing.T) {
 	gs := groups(2, .03, 1, 1)
 	gs[1].Runs[1].Scenarios[0].MaxRateCaveat = "CPU"
-	if got := strings.Join(Compare(gs, DefaultMargin).Pairs[0].Warnings, "\n"); !strings.Contains(got, "out/cand: max_rate is only a lower bound") {
+	if got := strings.Join(Compare(gs, DefaultMargins).Pairs[0].Warnings, "\n"); !strings.Contains(got, "out/cand: max_rate is only a lower bound") {
 		t.Errorf("warnings: %s", got)
 	}
 }

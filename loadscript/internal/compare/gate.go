@@ -3,8 +3,8 @@ package compare
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
-	"strings"
 
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -18,12 +18,9 @@ func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) 
 	fail := func(c plan.ExitCode, format string, a ...any) {
 		code, reasons = plan.Worse(code, c), append(reasons, fmt.Sprintf(format, a...))
 	}
-	var regressed []string
-	for _, r := range c.Regressed() {
-		regressed = append(regressed, r.Scenario+" "+r.Metric)
-	}
-	if len(regressed) > 0 {
-		fail(plan.ExitThreshold, "significant regression of more than %.6g %%: %s", 100*c.Margin, strings.Join(regressed, ", "))
+	regressed := c.Regressed()
+	for _, r := range regressed {
+		fail(plan.ExitThreshold, "significant regression of more than %.6g %%: %s %s", 100*c.of(&r), r.Scenario, r.Metric)
 	}
 	dirs := map[[2]int64]string{} // of the runs, by start and duration
 	for i := range groups {
@@ -96,11 +93,14 @@ func (p *Pair) blindSpots(n, m int) (list []string) {
 	}
 	for _, r := range p.Rows {
 		switch name := r.Scenario + " " + r.Metric; {
-		case r.Outcome == NotInAll && r.A.N == n:
-			list = append(list, fmt.Sprintf("%s is missing, or has too few samples, in %d of its runs", name, m-r.B.N))
-		case r.Outcome == NotInAll || r.Verdict != stats.Undecided:
-		case r.tail && r.result.Hi <= 1+stats.TailMargin && r.Outcome != Worse:
-			// No practical number of runs narrows a tail to the margin, so it only has to exclude a gross regression.
+		case r.Verdict != stats.Undecided || r.A.N == 0: // a metric that the baseline never has cannot regress
+		case r.Outcome == NotInAll:
+			list = append(list, fmt.Sprintf("%s is missing, or has too few samples, in %d of the runs; use longer runs", name, n+m-r.A.N-r.B.N))
+		case r.RatioHi == nil:
+			list = append(list, name+" is undecided, because it is 0 in some runs of the baseline; use more or longer runs")
+		case r.tail:
+			list = append(list, fmt.Sprintf("%s is undecided (%s); use more or longer runs, or tolerate that much with --tail-margin %.0f",
+				name, r.result.Interval(), math.Ceil(100*(r.result.Hi-1))))
 		default:
 			list = append(list, fmt.Sprintf("%s is undecided (%s); use more runs or a wider --margin", name, r.result.Interval()))
 		}

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -14,6 +13,7 @@ func TestGate(t *testing.T) {
 	exit := func(code plan.ExitCode) func(*report.Results) {
 		return func(r *report.Results) { r.Verdict = report.Verdict{ExitCode: int(code)} }
 	}
+	noLatency := func(r *report.Results) { r.Scenarios[0].Metrics = nil }
 	slow := func(r *report.Results) { r.Scenarios[0].Metrics[0].Whole.P50Ns *= 100 }
 	for name, c := range map[string]struct {
 		runs, side, changed int // the number of runs per side, and how many of which side to change
@@ -34,7 +34,9 @@ func TestGate(t *testing.T) {
 		"an invalid baseline":    {7, 0, 1, exit(plan.ExitInvalid), plan.ExitInvalid, "out/base/1 is not a sound"},
 		"a killed run":           {7, 1, 1, func(r *report.Results) { r.Partial = true }, plan.ExitInvalid, "did not finish"},
 		"another scenario":       {7, 1, 7, func(r *report.Results) { r.Scenarios[0].Name = "x" }, plan.ExitInvalid, `did not run scenario "spike"`},
-		"a metric that vanished": {7, 1, 1, func(r *report.Results) { r.Scenarios[0].Metrics = nil }, plan.ExitInvalid, "is missing"},
+		"a metric that vanished": {7, 1, 1, noLatency, plan.ExitInvalid, "is missing"},
+		"a gap in the baseline":  {7, 0, 1, noLatency, plan.ExitInvalid, "is missing"},
+		"a new metric":           {7, 0, 7, noLatency, plan.ExitPass, ""},
 		"the generator's limit":  {7, 1, 1, func(r *report.Results) { r.Scenarios[0].MaxRateCaveat = "CPU" }, plan.ExitInvalid, "CPU"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +45,7 @@ func TestGate(t *testing.T) {
 			for _, r := range gs[c.side].Runs[:c.changed] {
 				c.change(r)
 			}
-			code, reasons := Gate(Compare(gs, DefaultMargin), gs)
+			code, reasons := Gate(Compare(gs, DefaultMargins), gs)
 			if code != c.want || !strings.Contains(strings.Join(reasons, "\n"), c.reason) {
 				t.Errorf("exit code %d, reasons %q; want %d and %q", code, reasons, c.want, c.reason)
 			}
@@ -56,30 +58,26 @@ func TestGateCountsEachRunOnce(t *testing.T) {
 	t.Parallel()
 	gs := groups(7, .03, 1, 1)
 	gs[1].Runs = gs[0].Runs
-	code, reasons := Gate(Compare(gs, DefaultMargin), gs)
+	code, reasons := Gate(Compare(gs, DefaultMargins), gs)
 	if code != plan.ExitInvalid || !strings.Contains(reasons[0], "out/cand/1 is the same run as out/base/1") {
 		t.Errorf("exit code %d, reasons %q", code, reasons)
 	}
 }
 
-// Noise that could hide a regression fails the gate (C2), but the usual noise of a tail does not.
+// Noise that could hide a regression fails the gate (C2). The tail margin that the gate suggests decides only a tail.
 func TestGateWithUndecidedMetrics(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		metric string
-		factor float64 // of every second run of the candidate
-		want   plan.ExitCode
-	}{{"p50", 1.3, plan.ExitInvalid}, {"p99", 1.3, plan.ExitPass}, {"p99", 3, plan.ExitInvalid}} {
-		gs := groups(10, .01, 1, 1)
+	for metric, advice := range map[string]string{"p50": "a wider --margin", "p99": "--tail-margin 30"} {
+		gs := groups(10, 0, 1, 1)
 		for i, r := range gs[1].Runs {
 			l := &r.Scenarios[0].Metrics[0].Whole
-			v := map[string]*int64{"p50": &l.P50Ns, "p99": &l.P99Ns}[c.metric]
-			*v = int64(float64(*v) * []float64{c.factor, .9}[i%2])
+			v := map[string]*int64{"p50": &l.P50Ns, "p99": &l.P99Ns}[metric]
+			*v = int64(float64(*v) * []float64{1.295, .9}[i%2])
 		}
-		got := Compare(gs, DefaultMargin)
-		code, reasons := Gate(got, gs)
-		if r := rowOf(t, got, "produce.latency."+c.metric); r.Verdict != stats.Undecided || code != c.want {
-			t.Errorf("%+v: %s, exit code %d, reasons %q", c, r.finding(), code, reasons)
+		code, reasons := Gate(Compare(gs, DefaultMargins), gs)
+		widened, _ := Gate(Compare(gs, Margins{.05, .3}), gs)
+		if code != plan.ExitInvalid || !strings.HasSuffix(reasons[0], advice) || (widened == plan.ExitPass) != (metric == "p99") {
+			t.Errorf("%s: exit code %d, reasons %q, and %d with a tail margin", metric, code, reasons, widened)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 func renderPage(t *testing.T, g []Group) string {
 	t.Helper()
 	var b strings.Builder
-	if err := WritePage(&b, Compare(g, DefaultMargin), g); err != nil {
+	if err := WritePage(&b, Compare(g, DefaultMargins), g); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()

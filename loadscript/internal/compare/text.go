@@ -58,7 +58,7 @@ func writePair(b *strings.Builder, c *Comparison, i, width int) {
 		rest = rest[n:]
 	}
 	b.WriteByte('\n')
-	wrap("", fmt.Sprintf("The margin is %.6g%%. An undecided metric may have regressed by more than that.", 100*c.Margin))
+	wrap("", fmt.Sprintf("The margin is %.6g%% (tails: %.6g%%). An undecided metric may have regressed by more.", 100*c.Margin, 100*c.Tail))
 	for _, line := range p.Warnings {
 		wrap("note: ", line)
 	}
