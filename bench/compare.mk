@@ -33,9 +33,9 @@ benchmark-release: BENCHTIME ?= 500ms
 benchmark-release: COUNT ?= 8
 benchmark-release: LIMIT ?= 30m
 benchmark-release: MIB ?= 3200
-benchmark-release: build ## latency and CPU against the last release, over rates and partition counts after a heavy load, 30 to 60 minutes; fails unless it excludes a regression; RELEASE=commit BENCHTIME=500ms COUNT=8 LIMIT=30m MIB=3200 SETTLE=2.5s
+benchmark-release: build ## latency and CPU against the last release, over rates and partition counts after a heavy load, 30 to 60 minutes; fails unless it excludes a regression; RELEASE=commit BENCH=regexp BENCHTIME=500ms COUNT=8 LIMIT=30m MIB=3200 SETTLE=2.5s
 	@echo '== this tree against the release $(RELEASE), in interleaved rounds'
 	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive $(RELEASE) | tar -x -C "$$src" && \
 		$(GO) build -C "$$src" -trimpath -tags $(TAGS) -ldflags=$(LDFLAGS) -o "$(CURDIR)/bin/streambus-release" ./broker/cmd/streambus
 	$(GO) build -C bench/peers -o "$(CURDIR)/bin/peers" .
-	@bin/peers -loads release -baseline bin/streambus-release -round $(BENCHTIME) -count $(COUNT) -limit $(LIMIT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) none
+	@bin/peers -loads release -bench '$(value BENCH)' -baseline bin/streambus-release -round $(BENCHTIME) -count $(COUNT) -limit $(LIMIT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) none

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -44,6 +45,7 @@ type plan struct {
 	idleTime      time.Duration // of the memory load
 	count         int
 	limit         time.Duration // for repeating what the load release leaves undecided
+	cells         regexp.Regexp // selects among the loads of release
 	bytes         int64         // per sustained load
 	loads         []string
 	baselineLoads []string
@@ -67,6 +69,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle; 0 skips that measurement")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.DurationVar(&p.limit, "limit", 30*time.Minute, "how long the load release repeats undecided rows after -count rounds")
+	f.TextVar(&p.cells, "bench", regexp.MustCompile(""), "`regexp` that narrows the load release, such as '20 MB/s, 16 partitions'")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")

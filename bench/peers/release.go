@@ -47,16 +47,23 @@ func (s *suite) compareGrid(out io.Writer, measure func(side string, l load) (fi
 	rows := map[string][]load{}
 	for _, partitions := range gridPartitions {
 		name := fmt.Sprint(partitions, " partitions")
-		names, rows[name] = append(names, name), []load{heavyLoad}
 		for _, mbps := range gridRates {
-			rows[name] = append(rows[name], gridLoad(mbps, partitions))
+			if l := gridLoad(mbps, partitions); s.cells.MatchString(l.name) {
+				rows[name] = append(rows[name], l)
+			}
 		}
+		if rows[name] != nil {
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return fmt.Errorf("no load matches %q: their names are like %q", &s.cells, gridLoad(gridRates[0], gridPartitions[0]).name)
 	}
 	gate := regression.Gate{Alpha: regression.DefaultAlpha}
 	err := gate.Run(names, s.count, s.limit, func(round int, names []string) error {
 		for _, name := range names {
 			s.progress("%s, round %d of at least %d", name, round+1, s.count)
-			for _, l := range rows[name] {
+			for _, l := range append([]load{heavyLoad}, rows[name]...) {
 				for _, side := range interleaved([]string{streambus, baseline}, round) {
 					got, err := measure(side, l)
 					if err != nil {
@@ -65,7 +72,7 @@ func (s *suite) compareGrid(out io.Writer, measure func(side string, l load) (fi
 					s.note(round, side, got)
 				}
 			}
-			for _, l := range rows[name][1:] {
+			for _, l := range rows[name] {
 				for _, m := range gridMeasures {
 					ours, released := paired(s.got[streambus][round:], s.got[baseline][round:], m.key+"/"+l.name)
 					if len(ours) == 0 {

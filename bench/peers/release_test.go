@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestTheGridNamesRegressions(t *testing.T) {
 		{[]float64{0.9, 20, 20, 20}, math.MaxInt64, regression.ErrWorse},
 		{[]float64{2, math.Inf(1), math.Inf(1)}, math.MaxInt64, regression.ErrWorse},
 	} {
-		s := &suite{plan: &plan{count: 8, limit: c.limit}, errs: io.Discard, got: results{}}
+		s := &suite{plan: &plan{count: 8, limit: c.limit, cells: *regexp.MustCompile("^1")}, errs: io.Discard, got: results{}}
 		var out strings.Builder
 		runs := map[string]int{}
 		err := s.compareGrid(&out, func(side string, l load) (figures, error) {
@@ -36,7 +37,7 @@ func TestTheGridNamesRegressions(t *testing.T) {
 			return got.of(l), nil
 		})
 		first := strings.Contains(strings.Split(out.String(), "\n")[1], "200 partitions at 100 MB/s, p50")
-		if others := runs[gridLoad(100, 16).name]; !errors.Is(err, c.want) || first != (err != nil) || others != 8 {
+		if others := runs[gridLoad(100, 16).name]; !errors.Is(err, c.want) || first != (err != nil) || others != 8 || len(runs) != 1+2*3 {
 			t.Errorf("%v: want %v, got %v, %d rounds of a decided cell, and\n%s", c.p50, c.want, err, others, &out)
 		}
 	}

@@ -106,17 +106,19 @@ func replaceBaseline(dir string, create func(staging string) error) error {
 	if err := create(staging); err != nil {
 		return err
 	}
-	files, err := os.ReadDir(staging)
-	if err != nil {
-		return err
+	// Every file of the previous baseline goes, since this one may have fewer programs.
+	names := []string{commitFile, brokerFile, resultsFile}
+	for _, s := range suites {
+		names = append(names, s.pkg+".test")
 	}
-	for _, f := range files {
-		if err := os.Rename(filepath.Join(staging, f.Name()), filepath.Join(dir, f.Name())); err != nil {
+	for _, name := range names {
+		err := os.Rename(filepath.Join(staging, name), filepath.Join(dir, name))
+		if os.IsNotExist(err) {
+			err = os.Remove(filepath.Join(dir, name))
+		}
+		if err != nil && !os.IsNotExist(err) {
 			return err
 		}
-	}
-	if err := os.Remove(filepath.Join(dir, brokerFile)); !os.IsNotExist(err) {
-		return err
 	}
 	return nil
 }
@@ -135,11 +137,14 @@ func (o *options) record(ctx context.Context, dir string) error {
 			}
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, "results.txt"), s.results, 0o644)
+	return os.WriteFile(filepath.Join(dir, resultsFile), s.results, 0o644)
 }
 
 // compare runs the programs of two directories in pairs, saves their results in dir and prints the verdict.
 func (o *options) compare(ctx context.Context, base, next, dir string, out io.Writer) (err error) {
+	if slices.ContainsFunc(o.suites(), func(s suite) bool { return s.builtIn(next) && !s.builtIn(base) }) {
+		return errors.New("the baseline has fewer packages than this comparison: use the same BENCH, or make the baseline without it")
+	}
 	var sides [2]*side
 	for i, programs := range []string{base, next} {
 		sides[i], err = o.open(ctx, programs)

@@ -53,4 +53,7 @@ func TestAnEmptySelectionFails(t *testing.T) {
 	if err := o.record(t.Context(), fake(t, t.TempDir(), "A", 1)); err == nil || !strings.Contains(err.Error(), `matches "None"`) {
 		t.Error(err)
 	}
+	if err := o.compare(t.Context(), t.TempDir(), fake(t, "", "B", 1), "", io.Discard); !strings.Contains(fmt.Sprint(err), "same BENCH") {
+		t.Errorf("a narrower baseline: %v", err)
+	}
 }

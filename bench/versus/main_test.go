@@ -22,10 +22,19 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
+func TestOnlySelectedPackagesAreBuilt(t *testing.T) {
+	for pattern, want := range map[string]bool{"": true, "/fsync": true, "Protocol/a|Storage_Read$/hot": true, "(a/b|Write)": true,
+		"Protocol_(Encode|Decode)": false, "Protocol/(a|Write)": false} {
+		if selects(pattern, "../../engine") != want {
+			t.Errorf("%q: want %v", pattern, want)
+		}
+	}
+}
+
 func TestOnlyACompleteBaselineReplacesThePrevious(t *testing.T) {
-	for want, failure := range map[string]error{"commit=old notes=old streambus=old": context.Canceled, "commit=new notes=old": nil} {
+	for want, failure := range map[string]error{"commit=old notes=old streambus=old wire.test=old": context.Canceled, "commit=new notes=old": nil} {
 		dir := t.TempDir()
-		for _, name := range []string{commitFile, brokerFile, "notes"} {
+		for _, name := range []string{commitFile, brokerFile, "notes", "wire.test"} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -40,17 +41,39 @@ func (o *options) suites() []suite {
 }
 
 const (
-	commitFile = "commit"
+	commitFile, resultsFile = "commit", "results.txt"
 	// brokerFile marks a baseline from a release whose storage and client benchmarks count rounds instead of records.
 	brokerFile = "streambus"
 )
 
-// build builds this tree's benchmarks into dir.
+// builtIn reports whether dir has the suite's program.
+func (s suite) builtIn(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, s.pkg+".test"))
+	return err == nil
+}
+
+var (
+	benchmarkFunc = regexp.MustCompile(`(?m)^func (Benchmark\w*)`)
+	// subBenchmarks matches from a slash to the end of that alternative of a -bench pattern.
+	subBenchmarks = regexp.MustCompile(`/(\([^()]*\)|[^|])*`)
+)
+
+// selects reports whether a -bench pattern can match a benchmark in the source directory. If in doubt, it returns true.
+func selects(pattern, dir string) bool {
+	top, err := regexp.Compile(subBenchmarks.ReplaceAllString(pattern, ""))
+	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go")) // the pattern is valid
+	return err != nil || slices.ContainsFunc(files, func(file string) bool {
+		source, err := os.ReadFile(file)
+		return err != nil || slices.ContainsFunc(benchmarkFunc.FindAllSubmatch(source, -1), func(m [][]byte) bool { return top.Match(m[1]) })
+	})
+}
+
+// build builds the packages with selected benchmarks into dir, which it empties first.
 func (o *options) build(ctx context.Context, dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return err
 	}
-	for _, s := range o.suites() {
+	for _, s := range slices.DeleteFunc(o.suites(), func(s suite) bool { return !selects(o.bench, s.pkg) }) {
 		fmt.Fprintln(o.errs, "building ./"+s.pkg)
 		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags", o.tags, "-ldflags=-checklinkname=0",
 			"-o", filepath.Join(dir, s.pkg+".test"), "./"+s.pkg)
@@ -82,7 +105,7 @@ func (o *options) open(ctx context.Context, dir string) (*side, error) {
 	}
 	s := &side{dir: dir, found: regression.Samples{}, suites: map[string]suite{},
 		results: fmt.Appendf(nil, "# commit: %s\n# date: %s\n", commit, time.Now().UTC().Format(time.RFC3339))}
-	for _, su := range o.suites() {
+	for _, su := range slices.DeleteFunc(o.suites(), func(su suite) bool { return !su.builtIn(dir) }) {
 		_, found, err := s.run(ctx, su.pkg, cmp.Or(o.bench, su.selection), "1x")
 		if err != nil {
 			return nil, err
