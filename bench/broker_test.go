@@ -63,8 +63,8 @@ func BenchmarkBroker_Burst(b *testing.B) {
 		for b.Loop() {
 			x, y := burst(b, fmt.Sprint("commit.log.files=", files)), burst(b)
 			s.Add("MB/s", x.MBPerSecond())
-			s.Add("default-MB/s", y.MBPerSecond())
-			s.Add("x-default", x.MBPerSecond()/y.MBPerSecond())
+			s.Add("CPU-s/GB", x.CPUPerGB())
+			benchrun.Baseline{Name: "default"}.Compare(s, &x, &y)
 			s.Quantiles("", &x.Latency)
 			s.Quantiles("default-", &y.Latency)
 		}
@@ -78,7 +78,7 @@ func burst(b *testing.B, settings ...string) bare.Run {
 	p := producers{n: 16, partitions: 16, records: 64, bytes: 1000, inFlight: 5}
 	server := newBroker(b, p.partitions, settings...)
 	server.quiesce(b)
-	r, err := p.to(b, server.Addr)(benchrun.Bytes(int64(scaled(*gib << 30))))
+	r, err := server.timed(p.to(b, server.Addr))(benchrun.Bytes(int64(scaled(*gib << 30))))
 	check(b, errors.Join(err, server.stop()))
 	return r
 }

@@ -50,10 +50,10 @@ func (c consumers) repeat(b testing.TB, addr string, fetch func(int, *harness.Co
 }
 
 // beside adds a baseline to a case: responses of the size that these consumers get, up to 10 MiB.
-func (c consumers) beside(b testing.TB, to benchrun.Case, by func(string, benchrun.Load) benchrun.Baseline) benchrun.Case {
+func (c consumers) beside(b testing.TB, to benchrun.Case) benchrun.Case {
 	bytes := min(c.partitions/c.n*c.bytes, 10<<20)
 	read := func(_ int, conn *harness.Conn) (harness.Fetched, error) { return harness.ReadBare(conn, bytes) }
-	return besideBare(b, to, func(addr string) benchrun.Baseline { return by("sendfile", c.repeat(b, addr, read)) })
+	return besideBare(b, to, "sendfile", func(b testing.TB, addr string) benchrun.Load { return c.repeat(b, addr, read) })
 }
 
 // run measures the throughput of batches of 16 records.
@@ -61,7 +61,7 @@ func (c consumers) run(b *testing.B, with setup, name string) {
 	benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 		server := with.withTopic(s, c.partitions)
 		fill(s, server.Addr, c.partitions, 16, scaled(backlogBytes))
-		return c.beside(s, benchrun.Case{Load: server.timed(c.from(s, server.Addr))}, benchrun.Throughput)
+		return c.beside(s, server.measured(s, c.from(s, server.Addr)))
 	})
 }
 
@@ -80,7 +80,7 @@ func BenchmarkConsumer_Throughput(b *testing.B) {
 	}{{100, "none"}, {1 << 10, "none"}, {10 << 10, "none"}, {1 << 10, "lz4"}, {1 << 10, "zstd"}} {
 		name := "client=franz-go/" + setup{}.name("record=%s/codec=%s/partitions=10", size(c.record), c.codec)
 		benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
-			return consumers{1, 10, 1 << 20}.beside(s, consumeAll(s, setup{}.withTopic(s, 10), c.record, c.codec), benchrun.Throughput)
+			return consumers{1, 10, 1 << 20}.beside(s, consumeAll(s, setup{}.withTopic(s, 10), c.record, c.codec))
 		})
 	}
 }
@@ -91,19 +91,13 @@ func consumeAll(b testing.TB, s *server, record int, codec string) benchrun.Case
 	check(b, err)
 	var network traffic
 	pass := single(func(q *benchrun.Quota, t *bare.Tally) error {
-		client, err := harness.NewClient(s.Addr, topic, kgo.Dialer(network.dial), kgo.ConsumeTopics(topic),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		if err != nil {
-			return err
-		}
-		defer client.Close()
 		network.values += backlog.Bytes
-		return harness.Poll(context.Background(), client, int(q.TakeUpTo(backlog.Ops)), func(r *kgo.Record) {
+		return harness.Consume(context.Background(), s.Addr, topic, 0, int(q.TakeUpTo(backlog.Ops)), func(r *kgo.Record) {
 			t.Ops++
 			t.Bytes += int64(len(r.Value))
-		})
+		}, kgo.Dialer(network.dial))
 	})
-	return benchrun.Case{Load: s.timed(pass), Figures: network.overhead}
+	return s.measured(b, pass, network.overhead)
 }
 
 // BenchmarkConsumer_Receive fetches one record per request, like a consumer that keeps up with a slow producer.
@@ -112,7 +106,7 @@ func BenchmarkConsumer_Receive(b *testing.B) {
 		benchrun.Run(b, c.name("record=1000B"), func(s *benchrun.Scope) benchrun.Case {
 			server, one := c.withTopic(s, 1), consumers{1, 1, 1000}
 			fill(s, server.Addr, 1, 1, scaled(16_000_000))
-			return one.beside(s, benchrun.Case{Load: server.timed(one.from(s, server.Addr))}, benchrun.Latency)
+			return one.beside(s, server.measured(s, one.from(s, server.Addr)))
 		})
 	}
 }

@@ -28,9 +28,10 @@
 //
 //	MB/s, records/s           values (client=franz-go, E2E, Send) or frames and batches (raw requests); MB is 10^6 bytes
 //	CPU-s/GB, cores           broker CPU time, per byte and per elapsed time
-//	peak-RSS-MB               the broker's peak memory during the benchmark, including warm-up
+//	peak-RSS-MiB, -MB         the broker's peak memory during the benchmark, including warm-up
 //	overhead-%                network traffic in both directions beyond the values
 //	run-s                     the measured time of a round
 //	sink-…, sendfile-…        the bare server's results, for writes and for reads
-//	x-sink, x-sink-p50        broker / bare server, for MB/s and for the median latency
+//	keeper-…                  its results if it writes only new blocks
+//	x-sink, -CPU, -p50, -p99  broker / bare server, for MB/s, CPU-s/GB and latency
 package bench

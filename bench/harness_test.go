@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,6 +34,7 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.DurationVar(&benchrun.Round, "round", 0, "run as a suite: an iteration is a round this long, beside a baseline")
+	serveBareIfAsked()
 	var err error
 	if scratch, err = os.MkdirTemp("", "streambus-bench-"); err == nil {
 		m.Run()
@@ -199,6 +201,21 @@ func (s *server) timed(load benchrun.Load) benchrun.Load {
 	}
 }
 
+// measured returns the case of a load on this broker. In a suite, it has the broker's peak memory and further figures.
+func (s *server) measured(b testing.TB, load benchrun.Load, more ...func(bare.Samples)) benchrun.Case {
+	if !benchrun.InSuite() {
+		return benchrun.Case{Load: s.timed(load)}
+	}
+	return benchrun.Case{Load: s.timed(load), Figures: func(out bare.Samples, _ *bare.Run) {
+		// The result is the peak of all rounds, not their median. The targets need it in MB.
+		peak := slices.Max(append(out["peak-RSS-MiB"], s.peakMiB(b)))
+		out["peak-RSS-MiB"], out["peak-RSS-MB"] = []float64{peak}, []float64{peak * (1 << 20) / 1e6}
+		for _, add := range more {
+			add(out)
+		}
+	}}
+}
+
 // single returns a load with one worker.
 func single(work func(*benchrun.Quota, *bare.Tally) error) benchrun.Load {
 	return func(q *benchrun.Quota) (bare.Run, error) {
@@ -218,26 +235,6 @@ func connected(b testing.TB, addr string, n int, work func(i int, c *harness.Con
 	return func(q *benchrun.Quota) (bare.Run, error) {
 		return bare.Round(0, n, func(i int, t *bare.Tally, _ *atomic.Bool) error { return work(i, conns[i], q, t) })
 	}
-}
-
-// besideBare adds a baseline on the bare server to the case of a suite.
-func besideBare(b testing.TB, c benchrun.Case, baseline func(addr string) benchrun.Baseline) benchrun.Case {
-	if !benchrun.InSuite() {
-		return c
-	}
-	fileBytes := int64(scaled(64 << 20))
-	s, err := harness.StartBare(b.TempDir(), fileBytes)
-	if errors.Is(err, errors.ErrUnsupported) {
-		b.Log("skipping the baseline:", err)
-		return c
-	}
-	check(b, err)
-	b.Cleanup(func() { check(b, s.Close()) })
-	// The first write to a block also updates the file's extents, which the broker's recycled commit log never does.
-	_, err = producers{n: 1, partitions: 1, records: 256, bytes: 1000, inFlight: 2}.toBare(b, s.Addr)(benchrun.Bytes(fileBytes))
-	check(b, err)
-	c.Baselines = append(c.Baselines, baseline(s.Addr))
-	return c
 }
 
 func size(bytes int) string {

@@ -14,17 +14,17 @@ import (
 // BenchmarkE2E_Latency produces records at a fixed rate (open loop) and measures from each record's scheduled time
 // until a consumer receives it. The percentiles are the result: ns/op is only the interval between records.
 func BenchmarkE2E_Latency(b *testing.B) {
+	const rate, partitions = harness.TargetRate, harness.TargetPartitions
 	for _, c := range []struct {
 		setup
 		record, rate int
 	}{
-		{setup{}, 1 << 10, 1_000}, {setup{}, 100, 10_000}, {setup{}, 1 << 10, 10_000}, {setup{}, 10 << 10, 10_000},
-		{setup{durability: "page-cache"}, 1 << 10, 10_000}, {setup{io: "sync"}, 1 << 10, 10_000},
+		{setup{}, 1 << 10, 1_000}, {setup{}, 100, rate}, {setup{}, 1 << 10, rate}, {setup{}, 10 << 10, rate},
+		{setup{durability: "page-cache"}, 1 << 10, rate}, {setup{io: "sync"}, 1 << 10, rate},
 	} {
-		benchrun.Run(b, c.name("record=%s/rate=%d/partitions=4", size(c.record), c.rate), func(s *benchrun.Scope) benchrun.Case {
-			return besideBare(s, endToEnd(s, c.withTopic(s, 4), c.record, c.rate), func(addr string) benchrun.Baseline {
-				return benchrun.Latency("sink", pacedFrames(s, addr, c.record, c.rate))
-			})
+		benchrun.Run(b, c.name("record=%s/rate=%d/partitions=%d", size(c.record), c.rate, partitions), func(s *benchrun.Scope) benchrun.Case {
+			frames := func(b testing.TB, addr string) benchrun.Load { return pacedFrames(b, addr, c.record, c.rate) }
+			return besideBare(s, endToEnd(s, c.withTopic(s, partitions), c.record, c.rate), "sink", frames)
 		})
 	}
 }
@@ -45,15 +45,16 @@ func endToEnd(b testing.TB, s *server, record, rate int) benchrun.Case {
 		defer cancel()
 		return p.Offer(ctx, harness.FixedRate{Rate: rate, Records: int(t.Ops), Values: values}, late.Add, acks.Add, t.Latency.Add)
 	})
+	c := s.measured(b, offer, func(out bare.Samples) {
+		out.Quantiles("ack-", &acks)
+		out.Quantiles("late-", &late)
+	})
+	if !benchrun.InSuite() { // a suite has all percentiles anyway
+		c.Figures = func(out bare.Samples, r *bare.Run) { out.Quantiles("", &r.Latency) }
+	}
 	// The space holds 30 s of the largest records, so that no pause lets the broker catch up.
-	return benchrun.Case{Load: s.timed(offer), Space: 3 << 30, Figures: func(out bare.Samples, r *bare.Run) {
-		out.Quantiles("", &r.Latency)
-		if benchrun.InSuite() {
-			out.Quantiles("ack-", &acks)
-			out.Quantiles("late-", &late)
-			out.Add("peak-RSS-MB", s.peakMiB(b)*(1<<20)/1e6)
-		}
-	}}
+	c.Space = 3 << 30
+	return c
 }
 
 // pacedFrames sends frames to the bare server on the schedule of endToEnd. Their latency ends at the acknowledgement.
@@ -70,6 +71,7 @@ func pacedFrames(b testing.TB, addr string, record, rate int) benchrun.Load {
 			return due, err == nil && q.Take(1, 0)
 		}, t.Latency.Add)
 		t.Ops = int64(t.Latency.Count())
+		t.Bytes = t.Ops * int64(record)
 		return errors.Join(failed, err)
 	})
 }

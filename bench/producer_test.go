@@ -47,15 +47,10 @@ func (p producers) toBare(b testing.TB, addr string) benchrun.Load {
 	return p.to(b, addr)
 }
 
-// beside adds these producers to a case as its baseline. by is benchrun.Throughput or benchrun.Latency.
-func (p producers) beside(b testing.TB, c benchrun.Case, by func(string, benchrun.Load) benchrun.Baseline) benchrun.Case {
-	return besideBare(b, c, func(addr string) benchrun.Baseline { return by("sink", p.toBare(b, addr)) })
-}
-
-func (p producers) run(b *testing.B, c setup, name string) {
+func (p producers) run(b *testing.B, c setup, baseline, name string) {
 	benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 		server := c.withTopic(s, p.partitions)
-		return p.beside(s, benchrun.Case{Load: server.timed(p.to(s, server.Addr))}, benchrun.Throughput)
+		return besideBare(s, server.measured(s, p.to(s, server.Addr)), baseline, p.toBare)
 	})
 }
 
@@ -78,7 +73,11 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		{setup{durability: "page-cache"}, 16 << 10, 10}, {setup{io: "sync"}, 16 << 10, 10},
 	} {
 		p := producers{n: 1, partitions: c.partitions, records: 1, bytes: c.batch - overhead, inFlight: 128}
-		p.run(b, c.setup, c.name("batch=%s/partitions=%d", size(c.batch), c.partitions))
+		name := c.name("batch=%s/partitions=%d", size(c.batch), c.partitions)
+		p.run(b, c.setup, "sink", name)
+		if benchrun.InSuite() && c.setup == (setup{}) && c.partitions == 10 {
+			p.run(b, c.setup, "keeper", name+"/beside=keeper")
+		}
 	}
 	for _, c := range []struct {
 		setup
@@ -92,7 +91,7 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		name := "client=franz-go/" + c.name("record=%s/codec=%s/partitions=10", size(c.record), c.codec)
 		benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 			baseline := producers{n: 1, partitions: 1, records: 1, bytes: 64 << 10, inFlight: 128}
-			return baseline.beside(s, produceAll(s, c.withTopic(s, 10), c.record, c.codec), benchrun.Throughput)
+			return besideBare(s, produceAll(s, c.withTopic(s, 10), c.record, c.codec), "sink", baseline.toBare)
 		})
 	}
 }
@@ -114,7 +113,7 @@ func produceAll(b testing.TB, s *server, record int, codec string) benchrun.Case
 		network.values += t.Bytes
 		return err
 	})
-	return benchrun.Case{Load: s.timed(produce), Figures: network.overhead}
+	return s.measured(b, produce, network.overhead)
 }
 
 func newClient(b testing.TB, addr string, opts ...kgo.Opt) *kgo.Client {
@@ -131,10 +130,8 @@ type traffic struct {
 }
 
 // overhead adds the share of the traffic beyond the values.
-func (w *traffic) overhead(out bare.Samples, _ *bare.Run) {
-	if benchrun.InSuite() {
-		out.Add("overhead-%", 100*(float64(w.n.Load())/float64(w.values)-1))
-	}
+func (w *traffic) overhead(out bare.Samples) {
+	out.Add("overhead-%", 100*(float64(w.n.Load())/float64(w.values)-1))
 }
 
 func (w *traffic) dial(ctx context.Context, network, host string) (net.Conn, error) {
@@ -190,7 +187,7 @@ func sendSync(b *testing.B, format string, records int) {
 				return err
 			})
 			baseline := producers{n: 1, partitions: 1, records: records, bytes: c.record, inFlight: 1}
-			return baseline.beside(s, benchrun.Case{Load: server.timed(send)}, benchrun.Latency)
+			return besideBare(s, server.measured(s, send), "sink", baseline.toBare)
 		})
 	}
 }
@@ -200,6 +197,6 @@ func sendSync(b *testing.B, format string, records int) {
 func BenchmarkConcurrent_Producers(b *testing.B) {
 	for _, n := range []int{1, 8, 64} {
 		p := producers{n: n, partitions: 64, records: 16, bytes: 1000, inFlight: 5}
-		p.run(b, setup{}, setup{}.name("producers=%d/batch=16KiB/partitions=%d", n, p.partitions))
+		p.run(b, setup{}, "sink", setup{}.name("producers=%d/batch=16KiB/partitions=%d", n, p.partitions))
 	}
 }

@@ -25,8 +25,9 @@ func BenchmarkReplication_Ack(b *testing.B) {
 		check(s, alone.AwaitReady(s.Context()))
 		check(s, harness.CreateTopic(alone.Addr, harness.Topic{Name: topic, Partitions: 1}))
 		p := producers{n: 1, partitions: 1, records: 1, bytes: 1 << 10, inFlight: 1}
-		return benchrun.Case{Load: leader.timed(p.to(s, leader.Addr)),
-			Baselines: []benchrun.Baseline{benchrun.Latency("single", p.to(s, alone.Addr))}}
+		c := leader.measured(s, p.to(s, leader.Addr))
+		c.Baselines = []benchrun.Baseline{{Name: "single", Load: alone.timed(p.to(s, alone.Addr))}}
+		return c
 	})
 }
 

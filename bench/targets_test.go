@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/streambus/streambus/bench/internal/harness"
@@ -20,7 +21,9 @@ func BenchmarkTargets(b *testing.B) {
 			})
 		}
 	}
-	eachSize("rate=10000", 4, func(b testing.TB, s *server, record int) benchrun.Case { return endToEnd(b, s, record, 10_000) })
+	eachSize(fmt.Sprint("rate=", harness.TargetRate), harness.TargetPartitions, func(b testing.TB, s *server, record int) benchrun.Case {
+		return endToEnd(b, s, record, harness.TargetRate)
+	})
 	eachSize("produce", 10, func(b testing.TB, s *server, record int) benchrun.Case { return produceAll(b, s, record, "none") })
 	eachSize("consume", 10, func(b testing.TB, s *server, record int) benchrun.Case { return consumeAll(b, s, record, "none") })
 

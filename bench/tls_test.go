@@ -41,7 +41,7 @@ func BenchmarkTLS_Consume(b *testing.B) {
 }
 
 func besidePlaintext(b testing.TB, s *server, load func(b testing.TB, addr string) benchrun.Load) benchrun.Case {
-	plain := benchrun.Throughput("plaintext", s.timed(load(b, s.Addr)))
-	plain.Columns = append(plain.Columns, benchrun.Column{Of: "CPU-s/GB", Own: "plaintext-CPU-s/GB", Ratio: "x-plaintext-CPU"})
-	return benchrun.Case{Load: s.timed(load(b, s.secure)), Baselines: []benchrun.Baseline{plain}}
+	c := s.measured(b, load(b, s.secure))
+	c.Baselines = []benchrun.Baseline{{Name: "plaintext", Load: s.timed(load(b, s.Addr))}}
+	return c
 }

@@ -4,6 +4,7 @@ package engine_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -40,15 +41,16 @@ func readSpan(l *engine.Log, from, end batch.Offset, most int, buf []byte) (next
 func BenchmarkStorage_Read(b *testing.B) {
 	for _, records := range []int{1, 16, 64} {
 		benchrun.Run(b, fmt.Sprintf("hot/batch=%dKiB", records), func(s *benchrun.Scope) benchrun.Case {
-			parts := openLogs(s, openSmall(s, engine.Options{Dir: s.TempDir()}), "bench", 1, engine.LogOptions{})
+			parts := openLogs(s, openSmall(s, countedOptions(s, "")), "bench", 1, engine.LogOptions{})
 			l, cached := newLoad(parts, 1, 1, records, 1024), filepath.Join(s.TempDir(), "cached")
 			l.fill(s, 256<<10)
 			benchrun.Check(s, os.WriteFile(cached, bare.Payload(4<<20), 0o600))
 			pread := benchrun.Baseline{
+				Name:    "bare-pread",
 				Load:    func(*benchrun.Quota) (bare.Run, error) { return bare.Random(cached, 1, 8000, l.bytes, bare.Unique()) },
 				Columns: []benchrun.Column{{Of: "p50-us", Own: "bare-pread-p50-us", Ratio: "x-bare-pread"}},
 			}
-			return benchrun.Case{Load: readTail(parts[0].log, int64(records)), Baselines: []benchrun.Baseline{pread}}
+			return withCounts(benchrun.Case{Load: readTail(parts[0].log, int64(records)), Baselines: []benchrun.Baseline{pread}})
 		})
 	}
 }
@@ -84,7 +86,7 @@ type coldLogs struct {
 }
 
 func newColdLogs(tb testing.TB, io string, logs, batchKiB, readers int) *coldLogs {
-	o := engine.Options{Dir: tb.TempDir(), IO: io}
+	o := countedOptions(tb, io)
 	e := openSmall(tb, o)
 	newLoad(openLogs(tb, e, "bench", logs, engine.LogOptions{}), 64, 8, batchKiB, 1024).fill(tb, dataBytes())
 	benchrun.Check(tb, e.Close())
@@ -108,7 +110,8 @@ func (c *coldLogs) read(reader int, t *bare.Tally, from batch.Offset, most int) 
 }
 
 // BenchmarkStorage_Sequential has 64 readers each read their own log of 1 KiB records from start to end, with cold caches.
-// Latency is per read of 1 MiB. The baseline is as many goroutines that pread the same files.
+// Latency is per read of 1 MiB. The baseline is as many goroutines that pread the same files. threads/most is the peak
+// number of busy threads.
 func BenchmarkStorage_Sequential(b *testing.B) {
 	const readers = 64
 	for _, io := range backEnds() {
@@ -124,7 +127,12 @@ func BenchmarkStorage_Sequential(b *testing.B) {
 					return err
 				})
 			}
+			threads := bare.Samples{}
 			pass := func(q *benchrun.Quota) (bare.Run, error) {
+				if benchrun.InSuite() { // watching allocates
+					peak := bare.WatchThreads()
+					defer func() { threads.Add("threads/most", float64(peak())) }()
+				}
 				return readTo(batch.Offset(q.TakeUpTo(readers*int64(each))+readers-1) / readers)
 			}
 			rewind := func() {
@@ -137,10 +145,12 @@ func BenchmarkStorage_Sequential(b *testing.B) {
 				dropCaches(s, c.files)
 			}
 			preads := benchrun.Baseline{
+				Name:    "bare",
 				Load:    func(*benchrun.Quota) (bare.Run, error) { return bare.Sequential(c.files, readBlock) },
 				Columns: []benchrun.Column{{Of: "MB/s", Own: "bare-MB/s", Ratio: "x-bare-reads"}},
 			}
-			return benchrun.Case{Load: pass, Before: rewind, Baselines: []benchrun.Baseline{preads}}
+			return withCounts(benchrun.Case{Load: pass, Before: rewind, Baselines: []benchrun.Baseline{preads},
+				Figures: func(out bare.Samples, _ *bare.Run) { maps.Copy(out, threads) }})
 		})
 	}
 }
@@ -163,15 +173,16 @@ func BenchmarkStorage_Random(b *testing.B) {
 				})
 			}
 			preads := benchrun.Baseline{
+				Name: "bare",
 				Load: func(*benchrun.Quota) (bare.Run, error) {
 					return bare.Random(c.files[0], readers, reads, 4096, bare.Unique())
 				},
 				Columns: []benchrun.Column{{Of: "records/s", Own: "bare-reads/s", Ratio: "x-bare-reads"}},
 			}
-			return benchrun.Case{Load: lookUp, Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
+			return withCounts(benchrun.Case{Load: lookUp, Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
 				Figures: func(out bare.Samples, _ *bare.Run) {
 					out.Add("index-MiB/GiB", 1024*float64(c.heapBytes)/float64(dataBytes()))
-				}}
+				}})
 		})
 	}
 }

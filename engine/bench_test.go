@@ -78,7 +78,7 @@ func (w *writeEngines) engine(s *benchrun.Scope, io string) *engine.Engine {
 	if w.open[io] != nil {
 		return w.open[io]
 	}
-	o := engine.Options{Dir: w.owner.TempDir(), IO: io}
+	o := countedOptions(w.owner, io)
 	if !benchrun.InSuite() {
 		o.CommitInitialBytes = 4 << 20 // as in a new broker
 	}
@@ -113,7 +113,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		testenv.Heavy(s.B)
 	}
 	l := w.load(s, c)
-	out := benchrun.Case{Load: l.run}
+	out := withCounts(benchrun.Case{Load: l.run})
 	if !benchrun.InSuite() {
 		return out
 	}
@@ -121,29 +121,43 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 	_, err := bare.FillCache(dir, bare.LeaveFree)
 	benchrun.Check(s, err)
 	out.Before = flusher(s)
+	byRecords := func(name string, load benchrun.Load) {
+		rate := benchrun.Column{Of: "records/s", Own: name + "-records/s", Ratio: "x-" + name}
+		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: load, Columns: []benchrun.Column{rate}})
+	}
 	beside := func(name string, run func() (bare.Run, error)) {
-		out.Baselines = append(out.Baselines, benchrun.Throughput(name, func(*benchrun.Quota) (bare.Run, error) { return run() }))
+		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: func(*benchrun.Quota) (bare.Run, error) { return run() }})
+	}
+	// A variant of the case runs in the same rounds, because the disk varies more between cases than the variants do.
+	variant := func(name string, change func(*writeCase)) {
+		v := c
+		change(&v)
+		other := w.load(s, v)
+		other.fill(s, 64<<20) // reserves its first segments
+		byRecords(name, other.run)
 	}
 	beside("device", func() (bare.Run, error) { return bare.Device(f, d) })
-	if c.durability != engine.Fsync {
+	if c.durability != engine.Fsync || (c.records > 1 && c.io == "") {
 		beside("bare-append", func() (bare.Run, error) { return bare.Append(dir, c.partitions, l.bytes, d) })
+	}
+	if c.durability != engine.Fsync {
 		return out
 	}
 	beside("bare-group", func() (bare.Run, error) { return bare.GroupCommit(f, c.writers, c.inFlight, l.bytes, d) })
-	if c.inFlight == 1 && c.writers <= 64 { // it needs a thread for each writer
-		beside("per-record-fsync", func() (bare.Run, error) { return bare.PerRecord(f, c.writers, l.bytes, d) })
-	}
-	switch c.io {
-	case "":
+	if c.io == "" {
 		beside("bare-partitioned", func() (bare.Run, error) {
 			return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, l.bytes, d)
 		})
-	case "uring":
-		// Between separate cases, the disk varies more than the two backends do.
-		c.io = "sync"
-		calls := w.load(s, c)
-		calls.fill(s, 64<<20) // reserves its first segments
-		out.Baselines = append(out.Baselines, benchrun.Throughput("system-calls", calls.run))
+	}
+	switch {
+	case c.io == "uring":
+		variant("system-calls", func(v *writeCase) { v.io = "sync" })
+	case c.partitions >= 1000:
+		variant("10-partitions", func(v *writeCase) { v.partitions = 10 })
+	case c.inFlight == 1:
+		byRecords("per-record-fsync", func(*benchrun.Quota) (bare.Run, error) { return bare.PerRecord(f, c.writers, l.bytes, d) })
+	case c.io == "" && c.bytes == 1<<10:
+		variant("page-cache", func(v *writeCase) { v.durability = engine.PageCache })
 	}
 	return out
 }
@@ -162,8 +176,11 @@ func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
 	}
 	f := newZeroFile(s)
 	syncs := func(*benchrun.Quota) (bare.Run, error) { return bare.SyncLatency(f, benchrun.Round) }
-	return benchrun.Case{Load: p.run, Before: flusher(s), Baselines: []benchrun.Baseline{benchrun.Latency("fdatasync", syncs)},
-		Figures: func(out bare.Samples, _ *bare.Run) { out.Quantiles("late-", &p.late) }}
+	return withCounts(benchrun.Case{Load: p.run, Before: flusher(s), Baselines: []benchrun.Baseline{{Name: "fdatasync", Load: syncs}},
+		Figures: func(out bare.Samples, _ *bare.Run) {
+			out.Add("offered-records/s", p.rate)
+			out.Quantiles("late-", &p.late)
+		}})
 }
 
 func newZeroFile(tb testing.TB) *bare.File {

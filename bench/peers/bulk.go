@@ -127,7 +127,8 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 
 // serveBare runs a bulk load against the bare server, and returns its MB/s. Errors: those of harness.CreateDirect.
 func serveBare(ctx context.Context, dir string, s shape, bytes int64) (_ float64, err error) {
-	server, err := harness.StartBare(dir, bytes+bytes/16) // with room for headers, so that all blocks are new, like a broker's
+	// The file has room for headers, so that all blocks are new, like a broker's.
+	server, err := harness.StartBare(dir, "127.0.0.1:0", bytes+bytes/16)
 	if err != nil {
 		return 0, err
 	}

@@ -99,12 +99,7 @@ func (d *kafkaDriver) produceWhile(ctx context.Context, topic string, values [][
 }
 
 func (d *kafkaDriver) consume(ctx context.Context, topic string, want int) error {
-	client, err := harness.NewClient(d.addr, topic, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(d.firstOffset)))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return harness.Poll(ctx, client, want, func(*kgo.Record) {})
+	return harness.Consume(ctx, d.addr, topic, d.firstOffset, want, func(*kgo.Record) {})
 }
 
 func (d *kafkaDriver) offer(ctx context.Context, topic string, o harness.FixedRate) (acks, received []time.Duration, err error) {

@@ -31,13 +31,8 @@ type load struct {
 	rounds time.Duration // duration of a fixed-rate or steady load, in units of -round
 }
 
-const (
-	sustainedRate  = 10_000 // records/s
-	ratePartitions = 4
-
-	// steadyRounds makes a run outlast several checkpoints, and the 30 s for which Linux leaves pages dirty.
-	steadyRounds = 30
-)
+// steadyRounds makes a run outlast several checkpoints, and the 30 s for which Linux leaves pages dirty.
+const steadyRounds = 30
 
 // Names of loads that are run or reported in a way of their own.
 const (
@@ -220,7 +215,7 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		case l.records > 0:
 			got, err = s.bulk(ctx, b, l, bytes)
 		default:
-			got, err = b.fixedRate(ctx, ratePartitions, sustainedRate, l.bytes, d)
+			got, err = b.fixedRate(ctx, harness.TargetPartitions, harness.TargetRate, l.bytes, d)
 		}
 		return err
 	})

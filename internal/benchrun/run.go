@@ -40,21 +40,30 @@ type Case struct {
 
 // Baseline is what a suite compares a load with.
 type Baseline struct {
+	Name    string // its figures are NAME-…, and the ratios x-NAME…
 	Load    Load
-	Columns []Column
+	Columns []Column // add to the usual ones, or replace those with the same units
 }
 
 // Column compares the figure with the unit Of. Own and Ratio are the units of the baseline's figure and of the ratio.
 type Column struct{ Of, Own, Ratio string }
 
-// Throughput returns a baseline that is compared by MB/s.
-func Throughput(name string, l Load) Baseline {
-	return Baseline{l, []Column{{"MB/s", name + "-MB/s", "x-" + name}}}
-}
-
-// Latency returns a baseline that is compared by its median latency.
-func Latency(name string, l Load) Baseline {
-	return Baseline{l, []Column{{"p50-us", name + "-p50-us", "x-" + name + "-p50"}}}
+// Compare adds the baseline's figures of one round to s, with the load's ratios to them.
+func (b Baseline) Compare(s bare.Samples, load, baseline *bare.Run) {
+	ours, theirs := suiteFigures(load), suiteFigures(baseline)
+	var columns []Column
+	for unit, suffix := range map[string]string{"MB/s": "", "CPU-s/GB": "-CPU", "p50-us": "-p50", "p99-us": "-p99"} {
+		columns = append(columns, Column{unit, b.Name + "-" + unit, "x-" + b.Name + suffix})
+	}
+	round := map[string]float64{}
+	for _, c := range append(columns, b.Columns...) {
+		if ours[c.Of] > 0 && theirs[c.Of] > 0 { // not every side has bytes or latencies
+			round[c.Own], round[c.Ratio] = theirs[c.Of], ours[c.Of]/theirs[c.Of]
+		}
+	}
+	for unit, v := range round {
+		s.Add(unit, v)
+	}
 }
 
 // Run measures a case as the sub-benchmark name. It calls setUp only if that name is selected.
@@ -84,30 +93,32 @@ type runner struct {
 func (r *runner) records(n int64) bare.Samples {
 	s := bare.Samples{}
 	run := r.measure(subject, n, unlimited)
-	r.add(s, &run)
+	r.add(s, &run, figures(&run))
 	return s
 }
 
 // rounds measures a round for each iteration.
 func (r *runner) rounds(b *testing.B) bare.Samples {
 	s := bare.Samples{}
-	var latency bare.Histogram
+	latencies := map[string]*bare.Histogram{} // by the prefix of their units
+	measure := func(side int, prefix string) *bare.Run {
+		run := r.measure(side, unlimited, Round)
+		latencies[prefix] = cmp.Or(latencies[prefix], new(bare.Histogram))
+		latencies[prefix].Merge(&run.Latency)
+		return &run
+	}
 	for b.Loop() {
-		run := r.measure(subject, unlimited, Round)
-		ours := r.add(s, &run)
-		latency.Merge(&run.Latency)
+		run := measure(subject, "")
+		r.add(s, run, suiteFigures(run))
 		for i, baseline := range r.Baselines {
-			other := r.measure(i, unlimited, Round)
-			theirs := figures(&other)
-			for _, c := range baseline.Columns {
-				s.Add(c.Own, theirs[c.Of])
-				s.Add(c.Ratio, ours[c.Of]/theirs[c.Of])
-			}
+			baseline.Compare(s, run, measure(i, baseline.Name+"-"))
 		}
 	}
 	// Percentiles are taken over all rounds, since a median of rounds would hide a stall.
 	overall := bare.Samples{}
-	overall.Quantiles("", &latency)
+	for prefix, h := range latencies {
+		overall.Quantiles(prefix, h)
+	}
 	maps.Copy(s, overall)
 	return s
 }
@@ -174,16 +185,14 @@ func (r *runner) call(load Load, records int64, d time.Duration) bare.Run {
 	return run
 }
 
-// add adds the figures of the case's load to s, and returns the common ones.
-func (r *runner) add(s bare.Samples, run *bare.Run) map[string]float64 {
-	all := figures(run)
+// add adds the common figures of a run to s, and the case's own.
+func (r *runner) add(s bare.Samples, run *bare.Run, all map[string]float64) {
 	for unit, v := range all {
 		s.Add(unit, v)
 	}
 	if r.Figures != nil {
 		r.Figures(s, run)
 	}
-	return all
 }
 
 // figures returns a run's figures by unit. Those per operation replace the testing package's, which divides by b.N: a load
@@ -198,8 +207,16 @@ func figures(r *bare.Run) map[string]float64 {
 		all["p50-us"] = float64(r.Latency.Quantile(0.5)) / 1e3
 		all["p99-us"] = float64(r.Latency.Quantile(0.99)) / 1e3
 	}
-	if InSuite() {
-		all["CPU-s/GB"], all["cores"], all["run-s"] = r.CPUPerGB(), bare.Ratio(r.CPU, r.Elapsed), r.Elapsed.Seconds()
+	return all
+}
+
+// suiteFigures adds the figures that would crowd the output of a plain go test.
+func suiteFigures(r *bare.Run) map[string]float64 {
+	all := figures(r)
+	all["cores"], all["run-s"] = bare.Ratio(r.CPU, r.Elapsed), r.Elapsed.Seconds()
+	all["CPU-s/Mrecord"], all["allocs/record"] = 1e6*r.CPU.Seconds()/float64(r.Ops), all["allocs/op"]
+	if r.Bytes > 0 {
+		all["CPU-s/GB"] = r.CPUPerGB()
 	}
 	return all
 }

@@ -56,18 +56,23 @@ func TestRoundsInterleaveTheSides(t *testing.T) {
 	side := func(name string, bytes int64) Load {
 		return func(*Quota) (bare.Run, error) {
 			order += name
-			return bare.Run{Tally: bare.Tally{Ops: 1, Bytes: bytes}, Elapsed: Round / 2}, nil
+			run := bare.Run{Tally: bare.Tally{Ops: 1, Bytes: bytes}, Elapsed: Round / 2, CPU: time.Second}
+			run.Latency.Add(time.Millisecond)
+			return run, nil
 		}
 	}
 	r := &runner{setUp: func(*Scope) Case {
-		return Case{Load: side("a", 1e6), Baselines: []Baseline{Throughput("bare", side("b", 4e6))}}
+		return Case{Load: side("a", 1e6), Baselines: []Baseline{{Name: "bare", Load: side("b", 4e6)}}}
 	}}
 	got := benchmark(t, "2x", func(b *testing.B) {
 		r.scope.B = b
 		r.rounds(b).Report(b.ReportMetric)
 	}).Extra
-	if order != "a"+"aabb"+"aabb" || got["MB/s"] != 2 || got["bare-MB/s"] != 8 || got["x-bare"] != 0.25 || got["run-s"] != 1 {
-		t.Errorf("the order was %s, with %v", order, got)
+	for unit, want := range map[string]float64{"MB/s": 2, "bare-MB/s": 8, "x-bare": 0.25, "run-s": 1, "CPU-s/Mrecord": 1e6,
+		"bare-CPU-s/GB": 250, "x-bare-CPU": 4, "x-bare-p50": 1, "x-bare-p99": 1, "bare-p99.9-us": got["p50-us"]} {
+		if order != "a"+"aabb"+"aabb" || got[unit] != want {
+			t.Errorf("the order was %s, and %s is %v, want %v", order, unit, got[unit], want)
+		}
 	}
 }
 

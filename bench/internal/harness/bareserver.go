@@ -29,7 +29,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // BareServer is the baseline of every load that crosses a socket. It does the least that a durable broker must: it reads
 // each frame, computes its CRC, group-commits it to one file by direct I/O, and responds with an empty frame. It serves
-// reads from a cached file with sendfile. It has no protocol, partitions or index, and runs in the caller's process.
+// reads from a cached file with sendfile. It has no protocol, partitions or index.
 type BareServer struct {
 	Addr string
 
@@ -51,9 +51,9 @@ type bareGroup struct {
 	frames map[net.Conn]int
 }
 
-// StartBare starts a server with its files in dir. After fileBytes it overwrites them, as a commit log does.
+// StartBare starts a server at addr with its files in dir. After fileBytes it overwrites them, as a commit log does.
 // Errors: those of CreateDirect.
-func StartBare(dir string, fileBytes int64) (_ *BareServer, err error) {
+func StartBare(dir, addr string, fileBytes int64) (_ *BareServer, err error) {
 	s := &BareServer{fileBytes: fileBytes, cached: filepath.Join(dir, "cached")}
 	s.changed.L = &s.mu
 	// A hole is read through the page cache like data, and costs no writes.
@@ -63,7 +63,7 @@ func StartBare(dir string, fileBytes int64) (_ *BareServer, err error) {
 	if s.file, err = CreateDirect(dir, fileBytes, 2*bareGroupBytes); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		s.file.Remove()
 		return nil, err

@@ -17,7 +17,7 @@ func TestBareServerStoresBeforeItAcknowledges(t *testing.T) {
 		}
 	}
 	const fileBytes = 2 * disk.PageSize
-	s, err := StartBare(t.TempDir(), fileBytes)
+	s, err := StartBare(t.TempDir(), "127.0.0.1:0", fileBytes)
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
 	}

@@ -47,8 +47,21 @@ func Produce(ctx context.Context, client *kgo.Client, values [][]byte, more func
 	return sent, cmp.Or(context.Cause(ctx), err)
 }
 
-// Poll passes at least want records to each.
-func Poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Record)) error {
+// Consume starts a new client, which skips the first records of each partition, and passes at least want records to each.
+func Consume(ctx context.Context, addr, topic string, skip int64, want int, each func(*kgo.Record), opts ...kgo.Opt) error {
+	client, err := newConsumer(addr, topic, skip, opts...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return poll(ctx, client, want, each)
+}
+
+func newConsumer(addr, topic string, skip int64, opts ...kgo.Opt) (*kgo.Client, error) {
+	return NewClient(addr, topic, append(opts, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(skip)))...)
+}
+
+func poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Record)) error {
 	for got := 0; got < want; {
 		fetched := client.PollFetches(ctx)
 		if err := fetched.Err(); err != nil {
@@ -59,6 +72,12 @@ func Poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Reco
 	}
 	return nil
 }
+
+// The load of the specification's latency targets, which the client suite and the comparison with Kafka both run.
+const (
+	TargetRate       = 10_000 // records/s
+	TargetPartitions = 4
+)
 
 // FixedRate is an open loop: it sends records on schedule, whatever their latency.
 type FixedRate struct {
@@ -104,8 +123,7 @@ func NewPipeline(addr, topic string, skip int64) (p Pipeline, err error) {
 		return p, err
 	}
 	// A partition that joins the fetch session late is not read until the fetch in flight returns.
-	p.consumer, err = NewClient(addr, topic, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(50*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart().Relative(skip)))
+	p.consumer, err = newConsumer(addr, topic, skip, kgo.FetchMaxWait(50*time.Millisecond))
 	if err != nil {
 		p.producer.Close()
 	}
@@ -129,7 +147,7 @@ func (p Pipeline) Offer(ctx context.Context, f FixedRate, sent, acked, received 
 		}
 	}
 	var consuming sync.WaitGroup
-	consuming.Go(func() { check(Poll(ctx, p.consumer, f.Records, func(r *kgo.Record) { received(Age(r.Value)) })) })
+	consuming.Go(func() { check(poll(ctx, p.consumer, f.Records, func(r *kgo.Record) { received(Age(r.Value)) })) })
 	promise := func(r *kgo.Record, err error) {
 		check(err)
 		acked(Age(r.Value))
