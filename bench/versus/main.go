@@ -172,14 +172,12 @@ func (o *options) compare(ctx context.Context, base, next, dir string, out io.Wr
 		}
 		return nil
 	})
-	err = errors.Join(err, o.save(sides[0], filepath.Join(dir, "base.txt")), o.save(sides[1], filepath.Join(dir, "new.txt")))
+	for i, name := range []string{"base.txt", "new.txt"} {
+		fmt.Fprintln(o.errs, "writing", filepath.Join(dir, name))
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), sides[i].results, 0o644))
+	}
 	if err != nil {
 		return err
 	}
 	return gate.Report(out)
-}
-
-func (o *options) save(s *side, file string) error {
-	fmt.Fprintln(o.errs, "writing", file)
-	return os.WriteFile(file, s.results, 0o644)
 }

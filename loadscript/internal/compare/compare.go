@@ -169,17 +169,13 @@ func find(r *report.Results, name string) *report.Scenario {
 // newRow gathers a metric of all runs; false if no run has it.
 func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 	row := Row{Scenario: scenario, Metric: m.name, Higher: m.higher, show: m.show, tail: m.tail()}
-	values := func(g *Group) (list []float64) {
-		for _, r := range g.Runs {
-			if s := find(r, scenario); s != nil {
-				if v, ok := m.of(s); ok {
-					list = append(list, v)
-				}
-			}
+	values := map[string][]float64{}
+	eachRun(a, b, scenario, func(side string, s *report.Scenario) {
+		if v, ok := m.of(s); ok {
+			values[side] = append(values[side], v)
 		}
-		return list
-	}
-	x, y := values(a), values(b)
+	})
+	x, y := values["a"], values["b"]
 	if len(x) == 0 && len(y) == 0 {
 		return row, false
 	}
@@ -188,10 +184,7 @@ func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 	}
 	if len(y) > 0 {
 		row.B = Summarize(y)
-	}
-	if len(x) > 0 && len(y) > 0 && row.A.Median != 0 {
-		effect := row.B.Median/row.A.Median - 1
-		row.Effect = &effect
+		row.Effect = finite(row.B.Median/row.A.Median - 1)
 	}
 	if len(x) < len(a.Runs) || len(y) < len(b.Runs) {
 		row.Outcome = NotInAll
@@ -242,15 +235,15 @@ func testRows(rows []Row, margins Margins) {
 
 func outcome(r *Row, p, margin float64) Outcome {
 	change := r.B.Median - r.A.Median
+	better, slight := (change > 0) == r.Higher, r.Effect != nil && math.Abs(*r.Effect) < margin
 	switch {
 	case p > alpha || change == 0:
 		return Noise
-	case (change > 0) == r.Higher:
-		if r.Effect != nil && math.Abs(*r.Effect) < margin {
-			return SlightBetter
-		}
+	case better && slight:
+		return SlightBetter
+	case better:
 		return Better
-	case r.Effect != nil && math.Abs(*r.Effect) < margin:
+	case slight:
 		return SlightWorse
 	}
 	return Worse

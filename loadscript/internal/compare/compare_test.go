@@ -188,11 +188,7 @@ func TestPage(t *testing.T) {
 	const hostile = `<img src=x onerror=alert(1)></style>"`
 	g[1].Runs[3].Scenarios[0].Name = "other" // one run without the scenario
 	g[1].Runs[0].Script = hostile
-	var b bytes.Buffer
-	if err := WritePage(&b, Compare(g, DefaultMargins), g); err != nil {
-		t.Fatal(err)
-	}
-	html := b.String()
+	html := renderPage(t, g)
 	if strings.Contains(html, hostile) || strings.Contains(html, "<script") || strings.Contains(html, "NaN") ||
 		strings.Contains(html, "style=") {
 		t.Error("an unescaped name, a script or NaN reached the page")
@@ -201,12 +197,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("%d curves, want rate, p99 and percentiles for each run that has the scenario", n)
 	}
 	if *pages != "" {
-		b.Reset()
-		g := groups(10, .03, 1.2, 1)
-		if err := WritePage(&b, Compare(g, DefaultMargins), g); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(*pages, "compare.html"), b.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(*pages, "compare.html"), []byte(renderPage(t, groups(10, .03, 1.2, 1))), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

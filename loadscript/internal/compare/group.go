@@ -26,6 +26,9 @@ func Load(args []string) ([]Group, error) {
 	var groups []Group
 	for _, arg := range args {
 		g := Group{Label: strings.TrimSuffix(arg, string(filepath.Separator))}
+		if slices.ContainsFunc(groups, func(other Group) bool { return other.Label == g.Label }) {
+			return nil, fmt.Errorf("compare: %s is given twice: cannot compare runs with themselves", g.Label)
+		}
 		for _, path := range paths(arg) {
 			dirs, err := resultDirs(path)
 			if err != nil {
@@ -41,13 +44,6 @@ func Load(args []string) ([]Group, error) {
 			g.Runs = append(g.Runs, r)
 		}
 		groups = append(groups, g)
-	}
-	for i := range groups {
-		for j := range i {
-			if groups[i].Label == groups[j].Label {
-				return nil, fmt.Errorf("compare: %s is given twice: cannot compare runs with themselves", groups[i].Label)
-			}
-		}
 	}
 	return groups, nil
 }

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -94,7 +95,7 @@ func brokerCPU(s *report.Scenario) (float64, bool) {
 func differences(a, b *report.Results) (list []string) {
 	differ := func(what, x, y string) {
 		if x != y {
-			list = append(list, fmt.Sprintf("%s: %s → %s", what, orNone(x), orNone(y)))
+			list = append(list, fmt.Sprintf("%s: %s → %s", what, cmp.Or(x, "(none)"), cmp.Or(y, "(none)")))
 		}
 	}
 	differ("script", a.Script, b.Script)
@@ -117,13 +118,6 @@ func differences(a, b *report.Results) (list []string) {
 	differ("loadscript", a.Version, b.Version)
 	differ("seeds", seeds(a), seeds(b))
 	return list
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "(none)"
-	}
-	return s
 }
 
 // settings returns the broker settings, except listeners and data directories, which differ for every embedded broker.

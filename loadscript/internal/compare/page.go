@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/internal/reportstyle"
@@ -150,15 +151,8 @@ const (
 )
 
 func dots(p *Pair, r *Row) dotPlot {
-	lo, hi := math.Inf(1), math.Inf(-1)
-	for _, s := range []*Summary{&r.A, &r.B} {
-		for _, v := range s.Values {
-			lo, hi = min(lo, v), max(hi, v)
-		}
-	}
-	if math.IsInf(lo, 0) {
-		return dotPlot{}
-	}
+	all := slices.Concat(r.A.Values, r.B.Values) // a row has at least one value
+	lo, hi := slices.Min(all), slices.Max(all)
 	same := hi == lo
 	if same {
 		lo, hi = lo-1, hi+1
@@ -207,10 +201,7 @@ func curveY(fraction float64) float64 { return (curveHeight - curveBottom) * (1 
 
 // curves draws the percentile curves of the busiest stage, a line per run.
 func curves(a, b *Group, scenario string) (list []curveView) {
-	s := find(a.Runs[0], scenario)
-	if s == nil {
-		return nil
-	}
+	s := find(a.Runs[0], scenario) // only the scenarios of this run have rows
 	stage, most := "", int64(-1)
 	for i := range s.Stages {
 		if s.Stages[i].Records > most {
@@ -220,75 +211,45 @@ func curves(a, b *Group, scenario string) (list []curveView) {
 	for _, metric := range []string{"produce.latency", "e2e.latency"} {
 		v := curveView{Title: metric + ", stage " + stage,
 			Hint: "One line per run, up to the last percentile with ten samples beyond it; every step to the right is ten times rarer."}
-		var lines [][]report.CurvePoint
-		var classes []string
-		for i, g := range []*Group{a, b} {
-			for _, r := range g.Runs {
-				if s := find(r, scenario); s != nil {
-					for _, c := range s.Curves {
-						if c.Metric == metric && c.Stage == stage && len(c.Points) > 1 {
-							lines, classes = append(lines, reliable(c.Points)), append(classes, []string{"a", "b"}[i])
-						}
-					}
+		var traces []trace
+		eachRun(a, b, scenario, func(class string, s *report.Scenario) {
+			for _, c := range s.Curves {
+				if c.Metric == metric && c.Stage == stage && len(c.Points) > 1 {
+					traces = append(traces, trace{class, reliable(c.Points)})
 				}
 			}
+		})
+		if end, low, high := extent(traces); high > 0 {
+			v.drawTraces(traces, v.percentileAxis(end), v.latencyAxis(low, high))
+			list = append(list, v)
 		}
-		if len(lines) == 0 {
-			continue
-		}
-		v.draw(lines, classes)
-		list = append(list, v)
 	}
 	return list
 }
 
 // reliable drops the points with fewer than ten samples beyond them. The last point is at twice the sample count.
-func reliable(points []report.CurvePoint) []report.CurvePoint {
-	enough := points[len(points)-1].Inverse / 20
-	for i, p := range points {
-		if p.Inverse > enough && i > 1 {
-			return points[:i]
+func reliable(curve []report.CurvePoint) (points []point) {
+	enough := curve[len(curve)-1].Inverse / 20
+	for i, p := range curve {
+		if p.ValueNs > 0 && (p.Inverse <= enough || i < 2) {
+			points = append(points, point{p.Inverse, float64(p.ValueNs)})
 		}
 	}
 	return points
 }
 
-func (v *curveView) draw(lines [][]report.CurvePoint, classes []string) {
-	right, low, high := 10.0, math.Inf(1), 1.0
-	for _, l := range lines {
-		for _, p := range l {
-			if p.ValueNs > 0 {
-				right, low, high = max(right, p.Inverse), min(low, float64(p.ValueNs)), max(high, float64(p.ValueNs))
-			}
-		}
-	}
-	if math.IsInf(low, 0) {
-		return
-	}
-	right = math.Ceil(math.Log10(right))
+// percentileAxis adds the ticks of a logarithmic horizontal axis of 1/(1-quantile), up to at least end.
+func (v *curveView) percentileAxis(end float64) scale {
+	right := max(1, math.Ceil(math.Log10(end)))
 	x := func(inverse float64) float64 { return curveLeft + math.Log10(inverse)/right*curveSpan }
-	traces := make([]trace, len(lines))
-	for i, l := range lines {
-		traces[i].class = classes[i]
-		for _, p := range l {
-			if p.ValueNs > 0 {
-				traces[i].points = append(traces[i].points, point{p.Inverse, float64(p.ValueNs)})
-			}
-		}
-	}
-	v.drawTraces(traces, x, v.latencyAxis(low, high))
 	for n := 0.0; n <= right; n++ {
 		text := "0"
-		switch {
-		case n == 1:
-			text = "90%"
-		case n == 2:
-			text = "99%"
-		case n > 2:
-			text = "99." + strings.Repeat("9", int(n)-2) + "%"
+		if n > 0 {
+			text = fmt.Sprintf("%.*f%%", max(0, int(n)-2), 100-math.Pow(10, 2-n))
 		}
 		v.XTick = append(v.XTick, tick{x(math.Pow(10, n)), text})
 	}
+	return x
 }
 
 // latencyAxis adds the ticks of a logarithmic vertical axis that holds low and high, in nanoseconds.

@@ -19,24 +19,28 @@ type trace struct {
 	points []point
 }
 
+// eachRun visits a scenario in the runs that have it, with their side: "a" or "b".
+func eachRun(a, b *Group, scenario string, visit func(side string, s *report.Scenario)) {
+	for i, g := range []*Group{a, b} {
+		for _, r := range g.Runs {
+			if s := find(r, scenario); s != nil {
+				visit([]string{"a", "b"}[i], s)
+			}
+		}
+	}
+}
+
 // timelines draws a scenario's rate and p99 latency over time, a line per run. It omits a chart without data.
 func timelines(a, b *Group, scenario string) (list []curveView) {
 	var rates, latencies []trace
-	for i, g := range []*Group{a, b} {
-		for _, r := range g.Runs {
-			s := find(r, scenario)
-			if s == nil {
-				continue
-			}
-			class := []string{"a", "b"}[i]
-			rate, latency := trace{class: class}, trace{class: class}
-			for _, p := range s.Timeline(timelinePoints) {
-				rate.points = append(rate.points, point{p.Seconds, p.Rate})
-				latency.points = append(latency.points, point{p.Seconds, p.P99Ms * 1e6})
-			}
-			rates, latencies = append(rates, rate), append(latencies, latency)
+	eachRun(a, b, scenario, func(class string, s *report.Scenario) {
+		rate, latency := trace{class: class}, trace{class: class}
+		for _, p := range s.Timeline(timelinePoints) {
+			rate.points = append(rate.points, point{p.Seconds, p.Rate})
+			latency.points = append(latency.points, point{p.Seconds, p.P99Ms * 1e6})
 		}
-	}
+		rates, latencies = append(rates, rate), append(latencies, latency)
+	})
 	if end, _, high := extent(rates); high > 0 {
 		v := curveView{Title: "Rate over time", Hint: "Records per second, one line per run."}
 		v.drawTraces(rates, v.timeAxis(end), v.rateAxis(high))
@@ -50,7 +54,7 @@ func timelines(a, b *Group, scenario string) (list []curveView) {
 	return list
 }
 
-// extent returns the last time, and the range of the positive values. high is 0 if there are none.
+// extent returns the largest X, and the range of the positive values. high is 0 if there are none.
 func extent(traces []trace) (end, low, high float64) {
 	end, low = 1, math.Inf(1)
 	for _, t := range traces {
