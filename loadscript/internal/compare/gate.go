@@ -44,12 +44,10 @@ func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) 
 		if cand.Passed*len(base.Runs) < base.Passed*len(cand.Runs) {
 			fail(plan.ExitThreshold, "%s passed %d of %d runs, and %s %d of %d", cand.Label, cand.Passed, len(cand.Runs),
 				base.Label, base.Passed, len(base.Runs))
-		}
-		if len(regressed) > 0 {
-			continue // the gate was not blind
-		}
-		for _, why := range p.blindSpots(len(base.Runs), len(cand.Runs)) {
-			fail(plan.ExitInvalid, "a regression in %s could go undetected: %s", cand.Label, why)
+		} else if len(regressed) == 0 { // an undecided metric must not turn a failure into "inconclusive"
+			for _, why := range p.blindSpots(len(base.Runs), len(cand.Runs)) {
+				fail(plan.ExitInvalid, "a regression in %s could go undetected: %s", cand.Label, why)
+			}
 		}
 	}
 	return code, reasons

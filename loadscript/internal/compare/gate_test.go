@@ -28,7 +28,7 @@ func TestGate(t *testing.T) {
 		"a regression in three":  {3, 1, 3, slow, plan.ExitInvalid, "too few"},
 		"three slow runs":        {7, 1, 3, slow, plan.ExitInvalid, "produce.latency.p50"},
 		"a lost record":          {7, 1, 1, exit(plan.ExitInvariant), plan.ExitInvariant, "out/cand/1 violated an invariant"},
-		"a failed threshold":     {7, 1, 1, exit(plan.ExitThreshold), plan.ExitThreshold, "passed 6 of 7"},
+		"a failed threshold":     {3, 1, 1, exit(plan.ExitThreshold), plan.ExitThreshold, "passed 2 of 3"},
 		"a baseline that failed": {7, 0, 7, exit(plan.ExitThreshold), plan.ExitPass, ""},
 		"an invalid candidate":   {7, 1, 1, exit(plan.ExitInvalid), plan.ExitInvalid, "out/cand/1 is not a sound"},
 		"an invalid baseline":    {7, 0, 1, exit(plan.ExitInvalid), plan.ExitInvalid, "out/base/1 is not a sound"},
@@ -41,7 +41,7 @@ func TestGate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			gs := groups(c.runs, .03, 1, 1)
+			gs := groups(c.runs, .01, 1, 1)
 			for _, r := range gs[c.side].Runs[:c.changed] {
 				c.change(r)
 			}
