@@ -32,13 +32,13 @@ type components struct {
 	verifier *verify.Verifier
 }
 
-// whenServing returns the handler of some calls, which fail with starting until the components are published.
-func (o *membership) whenServing(starting error, of func(*components) callHandler) callHandler {
+// whenServing returns the handler of some calls, which fail with errStarting until the components are published.
+func (o *membership) whenServing(of func(*components) callHandler) callHandler {
 	return func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 		if local := o.local.Load(); local != nil {
 			return of(local)(ctx, call, body)
 		}
-		return nil, starting
+		return nil, errStarting
 	}
 }
 

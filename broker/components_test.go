@@ -28,10 +28,15 @@ func TestStartingBrokerRefusesWithACode(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := (&membership{config: c}).clusterOptions(nil, nil)
-	if _, err := o.Verify(t.Context(), rpc.CallDigest, nil); !transport.HasCode(err, wire.CodeBrokerNotAvailable) {
-		t.Errorf("a digest: %v", err)
-	}
-	if _, err := o.Schemas(t.Context(), rpc.CallSchemaFetch, nil); !transport.HasCode(err, wire.CodeNotLeaderOrFollower) {
-		t.Errorf("a schema fetch: %v", err)
+	errs := map[string]error{}
+	_, errs["a digest"] = o.Verify(t.Context(), rpc.CallDigest, nil)
+	_, errs["a schema fetch"] = o.Schemas(t.Context(), rpc.CallSchemaFetch, nil)
+	_, errs["a share partition"] = o.Shares(t.Context(), rpc.CallShareOpen, nil)
+	_, errs["the console"] = o.Observe(t.Context(), nil)
+	_, errs["tiered storage"] = o.Tier(rpc.CallLocalOffsets, nil)
+	for call, err := range errs {
+		if !transport.HasCode(err, wire.CodeBrokerNotAvailable) {
+			t.Errorf("%s: %v", call, err)
+		}
 	}
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,14 +14,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/server/listenertls"
-	"github.com/streambus/streambus/wire"
 )
 
 // joinCluster bootstraps or joins the cluster, and returns once the broker is registered. If the store replaces a damaged
@@ -130,14 +127,13 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Logs: func(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
 			return o.partitions().Logs(all)
 		},
-		Await:   func(ctx context.Context, index uint64) error { return o.partitions().Await(ctx, index) },
-		Factor:  func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
-		Observe: o.serveObserve,
-		Repair:  o.serveRepair,
-		Verify:  o.whenServing(errStarting, func(c *components) callHandler { return c.verifier.Handle }),
-		Shares:  o.whenServing(coordinators.ErrLoading, func(c *components) callHandler { return c.shares.Handle }),
-		Schemas: o.whenServing(transport.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting")),
-			func(c *components) callHandler { return c.schemas.Handle }),
+		Await:      func(ctx context.Context, index uint64) error { return o.partitions().Await(ctx, index) },
+		Factor:     func(t *meta.Topic) int { return topics.TargetFactor(live.View(), t) },
+		Observe:    o.serveObserve,
+		Repair:     o.serveRepair,
+		Verify:     o.whenServing(func(c *components) callHandler { return c.verifier.Handle }),
+		Shares:     o.whenServing(func(c *components) callHandler { return c.shares.Handle }),
+		Schemas:    o.whenServing(func(c *components) callHandler { return c.schemas.Handle }),
 		Tier:       o.serveTier,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic,
 	}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/console/observe"
@@ -36,11 +35,12 @@ func (b *Broker) sampleHistory(handlers *api.Server) {
 }
 
 // serveObserve handles another broker's query for its console, which shows the text of an error.
-func (o *membership) serveObserve(ctx context.Context, body []byte) (report []byte, err error) {
-	err = errors.New("it is starting")
-	if local := o.local.Load(); local != nil {
-		report, err = local.handlers.Observed(ctx, body)
+func (o *membership) serveObserve(ctx context.Context, body []byte) ([]byte, error) {
+	local := o.local.Load()
+	if local == nil {
+		return nil, errStarting
 	}
+	report, err := local.handlers.Observed(ctx, body)
 	if err != nil {
 		return nil, transport.Reject(wire.CodeUnknownServerError, err)
 	}

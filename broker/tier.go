@@ -138,8 +138,11 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 // serveTier handles the calls of repairObjects and askOffsets.
 func (o *membership) serveTier(call int8, body []byte) ([]byte, error) {
 	local := o.local.Load()
-	if local == nil || local.tier == nil {
-		return nil, transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting, or has no tiered storage"))
+	if local == nil {
+		return nil, errStarting
+	}
+	if local.tier == nil {
+		return nil, transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker has no tiered storage"))
 	}
 	if call == rpc.CallSuspectObjects {
 		return controller.Decoded(body, func(r rpc.ObjectNames) (rpc.Message, error) {
