@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/config/loglevel"
 	"github.com/streambus/streambus/broker/internal/coordination"
+	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/broker/internal/recovery/metalog"
 	"github.com/streambus/streambus/broker/internal/recovery/repair"
 	"github.com/streambus/streambus/broker/internal/registry"
@@ -68,18 +69,19 @@ type Options struct {
 
 // Broker is a running broker.
 type Broker struct {
-	o          Options
-	now        func() time.Time // the wall clock; whatever is written or expires takes engine.Clock instead
-	memory     memory.Plan
-	capacity   meta.Capacity
-	state      *memory.State
-	refusals   problem.Refusals
-	health     *health.Health
-	logLevel   *loglevel.Level
-	metrics    *metrics.Gatherer
-	http       *httpd.Server     // nil if disabled
-	web        *httpd.Server     // nil if disabled
-	failpoints *failpoint.Points // nil if disabled
+	o           Options
+	now         func() time.Time // the wall clock; whatever is written or expires takes engine.Clock instead
+	memory      memory.Plan
+	capacity    meta.Capacity
+	state       *memory.State
+	retainedIDs txn.Retained
+	refusals    problem.Refusals
+	health      *health.Health
+	logLevel    *loglevel.Level
+	metrics     *metrics.Gatherer
+	http        *httpd.Server     // nil if disabled
+	web         *httpd.Server     // nil if disabled
+	failpoints  *failpoint.Points // nil if disabled
 
 	engine       *engine.Engine
 	metadataLog  *partition.Partition

@@ -17,9 +17,11 @@ func (b *Broker) limitState(store *meta.Store) {
 	s, node, control := b.state, int32(b.o.Config.Int("node.id")), b.engine.Control()
 	s.Measure(memory.Metadata, func() int64 { return store.Image().StateOn(node) })
 	s.Measure(memory.Producers, func() int64 { return control.ProducerPool().Used * api.ProducerBytes })
+	b.retainedIDs.Budget = s
 	store.SetAdmission(meta.Admission{
 		Own: b.capacity, Overflow: b.control.overflowOf, Essential: essentialTopic,
-		OtherState: func() int64 { return s.Used() - s.UsedBy(memory.Metadata) },
+		// Clients do not retry this refusal, so IDs that can make room must not cause it.
+		OtherState: func() int64 { return s.UsedWithout(memory.Metadata, memory.TransactionalIDs) + b.retainedIDs.Bytes() },
 		OnRefused:  func(err error) { b.refusals.Add("new topics or other metadata", err.Error()) },
 	})
 	b.health.Add(s)
@@ -53,6 +55,7 @@ func (b *Broker) followState() {
 	}
 	divide()
 	b.tasks.Every(time.Second, divide)
+	b.tasks.Every(time.Second, func() { b.retainedIDs.Update(b.coordinators.Txns.Loaded) })
 
 	// A search visits every ID, so one that finds too little is repeated only after a pause, or when much state has arrived.
 	var next time.Time

@@ -4,11 +4,14 @@ package operations
 
 import (
 	"fmt"
+	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
@@ -145,6 +148,35 @@ func TestFloodOfState(t *testing.T) {
 	if !strings.Contains(string(out), "or reuse transactional IDs") {
 		t.Errorf("the cluster command names no remedy: %v\n%s", err, out)
 	}
+}
+
+// Transactional IDs keep a large topic out only until they may expire early.
+func TestExpirableIDsDoNotDisplaceTopics(t *testing.T) {
+	t.Parallel()
+	clock, theirs := harness.NewFailpoints(t, harness.NoFault)
+	defer theirs.Close()
+	file, err := theirs.(*net.UnixConn).File()
+	harness.Must(t, err)
+	defer file.Close()
+	cmd := harness.BrokerCommand(t, testenv.MemDir(t), "listeners=PLAINTEXT://127.0.0.1:0")
+	cmd.Env, cmd.ExtraFiles = append(cmd.Environ(), "GOMEMLIMIT=64MiB", "STREAMBUS_FAILPOINTS=3"), []*os.File{file}
+	p := harness.SpawnCommand(t, cmd)
+	p.WaitReady()
+	clock.Recv()
+	c := startCoordinators(t, p)
+	create := func() wire.ErrorCode {
+		var resp wire.CreateTopicsResponse
+		c.Call(4, &wire.CreateTopicsRequest{ValidateOnly: true,
+			Topics: []wire.CreateTopicsRequestTopic{{Name: "large", NumPartitions: 1300, ReplicationFactor: 1}}}, &resp)
+		return topicState.code(&resp)
+	}
+	idState.fill(c, "%030000d", 10_000)
+	testenv.Eventually(t, "recent IDs keep the topic out", func() bool { return create() == wire.CodePolicyViolation })
+	clock.Send("delay=0s full=false skew=3h")
+	clock.Recv()
+	confirm := fmt.Sprint("clock.confirmed.ms=", time.Now().Add(3*time.Hour).UnixMilli())
+	harness.Must(t, exec.Command(cmd.Path, "config", "set", "--all-brokers", confirm, "--brokers", p.Endpoint).Run())
+	testenv.Eventually(t, "old IDs do not", func() bool { return create() == wire.CodeNone })
 }
 
 // kafka-topics.sh --describe asks for the settings of all topics at once.

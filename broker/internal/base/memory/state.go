@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -102,9 +103,14 @@ func (s *State) UsedBy(k Kind) int64 {
 }
 
 // Used returns the bytes of all kinds.
-func (s *State) Used() (bytes int64) {
+func (s *State) Used() int64 { return s.UsedWithout() }
+
+// UsedWithout returns the bytes of all other kinds.
+func (s *State) UsedWithout(omitted ...Kind) (bytes int64) {
 	for k := range numKinds {
-		bytes += s.UsedBy(k)
+		if !slices.Contains(omitted, k) {
+			bytes += s.UsedBy(k)
+		}
 	}
 	return bytes
 }

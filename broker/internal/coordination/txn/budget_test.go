@@ -288,3 +288,36 @@ func TestReclaimFreesWhatAFailoverHasLoaded(t *testing.T) {
 		}
 	})
 }
+
+func TestRetainedIsWhatReclaimLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		each := bytesOfID("job-000")
+		budget := newBudget(protectedDivisor * each)
+		all := []*Coordinator{new(fakeEnv).start(t, func(o *Options) { o.Budget = budget })}
+		defer all[0].Close()
+		retained := Retained{Budget: budget}
+		take := func(from, to int) {
+			for n := from; n < to; n++ {
+				initID(t, all[0], fmt.Sprintf("job-%03d", n))
+			}
+		}
+		want := func(loaded []*Coordinator, ids int64) {
+			t.Helper()
+			retained.Update(func() []*Coordinator { return loaded })
+			if got := retained.Bytes(); got != ids*each {
+				t.Fatalf("%d IDs are retained, want %d", got/each, ids)
+			}
+		}
+		take(0, 200)
+		want(nil, 0)
+		want(all, 200)
+		time.Sleep(minIdle)
+		want(all, 1)
+		take(200, 230)
+		want(all, 30)
+		Reclaim(t.Context(), all, budget.Limit)
+		if left := budget.Used(); left != 30*each {
+			t.Errorf("Reclaim has left %d IDs", left/each)
+		}
+	})
+}
