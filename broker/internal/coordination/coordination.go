@@ -54,6 +54,7 @@ type Coordinators struct {
 
 	leaders     dispatch.Locator
 	epochEnds   *epochEnds
+	unverified  *verifyQueue
 	waits       peerWaits
 	restored    atomic.Bool        // while a standalone broker opens a copy of its data directory
 	allMarkers  *txnremote.Markers // routes to any leader
@@ -98,7 +99,7 @@ func (c *Coordinators) Start(tasks *periodic.Tasks) {
 	c.deadLetters.Coordinators = c
 	tasks.EveryWithContext(deadLettersInterval, c.deadLetters.round)
 	tasks.Run((&foreignTransactions{topics: c.Topics, clock: c.Clock, log: c.Logger}).run)
-	tasks.Run(c.epochEnds.verifyOffsets)
+	tasks.Run(c.verifyOffsets)
 	tasks.EveryWithContext(probeInterval, (&shareProber{Coordinators: c}).round)
 }
 

@@ -20,7 +20,6 @@ import (
 const (
 	epochEndsTimeout = 500 * time.Millisecond // longer than a leader change, and shorter than any client's timeout
 	epochEndsRetry   = 25 * time.Millisecond
-	verifyInterval   = time.Second
 )
 
 // epochEnds implements group.Leaders. It asks other brokers with OffsetForLeaderEpoch, which every release answers.
@@ -52,16 +51,13 @@ func (x *epochEnds) leaderOf(topic meta.UUID, index int32) (int32, batch.Epoch) 
 	return at.Leader, at.Epoch
 }
 
-// locate is leaderOf for the partition of a committed offset, unless it is in a mirror topic.
+// locate is leaderOf for the partition of a committed offset.
 func (x *epochEnds) locate(o group.Committed) (topic meta.UUID, leader int32, epoch batch.Epoch) {
 	topic = o.TopicID
 	if topic == (meta.UUID{}) { // Not every record has a topic ID.
 		if t := x.c.Topics.Store().Image().Topics.Get(o.Topic); t != nil {
 			topic = t.ID
 		}
-	}
-	if t := x.c.Topics.ByID(topic); t != nil && t.Mirror {
-		return topic, meta.NoBroker, batch.NoEpoch
 	}
 	leader, epoch = x.leaderOf(topic, o.Partition)
 	return topic, leader, epoch
@@ -108,7 +104,9 @@ func (x *epochEnds) attempt(ctx context.Context, all []group.EpochQuery, out []g
 			out[i] = group.EpochEnd{Current: current}
 		}
 		key := epochKey{topic, q.Partition, current, q.Of}
-		if q.Of == batch.NoEpoch {
+		t := x.c.Topics.ByID(topic)
+		out[i].Mirror = t != nil && t.Mirror
+		if q.Of == batch.NoEpoch || out[i].Mirror {
 			key.of = current
 		}
 		switch {
@@ -200,38 +198,4 @@ func (x *epochEnds) prune() {
 		_, current := x.leaderOf(key.topic, key.partition)
 		return current != key.current
 	})
-}
-
-// epochSummary changes with an election or a cutover, but not with most other metadata.
-type epochSummary struct{ epochs, mirrors int64 }
-
-func (x *epochEnds) summary() (s epochSummary) {
-	for _, t := range x.c.Topics.All() {
-		if t.Mirror {
-			s.mirrors++
-		}
-		for _, at := range t.Replicas.All() {
-			s.epochs += int64(at.Epoch)
-		}
-	}
-	return s
-}
-
-// verifyOffsets has each coordinator verify its offsets once it is loaded, and after elections and cutovers. Requests
-// verify the offsets that they use, so this is for idle members, for lag metrics, and for unbound offsets.
-func (x *epochEnds) verifyOffsets(ctx context.Context) {
-	var verified map[*group.Coordinator]epochSummary
-	for {
-		x.prune()
-		now, next := x.summary(), map[*group.Coordinator]epochSummary{}
-		for _, g := range x.c.Groups.Loaded() {
-			if at, ok := verified[g]; (ok && at == now) || g.VerifyOffsets(ctx) {
-				next[g] = now
-			}
-		}
-		verified = next
-		if sleep.For(ctx, verifyInterval) != nil {
-			return
-		}
-	}
 }

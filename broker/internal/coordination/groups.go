@@ -18,6 +18,7 @@ import (
 // openGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
 func (c *Coordinators) openGroups(ctx context.Context) error {
 	c.epochEnds = &epochEnds{c: c, known: map[epochKey]batch.Offset{}}
+	c.unverified = newVerifyQueue()
 	limits := c.GroupLimits()
 	limits.Leaders, limits.Logger = c.epochEnds, c.Logger
 	c.Groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
@@ -28,7 +29,9 @@ func (c *Coordinators) openGroups(ctx context.Context) error {
 			}
 			limits := limits
 			limits.MaxBatchBytes = log.Log().Control().MaxBatchBytes
-			return group.Start(limits, offsets), nil
+			g := group.Start(limits, offsets)
+			c.unverified.add(g)
+			return g, nil
 		}})
 	_, err := c.Topics.Watch(ctx, func(e topics.Event) {
 		if e.Kind == topics.Deleted {

@@ -73,11 +73,12 @@ func TestGroupsContinueAfterAPowerCut(t *testing.T) {
 	if end != 2 {
 		t.Fatalf("%d records have survived", end)
 	}
+	wantOrders(t, b, map[string]int64{"mirrored": 5}) // Until the cutover, the mirror may copy the records again.
 	harness.Must(t, b.AlterTopic("orders", "flush.messages=1"))
 	harness.Must(t, b.AlterTopic("orders", "mirror.enable=false"))
 	write(6)
 	cutPower()
-	wantOrders(t, b, map[string]int64{"current": end, "behind": 1, "ahead": 1000, "mirrored": 5})
+	wantOrders(t, b, map[string]int64{"current": end, "behind": 1, "ahead": 1000, "mirrored": end})
 	queue = &harness.RawShareMember{RawConn: harness.Dial(t, b.Endpoint), Group: queue.Group, ID: queue.ID, Topic: queue.Topic}
 	queue.Fetch(1, fmt.Sprintf("- - - [{%d %[1]d 1}]", end))
 }
@@ -99,6 +100,9 @@ func TestGroupsContinueAfterAnUncleanElection(t *testing.T) {
 	wantOrders(t, c.Brokers[3], before)
 
 	commitOrders(t, adm, map[string]int64{"current": 6})
+	harness.Dial(t, c.Brokers[3].Endpoint).Call(0, &wire.AlterShareGroupOffsetsRequest{GroupID: "queue",
+		Topics: []wire.AlterShareGroupOffsetsRequestTopic{{Name: "orders",
+			Partitions: []wire.AlterShareGroupOffsetsRequestPartition{{StartOffset: 6}}}}}, new(wire.AlterShareGroupOffsetsResponse))
 	c.Brokers[3].Stop()
 	c.Brokers[1].Stop()
 	c.Start(0)
@@ -107,4 +111,11 @@ func TestGroupsContinueAfterAnUncleanElection(t *testing.T) {
 	c.Start(3)
 	wantOrders(t, c.Brokers[3], before)
 	c.AwaitLog("group=current topic=orders partition=0 from=6 to=3")
+	c.AwaitLog("group=queue topic=orders partition=0 from=6 to=3")
+
+	// The election alone makes a running coordinator rewind an idle group.
+	commitOrders(t, adm, map[string]int64{"idle": 9})
+	c.Brokers[0].Stop()
+	c.Start(1)
+	c.AwaitLog("group=idle topic=orders partition=0 from=9 to=6")
 }

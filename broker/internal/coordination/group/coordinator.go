@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/timerqueue"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -31,6 +32,11 @@ type Coordinator struct {
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+
+	staleWarning struct {
+		sync.Mutex
+		loglimit.Interval
+	}
 }
 
 // Start starts a Coordinator with the loaded offsets and groups. Every loaded member starts a new session. The caller
@@ -85,6 +91,9 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if _, heartbeat := ev.(Heartbeat); e.group.classic != nil && !heartbeat { // its members change without a record
 		e.chargeMembers(e.group.memberBytes())
 	}
+	for _, f := range fx {
+		c.delayRefusal(e, f)
+	}
 	e.execute(c.Offsets, fx, kvs)
 	c.finishStep(e)
 	return true
@@ -98,9 +107,6 @@ func (c *Coordinator) finishStep(e *entry) {
 	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
 		c.limits.Log.record(now, t)
 		e.remember(now, t)
-	}
-	if !e.group.empty() {
-		e.rejoinBy = time.Time{}
 	}
 	e.shrink()
 	e.charge()
@@ -381,12 +387,8 @@ func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 			if e.closed {
 				return ErrNotAvailable
 			}
-			now := time.Now()
-			if err := e.checkRejoined(now, r); err != nil {
-				return err
-			}
-			if err := e.group.checkCommit(now, r); err != nil {
-				return err
+			if err := e.group.checkCommit(time.Now(), r); err != nil {
+				return c.refuseCommit(e, r, err, w)
 			}
 			return c.append(r, w) // under the lock, so the generation cannot change between the check and the append
 		}
@@ -436,6 +438,7 @@ func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 	}
 	fetched := c.Offsets.Fetch(r.Group, r.Partitions, r.RequireStable)
 	verified := c.verifyFetched(r.Group, fetched)
+	c.adopt(r.Group, fetched)
 	// One unreachable leader must not stop members, whom a later rewind removes, or a tool that lists all offsets. Only a
 	// consumer that assigns its own partitions has to wait.
 	if !verified && !r.All && !c.hasMembers(r.Group) {

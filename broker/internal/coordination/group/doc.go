@@ -29,7 +29,8 @@
 //	expire.go             expirer: deletes expired offsets and groups.
 //	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses.
 //	offsets.go            Offsets: commits, fetches and writes in flight; offset_cache.go: their state.
-//	rewind.go             keeps committed offsets within logs that have lost records.
+//	rewind.go             keeps committed offsets within logs that have lost records; rewind_shares.go: start offsets.
+//	former_members.go     keeps their stale positions from undoing a rewind.
 //	writer.go             appends to __consumer_offsets; load.go: replays it; record/: its records, in Kafka's schemas.
 //
 // States of a classic group (KIP-62, KIP-134, KIP-345, KIP-394):
@@ -56,6 +57,7 @@
 //	G9  An offset applies to the topic that it was committed for, never to a later topic of the same name. (A record
 //	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
 //	G10 A bound offset counts only up to the end of its leader epoch in the current leader's log.
+//	G11 Once an empty group has refused a former member, only a member advances a rewound offset, until one fetches it.
 //
 // # One coordinator per partition
 //
@@ -67,7 +69,7 @@
 // # Locks
 //
 // The order is table.mu, entry.mu (one group), writer.mu (held during an append).
-// Offsets.mu, queue.mu, delayedResponse.mu, RebalanceLog.mu and the timer queue's lock are leaves. The
+// Offsets.mu, queue.mu, delayedResponse.mu, staleWarning, RebalanceLog.mu and the timer queue's lock are leaves. The
 // engine's durability callbacks take only Offsets.mu, queue.mu and delayedResponse.mu, so an append may wait for the
 // engine under the other locks. No lock is held across a blocking channel operation.
 //
@@ -85,9 +87,13 @@
 // when the offset is fetched, before a member replaces it, and in the background. A rewind removes the group's members,
 // whose positions are beyond it too.
 //
-// An offset is unbound, and never rewound, if it was committed beyond the log's end, for a mirror topic, or by an older
-// release. Coordinator.VerifyOffsets binds it when it finds it within the log of an ordinary topic. If the leader does
-// not respond, a loss may follow, so it binds all but those that are known to be beyond the end.
+// A removed member may commit its position without a generation before it rejoins, which looks like an operator's reset.
+// But it drops its generation only when it is refused, so the coordinator records that refusal first (G11). Refusing all
+// such commits after a rewind would also block the operator of a group whose consumers have exited.
+//
+// An offset is unbound, and never rewound, if it was committed beyond the log's end, or by an older release.
+// Coordinator.VerifyOffsets binds it when it finds it within the log. If the leader does not respond, a loss may follow, so
+// it binds all but those that are known to be beyond the end.
 //
 // The epoch that a client commits cannot be the binding: many send none, or an outdated one. Nor can the leader
 // notify the coordinators before it accepts writes: it may not know of the loss, and they may be down.

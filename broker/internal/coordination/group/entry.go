@@ -24,8 +24,6 @@ type entry struct {
 	refused   refusal                     // of unsaved
 	responses queue                       // responses that wait for earlier records to become durable
 
-	rejoinBy time.Time // see checkRejoined; zero once the group has a member again
-
 	ownCharge, membersCharge memory.Charge // of Limits.Budget
 
 	rebalances []RebalanceStart // the latest, oldest first

@@ -108,8 +108,9 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 	if err := record.Decode(r.Value, &v); err != nil {
 		return err
 	}
-	s := stored{Committed: Committed{tp, v.Topic, batch.Offset(v.Offset), batch.Epoch(v.Epoch), v.Metadata, bindingIn(r)},
-		committedMs: v.CommitMs}
+	s := stored{Committed: Committed{TopicPartition: tp, TopicID: v.Topic, Offset: batch.Offset(v.Offset), Epoch: batch.Epoch(v.Epoch),
+		Metadata: v.Metadata}, committedMs: v.CommitMs}
+	s.readHeaders(r)
 	if v.HasExpiry {
 		s.expireMs = v.ExpireMs
 	}

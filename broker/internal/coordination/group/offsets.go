@@ -30,6 +30,7 @@ type Committed struct {
 	Metadata string
 
 	bound binding // see Coordinator.Bind
+	flags offsetFlags
 }
 
 // recreated reports whether the topic has been recreated since the commit.
@@ -165,32 +166,35 @@ func recordsOf(group string, rows []stored) []keyValue {
 		kvs[i] = keyValue{offsetKey(group, s.TopicPartition), &boundOffset{record.OffsetValue{
 			Offset: int64(s.Offset), Epoch: int32(s.Epoch), Metadata: s.Metadata, CommitMs: s.committedMs, ExpireMs: s.expireMs,
 			HasExpiry: s.expireMs > 0, Topic: s.TopicID,
-		}, s.bound}}
+		}, s.bound, s.flags}}
 	}
 	return kvs
 }
 
 // boundOffset is the record of a committed offset. Its binding is the record header "epoch", a big-endian int32, because
 // the value's version with an expiry has no tagged fields. Kafka's tools and older releases ignore the header.
-// It is -1 for beyondLog.
+// It is -1 for beyondLog. The header "flags" is one byte. Each is omitted if its field is zero.
 type boundOffset struct {
 	record.OffsetValue
 	bound binding
+	flags offsetFlags
 }
 
-const bindingHeader = "epoch"
+const bindingHeader, flagsHeader = "epoch", "flags"
 
-// bindingIn returns the binding in the record of a committed offset.
-func bindingIn(r batch.Record) binding {
+// readHeaders sets the fields that are in the headers of a boundOffset.
+func (c *Committed) readHeaders(r batch.Record) {
 	for _, h := range r.Headers() {
-		if string(h.Key) == bindingHeader && len(h.Value) == 4 {
-			if b := bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value))); b > 0 {
-				return b
+		switch {
+		case string(h.Key) == bindingHeader && len(h.Value) == 4:
+			c.bound = bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value)))
+			if c.bound <= 0 {
+				c.bound = beyondLog
 			}
-			return beyondLog
+		case string(h.Key) == flagsHeader && len(h.Value) == 1:
+			c.flags = offsetFlags(h.Value[0])
 		}
 	}
-	return 0
 }
 
 func offsetKey(group string, tp TopicPartition) record.Key {

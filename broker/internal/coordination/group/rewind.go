@@ -1,8 +1,8 @@
 package group
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,8 +12,7 @@ import (
 
 // Leaders tells a Coordinator about the logs that committed offsets point into. It is safe for concurrent use.
 type Leaders interface {
-	// Epoch returns the partition's leader epoch in the local metadata. It returns batch.NoEpoch if the topic is gone, or
-	// is a mirror topic, which regains lost records at their offsets.
+	// Epoch returns the partition's leader epoch in the local metadata. It returns batch.NoEpoch if the topic is gone.
 	Epoch(Committed) batch.Epoch
 	// EpochEnds asks the partitions' leaders, and waits for them only briefly.
 	EpochEnds(context.Context, []EpochQuery) []EpochEnd
@@ -30,6 +29,7 @@ type EpochEnd struct {
 	Status  LeaderStatus
 	Current batch.Epoch  // as from Leaders.Epoch
 	End     batch.Offset // exact if it is below the query's offset, and otherwise a lower bound
+	Mirror  bool         // The topic is a mirror topic, and End is that of the current epoch.
 }
 
 // LeaderStatus says whether an EpochEnd has an End, or why not.
@@ -47,6 +47,11 @@ func (e EpochEnd) below(o batch.Offset) bool { return e.Status == LeaderResponde
 
 // Retriable reports whether the partition has a leader that has not responded.
 func (e EpochEnd) Retriable() bool { return e.Status == LeaderUnreachable || e.Status == LeaderFenced }
+
+// pending reports whether an offset must be verified again, even without a new leader epoch.
+func (e EpochEnd) pending(o Committed) bool {
+	return e.Retriable() || (e.Mirror && o.bound > 0 && e.below(o.Offset))
+}
 
 // binding is the leader epoch in which an offset was committed, plus one. The zero value means that the offset is unbound.
 type binding int32
@@ -67,17 +72,23 @@ func (e EpochEnd) bindingOf(o batch.Offset) binding {
 	case e.below(o):
 		return beyondLog
 	case e.Status == LeaderFenced:
-		return 0
+		return bindTo(e.Current + 1)
 	}
 	return bindTo(e.Current)
 }
 
 // Bind prepares a request for CommitOffsets: it binds r.Offsets to their partitions' leader epochs, in place. It may wait
-// for other brokers. Errors: ErrUnverified.
+// for other brokers. Errors: ErrUnverified, ErrUnknownMember.
 func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 	leaders, member := c.limits.Leaders, r.Generation >= 0
 	if leaders == nil {
 		return nil
+	}
+	// Before KIP-447, a member's transactional commit has no generation.
+	var maybeMember bool
+	if !member && r.Producer != nil {
+		e, _ := c.groups.find(r.Group, false)
+		member, maybeMember = c.hasMembers(r.Group), e != nil
 	}
 	var replaced, asked []*Committed
 	var queries []EpochQuery
@@ -86,10 +97,10 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		current := leaders.Epoch(*o)
 		old := c.Offsets.predecessor(r.Group, *o)
 		if member && old.bound > 0 && old.Offset == o.Offset { // An idle member repeats its position.
-			o.bound = old.bound
+			o.bound, o.flags = old.bound, old.flags&rewound
 			continue
 		}
-		if member && old.bound.before(current) {
+		if (member || maybeMember || old.flags&orphaned != 0) && old.bound.before(current) {
 			replaced = append(replaced, new(old))
 		}
 		// A member that has read a record of the current epoch confirms the local metadata, so most commits ask nobody.
@@ -100,14 +111,32 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		}
 	}
 	// A member that has continued from a lost offset has skipped records, and must not overwrite the evidence.
-	if lost, verified := c.verify(ctx, r.Group, replaced); lost || !verified {
+	lost, verified := c.verify(ctx, r.Group, replaced)
+	if lost || !verified {
 		return ErrUnverified
 	}
 	for i, end := range leaders.EpochEnds(ctx, queries) {
 		o := asked[i]
 		o.bound = end.bindingOf(o.Offset)
-		if old := c.Offsets.predecessor(r.Group, *o); member && end.below(o.Offset) && old.bound.before(end.Current) {
-			o.bound = old.bound // The member read those records before the log lost them.
+		old := c.Offsets.predecessor(r.Group, *o)
+		if !member && !end.Mirror && old.undoneBy(*o, r.Producer != nil) {
+			return c.refuseStale(r.Group, old, *o)
+		}
+		// Without a leader, the predecessor is not verified, so a consumer's next position inherits the evidence. That may
+		// repeat records, so a transaction waits instead, if an epoch lies between its predecessor and the outage.
+		if end.Status == LeaderOffline && old.bound > 0 && (member || old.flags&orphaned != 0) {
+			if r.Producer == nil {
+				o.bound, o.flags = old.bound, old.flags&orphaned
+			} else if old.bound.before(end.Current - 1) {
+				return ErrUnverified
+			}
+		}
+		if !member || !end.below(o.Offset) {
+			continue
+		}
+		// The member read those records before the log lost them. For a first commit, only the client knows their epoch.
+		if read := cmp.Or(old.bound, bindTo(o.Epoch)); read.before(end.Current) {
+			o.bound = read
 		}
 	}
 	return nil
@@ -133,14 +162,14 @@ func (c *Coordinator) verify(ctx context.Context, group string, all []*Committed
 		}
 	}
 	ends := c.limits.Leaders.EpochEnds(ctx, queries)
-	var rewinds []correction
+	var fixes []correction
 	for i, o := range asked {
 		if fix, due := correct(*o, ends[i]); due {
-			rewinds, *o = append(rewinds, fix), fix.to
+			fixes, *o = append(fixes, fix), fix.to
 		}
 	}
-	c.apply(group, rewinds)
-	return len(rewinds) > 0, !slices.ContainsFunc(ends, EpochEnd.Retriable)
+	c.apply(group, fixes)
+	return slices.ContainsFunc(fixes, correction.rewinds), !slices.ContainsFunc(ends, EpochEnd.Retriable)
 }
 
 // verifyFetched is verify for the result of a fetch.
@@ -178,7 +207,10 @@ const verifyBatch = 2000
 // VerifyOffsets rewinds every lost offset, and binds the unbound ones that lie within their logs. It returns false if it
 // must be repeated, even without a new leader epoch.
 func (c *Coordinator) VerifyOffsets(ctx context.Context) (complete bool) {
-	complete = true
+	if c.ctx.Err() != nil {
+		return true
+	}
+	complete = c.Shares.verifyResets(ctx)
 	for names := c.Offsets.Names(); len(names) > 0 && ctx.Err() == nil; {
 		var groups []string
 		var queries []EpochQuery
@@ -191,7 +223,7 @@ func (c *Coordinator) VerifyOffsets(ctx context.Context) (complete bool) {
 		}
 		fixes := map[string][]correction{}
 		for i, end := range c.limits.Leaders.EpochEnds(ctx, queries) {
-			complete = complete && !end.Retriable()
+			complete = complete && !end.pending(queries[i].Committed)
 			if fix, due := correct(queries[i].Committed, end); due {
 				fixes[groups[i]], complete = append(fixes[groups[i]], fix), false // The next call sees whether it was stored.
 			}
@@ -214,7 +246,13 @@ func correct(o Committed, end EpochEnd) (fix correction, due bool) {
 	switch {
 	case o.bound == 0, o.bound == beyondLog && end.Status == LeaderResponded:
 		to.bound = end.bindingOf(o.Offset)
+	case end.Mirror:
+		// The mirror copies lost records again. Until it has, the offset keeps its epoch, so that a cutover rewinds it.
+		if end.Status == LeaderResponded && end.End >= o.Offset {
+			to.bound = bindTo(end.Current)
+		}
 	case end.below(o.Offset):
+		to.flags |= rewound
 		to.Offset, to.Epoch, to.bound = end.End, batch.NoEpoch, bindTo(end.Current)
 	}
 	return correction{o, to}, to != o
@@ -236,15 +274,22 @@ func (c *Coordinator) apply(group string, all []correction) {
 		subscribed, known := e.group.subscription()
 		if slices.ContainsFunc(all, func(x correction) bool { return x.rewinds() && (!known || subscribed(x.from.Topic)) }) {
 			c.removeMembers(e)
+			for i := range all {
+				all[i].to.flags |= evicted
+			}
 		}
 	}
 	for some := range slices.Chunk(all, removeBatch) {
-		for _, x := range c.Offsets.replace(group, some) {
-			if x.rewinds() {
-				c.limits.Logger.Warn("a log has lost records that a group had consumed; moving its committed offset back",
-					"group", group, "topic", x.from.Topic, "partition", x.from.Partition, "from", x.from.Offset, "to", x.to.Offset)
-			}
+		for _, x := range c.Offsets.replace(group, some, partition.NewFuture()) {
+			c.logRewind(group, x)
 		}
+	}
+}
+
+func (c *Coordinator) logRewind(group string, x correction) {
+	if x.rewinds() {
+		c.limits.Logger.Warn("a log has lost records that a group had consumed; moving its committed offset back",
+			"group", group, "topic", x.from.Topic, "partition", x.from.Partition, "from", x.from.Offset, "to", x.to.Offset)
 	}
 }
 
@@ -252,19 +297,14 @@ func (c *Coordinator) apply(group string, all []correction) {
 // The caller holds e.mu.
 func (c *Coordinator) removeMembers(e *entry) {
 	var members []Identity
-	var session time.Duration
 	if g := e.group.consumer; g != nil {
-		session = c.limits.settings(e.group.id).Session
 		for _, m := range g.Describe().Members {
 			members = append(members, Identity{Member: m.ID})
 		}
 	} else {
 		for _, m := range e.group.classic.members.order {
-			members, session = append(members, m.Identity), max(session, m.sessionTimeout)
+			members = append(members, m.Identity)
 		}
-	}
-	if len(members) > 0 {
-		e.rejoinBy = time.Now().Add(session)
 	}
 	ticket := Ticket(c.tickets.Add(1))
 	e.parked[ticket] = func(any) {}
@@ -272,16 +312,6 @@ func (c *Coordinator) removeMembers(e *entry) {
 	fx, kvs := e.group.step(time.Now(), Leave{ticket, members, reasons})
 	e.chargeMembers(e.group.memberBytes())
 	e.execute(c.Offsets, fx, kvs)
-}
-
-// checkRejoined refuses a commit without a generation while the sessions that removeMembers has ended would still last,
-// as a group with members does. Some clients, such as aiokafka, commit their old positions that way before they rejoin,
-// which would undo the rewind. The caller holds e.mu.
-func (e *entry) checkRejoined(now time.Time, r CommitRequest) error {
-	if r.Generation < 0 && r.Producer == nil && now.Before(e.rejoinBy) {
-		return fmt.Errorf("%w: the members of group %q have yet to rejoin after a rewind", ErrUnknownMember, r.Group)
-	}
-	return nil
 }
 
 // applicable returns the corrections that would supersede no commit, transaction or tombstone, and their rows, which
@@ -300,15 +330,16 @@ func (o *Offsets) applicable(group string, all []correction) (fixes []correction
 	return fixes, rows
 }
 
-// replace appends the applicable corrections, and returns them.
-func (o *Offsets) replace(group string, all []correction) []correction {
+// replace appends the applicable corrections, and returns them. It notifies w when they are durable or have failed.
+func (o *Offsets) replace(group string, all []correction, w partition.Waiter) []correction {
 	o.writer.mu.Lock() // No other record may come between the check and the append.
 	defer o.writer.mu.Unlock()
 	all, rows := o.applicable(group, all)
 	write := func(apply func(error)) error {
 		return o.writer.writeWith(o.writer.appendLocked, recordsOf(group, rows), apply)
 	}
-	if len(all) == 0 || o.writeInFlight(group, rows, partition.NewFuture(), write, func() { o.cache.put(group, rows...) }) != nil {
+	if len(all) == 0 || o.writeInFlight(group, rows, w, write, func() { o.cache.put(group, rows...) }) != nil {
+		w.Done(nil)
 		return nil
 	}
 	return all

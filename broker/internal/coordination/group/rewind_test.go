@@ -9,6 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/group/share"
+	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -27,19 +30,16 @@ type rewindTest struct {
 }
 
 func (x *rewindTest) Epoch(Committed) batch.Epoch {
-	if x.mirror {
-		return batch.NoEpoch
-	}
 	return batch.Epoch(len(x.ends) - 1)
 }
 
 func (x *rewindTest) EpochEnds(_ context.Context, all []EpochQuery) (out []EpochEnd) {
 	for _, q := range all {
 		current := x.Epoch(q.Committed)
-		if q.Of == batch.NoEpoch {
+		if q.Of == batch.NoEpoch || x.mirror {
 			q.Of = current
 		}
-		out, x.asked = append(out, EpochEnd{x.status, current, x.ends[q.Of]}), x.asked+1
+		out, x.asked = append(out, EpochEnd{x.status, current, x.ends[q.Of], x.mirror}), x.asked+1
 	}
 	return out
 }
@@ -62,7 +62,11 @@ func (x *rewindTest) restart() {
 }
 
 func (x *rewindTest) join() {
-	x.request.Identity.Member, x.request.Generation = formGroup(x.T, x.c, "g", "t"), 1
+	x.request.Identity.Member = formGroup(x.T, x.c, "g", "t")
+	e, _ := x.c.groups.find("g", false)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	x.request.Generation = e.group.classic.rebalance.generation
 }
 
 func (x *rewindTest) is(got, want error) {
@@ -79,7 +83,11 @@ func (x *rewindTest) commitAt(o batch.Offset, epoch batch.Epoch) error {
 	if err := x.c.Bind(x.Context(), r); err != nil {
 		return err
 	}
-	return x.c.CommitOffsets(r, partition.NewFuture())
+	done := partition.NewFuture()
+	if err := x.c.CommitOffsets(r, done); err != nil || !done.Ready() {
+		return err
+	}
+	return done.Wait(x.Context())
 }
 
 func (x *rewindTest) commit(o batch.Offset) {
@@ -102,13 +110,41 @@ func (x *rewindTest) heartbeat() error {
 	return x.c.Heartbeat("g", x.request.Identity, x.request.Generation)
 }
 
-// rewindMember has a rewind from 100 to 10 remove a member. Later commits have no generation.
+// rewindMember has a rewind from 100 to 10 remove a member.
 func (x *rewindTest) rewindMember() {
 	x.join()
 	x.commit(100)
 	x.elect(10, 200)
 	x.want(10)
+}
+
+func (x *rewindTest) dropGeneration() {
 	x.request.Identity, x.request.Generation = Identity{}, NoGeneration
+}
+
+// refuseMember has the member learn of its removal.
+func (x *rewindTest) refuseMember() {
+	x.Helper()
+	x.is(x.heartbeat(), ErrUnknownMember)
+	x.dropGeneration()
+}
+
+// resetShare resets share group q.
+func (x *rewindTest) resetShare(start int64) {
+	x.Helper()
+	at := consumer.TopicPartition{Topic: fourPartitions["t"].ID}
+	x.is(wait(x.T, x.c.Shares.ResetOffsets("q", []share.Offset{{TopicPartition: at, Start: start}})).Err, nil)
+}
+
+func (x *rewindTest) openShare(epoch int) Result[state.Opened] {
+	return wait(x.T, x.c.Shares.Open(state.Open{Key: state.Key{Group: "q", Topic: fourPartitions["t"].ID}, LeaderEpoch: int32(epoch)}))
+}
+
+func (x *rewindTest) wantShare(start int64) {
+	x.Helper()
+	if got := x.openShare(len(x.ends) - 1); got.Err != nil || got.Value.Start != start || got.Value.LogEpoch != state.NoEpoch {
+		x.Fatalf("opened %+v, want a reset to %d", got, start)
+	}
 }
 
 func runRewindTests(t *testing.T, all map[string]func(x *rewindTest)) {
@@ -196,9 +232,92 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 		},
 		"a removed member commits without its generation": func(x *rewindTest) {
 			x.rewindMember()
+			x.refuseMember()
+			time.Sleep(time.Hour)
+			x.restart()
 			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
 			x.join()
 			x.want(10)
+		},
+		"a member's session expires before the loss": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			time.Sleep(time.Hour)
+			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
+			x.dropGeneration()
+			x.elect(10, 200)
+			x.restart()
+			x.is(x.commitAt(100, batch.NoEpoch), ErrUnverified)
+			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
+			x.want(10)
+		},
+		"a member keeps its generation until its refusal is durable": func(x *rewindTest) {
+			x.rewindMember()
+			x.log.manual = true
+			reply := x.c.HeartbeatAsync("g", x.request.Identity, x.request.Generation)
+			if reply.Ready() {
+				x.Fatal("the response precedes the flush")
+			}
+			x.log.flush(partition.ErrNotLeader)
+			x.is(wait(x.T, reply).Err, ErrNotAvailable)
+		},
+		"a member's transaction has no generation": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(10, 200)
+			x.dropGeneration()
+			x.request.Producer = &Producer{ID: 1}
+			x.is(x.commitAt(150, batch.NoEpoch), ErrUnverified)
+			x.restart()
+			x.is(x.commitAt(150, batch.NoEpoch), ErrUnknownMember)
+			formGroup(x.T, x.c, "g", "t")
+			x.want(10)
+			x.commit(20)
+		},
+		"a member's first commit is of lost records": func(x *rewindTest) {
+			x.join()
+			x.elect(10, 20)
+			x.is(x.commitAt(100, 0), nil)
+			x.ends[1] = 200
+			x.want(10)
+		},
+		"a member continues, and the partition goes offline": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(10, 200)
+			x.status = LeaderOffline
+			x.commit(200)
+			x.status = LeaderResponded
+			x.want(10)
+		},
+		"a commit with stale metadata": func(x *rewindTest) {
+			x.status = LeaderFenced
+			x.commit(150)
+			x.status = LeaderResponded
+			x.elect(100, 200)
+			x.elect(120, 200)
+			x.want(120)
+		},
+		"a cutover before the mirror has copied the records again": func(x *rewindTest) {
+			x.mirror = true
+			x.commit(100)
+			x.resetShare(100)
+			x.elect(10, 10)
+			x.c.VerifyOffsets(x.Context())
+			x.mirror, x.ends[1] = false, 200
+			x.restart()
+			x.want(10)
+			x.wantShare(10)
+		},
+		"a share group's reset": func(x *rewindTest) {
+			x.resetShare(100)
+			x.is(x.openShare(1).Err, ErrNotAvailable) // The coordinator has yet to learn of the election.
+			x.elect(10, 200)
+			x.restart()
+			x.status = LeaderUnreachable
+			x.is(x.openShare(1).Err, ErrNotAvailable)
+			x.status = LeaderResponded
+			x.wantShare(10)
 		},
 		"a member commits lost records late": func(x *rewindTest) {
 			x.join()
@@ -295,22 +414,83 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 		},
 		"a reset after the removed members have rejoined and left": func(x *rewindTest) {
 			x.rewindMember()
-			x.c.Leave("g", []Identity{{Member: formGroup(x.T, x.c, "g", "t")}})
+			x.refuseMember()
+			x.join()
+			x.want(10)
+			x.c.Leave("g", []Identity{x.request.Identity})
+			x.dropGeneration()
 			x.commit(100)
 			x.want(100)
 		},
 		"a reset after the removed members have stayed away": func(x *rewindTest) {
 			x.rewindMember()
-			time.Sleep(time.Minute)
+			x.dropGeneration()
 			x.commit(100)
 			x.want(100)
+		},
+		"a reset after a former member has exited without rejoining": func(x *rewindTest) {
+			x.rewindMember()
+			x.refuseMember()
+			x.commit(10)
+			x.commit(100)
+			x.want(100)
+		},
+		"an assigned consumer takes over, and commits beyond the end": func(x *rewindTest) {
+			x.rewindMember()
+			x.dropGeneration()
+			x.commit(1000)
+			x.elect(200, 200)
+			x.want(1000)
+		},
+		"a mirror takes over after a rewind": func(x *rewindTest) {
+			x.rewindMember()
+			x.refuseMember()
+			x.mirror = true
+			x.commit(150)
+			x.want(150)
+		},
+		"a former member commits without a loss": func(x *rewindTest) {
+			x.join()
+			x.commit(50)
+			time.Sleep(time.Hour)
+			x.refuseMember()
+			x.elect(100, 200)
+			x.commit(150)
+			x.want(150)
+		},
+		"a transaction while the partition is offline after a failover": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(100, 200)
+			x.elect(200, 200)
+			x.status, x.request.Producer = LeaderOffline, &Producer{ID: 1}
+			x.is(x.commitAt(200, 1), ErrUnverified)
+			x.status = LeaderResponded
+			x.commit(200)
+			x.is(x.c.Offsets.Marker(Producer{ID: 1}, 0, 0, true, partition.NewFuture()), nil)
+			x.want(200)
+		},
+		"a share group's resets": func(x *rewindTest) {
+			for _, start := range []int64{100, 200, 1000} {
+				x.resetShare(start)
+				x.elect(200, 200)
+				x.wantShare(start)
+			}
 		},
 		"a mirror copies the records again": func(x *rewindTest) {
 			x.mirror = true
 			x.commit(100)
-			x.elect(10, 100)
-			x.mirror = false
+			x.resetShare(100)
+			x.elect(10, 50)
+			x.want(100)
+			if x.c.VerifyOffsets(x.Context()) {
+				x.Error("the verification counts as complete")
+			}
+			x.ends[1] = 100
 			x.c.VerifyOffsets(x.Context())
+			x.mirror = false
+			x.restart()
+			x.wantShare(100)
 			x.want(100)
 		},
 		"a new member reaches the same offset": func(x *rewindTest) {

@@ -150,11 +150,16 @@ func (s Shares) Observe(id string, all []share.Observation) {
 	})
 }
 
-// Open opens a share partition for its leader. Errors: ErrNotFound, state.ErrNotFound, state.ErrFenced.
+// Open opens a share partition for its leader. After a reset, it may wait for that broker. Errors: ErrNotFound,
+// state.ErrNotFound, state.ErrFenced.
 func (s Shares) Open(o state.Open) *Reply[Result[state.Opened]] {
+	verified := s.verifyReset(o)
 	var random [8]byte
 	rand.Read(random[:])
 	return changeShare(s.c, o.Group, false, func(g *share.Group) (state.Opened, []consumer.Record, error) {
+		if reset, ok := resetBefore(g, o); ok && reset != verified {
+			return state.Opened{}, nil, ErrNotAvailable
+		}
 		opened, r, err := g.Partitions.Open(o, state.Token(binary.BigEndian.Uint64(random[:])|1))
 		return opened, []consumer.Record{r}, err
 	})
@@ -175,12 +180,13 @@ func (s Shares) Save(id string, all []state.Save) *Reply[Result[[]error]] {
 	})
 }
 
-// ResetOffsets sets start offsets of an empty group, and creates the group if necessary. Errors: ErrInvalidGroup,
-// ErrNotFound, ErrNotEmpty.
+// ResetOffsets sets start offsets of an empty group, and creates the group if necessary. It may wait for other brokers.
+// Errors: ErrInvalidGroup, ErrNotFound, ErrNotEmpty.
 func (s Shares) ResetOffsets(id string, all []share.Offset) *Reply[Result[struct{}]] {
 	if err := checkNames(id); err != nil {
 		return failed[struct{}](err)
 	}
+	s.bindResets(all)
 	return changeShare(s.c, id, true, func(g *share.Group) (none struct{}, _ []consumer.Record, _ error) {
 		if g.Len() > 0 {
 			return none, nil, fmt.Errorf("%w: %q has members", ErrNotEmpty, id)

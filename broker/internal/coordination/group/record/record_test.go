@@ -30,7 +30,7 @@ var (
 		Regex:       &RegexValue{[]string{"t1", "t2"}, 6, 7},
 		Share:       &ShareValue{3, 4},
 		ShareMember: &ShareMemberValue{"r", "client", "/::1", []string{"t"}},
-		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs"), 0},
+		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs"), 0, 0},
 	}
 )
 

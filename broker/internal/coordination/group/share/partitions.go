@@ -91,6 +91,7 @@ func (p *Partitions) Save(s state.Save) (consumer.Record, error) {
 	v := *was
 	if s.Sequence > v.Sequence {
 		v.Sequence, v.LogEpoch, v.Start, v.Finished, v.Lost, v.Runs = s.Sequence, s.LogEpoch, s.Start, s.Finished, s.Lost, s.Runs
+		v.Binding = 0
 	}
 	return p.put(s.Topic, s.Partition, v), nil
 }
@@ -101,6 +102,7 @@ type Offset struct {
 	Start       int64 // or Unresolved
 	Finished    int64 // the number of finished offsets above Start
 	LeaderEpoch int32 // the latest in which the share partition was opened, or -1
+	Binding     int32 // of a reset; see record.ShareStateValue
 
 	Retrying, Dead int64        // the numbers of offsets that wait for another attempt, and for their dead letters
 	Lost           int64        // see state.State
@@ -129,11 +131,32 @@ func (p *Partitions) Reset(image *consumer.Image, all []Offset) (records []consu
 			records = append(records, p.create(image, []string{name}, Unresolved)...)
 		}
 		if was := p.byTopic[o.Topic][o.Partition]; was != nil {
-			v := record.ShareStateValue{LeaderEpoch: was.LeaderEpoch, LogEpoch: state.NoEpoch, Start: o.Start}
+			v := record.ShareStateValue{LeaderEpoch: was.LeaderEpoch, LogEpoch: state.NoEpoch, Start: o.Start, Binding: o.Binding}
 			records = append(records, p.put(o.Topic, o.Partition, v))
 		}
 	}
 	return records
+}
+
+// PendingReset returns a partition's start offset and its binding, if it was reset and no leader has saved it since.
+func (p *Partitions) PendingReset(at consumer.TopicPartition) (Offset, bool) {
+	v := p.byTopic[at.Topic][at.Partition]
+	if v == nil || v.LogEpoch != state.NoEpoch || v.Start <= 0 {
+		return Offset{}, false
+	}
+	return Offset{TopicPartition: at, Start: v.Start, Binding: v.Binding}, true
+}
+
+// PendingResets returns every PendingReset, in any order.
+func (p *Partitions) PendingResets() (all []Offset) {
+	for topic, partitions := range p.byTopic {
+		for i := range partitions {
+			if o, ok := p.PendingReset(consumer.TopicPartition{Topic: topic, Partition: i}); ok {
+				all = append(all, o)
+			}
+		}
+	}
+	return all
 }
 
 // Delete removes the state of a topic. It returns no records if there is none.
