@@ -98,7 +98,7 @@ func TestNotLeaderResponsesNameLeader(t *testing.T) {
 		fetch := kmsg.NewPtrFetchRequest()
 		fetch.MaxBytes, fetch.ReplicaID = 1<<20, -1
 		asked := kmsg.NewFetchRequestTopicPartition()
-		asked.PartitionMaxBytes = 1 << 20
+		asked.PartitionMaxBytes, asked.FetchOffset = 1<<20, -1 // Only the leader may say that an offset is out of range.
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: orders.ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		got, err := fetch.RequestWith(ctx, cl.Broker(int(id+1)))
 		if err != nil {

@@ -17,10 +17,9 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // ledger is the topic "orders" with one partition, whose last record is balance=right.
@@ -180,22 +179,14 @@ func TestOutvotedReplicaStaysWithoutRoomForACopy(t *testing.T) {
 func TestFollowersServeKafkasVerificationTool(t *testing.T) {
 	t.Parallel()
 	l := newLedger(t, 3, nil)
-	ctx, follower := harness.Context(t), l.c.Client().Broker(int(l.partition().Replicas[2]))
-	topics, err := l.adm.ListTopics(ctx, "orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for replicaID, want := range map[int32]error{-1: kerr.NotLeaderForPartition, -2: nil} {
-		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		req.ReplicaID, req.ReplicaState.ID, p.PartitionMaxBytes = replicaID, replicaID, 1<<20
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(ctx, follower)
-		if err != nil {
-			t.Fatal(err)
-		}
+	follower := harness.Dial(t, l.c.Brokers[l.partition().Replicas[2]-1].Endpoint)
+	for replicaID, want := range map[int32]wire.ErrorCode{-1: wire.CodeNotLeaderOrFollower, -2: wire.CodeNone} {
+		req, resp := harness.FetchRequest("orders", 0, 0), new(wire.FetchResponse)
+		req.ReplicaID = replicaID
+		follower.Call(10, req, resp) // From version 11 on, a follower serves any consumer.
 		got := resp.Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(got.ErrorCode); !errors.Is(err, want) || bytes.Contains(got.RecordBatches, []byte("right")) != (want == nil) {
-			t.Errorf("replica ID %d: %d bytes and %v, want %v", replicaID, len(got.RecordBatches), err, want)
+		if got.ErrorCode != want || bytes.Contains(got.Records, []byte("right")) != (want == wire.CodeNone) {
+			t.Errorf("replica ID %d: %d bytes and %v, want %v", replicaID, len(got.Records), got.ErrorCode, want)
 		}
 	}
 }

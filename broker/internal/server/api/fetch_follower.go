@@ -12,8 +12,11 @@ import (
 // A consumer may fetch from a follower in its own rack (KIP-392). The leader redirects it, and the follower serves up
 // to its own high watermark. A follower that cannot serve it redirects it back to the leader. An error would also do,
 // but some clients then retry the same follower until the leader changes.
+//
+// As in Kafka, a follower also serves a consumer that no leader has redirected, because some clients repeat a fetch on
+// the former leader until it succeeds. Such a consumer may ignore redirects, so it gets an error from a stale follower.
 
-// rack returns the consumer's rack, or "" if it must fetch from leaders.
+// rack returns the consumer's rack, or "" if leaders do not redirect it.
 func (f *pendingFetch) rack() string {
 	if !f.s.FetchFromFollower {
 		return ""
@@ -65,8 +68,25 @@ func (l *metadataView) followerInRack(rack string, p *partition.Partition, from 
 // debuggingReplicaID is the replica ID with which kafka-replica-verification.sh reads each replica.
 const debuggingReplicaID = -2
 
-// canServeAsFollower reports whether the consumer may fetch from followers, and this one has a live leader.
-func (f *pendingFetch) canServeAsFollower(p *partition.Partition) bool {
-	leader := p.Role().Leader
-	return (f.rack() != "" || f.req.ReplicaID == debuggingReplicaID) && leader != meta.NoBroker && !f.s.metadata.Suspected(leader)
+// followerFetchVersion is the first version of Fetch that a follower serves to any consumer.
+const followerFetchVersion = 11
+
+// canServeAsFollower reports whether this follower may answer a fetch from an offset, with records or a redirect.
+func (f *pendingFetch) canServeAsFollower(p *partition.Partition, from batch.Offset) bool {
+	r := p.Role()
+	switch {
+	case r.Leader == meta.NoBroker || f.s.metadata.Suspected(r.Leader):
+		return false
+	case f.rack() != "" || f.req.ReplicaID == debuggingReplicaID:
+		return true
+	case f.version < followerFetchVersion || f.s.checkCurrent(p) != nil:
+		return false
+	case from < p.Start(): // The leader may still have these records, so only it may reset the consumer.
+		return false
+	case slices.Contains(r.ISR, f.s.NodeID):
+		return true
+	}
+	// No consumer can stay on a broker that shuts down, so a redirect is enough.
+	me := f.s.Store.Image().Registered[f.s.NodeID]
+	return me != nil && me.ShuttingDown
 }

@@ -159,3 +159,36 @@ func TestFetchBesideADegradedPartition(t *testing.T) {
 		}
 	})
 }
+
+// A consumer without a rack continues on a former leader, but only while that has the new leader's records.
+func TestFetchFromAFormerLeader(t *testing.T) {
+	f := newFixture(t)
+	p := f.partition(t)
+	f.wantProduce(t, 0, 1, wire.CodeNone)
+	other := f.NodeID + 1
+	old, both := int32(p.Epoch()), []int32{f.NodeID, other}
+	for n, c := range []struct {
+		name          string
+		version       int16
+		epoch, leader int32
+		isr           []int32
+		want          wire.ErrorCode
+	}{
+		{"no epoch", 11, -1, other, both, wire.CodeNone},
+		{"the new epoch", 11, old + 1, other, both, wire.CodeNone},
+		{"the old epoch", 11, old, other, both, wire.CodeFencedLeaderEpoch},
+		{"an old version and epoch", 10, old, other, both, wire.CodeFencedLeaderEpoch},
+		{"an old version", 10, -1, other, both, wire.CodeNotLeaderOrFollower},
+		{"out of sync", 11, -1, other, []int32{other}, wire.CodeNotLeaderOrFollower},
+		{"no leader", 11, -1, -1, both, wire.CodeNotLeaderOrFollower},
+	} {
+		p.SetRole(partition.Role{Self: f.NodeID, Leader: c.leader, Epoch: batch.Epoch(old + 1), PartitionEpoch: int32(n + 1),
+			Replicas: both, ISR: c.isr})
+		var resp wire.FetchResponse
+		f.call(t, c.version, &wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{
+			{Name: []byte("t"), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: c.epoch, FetchOffset: 1}}}}}, &resp)
+		if got := resp.Topics[0].Partitions[0]; got.ErrorCode != c.want || (got.HighWatermark == 1) != (c.want == wire.CodeNone) {
+			t.Errorf("%s: high watermark %d and %v, want %v", c.name, got.HighWatermark, got.ErrorCode, c.want)
+		}
+	}
+}
