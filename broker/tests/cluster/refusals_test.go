@@ -108,6 +108,50 @@ func TestNewProducerAtANewLeader(t *testing.T) {
 	f.want(f.dialLeader(0), wire.CodeNone, ids[0], 5, 6)
 }
 
+// With this expiration no ID counts as new. The log's own state shows that it has forgotten no producer, also after a restart.
+func TestOldProducerAtANewLeader(t *testing.T) {
+	t.Parallel()
+	f := newSequenceFixture(t, "producer.id.expiration.ms=299000")
+	ids := []batch.ProducerID{f.newProducer(0), f.newProducer(0), f.newProducer(0)}
+	harness.CreateReplicated(t, f.adm, 1, "unrelated")
+	_, err := f.adm.DeleteTopic(harness.Context(t), "unrelated")
+	harness.Must(t, err)
+	for index, id := range ids[:2] {
+		f.moveTo(index)
+		f.Brokers[index].Stop()
+		f.Start(index)
+		conn := f.dialLeader(index)
+		f.want(conn, wire.CodeOutOfOrderSequenceNumber, id, 1, 2)
+		f.want(conn, wire.CodeNone, id, 0, 1, 2)
+	}
+
+	// The log cannot tell this record from a forgotten producer's.
+	f.want(f.dialLeader(1), wire.CodeNone, batch.NoProducerID, 0)
+	f.want(f.dialLeader(1), wire.CodeNone, ids[2], 1, 2)
+}
+
+// A producer continues if an unclean election has lost all its batches, as on Kafka. One that starts later must begin at 0.
+func TestProducersAfterAnUncleanElection(t *testing.T) {
+	t.Parallel()
+	f := newSequenceFixture(t, "min.insync.replicas=1")
+	harness.Reassign(t, f.adm, "t", 1, 2)
+	f.Brokers[1].Stop()
+	id := f.newProducer(2)
+	f.want(f.dialLeader(0), wire.CodeNone, id, 0, 1)
+	f.Brokers[0].Stop()
+	f.Start(1)
+	testenv.Eventually(t, "broker 2 is elected", func() bool {
+		r, err := f.adm.ElectLeaders(harness.Context(t), kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+		return err == nil && r["t"][0].Err == nil
+	})
+	conn := f.dialLeader(1)
+	f.want(conn, wire.CodeNone, id, 2, 3)
+
+	later := f.newProducer(1)
+	f.want(conn, wire.CodeOutOfOrderSequenceNumber, later, 1)
+	f.want(conn, wire.CodeNone, later, 0, 1)
+}
+
 // An expired producer continues without an error, on its connection or a new one. Some clients reorder their records after any.
 func TestIdleProducerContinues(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 // Every log stores its records' epochs, so a replica that was down meanwhile can tell which of them the election may
 // have voided, and brokers of older releases carry the record without knowing it.
 const (
-	uncleanEpochs = 100_000
+	uncleanEpochs = meta.UncleanEpochs
 	// lastUncleanEpoch leaves the other half of the range to clean elections. From here on, every election counts as
 	// unclean.
 	lastUncleanEpoch = 1 << 30

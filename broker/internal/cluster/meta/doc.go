@@ -26,7 +26,7 @@
 //	machine.go         Machine: the metadata as the quorum's state machine
 //	backup.go          an Image from a backup, for a restore
 //	producer_ids.go    producer ID allocation, in blocks
-//	producer_dates.go  which producer IDs are new
+//	producer_dates.go  which producers a log cannot have forgotten
 //	testsupport.go     what only other packages' tests use
 //
 // The remaining files each hold the operations on one kind of metadata: topics, settings, users, SCRAM credentials,

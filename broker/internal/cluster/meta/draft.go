@@ -173,7 +173,7 @@ func (d *draft) alter(r record) error {
 			d.derive(PartitionID{t.ID, int32(n)}, at, Replicas{})
 		}
 		d.deleteTiers(old)
-		d.producerDates = nil
+		d.raiseFloor(t.Name)
 		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
 			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
@@ -181,7 +181,7 @@ func (d *draft) alter(r record) error {
 		return nil
 	case topicChanged:
 		if t.Settings[MirrorSetting] != r.settings[MirrorSetting] {
-			d.producerDates = nil
+			d.raiseFloor(t.Name)
 		}
 		t.Settings = r.settings
 	case partitionsSet:
@@ -278,6 +278,9 @@ func (d *draft) place(r record) error {
 		if was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
 			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord,
 				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
+		}
+		if p.Epoch/UncleanEpochs > was.Epoch/UncleanEpochs {
+			d.raiseFloor(t.Name)
 		}
 		d.derive(PartitionID{t.ID, p.Partition}, was, p.Replicas)
 		placed[n] = p.Replicas

@@ -44,7 +44,7 @@ func TestAgeOfProducers(t *testing.T) {
 					}
 				}
 			}
-			if dates := s.Image().producerDates; len(dates) > int(newProducerAge/dateInterval) {
+			if dates := s.Image().producerDates; len(dates) > 1+int(newProducerAge/dateInterval) {
 				t.Errorf("one every %v: %d dates", interval, len(dates))
 			}
 		})
@@ -69,6 +69,14 @@ func TestWhichProducersAreNew(t *testing.T) {
 	if err := Install(snapshot, i); err != nil || !open(t, snapshot).Image().IsNewProducer(id, now) {
 		t.Errorf("a snapshot loses the dates: %v", err)
 	}
+	other, err := s.Topics().Create(t.Context(), "other", 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i = s.Image()
+	if i.KeepsBatchesOf("t", id-1) || i.KeepsBatchesOf("t", id+producerIDBlock) {
+		t.Error("the topic has the batches of another cluster's ID")
+	}
 	for name, c := range map[string]struct {
 		change Change
 		want   bool
@@ -76,11 +84,20 @@ func TestWhichProducersAreNew(t *testing.T) {
 		"a change of retention": {SetTopicSettings(topic.ID, map[string]string{MirrorSetting: "true", "retention.ms": "1"}), true},
 		"a cutover":             {SetTopicSettings(topic.ID, nil), false},
 		"a topic's deletion":    {RemoveTopic(topic.ID), false},
+		"another's deletion":    {RemoveTopic(other.ID), true},
 		"a restore":             {AllocateProducerIDs(i.NextProducerID + LostProducerIDs), false},
 	} {
 		after, err := i.applyAll(recordsOf([]Change{c.change}))
-		if err != nil || after.IsNewProducer(id, now) != c.want {
-			t.Errorf("after %s, new must be %v: %v", name, c.want, err)
+		if err != nil || after.KeepsBatchesOf("t", id) != c.want {
+			t.Fatalf("after %s, want %v: %v", name, c.want, err)
+		}
+		if !c.want && !after.isStaleID(id+1, now) {
+			t.Errorf("after %s, new producers get IDs below the floor", name)
+		}
+		next := batch.ProducerID(after.NextProducerID)
+		after, err = after.applyAll([]record{{kind: producerIDs, next: uint64(next + 1)}, after.dateBlock(next, now.AddDate(1, 0, 0))})
+		if err != nil || after.KeepsBatchesOf("t", id) != c.want || !after.KeepsBatchesOf("t", next) {
+			t.Errorf("a year after %s, the floor has moved: %v", name, err)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (x *idAllocator) renew(ctx context.Context) error {
 // controller. Call it before NewProducerID and ProducerIDs.
 func (s *Store) SetProducerIDSource(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error), now func() time.Time) {
 	s.ids.nextBlock, s.clock = nextBlock, now
-	s.ids.stale = func(next batch.ProducerID) bool { return !s.Image().datedWithin(next, now(), blockAge) }
+	s.ids.stale = func(next batch.ProducerID) bool { return s.Image().isStaleID(next, now()) }
 }
 
 // NewProducerID returns an ID that was never allocated before (M3).

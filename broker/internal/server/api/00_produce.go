@@ -497,7 +497,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if a.to = to; req.Acks < 0 && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
-	inSequence := a.arrival.InSequence(func() bool { return r.remembersProducer(to, b) })
+	inSequence := a.arrival.InSequence(func() bool { return r.remembersProducer(topic.Name, to, b) })
 	how := partition.AppendOptions{All: req.Acks < 0, InSequence: inSequence}
 	appendNow := func() (engine.Appended, error) {
 		if in.guard != nil && b.Transactional() {

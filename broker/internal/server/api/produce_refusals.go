@@ -46,14 +46,47 @@ func (c *session) recordArrival(t *wire.ProduceRequestTopic, part *wire.ProduceR
 }
 
 // remembersProducer reports whether a partition would still know any earlier batch of b's producer and epoch.
-func (r *request) remembersProducer(p *partition.Partition, b batch.Batch) bool {
+func (r *request) remembersProducer(topic string, p *partition.Partition, b batch.Batch) bool {
 	// Under transaction version 2, each transaction has its own epoch, and an open one does not expire. Kafka has this rule too.
 	if b.Transactional() && r.version >= 12 {
 		return true
 	}
+	image, id := r.s.Store.Image(), b.ProducerID()
+	kept := func(id batch.ProducerID) bool { return image.KeepsBatchesOf(topic, id) }
 	// In the first leader epoch, no batch can be in flight to an earlier leader, so there is no reason to be stricter than Kafka.
-	return p.Epoch() > 0 && r.s.Store.Image().IsNewProducer(b.ProducerID(), r.s.Clock.Stamp()) &&
-		r.s.Topics.Live().View().Long("producer.id.expiration.ms") >= engine.MinProducerExpiration.Milliseconds()
+	if p.Epoch() == 0 || !kept(id) {
+		return false
+	}
+	if image.IsNewProducer(id, r.s.Clock.Stamp()) &&
+		r.s.Topics.Live().View().Long("producer.id.expiration.ms") >= engine.MinProducerExpiration.Milliseconds() {
+		return true
+	}
+	pools, unknown := p.Log().Control().ProducerPools(id)
+	return unknown && pools[0].Used <= maxCountedProducers && knowsAllProducers(p.Log(), kept)
+}
+
+// These bound the work that one batch causes in knowsAllProducers.
+const (
+	maxCountedProducers = 1000
+	maxCountAttempts    = 16
+)
+
+// knowsAllProducers reports whether the sequences of a log's producers add up to its end offset. Then no record is a forgotten
+// producer's, whatever restarts and retention the log has seen. kept says whether a producer's sequence counts only this log's records.
+func knowsAllProducers(log *engine.Log, kept func(batch.ProducerID) bool) bool {
+	for range maxCountAttempts {
+		end, records := log.EndOffset(), batch.Offset(0)
+		for _, producer := range log.Producers() {
+			if kept(producer.ID) {
+				records += batch.Offset(producer.LastSequence) + 1
+			}
+		}
+		// A concurrent append makes the sum too high.
+		if records < end || log.EndOffset() == end {
+			return records == end
+		}
+	}
+	return false
 }
 
 // recordResult notes the result of appending a batch, and returns the error for the client.
