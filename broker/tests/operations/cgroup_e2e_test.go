@@ -96,9 +96,9 @@ func (p *socketPeak) measure(t *testing.T, g cgroup, metrics net.Addr) {
 	}
 }
 
-func (p *socketPeak) check(t *testing.T) {
+func (p *socketPeak) check(t *testing.T, most float64) {
 	t.Logf("the broker counted %.0f MiB, and the kernel charged %.0f MiB", p.counted/(1<<20), p.charged/(1<<20))
-	if max(p.counted, p.charged) > cgroupLimit/8*3 {
+	if max(p.counted, p.charged) > most {
 		t.Fail()
 	}
 }
@@ -184,7 +184,7 @@ func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
 	}
 	produce()
 	testenv.Eventually(t, "the broker has measured its sockets", measure)
-	peak.check(t)
+	peak.check(t, cgroupLimit/8*3)
 }
 
 func TestScrapesTakeBoundedMemory(t *testing.T) {

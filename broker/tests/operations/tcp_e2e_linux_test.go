@@ -60,58 +60,102 @@ func TestProducerWindowGrows(t *testing.T) {
 	}
 }
 
+// stallMemory is the broker's memory limit in the tests of a disk stall. Only the full size brings it near its cgroup's limit.
+func stallMemory() int { return testenv.Size(cgroupLimit/4, cgroupLimit) }
+
+// A flooding producer sends up to 5.4 MB. With this much of the memory limit for each, their sockets overflow, or never do.
+const (
+	scarceMemory = 5 << 19
+	ampleMemory  = 16 << 20
+)
+
 // Producers fill the socket buffers while the disk stalls. Afterwards the log must have exactly the records that were
-// acknowledged, since a client retries the others. With acks=0 it must have all.
+// acknowledged, since a client retries the others. With acks=0 it must have all, as long as they fit in memory.
 func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
-	for acks, relief := range map[int16]string{-1: "unread requests discarded", 0: "acks=0 reduced"} {
-		t.Run(fmt.Sprint("acks=", acks), func(t *testing.T) {
-			g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
-			p, faults := spawnWithFailpoints(t, g, "http.listeners=http://"+metrics.String())
-			admin := harness.Dial(t, p.Endpoint)
-			admin.CreateTopic("t", 1)
-			request := largeProduceRequest()
-			request.Acks = acks
-			frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
+	t.Run("acks=-1", func(t *testing.T) {
+		s := floodStalledBroker(t, -1, stallMemory()/scarceMemory)
+		s.awaitShedding(t)
+		s.peak.check(t, cgroupLimit/8*3)
+		s.checkRecords(t)
+	})
+	t.Run("acks=0", func(t *testing.T) {
+		floodStalledBroker(t, 0, stallMemory()/ampleMemory, "queued.max.request.bytes=4194304").checkRecords(t)
+	})
+}
 
-			var want atomic.Int64
-			producers := make([]floodingProducer, 100)
-			for i := range producers {
-				c := harness.Dial(t, p.Endpoint)
-				want.Add(produceUntilWindow(t, c, 500_000))
-				if acks == 0 { // The broker learns of acks=0 only from a request.
-					c.SendBytes(frame)
-					harness.Must(t, harness.SendAPIVersions(c))
-					want.Add(1)
-				}
-				producers[i] = floodingProducer{conn: c, frame: frame}
-			}
+// The broker sheds even producers with acks=0 before the kernel kills it.
+func TestDiskStallHoldsBoundedSocketMemory(t *testing.T) {
+	s := floodStalledBroker(t, 0, stallMemory()/scarceMemory)
+	s.awaitShedding(t)
+	s.peak.check(t, cgroupLimit/2)
+	harness.Must(t, harness.SendAPIVersions(s.admin))
+	s.Kill() // That spares it from writing the backlog.
+}
 
-			faults.Send("delay=1h full=false skew=0s")
-			faults.Recv()
-			var peak socketPeak
-			for range 5 {
-				for i := range producers {
-					producers[i].offer(t)
-					if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
-						peak.measure(t, g, metrics)
-					}
-				}
-			}
-			testenv.Eventually(t, relief, func() bool { return strings.Contains(p.Log.String(), relief) })
-			peak.check(t)
-			faults.Send(harness.NoFault)
+// stalledBroker is a broker whose disk stalls, with producers that have filled its sockets.
+type stalledBroker struct {
+	*harness.Process
+	faults    *harness.FaultInjector
+	admin     *harness.RawConn
+	acks      int16
+	producers []floodingProducer
+	records   atomic.Int64 // that no client would send again
+	peak      socketPeak
+}
 
-			var finished sync.WaitGroup
-			for _, producer := range producers {
-				finished.Go(func() { want.Add(producer.finish(t, acks)) })
+func floodStalledBroker(t *testing.T, acks int16, producers int, set ...string) *stalledBroker {
+	g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
+	s := &stalledBroker{acks: acks}
+	s.Process, s.faults = spawnWithFailpoints(t, g, append(set, "http.listeners=http://"+metrics.String())...)
+	s.admin = harness.Dial(t, s.Endpoint)
+	s.admin.CreateTopic("t", 1)
+	request := largeProduceRequest()
+	request.Acks = acks
+	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
+	for range producers {
+		c := harness.Dial(t, s.Endpoint)
+		s.records.Add(produceUntilWindow(t, c, 500_000))
+		if acks == 0 { // The broker learns of acks=0 only from a request.
+			c.SendBytes(frame)
+			harness.Must(t, harness.SendAPIVersions(c))
+			s.records.Add(1)
+		}
+		s.producers = append(s.producers, floodingProducer{conn: c, frame: frame})
+	}
+
+	s.faults.Send("delay=1h full=false skew=0s")
+	s.faults.Recv()
+	for range 5 {
+		for i := range s.producers {
+			s.producers[i].offer(t)
+			if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
+				s.peak.measure(t, g, metrics)
 			}
-			finished.Wait()
-			var last wire.ProduceResponse
-			admin.Call(9, largeProduceRequest(), &last)
-			if got := last.Topics[0].Partitions[0].BaseOffset; got != want.Load() {
-				t.Errorf("the log has %d records, want %d", got, want.Load())
-			}
-		})
+		}
+	}
+	testenv.Eventually(t, "the broker has measured its sockets", func() bool {
+		s.peak.measure(t, g, metrics)
+		return s.peak.counted > 0
+	})
+	return s
+}
+
+func (s *stalledBroker) awaitShedding(t *testing.T) {
+	testenv.Eventually(t, "the broker sheds a producer", func() bool { return strings.Contains(s.Log.String(), "unread requests discarded") })
+}
+
+// checkRecords ends the stall, and compares the log with what the producers know.
+func (s *stalledBroker) checkRecords(t *testing.T) {
+	s.faults.Send(harness.NoFault)
+	var finished sync.WaitGroup
+	for _, producer := range s.producers {
+		finished.Go(func() { s.records.Add(producer.finish(t, s.acks)) })
+	}
+	finished.Wait()
+	var last wire.ProduceResponse
+	s.admin.Call(9, largeProduceRequest(), &last)
+	if got := last.Topics[0].Partitions[0].BaseOffset; got != s.records.Load() {
+		t.Errorf("the log has %d records, want %d", got, s.records.Load())
 	}
 }
 
@@ -122,7 +166,8 @@ func spawnWithFailpoints(t *testing.T, g cgroup, set ...string) (*harness.Proces
 	harness.Must(t, err)
 	defer inherited.Close()
 	cmd := g.command(t, t.TempDir(), set...)
-	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{inherited}
+	cmd.Env = append(os.Environ(), "STREAMBUS_FAILPOINTS=3", fmt.Sprint("GOMEMLIMIT=", stallMemory()))
+	cmd.ExtraFiles = []*os.File{inherited}
 	p := harness.SpawnCommand(t, cmd)
 	p.WaitReady()
 	faults.Recv()

@@ -42,10 +42,6 @@ func LimitUnsent(c *net.TCPConn, bytes int64) {
 	control(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(bytes)) })
 }
 
-// LimitReceived reduces the receive buffer, and ends its autotuning for good. The kernel drops the packets that no longer
-// fit, and the peer retransmits them.
-func LimitReceived(c *net.TCPConn, bytes int64) { _ = c.SetReadBuffer(int(bytes / 2)) }
-
 // DiscardReceived empties the receive buffer without copying it. It does not wait, and ignores the read deadline.
 func DiscardReceived(c *net.TCPConn) {
 	control(c, func(fd int) {

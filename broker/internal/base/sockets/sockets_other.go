@@ -13,9 +13,6 @@ func InfoOf(*net.TCPConn) Info { return Info{} }
 // LimitUnsent does nothing.
 func LimitUnsent(*net.TCPConn, int64) {}
 
-// LimitReceived does nothing.
-func LimitReceived(*net.TCPConn, int64) {}
-
 // DiscardReceived does nothing.
 func DiscardReceived(*net.TCPConn) {}
 

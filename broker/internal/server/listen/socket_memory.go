@@ -17,6 +17,9 @@ import (
 // fixed buffers would slow distant clients down, and most buffers are empty. So the server limits only the unsent bytes of
 // each connection, which leaves its windows alone. It samples what the buffers hold, and intervenes when that exceeds
 // the budget of Options.SocketBytes (L10, planRelief).
+//
+// Reducing a receive buffer instead was rejected. The kernel then drops packets for which it has advertised room, and the
+// client's retransmission timeout doubles throughout a stall, until it exceeds Options.BodyTimeout.
 
 const (
 	// These are multiples of the budget.
@@ -28,9 +31,6 @@ const (
 
 	// briefStall replaces memory.StallTime above shedAbove.
 	briefStall = 50 * time.Millisecond
-
-	// kafkaReceiveBuffer is Kafka's default of socket.receive.buffer.bytes, as the kernel counts it.
-	kafkaReceiveBuffer = 2 * 102400
 
 	minSocketShare = 32 << 10
 	ampleShare     = 4 << 20 // From this share on, the kernel's own limits apply.
@@ -131,8 +131,6 @@ func (s *Server) sampleSockets(now time.Time) []*conn {
 // relief is what the server does about an excess of socket memory.
 type relief struct {
 	reset, shed []*conn
-	limit       []*conn // get a receive buffer of limitBytes
-	limitBytes  int64
 }
 
 // planRelief chooses the fullest connections, and reorders conns. It never closes one that is within an equal share of
@@ -146,7 +144,6 @@ func planRelief(budget int64, conns []*conn, now time.Time) (r relief) {
 	if used <= budget {
 		return r
 	}
-	r.limit, r.limitBytes = unackedToLimit(budget, conns)
 	share := budget / int64(len(conns))
 	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(b.socket.held(), a.socket.held()) })
 
@@ -181,23 +178,6 @@ func planRelief(budget int64, conns []*conn, now time.Time) (r relief) {
 	return r
 }
 
-// unackedToLimit divides the budget among the producers with acks=0 once their unread requests exceed it. Shedding them
-// would lose records, so this is the one case in which the server resizes an established socket.
-func unackedToLimit(budget int64, conns []*conn) (limit []*conn, bytes int64) {
-	unread := int64(0)
-	for _, c := range conns {
-		if c.socket.kind == UnackedProduce {
-			limit = append(limit, c)
-			unread += c.socket.memory.Received
-		}
-	}
-	if unread <= budget {
-		return nil, 0
-	}
-	bytes = max(budget/int64(len(limit)), kafkaReceiveBuffer)
-	return slices.DeleteFunc(limit, func(c *conn) bool { return c.socket.memory.ReceiveBuffer <= bytes }), bytes
-}
-
 var (
 	errUnreadResponses = errors.New("socket buffers exceed their share of the memory limit; make clients read their " +
 		"responses and open fewer connections, or raise the broker's memory limit")
@@ -206,11 +186,6 @@ var (
 )
 
 func (s *Server) relieve(r relief) {
-	for _, c := range r.limit {
-		sockets.LimitReceived(c.socket.tcp, r.limitBytes)
-		s.warnings.warn("limit "+c.ip, "receive buffer of a producer with acks=0 reduced until it reconnects",
-			"remote", c.nc.RemoteAddr(), "bytes", sockets.MemoryOf(c.socket.tcp).ReceiveBuffer, "err", errUnreadRequests)
-	}
 	for _, c := range r.reset {
 		s.o.Refusals.Add("stalled connections", errUnreadResponses.Error())
 		s.turnAway(c, "stalled connection reset", errUnreadResponses)

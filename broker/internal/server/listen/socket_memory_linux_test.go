@@ -70,7 +70,7 @@ func TestOnlyStalledConnectionsAreReset(t *testing.T) {
 
 func TestReliefOfUnreadRequests(t *testing.T) {
 	holding := func(kind RequestKind, mib int64) *conn {
-		return &conn{socket: socketState{kind: kind, memory: sockets.Memory{Received: mib << 20, ReceiveBuffer: 64 << 20}}}
+		return &conn{socket: socketState{kind: kind, memory: sockets.Memory{Received: mib << 20}}}
 	}
 	large, small, idle := holding(AckedProduce, 25), holding(AckedProduce, 15), holding(AckedProduce, 0)
 	unknown, unacked := holding(ordinary, 20), holding(UnackedProduce, 30)
@@ -78,12 +78,12 @@ func TestReliefOfUnreadRequests(t *testing.T) {
 	for mib, want := range map[int64]relief{
 		46: {},
 		40: {shed: []*conn{large}},
-		20: {shed: []*conn{large, small}, limit: []*conn{unacked}},
-		11: {shed: []*conn{large, small, unknown}, limit: []*conn{unacked}},
-		9:  {shed: []*conn{large, small, unknown, unacked}, limit: []*conn{unacked}},
+		20: {shed: []*conn{large, small}},
+		11: {shed: []*conn{large, small, unknown}},
+		9:  {shed: []*conn{large, small, unknown, unacked}},
 	} {
 		r := planRelief(mib<<20, []*conn{distant, idle, small, unacked, unknown, large}, time.Now())
-		if len(r.reset) > 0 || !slices.Equal(r.shed, want.shed) || !slices.Equal(r.limit, want.limit) {
+		if len(r.reset) > 0 || !slices.Equal(r.shed, want.shed) {
 			t.Errorf("with %d MiB, got %+v, want %+v", mib, r, want)
 		}
 	}
