@@ -238,6 +238,36 @@ func (d *deliveryRun) resume(when string) {
 	}
 }
 
+// TestForgottenProducersContinue re-creates a topic, and its producers continue with several batches in flight. None may get an
+// error or reorder its records. Kafka does not guarantee that, so the differential test cannot check it.
+func TestForgottenProducersContinue(t *testing.T) {
+	t.Parallel()
+	c := startComparedCluster(t, streamBus, nil)
+	r := &trial{operator: newOperator(t, c), output: "t", stored: map[string][]seenRecord{}, stuck: map[string]bool{}}
+	// franz-go keeps a topic's old ID, with any broker.
+	r.reporters = startReporters(t, c.seeds(), "java", "librdkafka", "kafkajs", "sarama")
+	for library := range r.reporters.drivers {
+		r.producers = append(r.producers, library+"-idempotent", library+"-txn")
+	}
+	r.awaitISR()
+	r.placeCoordinators()
+	r.createTopic(r.output, spread)
+	r.send(burstRecords)
+	for range 3 {
+		r.readOutput()
+		r.deleteTopic(r.output)
+		r.createTopic(r.output, spread)
+		r.send(burstRecords)
+	}
+	want := []string{fmt.Sprint("stored 0-", r.sent-1), fmt.Sprint("acknowledged 0-", r.sent-1)}
+	for name, facts := range r.finish() {
+		facts = slices.DeleteFunc(facts, func(fact string) bool { return strings.HasPrefix(fact, "Produce ") }) // The client has retried.
+		if !slices.Equal(facts, want) {
+			t.Errorf("%s: got %q, want %q", name, facts, want)
+		}
+	}
+}
+
 // TestEvictedProducersContinue has so many other producers in one partition that it evicts the idle ones. That takes five minutes.
 func TestEvictedProducersContinue(t *testing.T) {
 	t.Parallel()

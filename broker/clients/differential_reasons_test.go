@@ -6,7 +6,7 @@ import "regexp"
 
 // knownDifference is the reason why some clients' facts differ from Kafka's recorded ones.
 type knownDifference struct {
-	clients string // a regular expression for "SITUATION LIBRARY ROLE"
+	clients string // a regular expression for "SITUATION LIBRARY ROLE" or "SITUATION operator"
 	facts   string // a regular expression for "-FACT", which only the recording has, and "+FACT", which it lacks
 	occurs  occurrence
 	reason  string
@@ -30,14 +30,9 @@ func matchesWhole(pattern, s string) bool {
 
 var knownDifferences = []knownDifference{
 	{
-		clients: `restart platformatic consumer`, facts: `\+(error .*|duplicated)`, occurs: sometimes,
-		reason: "After a leader change, @platformatic/kafka repeats its fetch on the old leader. Kafka serves it from that follower. " +
-			"StreamBus returns `NOT_LEADER_OR_FOLLOWER`, so the stream fails, and the application must open another.",
-	},
-	{
-		clients: `restart \S+ consumer`, facts: `-Fetch FENCED_LEADER_EPOCH`, occurs: sometimes,
-		reason: "A former leader answers a fetch with an old leader epoch with `NOT_LEADER_OR_FOLLOWER`. Kafka returns " +
-			"`FENCED_LEADER_EPOCH`. Clients refresh their metadata after either.",
+		clients: `below-min-isr operator`, facts: `-elected|\+error PREFERRED_LEADER_NOT_AVAILABLE`, occurs: always,
+		reason: "A preferred leader election fails while a partition is below min ISR and has records above its high watermark. " +
+			"A StreamBus leader hands over only a fully committed log, so that a planned transfer loses no `acks=1` record.",
 	},
 	{
 		clients: `restart sarama(max)? consumer`, facts: `\+error other`, occurs: sometimes,

@@ -73,7 +73,8 @@ var situations = []situation{
 	{
 		name: "below-min-isr", roles: "idempotent txn consumer", exclusive: true,
 		what: "A follower stops, and later returns. Meanwhile producers write to a partition below min ISR until that is lowered, " +
-			"and new consumers read a healthy topic together with one whose restarted leader cannot advance its high watermark.",
+			"and new consumers read a healthy topic together with one whose restarted leader cannot advance its high watermark. " +
+			"An operator asks for a preferred leader.",
 		run: fallBelowMinISR,
 	},
 	{
@@ -176,7 +177,8 @@ func compactShortSegments(r *trial) {
 }
 
 func fallBelowMinISR(r *trial) {
-	degraded := r.input + "-degraded"
+	degraded, displaced := r.input+"-degraded", r.input+"-displaced"
+	r.createTopic(displaced, allOn(2, 1, 3), "min.insync.replicas=3")
 	r.createTopic(r.output, allOn(1, 2, 3), "min.insync.replicas=3")
 	r.createTopic(degraded, allOn(2, 3))
 	r.createTopic(r.input, allOn(2, 1, 3))
@@ -194,6 +196,9 @@ func fallBelowMinISR(r *trial) {
 	r.awaitISR()
 	r.placeCoordinators()
 	r.moveLeaders(r.input, allOn(2, 1, 3))
+	leaderOnly := r.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	harness.Must(r.t, leaderOnly.ProduceSync(r.ctx, &kgo.Record{Topic: displaced}).FirstErr())
+	r.electPreferred(displaced)
 	r.subscribe(degraded, r.input)
 	for range 2 { // the second write finds the consumers at the end of both topics
 		r.write(r.input)

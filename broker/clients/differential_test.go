@@ -111,6 +111,9 @@ func (d *differential) try(t *testing.T, s situation, bed testbed) {
 	for name, facts := range r.finish() {
 		got[keys[name]] = facts
 	}
+	if r.operatorFacts != nil {
+		got[s.name+" operator"] = r.operatorFacts
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.recording {
@@ -169,12 +172,16 @@ func readFacts(t *testing.T) map[string][]string {
 // writeFacts drops the lines of situations, libraries and roles that the tables no longer have.
 func writeFacts(t *testing.T, all map[string][]string) {
 	var content []byte
+	add := func(key string) {
+		if all[key] != nil {
+			content = fmt.Appendf(content, "%s: %s\n", key, strings.Join(all[key], "; "))
+		}
+	}
 	for _, s := range situations {
+		add(s.name + " operator")
 		for role := range strings.FieldsSeq(s.roles) {
 			for _, library := range slices.Sorted(maps.Keys(libraries)) {
-				if key := s.name + " " + library + " " + role; all[key] != nil {
-					content = fmt.Appendf(content, "%s: %s\n", key, strings.Join(all[key], "; "))
-				}
+				add(s.name + " " + library + " " + role)
 			}
 		}
 	}

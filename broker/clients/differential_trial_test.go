@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
@@ -28,6 +30,7 @@ type trial struct {
 	sent, written        int // the next record number of each producer, and of the test
 	stored               map[string][]seenRecord
 	stuck                map[string]bool
+	operatorFacts        []string
 }
 
 // await waits until a condition is true for each client. The later steps leave out a client for which it stays false.
@@ -81,6 +84,17 @@ func (r *trial) commit(offsets kadm.Offsets) {
 	for _, name := range r.consumers {
 		harness.Must(r.t, r.adm.CommitAllOffsets(r.ctx, name, offsets))
 	}
+}
+
+// electPreferred asks once for the preferred leader of a topic's first partition, and notes the result.
+func (r *trial) electPreferred(topic string) {
+	results, err := r.adm.ElectLeaders(r.ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {0: {}}})
+	harness.Must(r.t, err)
+	fact := "elected"
+	if refusal, ok := errors.AsType[*kerr.Error](results[topic][0].Err); ok {
+		fact = "error " + refusal.Message
+	}
+	r.operatorFacts = append(r.operatorFacts, fact)
 }
 
 func (r *trial) subscribe(topics ...string) {
