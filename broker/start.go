@@ -170,17 +170,38 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	} else if err != nil {
 		return nil, err
 	}
-	if store, err = meta.Open(ctx, b.metadataLog); errors.Is(err, meta.ErrClustered) {
+	// A canceled start closes the engine cleanly, so it must first record what the recovery has found.
+	uncanceled := context.WithoutCancel(ctx)
+	if store, err = meta.Open(uncanceled, b.metadataLog); errors.Is(err, meta.ErrClustered) {
 		return nil, errStandalone(c, err)
 	} else if err != nil {
 		return nil, err
 	}
+	b.recordLosses(uncanceled, store, live.View())
 	if err := checkBucket(c, store.Image()); err != nil {
 		return nil, err
 	}
 	b.control = standalone{store, b.ownOverflow}
 	b.topics, err = topics.Open(ctx, b.engine, store, live, b.o.Logger)
 	return store, err
+}
+
+// restored reports whether the data directory is marked as repaired or restored.
+func (b *Broker) restored() bool {
+	return coordination.IsRestored(cmp.Or[disk.FS](b.o.FS, disk.OS{}), b.o.Config.DataDir())
+}
+
+// recordLosses records which topics of a standalone broker may have lost records since its last run. A failure does not end
+// the start, because only a running broker can free a full disk.
+func (b *Broker) recordLosses(ctx context.Context, store *meta.Store, v *config.View) {
+	restored, crashed := b.restored(), !b.engine.Summary().Clean
+	err := store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
+		v := v.With(i.BrokerSettings[int32(b.o.Config.Int("node.id"))], i.BrokerSettings[meta.EveryBroker])
+		return i.RecordLossyStart(func(t *meta.Topic) bool { return restored || (crashed && topics.Relaxed(v, t)) }), nil
+	})
+	if err != nil {
+		b.o.Logger.Warn("cannot record that logs may have lost records; restart the consumers, or they may skip new records", "err", err)
+	}
 }
 
 func retentionInterval(c *config.Config) time.Duration {
@@ -245,6 +266,7 @@ func (b *Broker) awaitUnfenced(ctx context.Context) error {
 	if err := m.cluster.Lifecycle.Ready(ctx); err != nil {
 		return err
 	}
+	b.coordinators.UnmarkRestored() // The registration has the mark now.
 	b.health.AwaitISR(m.health)
 	return nil
 }

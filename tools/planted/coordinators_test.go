@@ -13,6 +13,7 @@ var coordinators = slices.Concat(
 		guard{"a rewind supersedes a commit", "TestIntactOffsetsAreNotRewound", always("len(g.inFlight[tp]) == 0")},
 		guard{"a rewind restores a deleted offset", "TestIntactOffsetsAreNotRewound", always("o.dropping.Load() == 0")},
 		guard{"a commit beyond the end is rewound", "TestIntactOffsetsAreNotRewound", never("e.below(o)")},
+		guard{"a member continues beyond a loss", "TestRewindModel", never("o.bound.before(e.Loss)")},
 		guard{"a removed member undoes a rewind", "TestRewindModel", never("old.undoneBy(*o, r.Producer != nil)")},
 		guard{"a member overwrites a lost offset", "TestLostOffsetsAreRewound", never("lost || !verified")},
 	),

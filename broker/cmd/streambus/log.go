@@ -458,7 +458,7 @@ func repairLogs(c *cobra.Command, dir string, dry bool, giveUp []string) (steps 
 	if err == nil {
 		s, err = planSalvage(c.Context(), dir, giveUp)
 	}
-	if err == nil && !dry && s.lossy && !exists(dir, metalog.MemberFileName) { // an open transaction may have some of them
+	if err == nil && !dry && s.lossy { // Open transactions and consumers may have had the lost records.
 		err = coordination.MarkRestored(dir)
 	}
 	if err = errors.Join(explainFile(err), lock.Close()); err != nil {

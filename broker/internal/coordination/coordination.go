@@ -81,7 +81,7 @@ func (c *Coordinators) Open(ctx context.Context) error {
 			lease: share.Lease}
 	} else { // a higher transaction.version takes effect at the next start
 		c.Levels = map[string]int16{txnVersion: c.Topics.Store().Image().Level(txnVersion)}
-		c.restored.Store(isRestored(c.FS, c.Config.DataDir()))
+		c.restored.Store(IsRestored(c.FS, c.Config.DataDir()))
 	}
 	err := c.openGroups(ctx)
 	c.openShareState()

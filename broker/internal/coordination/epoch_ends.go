@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/coordination/group"
@@ -103,6 +104,7 @@ func (x *epochEnds) attempt(ctx context.Context, all []group.EpochQuery, out []g
 		if out[i].Current != current {
 			out[i] = group.EpochEnd{Current: current}
 		}
+		out[i].Loss = decisions.LastLoss(x.c.Topics.Store().Image(), meta.PartitionID{Topic: topic, Index: q.Partition}, current)
 		key := epochKey{topic, q.Partition, current, q.Of}
 		t := x.c.Topics.ByID(topic)
 		out[i].Mirror = t != nil && t.Mirror

@@ -23,8 +23,8 @@ const identityFileName = "identity"
 // a marker cannot be written, as to an offline partition.
 const dropTimeout = 10 * time.Second
 
-// isRestored reports whether a data directory is marked as restored. A mark that cannot be read counts.
-func isRestored(fsys disk.FS, dir string) bool {
+// IsRestored reports whether a data directory is marked as restored. A mark that cannot be read counts.
+func IsRestored(fsys disk.FS, dir string) bool {
 	content, err := disk.ReadFile(fsys, path.Join(dir, identityFileName), disk.PageSize)
 	if err == nil {
 		_, err = time.Parse(time.RFC3339Nano, strings.TrimSpace(string(content)))
@@ -44,7 +44,8 @@ func unmarkRestored(fsys disk.FS, dir string) error {
 }
 
 // MarkRestored tells the next start of a standalone broker that its data directory was restored from a backup, so that it
-// aborts the open transactions and fences their producers. The caller must hold the directory's lock.
+// aborts the open transactions and fences their producers. Any broker also records that its logs may have lost records
+// (meta.Loss). The caller must hold the directory's lock.
 func MarkRestored(dir string) error {
 	fsys := disk.OS{}
 	return errors.Join(disk.ReplaceFile(fsys, path.Join(dir, identityFileName), []byte("restored\n")), fsys.SyncDir(dir))
@@ -67,6 +68,11 @@ func (c *Coordinators) finishRestore(ctx context.Context) {
 		}
 		c.Logger.Info("the data directory is restored: aborted its open transactions and fenced its transactional producers")
 	}
+	c.UnmarkRestored()
+}
+
+// UnmarkRestored removes the mark of MarkRestored, if there is one.
+func (c *Coordinators) UnmarkRestored() {
 	if err := unmarkRestored(c.FS, c.Config.DataDir()); err != nil {
 		c.Logger.Warn("cannot remove the file that marks a restored data directory; the next start may fence all transactional producers", "err", err)
 	}

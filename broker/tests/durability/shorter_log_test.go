@@ -83,6 +83,103 @@ func TestGroupsContinueAfterAPowerCut(t *testing.T) {
 	queue.Fetch(1, fmt.Sprintf("- - - [{%d %[1]d 1}]", end))
 }
 
+// joinAndCommit has a member of a group named after the topic commit offset 1. It returns the member's next commit.
+func joinAndCommit(t *testing.T, coordinator *harness.Broker, topic string) *wire.OffsetCommitRequest {
+	t.Helper()
+	conn := harness.Dial(t, coordinator.Endpoint)
+	var joined wire.ConsumerGroupHeartbeatResponse
+	testenv.Eventually(t, "the member joins", func() bool {
+		conn.Call(1, harness.ConsumerJoinRequest(topic, "m", topic), &joined)
+		return joined.ErrorCode == wire.CodeNone
+	})
+	req := &wire.OffsetCommitRequest{GroupID: topic, MemberID: "m", GenerationID: joined.MemberEpoch,
+		Topics: []wire.OffsetCommitRequestTopic{{Name: topic, Partitions: []wire.OffsetCommitRequestPartition{{CommittedLeaderEpoch: -1}}}}}
+	advance(t, coordinator, req, wire.CodeNone)
+	return req
+}
+
+// advance commits a member's next offset, as a client without KIP-320 does.
+func advance(t *testing.T, coordinator *harness.Broker, req *wire.OffsetCommitRequest, want wire.ErrorCode) {
+	t.Helper()
+	req.Topics[0].Partitions[0].CommittedOffset++
+	conn := harness.Dial(t, coordinator.Endpoint)
+	var got wire.ErrorCode
+	testenv.Eventually(t, "the coordinator accepts or refuses the member", func() bool {
+		var resp wire.OffsetCommitResponse
+		conn.Call(9, req, &resp)
+		got = resp.Topics[0].Partitions[0].ErrorCode
+		return got == wire.CodeNone || got == wire.CodeUnknownMemberID
+	})
+	if got != want {
+		t.Fatalf("the commit of group %s gets %v, want %v", req.GroupID, got, want)
+	}
+}
+
+var longSessions = []string{"offsets.topic.num.partitions=1", "group.consumer.session.timeout.ms=600000",
+	"group.consumer.max.session.timeout.ms=600000"}
+
+// The committed offsets survive, but a member may have read beyond them.
+func TestMembersRejoinAfterAPossibleLoss(t *testing.T) {
+	t.Parallel()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir, longSessions...)
+	restart := func(fs disk.FS) {
+		b.Stop()
+		harness.MemDisks.Store(dir, fs)
+		b = harness.Start(t, dir, longSessions...)
+	}
+	for _, topic := range []string{"flushed", "relaxed"} {
+		b.CreateTopic(topic)
+		harness.ProduceNumbered(t, b.Client(), topic, 0, 0, 5)
+	}
+	harness.Must(t, b.AlterTopic("relaxed", "flush.messages=1000000"))
+	flushed, relaxed := joinAndCommit(t, b, "flushed"), joinAndCommit(t, b, "relaxed")
+	restart(harness.DiskOf(dir))
+	advance(t, b, relaxed, wire.CodeNone)
+
+	restart(harness.DiskOf(dir).(*disk.Mem).Crash(rand.New(rand.NewPCG(1, 1)), 0))
+	restart(harness.DiskOf(dir))
+	advance(t, b, flushed, wire.CodeNone)
+	advance(t, b, relaxed, wire.CodeUnknownMemberID)
+
+	markRepaired(t, dir)
+	restart(harness.DiskOf(dir))
+	advance(t, b, flushed, wire.CodeUnknownMemberID)
+}
+
+// markRepaired leaves the mark of log repair, which cannot open a disk in memory.
+func markRepaired(t *testing.T, dir string) {
+	harness.Must(t, disk.ReplaceFile(harness.DiskOf(dir), dir+"/identity", []byte("restored\n")))
+}
+
+func TestMembersRejoinAfterAllReplicasLosePower(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
+		t.Run(fmt.Sprint(len(replicas)), func(t *testing.T) {
+			t.Parallel()
+			c := harness.StartOrders(t, replicas, append([]string{"offsets.topic.replication.factor=1"}, longSessions...)...)
+			adm := kadm.NewClient(c.Client())
+			c.Write()
+			commitOrders(t, adm, map[string]int64{"orders": 0})
+			harness.Reassign(t, adm, "__consumer_offsets", 3)
+			member := joinAndCommit(t, c.Brokers[2], "orders")
+			restart := func(want wire.ErrorCode, disks ...*disk.Mem) {
+				t.Helper()
+				c.ReplaceDisks(disks...)
+				c.Start(0, 1, 2)
+				c.AwaitISR(len(replicas))
+				c.Write()
+				advance(t, c.Brokers[2], member, want)
+			}
+			restart(wire.CodeNone, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
+			harness.Must(t, harness.AlterTopic(t, kadm.NewClient(c.Client()), "orders", "flush.messages=1000000"))
+			restart(wire.CodeNone, nil, nil, nil)
+			restart(wire.CodeUnknownMemberID, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
+		})
+	}
+}
+
 // The coordinator is on a broker of its own. It sees a clean failover, and is down while an unclean leader reuses offsets.
 func TestGroupsContinueAfterAnUncleanElection(t *testing.T) {
 	t.Parallel()

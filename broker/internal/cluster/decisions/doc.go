@@ -8,6 +8,7 @@
 //	partitions.go  leader election and ISR of one partition
 //	election.go    Survey: electing by the replicas' logs when there is no live ISR
 //	unclean.go     the record of an unclean election, and deposing a leader that lacks committed records
+//	losses.go      the record of other elections that may lose records
 //	brokers.go     registering, fencing, controlled shutdown, unregistering
 //	alter.go       ISR proposals of leaders
 //	reassign.go    reassignments and preferred or unclean elections
@@ -47,6 +48,7 @@
 //	    that lacks them is deposed.
 //	C9  A reassignment removes no replica while all that it keeps are known to be corrupt, nor before the leader has
 //	    verified them, if its release can.
+//	C10 If relaxed durability or a repair may have shortened a new leader's log, the metadata says so before it leads.
 //
 // # Autopilot
 //

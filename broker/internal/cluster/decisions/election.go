@@ -70,7 +70,11 @@ func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadershi
 	candidate := func(b int32) bool { return b == unfencing || c.alive(b) }
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas.All() {
-			if at.Leader != meta.NoBroker || len(at.Brokers) == 1 || !slices.ContainsFunc(at.Brokers, candidate) {
+			if at.Leader != meta.NoBroker || !slices.ContainsFunc(at.Brokers, candidate) {
+				continue
+			}
+			// A sole replica leads in any case, so only noteLoss needs its report.
+			if len(at.Brokers) == 1 && (at.Brokers[0] != unfencing || !c.canLose(t, unfencing)) {
 				continue
 			}
 			for _, b := range at.Brokers {

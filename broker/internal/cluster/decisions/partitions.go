@@ -10,6 +10,7 @@ import (
 type Policy struct {
 	MinISR  func(*meta.Topic) int  // min.insync.replicas
 	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
+	Relaxed func(*meta.Topic) bool // whether records commit before they are flushed; nil: never
 
 	// Autopilot returns the autopilot.* settings. nil: the autopilot is off.
 	Autopilot func() AutopilotSettings
@@ -39,6 +40,7 @@ type change struct {
 	alive  func(broker int32) bool // whether a broker may lead and be in an ISR
 	moved  map[*meta.Topic][]meta.Placement
 	order  []*meta.Topic
+	losses []meta.Loss
 
 	compares     bool // ComparesLogs
 	surveysEnded bool // it was until this decision
@@ -75,8 +77,8 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 	if !slices.Contains(r.ISR, leader) {
 		leader = c.first(r.Brokers, r.ISR)
 	}
-	if leader == meta.NoBroker {
-		var unclean bool
+	liveISR, unclean := leader != meta.NoBroker, false
+	if !liveISR {
 		leader, complete, unclean = c.elect(t, partition, r, complete)
 		r.ISR = nil
 		if leader != meta.NoBroker {
@@ -102,6 +104,9 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 	// epoch tells the leader that the replica is empty.
 	if leader != old.Leader || r.Epoch > old.Epoch || len(minus(old.Brokers, r.Brokers)) > 0 {
 		r.Epoch = max(r.Epoch, old.Epoch+1)
+	}
+	if !liveISR && !unclean && leader != meta.NoBroker {
+		c.noteLoss(t, partition, r)
 	}
 	return r
 }
@@ -173,6 +178,7 @@ func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r met
 
 // changes returns the metadata records of the decision.
 func (c *change) changes() (out []meta.Change) {
+	out = c.image.RecordLosses(c.losses) // They come first, because a large decision is not atomic.
 	slices.SortFunc(c.order, func(a, b *meta.Topic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	for _, t := range c.order {
 		out = append(out, meta.Place(t.ID, c.moved[t]...)...)

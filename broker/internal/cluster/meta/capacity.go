@@ -173,7 +173,7 @@ func (i *Image) growth(r *record) (bytes int64, partitions int) {
 			return int64(partitions) * partitionBytes, partitions
 		}
 	case brokerSettings:
-		if r.node == claimsNode || r.node == datesNode {
+		if r.node == claimsNode || r.node == datesNode || r.holdsLosses() {
 			return 0, 0
 		}
 		return bytesOfSettings("", r.settings) - bytesOfSettings("", i.BrokerSettings[r.node]), 0

@@ -22,6 +22,7 @@
 //	cordon.go          brokers that get no new replicas
 //	demotion.go        brokers that neither lead nor delay commits
 //	emptied.go         brokers whose replicas a client has moved away
+//	losses.go          leader epochs that may have begun with a shorter log
 //	member.go          Member: a cluster broker's local state
 //	machine.go         Machine: the metadata as the quorum's state machine
 //	backup.go          an Image from a backup, for a restore

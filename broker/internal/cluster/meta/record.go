@@ -31,7 +31,8 @@ import (
 //	 8 partitionsSet    id 16 | partitions u32      the new count; lower only to roll back a failed growth
 //	 9 brokerSettings   node u32 | settings m       replaces all overrides; node 2^32-1 is the cluster-wide default,
 //	                                                2^32-2 has the emptied brokers, 2^32-3 the claims (reserve.go),
-//	                                                and 2^32-4 the dates of producer IDs (producer_dates.go)
+//	                                                2^32-4 the dates of producer IDs (producer_dates.go), and the
+//	                                                1,024 IDs from 2^32-1000 down have the losses (losses.go)
 //	10 groupSettings    name s | settings m         replaces all overrides
 //	11 clientQuotas     entity 3 × p | quotas m     user, client ID and IP address; values as decimal text
 //	12 featureLevel     name s | level u16

@@ -13,7 +13,7 @@ var repeatable = []kind{topicCreated, topicChanged, partitionsSet, brokerSetting
 // checkSpace applies the space check to the records of one change.
 func (w *writer) checkSpace(recs []record) error {
 	check := w.space.Load()
-	if check == nil || !slices.Contains(repeatable, recs[0].kind) {
+	if check == nil || !slices.Contains(repeatable, recs[0].kind) || recs[0].holdsLosses() {
 		return nil
 	}
 	if _, partitions := w.Image().growth(&recs[0]); partitions < 0 { // rolls back partitions that did not fit

@@ -120,7 +120,7 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 func (w *writer) Decide(ctx context.Context, decide func(*Image) ([]Change, error)) error {
 	return w.locked(ctx, func(i *Image) ([]record, error) {
 		all, err := decide(i)
-		return recordsOf(all), err
+		return mergeLosses(recordsOf(all)), err
 	}, func(term uint64, recs []record) error {
 		for _, some := range split(recs, maxEntry/2) { // leave room for each record's framing
 			if err := w.write(ctx, term, some...); err != nil {

@@ -58,6 +58,7 @@
 //	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
 //	G10 A bound offset counts only up to the end of its leader epoch in the current leader's log.
 //	G11 Once an empty group has refused a former member, only a member advances a rewound offset, until one fetches it.
+//	G12 No member advances an offset that is bound to an epoch before a possible loss.
 //
 // # One coordinator per partition
 //
@@ -86,6 +87,10 @@
 // follow the same rule (state.State.LogEpoch). Both facts are durable, so the comparison can be made at any later time:
 // when the offset is fetched, before a member replaces it, and in the background. A rewind removes the group's members,
 // whose positions are beyond it too.
+//
+// A member reads ahead of its commits, so it may be beyond a loss that its offset is not. The metadata has the latest epoch
+// that may have begun with a loss (EpochEnd.Loss), and an offset from before it is rewound even if it does not move (G12).
+// A partition without a committed offset removes no member: auto.offset.reset=latest would then skip even more.
 //
 // A removed member may commit its position without a generation before it rejoins, which looks like an operator's reset.
 // But it drops its generation only when it is refused, so the coordinator records that refusal first (G11). Refusing all

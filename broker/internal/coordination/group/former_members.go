@@ -15,7 +15,7 @@ import (
 type offsetFlags uint8
 
 const (
-	// The coordinator has moved the offset back.
+	// The coordinator has returned the group to this offset after a loss of records.
 	rewound offsetFlags = 1 << iota
 	// That removed the members, and none has fetched the offset since.
 	evicted
@@ -81,7 +81,7 @@ func (o *Offsets) toOrphan(group string) (fixes []correction) {
 		// A write in flight may be about to clear the mark.
 		if to := s.Committed; (to.flags&orphaned == 0 || len(g.inFlight[tp]) > 0) && !g.hasPending(tp) {
 			to.flags |= orphaned
-			fixes = append(fixes, correction{s.Committed, to})
+			fixes = append(fixes, correction{from: s.Committed, to: to})
 		}
 	}
 	return fixes
@@ -125,7 +125,7 @@ func (c *Coordinator) adopt(group string, fetched []Fetched) {
 	for _, f := range fetched {
 		if to := f.Committed; to.flags&^rewound != 0 {
 			to.flags &= rewound
-			fixes = append(fixes, correction{f.Committed, to})
+			fixes = append(fixes, correction{from: f.Committed, to: to})
 		}
 	}
 	if len(fixes) > 0 && c.hasMembers(group) {

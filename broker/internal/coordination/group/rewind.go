@@ -30,6 +30,7 @@ type EpochEnd struct {
 	Current batch.Epoch  // as from Leaders.Epoch
 	End     batch.Offset // exact if it is below the query's offset, and otherwise a lower bound
 	Mirror  bool         // The topic is a mirror topic, and End is that of the current epoch.
+	Loss    batch.Epoch  // the latest epoch at whose start the log may have lost consumed records, or 0
 }
 
 // LeaderStatus says whether an EpochEnd has an End, or why not.
@@ -44,6 +45,10 @@ const (
 )
 
 func (e EpochEnd) below(o batch.Offset) bool { return e.Status == LeaderResponded && e.End < o }
+
+// lostSince reports whether the log may have lost records since a commit, so that a consumer that has read on may be beyond
+// the loss.
+func (e EpochEnd) lostSince(o Committed) bool { return !e.Mirror && o.bound.before(e.Loss) }
 
 // Retriable reports whether the partition has a leader that has not responded.
 func (e EpochEnd) Retriable() bool { return e.Status == LeaderUnreachable || e.Status == LeaderFenced }
@@ -124,10 +129,13 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		}
 		// Without a leader, the predecessor is not verified, so a consumer's next position inherits the evidence. That may
 		// repeat records, so a transaction waits instead, if an epoch lies between its predecessor and the outage.
-		if end.Status == LeaderOffline && old.bound > 0 && (member || old.flags&orphaned != 0) {
-			if r.Producer == nil {
+		if old.bound > 0 && (member || old.flags&orphaned != 0) {
+			switch offline := end.Status == LeaderOffline; {
+			case offline && r.Producer == nil:
 				o.bound, o.flags = old.bound, old.flags&orphaned
-			} else if old.bound.before(end.Current - 1) {
+			case offline && old.bound.before(end.Current-1):
+				return ErrUnverified
+			case end.lostSince(old): // The election may have reached the local metadata only after the verification.
 				return ErrUnverified
 			}
 		}
@@ -151,8 +159,8 @@ func (o *Offsets) predecessor(group string, next Committed) Committed {
 	return old
 }
 
-// verify rewinds those of a group's committed offsets whose records are lost, both in place and in the log. verified is
-// false if a leader did not respond.
+// verify rewinds those of a group's committed offsets whose logs have lost records, both in place and in the log. verified
+// is false if a leader did not respond.
 func (c *Coordinator) verify(ctx context.Context, group string, all []*Committed) (lost, verified bool) {
 	var asked []*Committed
 	var queries []EpochQuery
@@ -236,13 +244,16 @@ func (c *Coordinator) VerifyOffsets(ctx context.Context) (complete bool) {
 }
 
 // correction replaces a committed offset, unless that has changed.
-type correction struct{ from, to Committed }
+type correction struct {
+	from, to Committed
+	rewind   bool // The consumers must return to the offset, even if it has not moved.
+}
 
-func (x correction) rewinds() bool { return x.to.Offset < x.from.Offset }
+func (x correction) rewinds() bool { return x.rewind }
 
 // correct returns the correction of an offset, given the end of its epoch or, if it is unbound, of the current one.
 func correct(o Committed, end EpochEnd) (fix correction, due bool) {
-	to := o
+	to, rewind := o, false
 	switch {
 	case o.bound == 0, o.bound == beyondLog && end.Status == LeaderResponded:
 		to.bound = end.bindingOf(o.Offset)
@@ -252,10 +263,14 @@ func correct(o Committed, end EpochEnd) (fix correction, due bool) {
 			to.bound = bindTo(end.Current)
 		}
 	case end.below(o.Offset):
-		to.flags |= rewound
-		to.Offset, to.Epoch, to.bound = end.End, batch.NoEpoch, bindTo(end.Current)
+		to.Offset, to.Epoch, rewind = end.End, batch.NoEpoch, true
+	case end.Status == LeaderResponded:
+		rewind = end.lostSince(o)
 	}
-	return correction{o, to}, to != o
+	if rewind {
+		to.bound, to.flags = bindTo(end.Current), to.flags|rewound
+	}
+	return correction{o, to, rewind}, to != o
 }
 
 // apply stores a group's corrections. It neither waits nor retries, because the next check derives them again.
@@ -272,8 +287,12 @@ func (c *Coordinator) apply(group string, all []correction) {
 		// The removal comes first in the log, so that no crash leaves a rewound offset with members that are beyond it.
 		all, _ = c.Offsets.applicable(group, all)
 		subscribed, known := e.group.subscription()
+		known = known && len(e.unsaved) == 0 // Otherwise the log may have other members.
 		if slices.ContainsFunc(all, func(x correction) bool { return x.rewinds() && (!known || subscribed(x.from.Topic)) }) {
 			c.removeMembers(e)
+			if len(e.unsaved) > 0 {
+				return
+			}
 			for i := range all {
 				all[i].to.flags |= evicted
 			}
@@ -287,9 +306,13 @@ func (c *Coordinator) apply(group string, all []correction) {
 }
 
 func (c *Coordinator) logRewind(group string, x correction) {
-	if x.rewinds() {
+	switch {
+	case x.to.Offset < x.from.Offset:
 		c.limits.Logger.Warn("a log has lost records that a group had consumed; moving its committed offset back",
 			"group", group, "topic", x.from.Topic, "partition", x.from.Partition, "from", x.from.Offset, "to", x.to.Offset)
+	case x.rewind && x.to.flags&evicted != 0:
+		c.limits.Logger.Warn("a log may have lost records that a group's members had read; they rejoin at the committed offset",
+			"group", group, "topic", x.from.Topic, "partition", x.from.Partition, "offset", x.to.Offset)
 	}
 }
 
@@ -308,7 +331,7 @@ func (c *Coordinator) removeMembers(e *entry) {
 	}
 	ticket := Ticket(c.tickets.Add(1))
 	e.parked[ticket] = func(any) {}
-	reasons := slices.Repeat([]string{"the coordinator has rewound a committed offset"}, len(members))
+	reasons := slices.Repeat([]string{"a log may have lost records that the group had read"}, len(members))
 	fx, kvs := e.group.step(time.Now(), Leave{ticket, members, reasons})
 	e.chargeMembers(e.group.memberBytes())
 	e.execute(c.Offsets, fx, kvs)

@@ -18,25 +18,38 @@ type rewindModel struct {
 	random *rand.Rand
 
 	position  batch.Offset // of the consumer
+	committed batch.Offset // what it has last committed or fetched
+	seen      batch.Offset // It has read all records below it that are now in the log.
+	excused   bool         // A loss or a session timeout since its join may remove it.
 	processed batch.Offset // The group has committed exactly the records below it that are now in the log.
 	reset     batch.Offset // likewise for the share group
 }
 
 func (m *rewindModel) end() batch.Offset { return m.ends[len(m.ends)-1] }
 
-// consume commits the next records. The consumer's position never leads its commit, because the broker cannot know that.
-func (m *rewindModel) consume() {
+// read advances the consumer without a commit. It reads nothing between its refusal and its rejoin.
+func (m *rewindModel) read() {
+	if m.request.Generation < 0 {
+		return
+	}
 	next := max(m.position, min(m.position+batch.Offset(m.random.IntN(50)), m.end()))
-	err := m.commitAt(next, batch.NoEpoch)
+	if m.position == m.seen {
+		m.seen = next
+	}
+	m.position = next
+}
+
+func (m *rewindModel) commitPosition() {
+	err := m.commitAt(m.position, batch.NoEpoch)
 	switch {
 	case errors.Is(err, ErrUnknownMember):
 		m.dropGeneration()
 	case err == nil:
-		if next > m.position && m.position > m.processed {
-			m.Fatalf("a commit of %d skips the records from %d to %d", next, m.processed, m.position)
-		}
-		if next > m.position {
-			m.position, m.processed = next, next
+		if m.position > m.committed {
+			if m.position > m.seen {
+				m.Fatalf("a commit of %d skips the records from %d", m.position, m.seen)
+			}
+			m.committed, m.processed = m.position, m.position
 		}
 		if m.request.Generation < 0 { // It rejoins after its last commit.
 			m.rejoin()
@@ -48,22 +61,24 @@ func (m *rewindModel) rejoin() {
 	m.status, m.log.appendErr = LeaderResponded, nil
 	m.join()
 	m.want(m.processed)
-	m.position = m.processed
+	m.position, m.committed, m.seen, m.excused = m.processed, m.processed, m.processed, false
 }
 
 func (m *rewindModel) step() {
 	healthy := m.status == LeaderResponded && m.log.appendErr == nil
-	switch m.random.IntN(14) {
+	switch m.random.IntN(17) {
 	case 0:
 		m.elect(m.end(), m.end()+20)
 	case 1:
 		surviving := max(m.end()-batch.Offset(m.random.IntN(100)), 1)
-		m.elect(surviving, surviving+batch.Offset(m.random.IntN(150)))
+		m.electLossy(surviving, surviving+batch.Offset(m.random.IntN(150)))
 		m.processed, m.reset = min(m.processed, surviving), min(m.reset, surviving)
+		m.seen, m.excused = min(m.seen, surviving), true
 	case 2: // A restart and a move both load the log into a new Coordinator.
 		m.restart()
 	case 3:
 		time.Sleep(time.Minute)
+		m.excused = true
 	case 4:
 		m.status = []LeaderStatus{LeaderResponded, LeaderResponded, LeaderUnreachable}[m.random.IntN(3)]
 	case 5:
@@ -88,8 +103,13 @@ func (m *rewindModel) step() {
 			m.reset = m.end()
 			m.resetShare(int64(m.reset))
 		}
+	case 11, 12, 13:
+		m.read()
 	default:
-		m.consume()
+		m.commitPosition()
+	}
+	if m.request.Generation < 0 && !m.excused {
+		m.Fatal("the member was removed without a loss")
 	}
 }
 
@@ -97,7 +117,8 @@ func TestRewindModel(t *testing.T) {
 	seeds := map[string]func(*rewindTest){}
 	for seed := range uint64(200) {
 		seeds[fmt.Sprint(seed)] = func(x *rewindTest) {
-			m := rewindModel{x, rand.New(rand.NewPCG(seed, 0)), 100, 100, 100}
+			m := rewindModel{rewindTest: x, random: rand.New(rand.NewPCG(seed, 0)),
+				position: 100, committed: 100, seen: 100, processed: 100, reset: 100}
 			m.join()
 			m.commit(100)
 			m.resetShare(100)

@@ -27,6 +27,8 @@ type rewindTest struct {
 	status LeaderStatus
 	mirror bool
 	asked  int
+	loss   batch.Epoch
+	onAsk  func() // runs before the next query
 }
 
 func (x *rewindTest) Epoch(Committed) batch.Epoch {
@@ -35,11 +37,15 @@ func (x *rewindTest) Epoch(Committed) batch.Epoch {
 
 func (x *rewindTest) EpochEnds(_ context.Context, all []EpochQuery) (out []EpochEnd) {
 	for _, q := range all {
+		if f := x.onAsk; f != nil {
+			x.onAsk = nil
+			f()
+		}
 		current := x.Epoch(q.Committed)
 		if q.Of == batch.NoEpoch || x.mirror {
 			q.Of = current
 		}
-		out, x.asked = append(out, EpochEnd{x.status, current, x.ends[q.Of], x.mirror}), x.asked+1
+		out, x.asked = append(out, EpochEnd{x.status, current, x.ends[q.Of], x.mirror, x.loss}), x.asked+1
 	}
 	return out
 }
@@ -50,6 +56,12 @@ func (x *rewindTest) elect(surviving, end batch.Offset) {
 		x.ends[i] = min(x.ends[i], surviving)
 	}
 	x.ends = append(x.ends, end)
+}
+
+// electLossy is elect with a record of the possible loss in the metadata.
+func (x *rewindTest) electLossy(surviving, end batch.Offset) {
+	x.elect(surviving, end)
+	x.loss = x.Epoch(Committed{})
 }
 
 func (x *rewindTest) restart() {
@@ -230,6 +242,25 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.is(x.commitAt(200, 1), ErrUnknownMember)
 			x.want(10)
 		},
+		"the coordinator learns of the loss during a commit": func(x *rewindTest) {
+			x.join()
+			x.commit(50)
+			x.onAsk = func() { x.electLossy(80, 150) }
+			x.is(x.commitAt(150, batch.NoEpoch), ErrUnverified)
+			x.want(50)
+			x.refuseMember()
+		},
+		"the removal of the members cannot be stored at first": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.elect(10, 200)
+			x.log.appendErr = ErrNotAvailable
+			x.want(10)
+			x.log.appendErr = nil
+			x.want(10)
+			x.restart()
+			x.refuseMember()
+		},
 		"a removed member commits without its generation": func(x *rewindTest) {
 			x.rewindMember()
 			x.refuseMember()
@@ -371,6 +402,25 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 			x.elect(200, 300)
 			x.want(200)
 			x.is(x.heartbeat(), nil)
+		},
+		"a member joins after a loss, and stays through a failover": func(x *rewindTest) {
+			x.commit(50)
+			x.electLossy(80, 150)
+			x.join()
+			x.want(50)
+			x.elect(150, 200)
+			x.restart()
+			x.commit(200)
+			x.is(x.heartbeat(), nil)
+		},
+		"a reset after a loss beyond the offset": func(x *rewindTest) {
+			x.join()
+			x.commit(50)
+			x.electLossy(80, 150)
+			x.want(50)
+			x.dropGeneration()
+			x.commit(150)
+			x.want(150)
 		},
 		"a commit of the current epoch asks no leader": func(x *rewindTest) {
 			x.join()

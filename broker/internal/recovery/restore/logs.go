@@ -52,7 +52,7 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 		return err
 	}
 	l.replica = replicalog.Of(opened)
-	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string][]byte{}}
+	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string]correction{}}
 	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
 	if err != nil {
 		if contents = new(backup.Contents); p.tolerate(err) != nil {

@@ -47,7 +47,13 @@ func (open openTxns) markers(coordinatorEpoch int32, now time.Time) (all []batch
 type positions struct {
 	image   *meta.Image
 	now     time.Time
-	lowered map[string][]byte // the corrected values, by key
+	lowered map[string]correction // by key
+}
+
+// correction is a lowered position. It keeps the record's headers, by which the coordinator sees that it precedes the restore.
+type correction struct {
+	value   []byte
+	headers []batch.Header
 }
 
 // add follows the next batch that counts.
@@ -77,7 +83,11 @@ func (p *positions) record(r batch.Record) error {
 	}
 	value, err := lower(k, r.Value)
 	if value != nil {
-		p.lowered[string(r.Key)] = value
+		headers := r.Headers()
+		for i, h := range headers {
+			headers[i] = batch.Header{Key: slices.Clone(h.Key), Value: slices.Clone(h.Value)}
+		}
+		p.lowered[string(r.Key)] = correction{value, headers}
 	}
 	return err
 }
@@ -121,8 +131,8 @@ func (p *positions) corrections() (all []batch.Batch) {
 	var b batch.Builder
 	size := 0
 	for n, key := range slices.Sorted(maps.Keys(p.lowered)) {
-		b.Add(p.now, []byte(key), p.lowered[key])
-		if size += len(key) + len(p.lowered[key]); size >= batchBytes || n == len(p.lowered)-1 {
+		b.Add(p.now, []byte(key), p.lowered[key].value, p.lowered[key].headers...)
+		if size += len(key) + len(p.lowered[key].value); size >= batchBytes || n == len(p.lowered)-1 {
 			all, size = append(all, b.Batch()), 0
 		}
 	}

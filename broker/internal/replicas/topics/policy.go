@@ -4,6 +4,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/engine"
 )
 
 // ElectionPolicy returns the controller's rules under some broker settings.
@@ -11,6 +12,7 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 	return decisions.Policy{
 		MinISR:  func(t *meta.Topic) int { return MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return AllowsUncleanElection(live.View(), t) },
+		Relaxed: func(t *meta.Topic) bool { return Relaxed(live.View(), t) },
 		Autopilot: func() decisions.AutopilotSettings {
 			v := live.View()
 			return decisions.AutopilotSettings{
@@ -19,6 +21,12 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 			}
 		},
 	}
+}
+
+// Relaxed reports whether consumers can read a topic's records before they are flushed.
+func Relaxed(v *config.View, t *meta.Topic) bool {
+	d, _ := durability(v.Topic(t.Settings, "flush.messages").Num, v.Topic(t.Settings, "flush.ms").Num)
+	return d != engine.Fsync
 }
 
 // Redundancy examines the partitions under the broker's current settings.
