@@ -176,6 +176,10 @@ type scriptFlags struct {
 	clusterLimit time.Duration
 	// unreachable says why read could not look at a topic. Its plan must then not run.
 	unreachable error
+	// randomBytes says that a run without a script has --size, which overrides the check of its topic.
+	randomBytes bool
+
+	masking maskFlags
 }
 
 // namedBrokers returns the brokers of the flags and files. A script can name others.
@@ -206,7 +210,14 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 		case path == plainScript:
 			return f.readPlain(ctx, o, registry)
 		}
-		return readWithSubjects(ctx, o, registry)
+		s, err := readWithSubjects(ctx, o, registry)
+		if err != nil {
+			return s, err
+		}
+		replays := replayCheck{flags: &f.masking, registry: registry, progress: o.WithDefaults().Print}
+		err = replays.run(ctx, s.Plan)
+		s.Notes = append(s.Notes, replays.notes...)
+		return s, err
 	}
 	s, driver, err := omb.Load(path, f.driver, f.files.config)
 	f.files.driver = driver
@@ -238,6 +249,7 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.maxSteps, "max-steps", 0, "maximum `number` of Starlark steps for evaluating the script (default 10 million)")
 	flags.Uint64Var(&f.seed, "seed", 0, "override every scenario's seed with this `number`")
 	addAllowRead(flags, &f.allowRead)
+	f.masking.add(flags)
 }
 
 func addAllowRead(flags *pflag.FlagSet, paths *[]string) {

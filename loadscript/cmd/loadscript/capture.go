@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/recorder"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -29,7 +30,12 @@ import (
 
 const captureLong = `Copies a time range of topics into a file, with keys, headers, tombstones, partitions and timestamps. A script sends
 the file with replay(). The command changes nothing on the cluster: it joins no group and commits no offsets, and needs
-only the Read ACL on the topics.
+only the Read ACL on the topics. The file also has each topic's codec, its settings if the ACLs allow DescribeConfigs,
+and with --schema-registry its schemas, which a replay needs to translate their IDs for another registry.
+
+--mask replaces personal data by pseudonyms before anything is written. Equal values get equal pseudonyms. A path is
+value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PATH? lets records lack the field, and
+PATH=JSON sets a constant. A record that cannot be masked fails the capture.
 
 A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
 "2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.
@@ -42,16 +48,19 @@ type captureFlags struct {
 	out, from, to, isolation string
 	timeout                  time.Duration
 	force                    bool
+	mask                     []string
 }
 
 func newCapture(stdout, stderr io.Writer) *cobra.Command {
-	f := &captureFlags{cluster: scriptFlags{secure: &securityFlags{}}}
+	f := &captureFlags{cluster: scriptFlags{secure: &securityFlags{}, registryFlags: &registryFlags{}}}
 	cmd := &cobra.Command{
 		Use: "capture TOPIC… [flags]", Short: "Record topics into a file, for replay()", Long: captureLong,
 		Example: `  loadscript capture orders --brokers host:9092 --from 15m
   loadscript capture orders payments --brokers host:9092 -o friday.capture \
       --from "2026-11-27 09:00" --to "2026-11-27 10:00"
-  loadscript capture orders --command-config prod.properties --from now --to +5m`,
+  loadscript capture orders --command-config prod.properties --from now --to +5m
+  loadscript capture orders --brokers host:9092 --mask value.email --mask key \
+      --schema-registry http://host:8081`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args, stdout, stderr) },
 	}
 	flags := cmd.Flags()
@@ -65,6 +74,10 @@ func newCapture(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&f.isolation, "isolation", "read_committed", "isolation `level`; read_uncommitted includes aborted and open transactions")
 	flags.DurationVar(&f.timeout, "timeout", drive.DefaultPrepare, "give up after this `time` without progress")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file")
+	flags.StringArrayVar(&f.mask, "mask", nil, "replace the data at this `path` by pseudonyms; can be repeated")
+	f.cluster.masking.add(flags)
+	f.cluster.registryFlags.add(flags)
+	flags.Lookup("schema-registry").Usage = "`URL` of the cluster's schema registry, from which the records' schemas are copied"
 	f.cluster.secure.add(flags)
 	return cmd
 }
@@ -98,7 +111,8 @@ func (f *captureFlags) run(ctx context.Context, args []string, stdout, stderr io
 		failure = &exit{code: plan.ExitUnreachable, msg: "the cluster denied access: a capture needs the Read ACL on its topics"}
 	case errors.Is(err, kclient.ErrUnreachable):
 		failure.code = plan.ExitUnreachable
-	case errors.Is(err, recorder.ErrNoTopic), errors.As(err, new(*exit)):
+	case errors.Is(err, recorder.ErrNoTopic), errors.Is(err, recorder.ErrMask), errors.Is(err, recorder.ErrRegistry),
+		errors.As(err, new(*exit)):
 		failure.code = plan.ExitConfig
 	}
 	failure.msg += "; no file was written"
@@ -125,6 +139,20 @@ func (f *captureFlags) options(args []string, now time.Time) (o recorder.Options
 		return o, usagef("--isolation %s: must be read_committed or read_uncommitted", f.isolation)
 	case !o.To.IsZero() && !o.From.Before(o.To):
 		return o, usagef("--from %s is not before --to %s: 5m means five minutes ago, and +5m in five minutes", f.from, f.to)
+	}
+	masking := &f.cluster.masking
+	if o.Mask, err = mask.ParseRules(f.mask); err != nil {
+		return o, usagef("--mask: %v", err)
+	}
+	if len(o.Mask) == 0 && (masking.secretFile != "" || masking.skip) {
+		return o, usagef("--mask-secret-file and --skip-unmaskable mask nothing by themselves: name the data, as in --mask value.email")
+	}
+	if err := masking.readSecret(); err != nil {
+		return o, err
+	}
+	o.Secret, o.SkipUnmaskable = masking.secret, masking.skip
+	if o.Registry, err = f.cluster.registry(o.Client.Brokers); err != nil {
+		return o, err
 	}
 	o.Client.Security, err = f.cluster.security(o.Client.Brokers)
 	return o, cmp.Or(checkBrokers(o.Client.Brokers), err)
@@ -172,6 +200,9 @@ func writeCapture(ctx context.Context, path string, opts recorder.Options, stder
 		report.Printf(stderr, "loadscript: note: an open transaction hides the last %s of the range; "+
 			"capture again once it has ended\n", text.Plural(int(result.Unstable), "offset"))
 	}
+	for _, note := range result.Notes {
+		report.Printf(stderr, "loadscript: note: %s\n", note)
+	}
 	if result.Records == 0 {
 		return nil, usagef("the topics have no records in that range: check --from and --to")
 	}
@@ -193,6 +224,9 @@ func printCapture(w io.Writer, path string, x *capture.Index) {
 	for _, name := range slices.Sorted(maps.Keys(x.Source.Partitions)) {
 		t := cmp.Or(x.Topics[name], &capture.Topic{})
 		report.Printf(w, "  %s: %s in %s\n", name, text.Plural(int(t.Records), "record"), text.Plural(int(x.Source.Partitions[name]), "partition"))
+		if n := len(x.Metadata[name].Schemas); n > 0 {
+			report.Printf(w, "    with %s\n", text.Plural(n, "schema"))
+		}
 		if t.Records > 0 {
 			targets = append(targets, fmt.Sprintf("%q: %q", name, name+"-replay"))
 		}

@@ -42,8 +42,14 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&o.NewTopics, "only-new-topics", false,
 		"exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
 	flags.BoolVar(&o.AllowCapturedTopic, "allow-captured-topic", false, "let replay() write to a topic from which its capture was taken")
+	flags.BoolVar(&o.RegisterSchemas, "register-schemas", false, "let replay() register the captured schemas that --schema-registry lacks")
+	addSkipTopicCheck(flags, &o.SkipTopicCheck)
 	flags.DurationVar(&o.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
 	o.RegistryFlags.add(flags)
+}
+
+func addSkipTopicCheck(flags *pflag.FlagSet, skip *bool) {
+	flags.BoolVar(skip, "skip-topic-check", false, "send records even if their format or the partitions of their keys do not fit their topic")
 }
 
 // ownCluster returns the options of the cluster that a run starts if it has no brokers.

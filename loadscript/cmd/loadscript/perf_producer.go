@@ -23,7 +23,8 @@ const producerPerfLong = `Takes the command line of Kafka's kafka-producer-perf-
 --producer-props and --producer.config work too. As in that tool, --throughput is an upper limit, latency counts from the
 actual send, the defaults are those of the Java client, and the topic is kept.
 
---verify and --out are loadscript's own. A record that is not acknowledged fails the test, with the exit codes of run.`
+--verify, --out and --skip-topic-check are loadscript's own. A record that is not acknowledged fails the test,
+with the exit codes of run.`
 
 // producerPerf holds the flags of producer-perf-test.
 type producerPerf struct {
@@ -35,6 +36,7 @@ type producerPerf struct {
 	transactionalID        string
 	transactionMs          int32
 	warmup, seed           int64
+	skipTopicCheck         bool
 	keys, out              string
 }
 
@@ -61,6 +63,7 @@ func newProducerPerf(stdout, stderr io.Writer) *cobra.Command {
 	flags.Int64("reporting-interval", 0, noEffect+"loadscript shows its own progress on stderr")
 	flags.BoolVar(&f.verify, "verify", false, "read the records back, and fail if any is lost, duplicated, reordered or corrupt")
 	flags.StringVar(&f.out, "out", "", "also write the report and the result files into this `directory`")
+	addSkipTopicCheck(flags, &f.skipTopicCheck)
 	return cmd
 }
 
@@ -77,7 +80,7 @@ func (f *producerPerf) run(cmd *cobra.Command, stdout, stderr io.Writer) error {
 		return err
 	}
 	opts := runOptions{Brokers: config.Brokers, Security: config.Security, Properties: files.outcomes(stderr), Out: f.out,
-		Format: "kafka-perf", Stdout: stdout, Stderr: stderr}
+		Format: "kafka-perf", Stdout: stdout, Stderr: stderr, SkipTopicCheck: f.skipTopicCheck}
 	if f.out != "" {
 		if err := new(repeatFlags).removeEarlierResults(f.out); err != nil {
 			return usagef("results directory %s: %s", f.out, describeFileError(err))

@@ -55,6 +55,7 @@ func (f *scriptFlags) readPlain(ctx context.Context, o script.Options, registry 
 			o.DataDir, o.Settings[i].Value = filepath.Dir(s.Value), filepath.Base(s.Value)
 		}
 	}
+	f.randomBytes = c.given["size"] != ""
 	if err := c.choose(ctx, &o); err != nil {
 		return &script.Script{}, err
 	}

@@ -46,8 +46,10 @@ type runOptions struct {
 	Stdout     io.Writer
 	Stderr     io.Writer
 
-	RegistryFlags registryFlags
-	// Unreachable and AllowCapturedTopic are as in drive.Options.
+	RegistryFlags   registryFlags
+	RegisterSchemas bool
+	// The remaining fields are as in drive.Options.
+	SkipTopicCheck     bool
 	AllowCapturedTopic bool
 	Unreachable        error
 }
@@ -76,11 +78,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		diagnostics(problems).Print(opts.Stderr)
 		return nil, plan.ExitScript
 	}
-	if opts.Registry != nil {
-		if err := opts.Registry.Register(ctx, p); err != nil {
-			report.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
-			return nil, plan.ExitConfig
-		}
+	if err := opts.resolveSchemas(ctx, p); err != nil {
+		report.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
+		return nil, plan.ExitConfig
 	}
 	if opts.Out != "" {
 		if err := os.MkdirAll(opts.Out, 0o755); err != nil {
@@ -90,13 +90,14 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
-		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare,
+		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare, SkipTopicCheck: opts.SkipTopicCheck,
 		Segment: opts.Segment, RunID: opts.RunID, Unreachable: opts.Unreachable, AllowCapturedTopic: opts.AllowCapturedTopic,
 		Cluster: report.Cluster{Shared: len(opts.Brokers) == 0 || local(opts.Brokers)},
 		Note:    func(format string, a ...any) { progress.Note(fmt.Sprintf(format, a...)) },
 	}
 	if opts.Registry != nil {
 		options.Decode = opts.Registry.Decoder(context.WithoutCancel(ctx))
+		options.HasSubject = func(subject string) (bool, error) { return opts.Registry.HasSubject(ctx, subject) }
 	}
 	if !opts.Quiet {
 		options.Progress = progress.Show

@@ -131,9 +131,6 @@ func (c *formatChooser) valueLike(ctx context.Context, topic string, p schema.Pa
 	e, err := c.identify(ctx, p)
 	switch {
 	case c.hasSchema():
-		if p.Framed() && c.registry == nil {
-			c.note("the values of topic %s have %v, so those of this run will have none", topic, err)
-		}
 		return encoding{message: e.message}, nil
 	case c.valuesGiven():
 		return encoding{}, nil

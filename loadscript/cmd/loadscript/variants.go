@@ -195,6 +195,7 @@ func (f *sweepFlags) loadVariant(sweepCmd *cobra.Command, cl commandLine, common
 		return nil, v.opts, &exit{code: plan.ExitUnreachable, msg: err.Error()}
 	}
 	opts := v.opts
+	opts.SkipTopicCheck = opts.SkipTopicCheck || v.script.randomBytes
 	opts.Brokers, opts.Sources, opts.Quiet, opts.Stderr = l.brokers, sources(path), f.quiet, stderr
 	if opts.Security, err = v.script.security(l.brokers); err != nil {
 		return nil, opts, err

@@ -10,6 +10,9 @@ import (
 	"testing"
 )
 
+// trailer is the length of the metadata frame and the end frame of written.
+const trailer = 2*frameHeader + len("Mnull") + 9
+
 func written(t testing.TB, records []Record) []byte {
 	t.Helper()
 	var file bytes.Buffer
@@ -17,7 +20,7 @@ func written(t testing.TB, records []Record) []byte {
 	for i := 0; i < len(records) && err == nil; i++ {
 		err = w.Write(&records[i])
 	}
-	if err != nil || w.Close() != nil {
+	if err != nil || w.Close(nil) != nil {
 		t.Fatal(err)
 	}
 	return file.Bytes()
@@ -109,7 +112,7 @@ func TestMergeKeepsRecordsAndPartitionOrder(t *testing.T) {
 func TestCorruptionIsRefusedWithItsPosition(t *testing.T) {
 	records := randomRecords(1, 3, 1)
 	file := written(t, records)
-	const end = frameHeader + 9
+	const end = trailer
 	shorter := written(t, records[:2])
 	files := [][]byte{slices.Concat(file, file), slices.Concat(shorter[:len(shorter)-end], file[len(file)-end:])}
 	for i := range file {
@@ -165,7 +168,7 @@ func FuzzScan(f *testing.F) {
 
 // FuzzFrame reaches the decoder behind the checksum. Writing what it accepts must give the same bytes.
 func FuzzFrame(f *testing.F) {
-	_, body, _ := splitFrame(written(f, randomRecords(2, 1, 1))[len(written(f, nil))-frameHeader-9:], true)
+	_, body, _ := splitFrame(written(f, randomRecords(2, 1, 1))[len(written(f, nil))-trailer:], true)
 	f.Add(body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var r Record
@@ -187,6 +190,41 @@ func FuzzKcat(f *testing.F) {
 		err := decodeKcat([]byte(`{"topic":"a","partition":0,"payload":"`+escaped+`"}`), &r)
 		if err != nil || !bytes.Equal(r.Value, data) {
 			t.Errorf("decoded %q, %v", r.Value, err)
+		}
+	})
+}
+
+func TestVersion1IsReadable(t *testing.T) {
+	file := written(t, randomRecords(1, 3, 1))
+	file = slices.Concat([]byte("LSCAP01\n"), file[len(magic):len(file)-trailer], file[len(file)-frameHeader-9:])
+	n := 0
+	if err := merged(t, file, func(*Index, *Record) { n++ }); err != nil || n != 3 {
+		t.Errorf("%d records, %v", n, err)
+	}
+}
+
+func TestMetadataHasABudget(t *testing.T) {
+	if _, err := decodeMetadata([]byte(`{"a":{"schemas":[` + strings.Repeat("{},", maxMetadataTokens) + "{}]}}")); err != errLargeMetadata {
+		t.Errorf("got %v", err)
+	}
+}
+
+// FuzzMetadata checks that accepted schemas can be named, parsed or refused, and translated.
+func FuzzMetadata(f *testing.F) {
+	const refers = `"schema":"\"int\"","references":[{"name":"r","subject":"r","version":1}]`
+	for _, references := range []string{"", `{"subject":"r","version":1,` + refers + "}", `{"subject":"r","version":1,"schema":"\"int\""}`} {
+		f.Add([]byte(`{"a":{"schemas":[{"part":1,"id":"AAAAAAc=","definition":{` + refers + `},"references":[` + references + "]}]}}"))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		topics, _ := decodeMetadata(text)
+		for _, s := range topics["a"].Schemas {
+			_, _ = s.Parse()
+			ids := map[string][]byte{string(s.ID): []byte("new")}
+			r := Record{Key: append(slices.Clone(s.ID), '!'), Value: s.ID, Headers: []Header{{[]byte("__value_schema_id"), s.ID}}}
+			(&Translator{IDs: [Parts]map[string][]byte{ids, ids}}).Apply(&r)
+			if name := s.String(); string(r.Key) != "new!" || !bytes.Equal(r.Value, s.ID) || string(r.Headers[0].Value) != "new" {
+				t.Errorf("%s: got %s", name, shown(&r))
+			}
 		}
 	})
 }

@@ -10,21 +10,24 @@ import (
 	"io"
 )
 
-// A capture is the magic, a source frame, a frame for each record, and an end frame. Integers are big endian, and
-// "bytes" is a 4-byte length, or -1 for null, and then the content.
+// A capture is the magic, a source frame, a frame for each record, a metadata frame and an end frame. Version 1 has no
+// metadata frame. Integers are big endian, and "bytes" is a 4-byte length, or -1 for null, and then the content.
 //
 //	frame   | length of the body 4 | CRC-32C of the body 4 | body |
 //	source  | 'S' | Source as JSON |
 //	record  | 'R' | topic bytes | partition 4 | offset 8 | timestamp 8 | key bytes | value bytes | headers |
 //	header  | name bytes | value bytes |
+//	meta    | 'M' | Metadata by topic, as JSON |
 //	end     | 'E' | number of records 8 |
 const (
-	magic       = "LSCAP01\n"
+	magic       = "LSCAP02\n"
+	magicV1     = "LSCAP01\n"
 	frameHeader = 8
 
-	sourceFrame = 'S'
-	recordFrame = 'R'
-	endFrame    = 'E'
+	sourceFrame   = 'S'
+	recordFrame   = 'R'
+	metadataFrame = 'M'
+	endFrame      = 'E'
 )
 
 // These limits bound the memory that one record can take.
@@ -105,7 +108,14 @@ func (w *Writer) Write(r *Record) error {
 }
 
 // Close completes the capture. It does not close the underlying writer.
-func (w *Writer) Close() error {
+func (w *Writer) Close(topics map[string]Metadata) error {
+	text, err := json.Marshal(topics)
+	if err != nil {
+		return err
+	}
+	if err := w.finish(append(w.begin(metadataFrame), text...)); err != nil {
+		return err
+	}
 	if err := w.finish(binary.BigEndian.AppendUint64(w.begin(endFrame), uint64(w.records))); err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ type Index struct {
 	// Slack is the longest time by which a record was postponed to keep the index small.
 	Slack int64
 	// Topics holds the topics that have records.
-	Topics map[string]*Topic
+	Topics   map[string]*Topic
+	Metadata map[string]Metadata
 
 	runs, partitions int
 }

@@ -22,7 +22,8 @@ type Selection struct {
 	// Runs is sorted by due time, and then by position.
 	Runs []Run
 	// Buffer is the number of bytes that each open run reads at once.
-	Buffer int
+	Buffer   int
+	Metadata Metadata
 }
 
 // Select returns the selection of one of x.Topics.
@@ -32,7 +33,7 @@ func (x *Index) Select(topic string) Selection {
 		partitions += int(t.Partitions)
 	}
 	runs := slices.SortedFunc(slices.Values(x.Topics[topic].Runs), compareRuns)
-	return Selection{topic, x.Kcat, runs, min(max(bufferBudget/partitions, minBuffer), maxBuffer)}
+	return Selection{topic, x.Kcat, runs, min(max(bufferBudget/partitions, minBuffer), maxBuffer), x.Metadata[topic]}
 }
 
 func compareRuns(a, b Run) int {

@@ -18,7 +18,7 @@ func Scan(file io.ReaderAt, size int64) (*Index, error) {
 	x, start := &Index{Kcat: true, Topics: map[string]*Topic{}}, 0
 	has := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
 	switch {
-	case has(magic):
+	case has(magic), has(magicV1):
 		x.Kcat, start = false, len(magic)
 	case has(magic[:5]):
 		return nil, fmt.Errorf("has the unknown format %q at byte 0: it is corrupt, or needs a newer loadscript", head)
@@ -56,6 +56,14 @@ func (x *Index) read(r *reader) error {
 				return errMalformed
 			}
 			continue
+		case !x.Kcat && token[0] == metadataFrame:
+			if x.Metadata, err = decodeMetadata(token[1:]); err != nil {
+				return err
+			}
+			if token, err = r.next(); err != nil || token[0] != endFrame {
+				return errors.New("the end frame is missing or corrupt")
+			}
+			return x.checkEnd(r, token[1:])
 		case !x.Kcat && token[0] == endFrame:
 			return x.checkEnd(r, token[1:])
 		}

@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 
@@ -79,8 +78,8 @@ func (c *Cursor[T]) Advance() {
 
 // Rows opens an encoded Source that has a layout.
 func Rows(encoded []byte) (*Cursor[[]byte], error) {
-	var s Source
-	if err := json.Unmarshal(encoded, &s); err != nil {
+	s, err := Decode(encoded)
+	if err != nil {
 		return nil, err
 	}
 	var slots [2]saved.Chunk
@@ -93,17 +92,16 @@ func Rows(encoded []byte) (*Cursor[[]byte], error) {
 	})
 }
 
-// Captured opens an encoded Source that has a selection.
-func Captured(encoded []byte) (*Cursor[capture.Record], error) {
-	var s Source
-	if err := json.Unmarshal(encoded, &s); err != nil {
-		return nil, err
-	}
+// Filter can change or omit a record before a Cursor has it. Its calls do not overlap.
+type Filter func(*capture.Record) (keep bool, err error)
+
+// Captured opens a Source that has a selection.
+func Captured(s Source, filter Filter) (*Cursor[capture.Record], error) {
 	var slots [2]recordChunk
 	merger := capture.NewMerger(s.File, *s.Selection)
 	return newCursor(s.File.Path, func() (decoder[capture.Record], error) {
 		merger.Rewind()
-		return func(slot int) ([]capture.Record, error) { return slots[slot].fill(merger, s.Selection.Buffer) }, nil
+		return func(slot int) ([]capture.Record, error) { return slots[slot].fill(merger, filter, s.Selection.Buffer) }, nil
 	})
 }
 
@@ -115,7 +113,7 @@ type recordChunk struct {
 }
 
 // fill replaces the records by the merger's next ones, of about the given size in total.
-func (c *recordChunk) fill(m *capture.Merger, size int) ([]capture.Record, error) {
+func (c *recordChunk) fill(m *capture.Merger, filter Filter, size int) ([]capture.Record, error) {
 	const recordOverhead = 128
 	c.records, c.headers, c.data = c.records[:0], c.headers[:0], c.data[:0]
 	for size > 0 {
@@ -125,6 +123,13 @@ func (c *recordChunk) fill(m *capture.Merger, size int) ([]capture.Record, error
 		}
 		if err != nil {
 			return nil, err
+		}
+		keep, err := filter(r)
+		if err != nil {
+			return nil, err
+		}
+		if !keep {
+			continue
 		}
 		first := len(c.headers)
 		for _, h := range r.Headers {

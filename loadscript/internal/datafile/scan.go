@@ -21,11 +21,17 @@ type Source struct {
 	Selection *capture.Selection
 }
 
-// Encode returns the source in the form that Rows and Captured take. Equal sources have equal encodings.
+// Encode returns the source in the form that Rows and Decode take. Equal sources have equal encodings.
 func (s Source) Encode() []byte {
 	// Marshal cannot fail on these types.
 	data, _ := json.Marshal(s)
 	return data
+}
+
+// Decode is the inverse of Source.Encode.
+func Decode(encoded []byte) (s Source, err error) {
+	err = json.Unmarshal(encoded, &s)
+	return s, err
 }
 
 // Summary is the result of a scan.

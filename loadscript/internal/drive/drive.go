@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/topiccheck"
 )
 
 // Run executes the plan's scenarios in order and evaluates them. The result is never nil and includes any error.
@@ -94,9 +95,16 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 	}
 	res.Cluster.Nodes = len(meta.Brokers)
 	res.Cluster.Config = setup.BrokerConfig(connectCtx, admin, meta.Brokers.NodeIDs())
-	fixtures := setup.Open(ctx, admin, opts.setup(ctx), res.Cluster.Nodes)
+	check := &topicCheck{opts: opts, clusterID: meta.Cluster, profiles: map[string]*topiccheck.Profile{}}
+	setupOpts := opts.setup(ctx)
+	setupOpts.Sampled = check.observe
+	fixtures := setup.Open(ctx, admin, setupOpts, res.Cluster.Nodes)
 	defer fixtures.Close(context.WithoutCancel(ctx))
 	if err := fixtures.Inspect(connectCtx, p); err != nil {
+		return err
+	}
+	check.existing = fixtures.Existing
+	if err := check.run(p); err != nil {
 		return err
 	}
 	partial := distributed.NewWriter(opts.Segment, p, res)

@@ -56,6 +56,10 @@ type Options struct {
 
 	// AllowCapturedTopic lets a replay write to a topic from which its capture was taken.
 	AllowCapturedTopic bool
+	// SkipTopicCheck lets flows send records whose format or key placement does not fit their topic.
+	SkipTopicCheck bool
+	// HasSubject reports whether the registry has a subject. It is nil without a registry, and needs Decode.
+	HasSubject func(subject string) (bool, error)
 
 	// Decode lets replies(…) read records that have a registered schema. It is nil without a registry.
 	Decode Decode

@@ -111,9 +111,6 @@ func (s *scenario) openProducers() error {
 			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
 				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
-		if err := checkReplayPartitions(flow, int(state.partitions)); err != nil {
-			return err
-		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards, shares, byKey := shardCount(n), 1, flow.OrdersRows()
 		if byKey || flow.Streams() {
@@ -321,6 +318,10 @@ func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(
 func (sh *shard) Send(h pace.Dispatch) {
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, sh.clients[sh.turn], h)
+	if sh.generators.Withheld() {
+		sh.withhold(rec, h)
+		return
+	}
 	sh.advance()
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	p := rec.from
@@ -371,6 +372,9 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
 	keyAt, keyEnd := stamps.Size, len(buf)
 	buf = sh.generators.Values.Append(buf, now)
+	if sh.generators.Withheld() {
+		return
+	}
 	valueAt, valueEnd := keyEnd, len(buf)
 	if sh.generators.Keys.OfValue() {
 		buf, keyed = sh.generators.Keys.Member(buf, sh.generators.Values.Document(buf[valueAt:]))

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
@@ -37,16 +37,6 @@ func checkReplayTargets(p *plan.Plan, opts Options, clusterID string) error {
 		}
 	}
 	return nil
-}
-
-// checkReplayPartitions refuses to keep the partitions of captured records in a topic where their keys belong elsewhere.
-func checkReplayPartitions(flow *plan.Produce, partitions int) error {
-	r := flow.Replay
-	if r == nil || r.ByKey || partitions == r.Partitions || (r.AtLeast && partitions > r.Partitions) {
-		return nil
-	}
-	return fmt.Errorf(`%w: topic %s has %s, but the captured topic %s had %d: use a topic with as many, or replay(…, partitioner = "key")`,
-		setup.ErrMismatch, flow.Topic.Name, text.Plural(partitions, "partition"), r.Topic, r.Partitions)
 }
 
 // replayer gives a shard's records what the generators do not: the captured partition, headers and timestamp.
@@ -136,7 +126,14 @@ func (sh *shard) stopIfUnreadable() {
 	}
 }
 
-// checkFiles makes the run invalid if a file became unreadable, and notes the fields that a replay did not find. The
+// withhold drops a record whose fields could not be replaced, and so ends the load.
+func (sh *shard) withhold(rec *record, h pace.Dispatch) {
+	sh.Drop(h.Index, h.Intended)
+	rec.size, rec.responses = 0, sh.responses
+	rec.release(false)
+}
+
+// checkFiles makes the run invalid if a file became unreadable, and adds the notes of the replays. The
 // clients must have stopped.
 func (s *scenario) checkFiles() {
 	var unreadable error
@@ -147,14 +144,8 @@ func (s *scenario) checkFiles() {
 	}
 	for _, sh := range s.shards {
 		unreadable = cmp.Or(unreadable, sh.generators.Values.Err())
-		if sh.replay == nil {
-			continue
-		}
-		for i, field := range sh.flow.Value.Fields {
-			if n := sh.generators.Unreplaced(i); n > 0 {
-				s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("%s for topic %s had no field %q to replace, or another format or schema",
-					text.Plural(int(n), "value"), sh.flow.Topic.Name, field.Name))
-			}
+		if sh.replay != nil {
+			s.outcome.Notes = append(s.outcome.Notes, sh.flow.Replay.Notes...)
 		}
 	}
 	if unreadable != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/recorder"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -53,7 +54,7 @@ func newRecording(t *testing.T) *recording {
 	client.Close()
 	var recorded atomic.Bool
 	r.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
-		reads := []kmsg.Key{kmsg.ApiVersions, kmsg.Metadata, kmsg.ListOffsets, kmsg.Fetch}
+		reads := []kmsg.Key{kmsg.ApiVersions, kmsg.Metadata, kmsg.ListOffsets, kmsg.Fetch, kmsg.DescribeConfigs}
 		if !recorded.Load() && !slices.Contains(reads, kmsg.Key(request.Key())) {
 			t.Errorf("the capture sent a %T", request)
 		}
@@ -121,8 +122,11 @@ func TestReplayEqualsTheCapture(t *testing.T) {
 func TestReplayReplacesKeysFieldsAndHeaders(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		got := newRecording(t).replay(t,
-			`replay("c", to = copy, key = gen.uuid(), fields = {"user": "x"}, headers = {"h": "new"}), rate = 120, duration = "1s"`)
+		r := newRecording(t)
+		p := r.plan(t, `replay("c", to = copy, key = gen.uuid(), fields = {"user": "x"}, headers = {"h": "new"}), rate = 90, duration = "1s"`)
+		p.Scenarios[0].Produce[0].Replay.SkipUnmaskable = true
+		expect(t, run(t, r.fakeBroker, p), plan.ExitPass)
+		got := storedRecords(t, r.fakeBroker, "copy")
 		keys, replaced := map[string]bool{}, 0
 		for _, r := range got {
 			keys[string(r.Key)] = true
@@ -131,9 +135,30 @@ func TestReplayReplacesKeysFieldsAndHeaders(t *testing.T) {
 				t.Fatalf("got %+v", r)
 			}
 		}
-		// Two passes have two captured keys, and 40 records without one.
-		if len(got) != 120 || len(keys) != 42 || replaced != 30 {
+		// Without the binary values, two passes have two captured keys, and 30 records without one.
+		if len(got) != 90 || len(keys) != 32 || replaced != 30 {
 			t.Errorf("%d records with %d keys and %d replaced fields", len(got), len(keys), replaced)
+		}
+	})
+}
+
+func TestARefusedCaptureHasWrittenNothing(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		b := fake(t, kfake.SeedTopics(1, "source"))
+		client := b.client(t)
+		// The value exceeds the writer's buffer.
+		err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "source", Value: fmt.Appendf(nil, `{"user":"%500000s"}`, "ada")}).FirstErr()
+		client.Close()
+		rules, ruleErr := mask.ParseRules([]string{"value.usr?"})
+		if err := errors.Join(err, ruleErr); err != nil {
+			t.Fatal(err)
+		}
+		var file bytes.Buffer
+		_, err = recorder.Record(t.Context(), &file, recorder.Options{Client: kclient.Config{Brokers: b.ListenAddrs(), Dial: b.dial},
+			Topics: []string{"source"}, Mask: rules, Timeout: time.Minute, Progress: func(float64) {}})
+		if !errors.Is(err, recorder.ErrMask) || file.Len() > 0 {
+			t.Errorf("%d bytes, %v", file.Len(), err)
 		}
 	})
 }

@@ -1,15 +1,17 @@
 package gen
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
-	"hash/fnv"
+	"fmt"
+	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
+	"github.com/streambus/streambus/wire/schema"
 )
 
 // Capture returns the cursor on the captured record from which the next record is made, or nil if the flow is no replay.
@@ -17,7 +19,7 @@ import (
 func (r *Records) Capture() *datafile.Cursor[capture.Record] { return r.scope.capture }
 
 // replayKeys returns the keys of a replay. The random values of a generated key depend only on
-// the captured key, so records with one key still have one key, in all topics.
+// the captured key and the secret, so records with one key still have one key, in all topics.
 func (r *Records) replayKeys(k plan.Key) (keys *Keys, err error) {
 	if k.Kind != "captured" && k.Value == nil {
 		return newKeys(k, r.scope.seed, 0, 1, r.scope)
@@ -37,9 +39,7 @@ func (r *Records) replayKeys(k plan.Key) (keys *Keys, err error) {
 func (r *Records) seedPseudonym() {
 	n := r.scope.record
 	if key := r.scope.capture.Record().Key; key != nil {
-		hash := fnv.New64a()
-		hash.Write(key)
-		n = hash.Sum64()
+		n = r.keySeeds.Seed(key)
 	}
 	r.pseudonyms.to(n)
 }
@@ -52,19 +52,15 @@ func (capturedKey) append(g *Values, dst []byte) []byte {
 	return append(dst, key...)
 }
 
-// capturedValue is the value of the current captured record, with some of its JSON fields replaced.
+// capturedValue is the value of the current captured record, with new values in the fields that its masker has deferred.
 type capturedValue struct {
 	replacements []replacement
-	scratch      []byte
-	// codec is nil unless the values are Avro or Protobuf.
-	codec *codec
+	codec        *mask.Codec
 }
 
 type replacement struct {
-	path []string
+	path string
 	with part
-	// missed counts the values without the field, apart from tombstones.
-	missed int64
 }
 
 func (c compiler) captured(v plan.Value) (part, error) {
@@ -72,112 +68,65 @@ func (c compiler) captured(v plan.Value) (part, error) {
 		return nil, errors.New("gen: only a replay has captured values")
 	}
 	p := &capturedValue{}
-	if v.Schema != nil && v.Schema.Kind != "json" {
-		var err error
-		if p.codec, err = newCodec(v); err != nil {
-			return nil, err
-		}
+	if len(v.Fields) > 0 {
+		p.codec = mask.NewCodec(capture.Value, c.scope.schemas)
 	}
 	for _, f := range v.Fields {
+		if isPersonal(f.Value) {
+			continue
+		}
 		with, err := c.json(f.Value)
 		if err != nil {
 			return nil, err
 		}
-		p.replacements = append(p.replacements, replacement{path: FieldPath(f.Name), with: with})
+		p.replacements = append(p.replacements, replacement{strings.TrimSuffix(f.Name, "?"), with})
 	}
 	return p, nil
 }
 
 func (p *capturedValue) append(g *Values, dst []byte) []byte {
-	value := g.scope.capture.Record().Value
-	g.null = value == nil
-	switch {
-	case g.null || len(p.replacements) == 0:
-		return append(dst, value...)
-	case p.codec == nil:
-		return p.replace(g, append(dst, value...), len(dst)+len(value)-len(Unframed(value)))
+	r := g.scope.capture.Record()
+	g.null = r.Value == nil
+	if len(r.Value) == 0 || p.codec == nil {
+		return append(dst, r.Value...)
 	}
-	c := p.codec
-	c.decode(value)
-	// This also counts the fields as missed in a value that could not be decoded.
-	c.document = p.replace(g, c.document, 0)
-	if !c.encode() {
-		g.scope.err = cmp.Or(g.scope.err, c.err)
-		return append(dst, value...)
+	out, err := p.replace(g, dst, r)
+	if err != nil {
+		g.scope.withheld = true
+		g.scope.err = cmp.Or(g.scope.err, fmt.Errorf("offset %d of partition %d: %w", r.Offset, r.Partition, err))
+		return dst
 	}
-	g.document = c.document
-	return append(append(dst, c.header...), c.body...)
+	g.document = p.codec.Document()
+	return out
 }
 
-// replace applies the replacements to the JSON that begins at dst[start].
-func (p *capturedValue) replace(g *Values, dst []byte, start int) []byte {
-	for i := range p.replacements {
-		r, found := &p.replacements[i], false
-		p.scratch = append(p.scratch[:0], dst[start:]...)
-		if dst, found = r.apply(g, dst[:start], p.scratch, r.path, 0); !found {
-			r.missed++
+func (p *capturedValue) replace(g *Values, dst []byte, record *capture.Record) ([]byte, error) {
+	// The key may be a field of the document, so the value is decoded even if the masker has replaced all fields.
+	if err := p.codec.Decode(record); err != nil {
+		return nil, err
+	}
+	if len(p.replacements) == 0 {
+		return append(dst, record.Value...), nil
+	}
+	for _, r := range p.replacements {
+		if err := p.codec.Replace(r.path, func(dst, _ []byte) []byte { return r.with.append(g, dst) }); err != nil {
+			return nil, fmt.Errorf("%q %w", r.path, err)
 		}
 	}
-	return dst
+	return p.codec.Encode(dst)
 }
 
-// Unframed returns a value without the five bytes that a schema registry's serializer puts before a JSON object.
-func Unframed(value []byte) []byte {
-	if len(value) > 6 && value[0] == 0 && value[5] == '{' && value[len(value)-1] == '}' {
-		return value[5:]
-	}
-	return value
-}
-
-// maxArrayDepth limits the nested arrays through which a path leads.
-const maxArrayDepth = 16
-
-// apply appends a JSON value in which the field at path is replaced, and all other bytes are unchanged. The path leads
-// through each element of an array.
-func (r *replacement) apply(g *Values, dst, value []byte, path []string, depth int) (_ []byte, found bool) {
-	if len(path) == 0 {
-		return r.with.append(g, dst), true
-	}
-	s := scanner{value}
-	s.skipSpace()
-	isArray := bytes.HasPrefix(s.rest, []byte("[")) && depth < maxArrayDepth
-	switch {
-	case isArray:
-		s.rest, depth = s.rest[1:], depth+1
-	case s.enter(path[0]):
-		path = path[1:]
-	default:
-		return append(dst, value...), false
-	}
-	for {
-		s.skipSpace()
-		after := s.after()
-		if after == nil {
-			break
-		}
-		inner, replaced := bytes.TrimRight(s.rest[:len(s.rest)-len(after)], " \t\r\n"), false
-		dst, replaced = r.apply(g, append(dst, value[:len(value)-len(s.rest)]...), inner, path, depth)
-		found, value = found || replaced, s.rest[len(inner):]
-		if !isArray || after[0] != ',' {
-			break
-		}
-		s.rest = after[1:]
-	}
-	return append(dst, value...), found
-}
-
-// Unreplaced returns how many captured values so far lacked the ith of the fields that a replay replaces.
-func (r *Records) Unreplaced(i int) int64 {
-	return r.Values.root.(*capturedValue).replacements[i].missed
-}
+// Withheld reports whether a field of a captured value could not be replaced. That value is empty, and the caller must
+// send neither it nor later records. Values.Err gives the reason.
+func (r *Records) Withheld() bool { return r.scope.withheld }
 
 // KeepsHeader reports whether a replay sends a captured header. The flow's own headers and the stamp replace those with
-// their names.
+// their names, and a new key does not have the schema of the captured one.
 func KeepsHeader(flow *plan.Produce, name []byte) bool {
 	for i := range flow.Headers {
 		if flow.Headers[i].Key == string(name) {
 			return false
 		}
 	}
-	return string(name) != stamps.Header
+	return string(name) != stamps.Header && (string(name) != schema.KeyHeader || flow.Key.Kind == "captured")
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -19,6 +20,7 @@ type Records struct {
 	scope *scope
 	// pseudonyms is nil unless a generator replaces the keys of a replay.
 	pseudonyms *reseeded
+	keySeeds   *mask.Pseudonyms
 }
 
 // NewRecords returns the generators of one worker of a scenario's nth produce flow.
@@ -28,9 +30,10 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 	valueSeed := seed ^ uint64(n)<<32
 	var err error
 	if flow.Replay != nil {
-		if r.scope.capture, err = datafile.Captured(flow.Value.File.Source[0]); err != nil {
+		if err := r.scope.openCapture(flow); err != nil {
 			return nil, err
 		}
+		r.keySeeds = mask.NewPseudonyms(flow.Replay.Secret)
 		// The key is compiled first, so that a value that it shares with a field follows the captured key too.
 		if r.Keys, err = r.replayKeys(flow.Key); err != nil {
 			return nil, err
@@ -116,8 +119,10 @@ type scope struct {
 	seed   uint64        // the same for all flows of the scenario
 	links  []*link       // each follows those inside it
 
-	capture *datafile.Cursor[capture.Record] // nil unless the flow is a replay
-	err     error                            // see Values.Err
+	capture  *datafile.Cursor[capture.Record] // nil unless the flow is a replay
+	err      error                            // see Values.Err
+	schemas  mask.Resolver                    // of the records of capture
+	withheld bool                             // see Records.Withheld
 }
 
 // link is a cell that other flows have too. Its value depends on the number of the record within its flow.

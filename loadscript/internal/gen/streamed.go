@@ -44,8 +44,8 @@ func (p *streamed) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// Err returns why the load must stop: a file of the record cannot be read any further, or a captured value had to stay
-// unchanged because its schema rejects a replacement. g can be nil.
+// Err returns why the load must stop: a file of the record cannot be read any further, or a captured value was withheld
+// because its schema rejects a replacement. g can be nil.
 func (g *Values) Err() error {
 	switch {
 	case g == nil:

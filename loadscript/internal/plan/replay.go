@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -36,6 +37,53 @@ type Replay struct {
 	// Timestamps is one of TimestampChoices. Shift is added to the timestamps that it gives.
 	Timestamps string        `json:"timestamps"`
 	Shift      time.Duration `json:"shift_ns,omitempty"`
+
+	// Index is the flow's position among those of its replay(…).
+	Index int `json:"index,omitempty"`
+	// KeepPartitions says that the script asks for the recorded partitions, even if the keys change.
+	KeepPartitions bool `json:"keep_partitions,omitempty"`
+	// Settings are those of the captured topic.
+	Settings []Config `json:"settings,omitempty"`
+	// HasSchemas says that the capture has schemas of the topic.
+	HasSchemas bool `json:"has_schemas,omitempty"`
+	// Subject is the subject of the values in the run's registry, if the script names one.
+	Subject string `json:"subject,omitempty"`
+	// Mask holds rules in the syntax of package mask.
+	Mask []string `json:"mask,omitempty"`
+
+	// The command sets the remaining fields after the script has run. An empty Secret stands for a random one.
+	Secret         []byte `json:"-"`
+	SkipUnmaskable bool   `json:"skip_unmaskable,omitempty"`
+	// SchemaIDs holds the replacements of the keys' and the values' schema IDs.
+	SchemaIDs [2]map[string][]byte `json:"-"`
+	// Notes go into the report.
+	Notes []string `json:"-"`
+}
+
+// Masks reports whether the flow is a replay that replaces data within its records.
+func (p *Produce) Masks() bool { return p.Replay != nil && len(p.Replay.Mask)+len(p.Value.Fields) > 0 }
+
+// ShortenReplay adapts the load to a replay that sends only some of its captured records.
+func (s *Scenario) ShortenReplay(flow *Produce, records int64) {
+	omitted := flow.Value.File.Records - records
+	flow.Value.File = &File{Records: records, Source: flow.Value.File.Source}
+	if flow.Replay.Once {
+		s.Executor.Records -= omitted
+	}
+	if omitted == 0 || s.Arrivals != Recorded {
+		return
+	}
+	// At the recorded pace, the weight of a flow is its number of records.
+	total, own := 0.0, s.OwnRate()
+	for i := range s.Produce {
+		total += s.Produce[i].Weight
+	}
+	flow.Weight = float64(records)
+	for i := range s.Stages {
+		st := &s.Stages[i]
+		st.From = own + (st.From-own)*(1-float64(omitted)/total)
+		st.To = st.From
+	}
 }
 
 // TimestampChoices are the timestamps that a replayed record can get: its send time, its recorded one, or the recorded one
@@ -82,6 +130,9 @@ func (r *Replay) describe() string {
 	s := ", captured topic " + r.Topic
 	if r.Speed > 0 {
 		s += fmt.Sprintf(" at %gx", r.Speed)
+	}
+	if len(r.Mask) > 0 {
+		s += ", masking " + strings.Join(r.Mask, " ")
 	}
 	return s + ", timestamps " + r.Timestamps
 }

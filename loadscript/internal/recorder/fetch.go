@@ -52,7 +52,7 @@ func (r *recorder) fetch(ctx context.Context) (retriable, fatal error) {
 	for _, t := range response.Topics {
 		for i, p := range t.Partitions {
 			if s := asked[p.Partition]; s != nil {
-				err := r.write(s, &t.Partitions[i])
+				err := r.write(ctx, s, &t.Partitions[i])
 				if err != nil && !kerr.IsRetriable(err) {
 					return nil, err
 				}
@@ -64,7 +64,7 @@ func (r *recorder) fetch(ctx context.Context) (retriable, fatal error) {
 }
 
 // write adds the fetched records of a span to the capture, and advances the span.
-func (r *recorder) write(s *span, response *kmsg.FetchResponseTopicPartition) error {
+func (r *recorder) write(ctx context.Context, s *span, response *kmsg.FetchResponseTopicPartition) error {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: s.next, Topic: s.topic, Partition: s.partition}
 	if !r.opts.Uncommitted {
 		opts.IsolationLevel = kgo.ReadCommitted()
@@ -84,6 +84,13 @@ func (r *recorder) write(s *span, response *kmsg.FetchResponseTopicPartition) er
 		out.Offset, out.Timestamp, out.Key, out.Value, out.Headers = in.Offset, in.Timestamp.UnixMilli(), in.Key, in.Value, out.Headers[:0]
 		for _, h := range in.Headers {
 			out.Headers = append(out.Headers, capture.Header{Name: []byte(h.Key), Value: h.Value})
+		}
+		keep, err := r.content.admit(ctx, &out, in.Attrs.CompressionType())
+		if err != nil {
+			return err
+		}
+		if !keep || r.writer == nil {
+			continue
 		}
 		if err := r.writer.Write(&out); err != nil {
 			return err

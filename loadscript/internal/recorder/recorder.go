@@ -1,5 +1,5 @@
-// Package recorder copies a time range of topics into a capture. It sends only Metadata, ListOffsets and Fetch requests, so
-// it joins no group, commits no offsets and creates no topic.
+// Package recorder copies a time range of topics into a capture. It sends only Metadata, ListOffsets, Fetch and
+// DescribeConfigs requests, so it joins no group, commits no offsets and creates no topic.
 package recorder
 
 import (
@@ -17,7 +17,9 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/schema"
 )
 
 // Options says what to capture.
@@ -34,6 +36,14 @@ type Options struct {
 	Timeout time.Duration
 	// Progress receives the fraction of the offsets that are read.
 	Progress func(done float64)
+
+	// Registry supplies the schemas of the records. It may be nil.
+	Registry *schema.Registry
+	// Mask applies to each record before it is written. An empty Secret stands for a random one.
+	Mask   []mask.Rule
+	Secret []byte
+	// SkipUnmaskable omits the records that cannot be masked. Otherwise the first one fails the capture.
+	SkipUnmaskable bool
 }
 
 // Result describes a complete capture.
@@ -41,6 +51,8 @@ type Result struct {
 	Records int64
 	// Unstable is the number of offsets in the range that an open transaction kept the recorder from reading.
 	Unstable int64
+	// Notes says what else the capture lacks.
+	Notes []string
 }
 
 // ErrNoTopic means that a topic to capture does not exist.
@@ -59,7 +71,8 @@ type recorder struct {
 	opts         Options
 	client       *kgo.Client
 	admin        *kadm.Client
-	writer       *capture.Writer
+	writer       *capture.Writer // nil during rehearse
+	content      *content
 	decompressor kgo.Decompressor
 	topics       kadm.TopicDetails
 	spans        []*span
@@ -86,13 +99,18 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	if err := r.findSpans(ctx, source.Partitions); err != nil {
 		return Result{}, fmt.Errorf("%w: listing offsets: %w", kclient.ErrUnreachable, err)
 	}
+	if err := r.rehearse(ctx); err != nil {
+		return Result{}, err
+	}
+	r.content = newContent(ctx, opts)
 	if r.writer, err = capture.NewWriter(out, source); err != nil {
 		return Result{}, err
 	}
-	if err := r.copy(ctx); err != nil {
+	if err := r.copy(ctx, func() bool { return false }); err != nil {
 		return Result{}, err
 	}
-	return r.result, r.writer.Close()
+	err = r.writer.Close(r.metadata(ctx))
+	return r.result, err
 }
 
 // describe looks up the topics and their leaders.
@@ -177,10 +195,10 @@ func (r *recorder) remaining() (n int64) {
 	return n
 }
 
-// copy fetches until all spans are read. It follows leader changes.
-func (r *recorder) copy(ctx context.Context) error {
+// copy fetches until all spans are read, or it has read enough. It follows leader changes.
+func (r *recorder) copy(ctx context.Context, enough func() bool) error {
 	total, advanced := r.remaining(), time.Now()
-	for left := total; left > 0; {
+	for left := total; left > 0 && !enough(); {
 		retriable, err := r.fetch(ctx)
 		if err != nil {
 			return err

@@ -14,9 +14,8 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
-	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
@@ -24,7 +23,7 @@ var replayTables = []*Builtin{{
 	Name: "replay", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildReplay,
 	Doc: "Produces the records of a capture. The file comes from `loadscript capture` or `kcat -J`. If the scenario has no load of " +
 		"its own, each record is sent once, at the recorded pace. With stages, a rate or an executor, the capture starts again " +
-		"after its last record. The records of a partition keep their order.",
+		"after its last record. The records of a partition keep their order. compression defaults to the captured codec.",
 	Example: `replay("lib/orders.kcat", to = "orders-test")`,
 	Params: append([]Param{
 		{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/orders.kcat"`},
@@ -37,11 +36,14 @@ var replayTables = []*Builtin{{
 			Doc: "the send time, the recorded timestamp, or the recorded one shifted so that the capture begins with the load"},
 		{Name: "shift", Type: optional(typeSkew), Default: starlark.None, Doc: `added to each timestamp; it makes "recorded" the default`},
 		{Name: "partitioner", Type: optional(choice("partitioner", []string{"recorded", "key"})), Default: starlark.None,
-			Doc: `keep each record's partition, or hash its key as the Java client does; None: "recorded", unless key is set`},
+			Doc: `keep each record's partition, or hash its key as the Java client does; None: "recorded", unless the keys change`},
 		{Name: "fields", Type: optional(typeNamedValues), Default: starlark.None,
-			Doc: `generators or constants that replace fields of JSON values, by paths such as "customer.email"`},
+			Doc: `generators or constants that replace fields of the values, by paths such as "customer.email"`},
+		{Name: "mask", Type: optional(&argType{name: "paths", want: wantMask, example: `["value.email"]`, unpack: unpackMask}),
+			Default: starlark.None, Example: "None",
+			Doc: `personal data to replace by pseudonyms, such as ["value.customer.email", "key", "header.user"]`},
 		{Name: "schema", Type: optional(typeValue), Default: starlark.None, Example: "None",
-			Doc: `gen.schema(subject = "orders-value"), with which fields applies to the Avro or Protobuf values that have that schema's ID`},
+			Doc: `gen.schema(subject = "…"), if the run's registry has the values' schemas under a subject of another name`},
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
 			Doc: "replaces the keys; a random generator gives equal captured keys the same new key; None: the captured keys"},
 		{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "headers to add, which replace captured ones of the same name"},
@@ -60,9 +62,25 @@ func produceParams(names ...string) (list []Param) {
 const (
 	wantReplayTo = `a topic, or a dict such as {"orders": "orders-test"}`
 	wantSpeed    = `a number above 0 such as 2 or 0.5, or "max"`
-
-	replaySchemaExample = `schema = gen.schema(subject = "orders-value"), fields = {"email": gen.email()}`
+	wantMask     = `a list of paths such as ["value.email", "key"]`
 )
+
+func unpackMask(c *conv, v starlark.Value) any {
+	items := []starlark.Value{v}
+	if list, ok := v.(*starlark.List); ok {
+		items = slices.Collect(list.Elements())
+	}
+	var paths []string
+	for _, item := range items {
+		path, ok := starlark.AsString(item)
+		if !ok {
+			c.reject(problem{off: -1, msg: fmt.Sprintf("want %s, not %s", wantMask, units.Describe(item))})
+			return []string(nil)
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
 
 // unpackReplayTo returns a topicUse, or a map of them by captured topic.
 func unpackReplayTo(c *conv, v starlark.Value) any {
@@ -116,8 +134,12 @@ func buildReplay(c *call) (any, error) {
 	}
 	targets := replayTargets(c, index)
 	fields, schema := overrides("", arg[[]plan.Field](c, "fields")), arg[plan.Value](c, "schema")
-	if c.has("schema") && (schema.Header == nil || len(fields) == 0) {
-		c.reject("schema", "must be a subject of the schema registry, and needs fields", "", replaySchemaExample)
+	if c.has("schema") && schema.Header == nil {
+		c.reject("schema", "must be a subject of the schema registry", "", `schema = gen.schema(subject = "orders-value")`)
+	}
+	rules, err := mask.ParseRules(arg[[]string](c, "mask"))
+	if err != nil {
+		c.reject("mask", err.Error(), "", `mask = ["value.email"]`)
 	}
 	var f flow
 	var total int64
@@ -126,12 +148,16 @@ func buildReplay(c *call) (any, error) {
 		source.Selection = new(index.Select(name))
 		p := c.producer()
 		p.Topic, p.Replay = targets[name].Topic, replaySettings(c, index, name, targets[name].Name)
+		p.Replay.Index, p.Replay.Subject = len(f.replays), schema.Path
+		if !c.has("partitioner") {
+			p.Replay.ByKey = c.has("key") || index.Metadata[name].MaskedKeys || mask.ChangesKeys(rules, name)
+		}
+		fallBack(c, "compression", &p.Compression, index.Metadata[name].Codec)
 		if !targets[name].described {
 			p.Topic.Pos = c.pos
 		}
 		p.Value = plan.Value{Kind: plan.ValueCaptured, Path: path, Size: meanSize(t.ValueBytes, t.Records), Largest: t.Largest,
-			Fields: fields, Schema: schema.Schema, Header: schema.Header,
-			File: &plan.File{Records: t.Records, Source: [][]byte{source.Encode()}}}
+			Fields: fields, File: &plan.File{Records: t.Records, Source: [][]byte{source.Encode()}}}
 		if !c.has("key") {
 			p.Key = plan.Key{Kind: "captured"}
 		}
@@ -145,7 +171,6 @@ func buildReplay(c *call) (any, error) {
 	for i := range f.replays {
 		f.replays[i].share = float64(f.replays[i].Value.Rows()) / float64(total)
 	}
-	checkReplacedFields(c, fields, f.replays)
 	return f, nil
 }
 
@@ -178,11 +203,17 @@ func replayTargets(c *call, index *capture.Index) map[string]topicUse {
 func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay {
 	r := &plan.Replay{
 		Topic: from, ClusterID: index.Source.ClusterID, IntoCaptured: index.Topics[to] != nil || index.Source.Partitions[to] > 0,
-		Partitions: int(index.Topics[from].Partitions), AtLeast: index.Kcat, ByKey: c.has("key"), FirstMs: index.First, LastMs: index.Last,
+		Partitions: int(index.Topics[from].Partitions), AtLeast: index.Kcat, FirstMs: index.First, LastMs: index.Last,
 		Speed: arg[float64](c, "speed"), Timestamps: arg[string](c, "timestamps"), Shift: arg[time.Duration](c, "shift"),
+		ByKey: arg[string](c, "partitioner") == "key", KeepPartitions: arg[string](c, "partitioner") == "recorded",
+		Mask: arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
 	}
-	if c.has("partitioner") {
-		r.ByKey = arg[string](c, "partitioner") == "key"
+	settings := index.Metadata[from].Settings
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		// LogAppendTime would overwrite the timestamps that the script asks for.
+		if name != "message.timestamp.type" || (!c.has("timestamps") && !c.has("shift")) {
+			r.Settings = append(r.Settings, plan.Config{Name: name, Value: settings[name]})
+		}
 	}
 	if c.has("shift") && !c.has("timestamps") {
 		r.Timestamps = "recorded"
@@ -193,57 +224,24 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 	return r
 }
 
-// checkReplacedFields tries the replacements on the first records. It refuses a topic that is not JSON. A field that no
-// value has is refused if those were all the records, and otherwise noted.
-func checkReplacedFields(c *call, fields []plan.Field, flows []replayed) {
-	if len(fields) == 0 || len(c.problems) > 0 {
-		return
-	}
-	found, sawAll := make([]bool, len(fields)), true
-	for _, f := range flows {
-		records, err := gen.NewRecords(&f.Produce, gen.SampleSeed, 0, 0, 1)
-		if err != nil {
-			c.reject("fields", strings.TrimPrefix(err.Error(), "gen: "), "", "")
-			return
-		}
-		values, isJSON, n := int64(0), false, sampledRows(&f.Value)
-		for range n {
-			if value := records.Sample(gen.SampleTime).Value; value != nil {
-				values, isJSON = values+1, isJSON || saved.IsDocument(gen.Unframed(value))
-			}
-		}
-		if err := records.Values.Err(); err != nil {
-			c.reject("fields", err.Error(), "", "")
-			return
-		}
-		if values > 0 && !isJSON {
-			c.reject("fields", fmt.Sprintf("the values of topic %s are not JSON, and schema does not name their schema", f.Replay.Topic),
-				"", replaySchemaExample)
-			return
-		}
-		sawAll = sawAll && n == f.Value.Rows()
-		for i := range fields {
-			found[i] = found[i] || records.Unreplaced(i) < values
-		}
-	}
-	for i, field := range fields {
-		if !found[i] && sawAll {
-			c.reject("fields", fmt.Sprintf("no captured value has the field %q", field.Name), "", `fields = {"customer.email": gen.email()}`)
-		} else if !found[i] {
-			c.s.note(c.pos, fmt.Sprintf("none of the first captured values has the field %q: check its path", field.Name))
-		}
-	}
-}
-
-// inheritPartitions gives each destination of a replay the partition count of its captured topic, unless the script sets one.
-func inheritPartitions(scenarios []plan.Scenario) {
-	counts := map[string]int{}
+// inheritFromCaptures gives each destination of a replay the partition count and the settings of its captured topic, as far
+// as the script does not set them.
+func inheritFromCaptures(scenarios []plan.Scenario) {
+	counts, settings := map[string]int{}, map[string][]plan.Config{}
 	for _, s := range scenarios {
 		for _, p := range s.Produce {
 			if p.Replay != nil {
 				counts[p.Topic.Name] = max(counts[p.Topic.Name], p.Replay.Partitions)
+				settings[p.Topic.Name] = append(settings[p.Topic.Name], p.Replay.Settings...)
 			}
 		}
 	}
-	eachTopic(scenarios, func(t *plan.Topic) { t.Partitions = cmp.Or(t.Partitions, counts[t.Name]) })
+	eachTopic(scenarios, func(t *plan.Topic) {
+		t.Partitions = cmp.Or(t.Partitions, counts[t.Name])
+		for _, setting := range settings[t.Name] {
+			if !slices.ContainsFunc(t.Config, func(c plan.Config) bool { return c.Name == setting.Name }) {
+				t.Config = append(slices.Clip(t.Config), setting)
+			}
+		}
+	})
 }

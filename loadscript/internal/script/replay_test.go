@@ -1,14 +1,15 @@
 package script
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/loadscript/internal/gen"
-	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/capture"
 )
 
 func TestReplayIsRefusedWithAdvice(t *testing.T) {
@@ -28,8 +29,9 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 		`replay("c", speed = "max"), produce("t")`:          "a scenario beside it",
 		`replay("c"), arrivals = "poisson"`:                 "the capture sets the pace",
 		`replay("c"), executor = records(5)`:                "proportions",
-		`replay("c", fields = {"id": 2})`:                   "topic b are not JSON",
-		`replay("c", to = {"a": "t"}, fields = {"ID": 2})`:  `no captured value has the field "ID"`,
+		`replay("c", mask = ["email"])`:                     "such as value.customer.email",
+		`replay("c", mask = ["key=x"])`:                     "is not JSON",
+		`replay("c", mask = [1])`:                           "a list of paths",
 	} {
 		_, err := Load(t.Context(), Options{Path: filepath.Join(dir, "x.star"), Source: []byte(`scenario("s", ` + args + ")")})
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -49,39 +51,27 @@ func TestRepliesMatchByACapturedHeader(t *testing.T) {
 	}
 }
 
-func TestReplayReplacesFieldsWithASchema(t *testing.T) {
-	const id = "\x00\x00\x00\x00\x07"
-	for kind, c := range map[string]struct{ schema, before, after string }{
-		"avro": {`{"type":"record","name":"R","fields":[{"name":"user","type":["null","string"]},{"name":"n","type":"int"}]}`,
-			"\x02\x06ada\x04", "\x02\x02x\x04"},
-		"protobuf": {`syntax = "proto3"; message R { string user = 1; }`, "\x00\x0a\x03ada", "\x00\x0a\x01x"},
-		"json":     {`{"type":"object"}`, `{"user":"ada"}`, `{"user":"x"}`},
+func TestReplayInheritsWhatTheScriptLeavesOpen(t *testing.T) {
+	var file bytes.Buffer
+	path := filepath.Join(t.TempDir(), "c")
+	w, err := capture.NewWriter(&file, capture.Source{Partitions: map[string]int32{"a": 1}})
+	metadata := capture.Metadata{Codec: "zstd", Settings: map[string]string{"cleanup.policy": "compact"}, MaskedKeys: true}
+	err = errors.Join(err, w.Write(&capture.Record{Topic: []byte("a"), Timestamp: 1}),
+		w.Close(map[string]capture.Metadata{"a": metadata}), os.WriteFile(path, file.Bytes(), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		`to = "t"`: "zstd [{cleanup.policy compact}] true",
+		`to = topic("t", config = {"cleanup.policy": "delete"}), compression = "none", partitioner = "recorded"`: "none [{cleanup.policy delete}] false",
 	} {
-		other, path := "\x00\x00\x00\x00\x08\x02\x06ada\x04", filepath.Join(t.TempDir(), "c")
-		const line = `{"topic":"a","partition":0,"ts":1,"payload":%s}` + "\n"
-		if err := os.WriteFile(path, fmt.Appendf(nil, line+line, gen.Quote([]byte(id+c.before)), gen.Quote([]byte(other))), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		load := func(user string) (*Script, error) {
-			return Load(t.Context(), Options{Path: path + ".star", Subjects: []plan.Subject{{Name: "v", ID: 7, Kind: kind, Text: c.schema}},
-				Source: []byte(`scenario("s", replay("c", schema = gen.schema(subject = "v"), fields = {"user": ` + user + `}))`)})
-		}
-		if _, err := load("[1]"); kind != "json" && !strings.Contains(fmt.Sprint(err), "does not match the schema") {
-			t.Errorf("%s: a list for a string: %v", kind, err)
-		}
-		s, err := load(`"x"`)
+		s, err := Load(t.Context(), Options{Path: path + ".star", Source: []byte(`scenario("s", replay("c", ` + args + "))")})
 		if err != nil {
 			t.Fatal(err)
 		}
-		records, err := gen.NewRecords(&s.Plan.Scenarios[0].Produce[0], 1, 0, 0, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for missed, want := range []string{id + c.after, other} {
-			if got := records.Values.Append(nil, 0); string(got) != want || records.Unreplaced(0) != int64(missed) {
-				t.Errorf("%s: got %q, want %q", kind, got, want)
-			}
-			records.Capture().Advance()
+		p := s.Plan.Scenarios[0].Produce[0]
+		if got := fmt.Sprintf("%s %v %t", p.Compression, p.Topic.Config, p.Replay.ByKey); got != want {
+			t.Errorf("%s: got %s", args, got)
 		}
 	}
 }

@@ -289,7 +289,7 @@ func describeTopics(scenarios []plan.Scenario, topics []plan.Topic) {
 			*t = topics[i]
 		}
 	})
-	inheritPartitions(scenarios)
+	inheritFromCaptures(scenarios)
 }
 
 // eachTopic lets describe change the topic of each flow.

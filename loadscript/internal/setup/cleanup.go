@@ -173,5 +173,6 @@ func (fx *Fixtures) onlyRunRecords(ctx context.Context, topic string) bool {
 		return false
 	}
 	heads, tails := sampleOffsets(starts, ends)
-	return len(heads) == 0 || writtenByRuns(ctx, fx.opts.Client, heads)[topic] && writtenByRuns(ctx, fx.opts.Client, tails)[topic]
+	return len(heads) == 0 ||
+		(writtenByRuns(ctx, fx.opts.Client, heads, nil)[topic] && writtenByRuns(ctx, fx.opts.Client, tails, nil)[topic])
 }

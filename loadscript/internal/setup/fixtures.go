@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -28,12 +29,24 @@ type Options struct {
 	Note        func(format string, a ...any) // shows a message to the user
 	Interrupted func() bool                   // reports whether cleanup should stop waiting for other runs
 	BrokerDied  func() bool                   // reports whether cleanup is pointless
+
+	// Sampled receives the records of other producers that Inspect reads. It may be nil.
+	Sampled func(*kgo.Record)
+}
+
+// Existing describes a topic that was there before the run.
+type Existing struct {
+	Partitions int32
+	// Foreign says that it has records that no run wrote, or that cannot be read.
+	Foreign bool
 }
 
 // Fixtures manages the topics and groups that a run needs on the cluster. The caller calls Inspect once, then Topics
 // and Claim before each scenario and Release after it, and finally Close. These calls must not overlap.
 type Fixtures struct {
 	Groups *Groups
+	// Existing holds the topics to write to that Inspect has found.
+	Existing map[string]Existing
 
 	admin     *kadm.Client
 	opts      Options
@@ -56,7 +69,7 @@ func Open(ctx context.Context, admin *kadm.Client, opts Options, brokers int) *F
 func newFixtures(admin *kadm.Client, opts Options, brokers int) *Fixtures {
 	id := opts.Segment.DiscoveryID(opts.RunID, opts.Segment.Index)
 	fx := &Fixtures{
-		admin: admin, opts: opts, warnings: map[string]string{},
+		admin: admin, opts: opts, warnings: map[string]string{}, Existing: map[string]Existing{},
 		notices:   &notices{note: opts.Note, shown: map[string]bool{}},
 		otherRuns: &otherRuns{runs: discovery.New(admin, id), dedicated: opts.Dedicated},
 		topics: &topics{

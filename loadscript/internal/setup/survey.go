@@ -128,11 +128,13 @@ func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]ori
 		d, ok := details[name]
 		switch {
 		case !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition):
+			continue
 		case created[name]:
 			origins[name] = originRuns
 		default:
 			old = append(old, name)
 		}
+		fx.Existing[name] = Existing{Partitions: int32(len(d.Partitions))}
 	}
 	if len(old) == 0 {
 		return origins, nil
@@ -152,11 +154,13 @@ func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]ori
 			origins[name] = originRuns
 		}
 	}
-	for _, part := range []map[string]map[int32]kgo.Offset{heads, tails} {
-		for name, own := range writtenByRuns(ctx, fx.opts.Client, part) {
+	// The newest records come first, because they show the format that is in use.
+	for _, part := range []map[string]map[int32]kgo.Offset{tails, heads} {
+		for name, own := range writtenByRuns(ctx, fx.opts.Client, part, fx.opts.Sampled) {
 			if !own {
 				origins[name] = originForeign
-				delete(tails, name)
+				fx.Existing[name] = Existing{Partitions: fx.Existing[name].Partitions, Foreign: true}
+				delete(heads, name)
 			}
 		}
 	}
@@ -189,11 +193,18 @@ func sampleOffsets(starts, ends kadm.ListedOffsets) (heads, tails map[string]map
 }
 
 // writtenByRuns reports for each topic whether runs wrote the records at the given offsets. A topic that returns no
-// records counts as foreign.
-func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset) map[string]bool {
+// records counts as foreign. sampled is as in Options.
+func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset,
+	sampled func(*kgo.Record)) map[string]bool {
 	own, foreign := map[string]bool{}, map[string]bool{}
 	responded, _ := readSamples(ctx, config, from, sampleTimeout, func(r *kgo.Record) {
-		foreign[r.Topic] = foreign[r.Topic] || isForeign(r)
+		if !isForeign(r) {
+			return
+		}
+		foreign[r.Topic] = true
+		if sampled != nil {
+			sampled(r)
+		}
 	})
 	for topic := range from {
 		own[topic] = responded[topic] && !foreign[topic]

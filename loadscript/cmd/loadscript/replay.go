@@ -1,0 +1,240 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"github.com/streambus/streambus/loadscript/internal/capture"
+	"github.com/streambus/streambus/loadscript/internal/datafile"
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/mask"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/schema"
+)
+
+// maskFlags are the flags for masking that captures and replays share.
+type maskFlags struct {
+	secretFile string
+	skip       bool
+	secret     []byte
+}
+
+func (f *maskFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.secretFile, "mask-secret-file", "",
+		"`file` with the secret from which masked values are derived (default: a random secret that is not stored)")
+	flags.BoolVar(&f.skip, "skip-unmaskable", false, "omit the captured records that cannot be masked, instead of refusing them all")
+}
+
+// readSecret reads the file once, because it may be a pipe.
+func (f *maskFlags) readSecret() error {
+	const least, most = 16, 4096
+	if f.secretFile == "" || f.secret != nil {
+		return nil
+	}
+	file, err := os.Open(f.secretFile)
+	if err != nil {
+		// The error omits the path, in case that is the secret itself.
+		return usagef("--mask-secret-file: %v", errors.Unwrap(err))
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, most+1))
+	if err != nil || len(data) > most || len(bytes.TrimSpace(data)) < least {
+		return usagef("--mask-secret-file: want a file of %d to %d bytes, such as the output of `openssl rand -hex 32`", least, most)
+	}
+	f.secret = bytes.TrimSpace(data)
+	return nil
+}
+
+// replayCheck reads the captures of a plan before the run. The script's sandbox has neither the time for that, nor the
+// registry or the secret.
+type replayCheck struct {
+	flags    *maskFlags
+	registry *schema.Registry
+	progress io.Writer
+	notes    []plan.Problem
+}
+
+func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
+	if err := c.flags.readSecret(); err != nil {
+		return err
+	}
+	replaces := false
+	for i := range p.Scenarios {
+		s := &p.Scenarios[i]
+		// calls holds the flows of each replay(…), which are adjacent.
+		var calls [][]*plan.Produce
+		for j := range s.Produce {
+			flow := &s.Produce[j]
+			if flow.Replay == nil {
+				continue
+			}
+			if flow.Replay.Index == 0 {
+				calls = append(calls, nil)
+			}
+			calls[len(calls)-1] = append(calls[len(calls)-1], flow)
+			replaces = replaces || flow.Masks() || flow.Key.Value != nil
+		}
+		for _, flows := range calls {
+			if err := c.check(ctx, s, flows); errors.As(err, new(*exit)) {
+				return err
+			} else if err != nil {
+				return diagnostics([]plan.Problem{{Pos: flows[0].Pos, Message: "replay: " + err.Error()}})
+			}
+		}
+	}
+	if !replaces && (c.flags.secret != nil || c.flags.skip) {
+		return usagef(`--mask-secret-file and --skip-unmaskable mask nothing by themselves: write replay(…, mask = ["value.email"])`)
+	}
+	return nil
+}
+
+// check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
+func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
+	audit := &mask.Audit{Skip: c.flags.skip}
+	for _, flow := range flows {
+		flow.Replay.Secret, flow.Replay.SkipUnmaskable = c.flags.secret, c.flags.skip
+		source, err := datafile.Decode(flow.Value.File.Source[0])
+		if err == nil && c.registry != nil && !source.Selection.Metadata.Registry {
+			err = c.assumeSchemas(ctx, flow, source)
+		}
+		if err == nil && flow.Masks() {
+			err = c.tryMasks(ctx, s, flow, source, audit)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(audit.Maskers) == 0 {
+		return nil
+	}
+	for _, note := range audit.Notes() {
+		c.note(flows[0], note)
+	}
+	return audit.Unmatched()
+}
+
+// note adds a note for the terminal and for the report.
+func (c *replayCheck) note(flow *plan.Produce, text string) {
+	c.notes, flow.Replay.Notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: text}), append(flow.Replay.Notes, text)
+}
+
+func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source datafile.Source, visit func(*capture.Record) error) error {
+	merger := capture.NewMerger(source.File, *source.Selection)
+	progress := datafile.Progress(c.progress, "checking topic "+flow.Replay.Topic)
+	for n := range flow.Value.File.Records {
+		r, err := merger.Next()
+		if err == nil {
+			err = cmp.Or(visit(r), ctx.Err())
+		}
+		if err != nil {
+			return err
+		}
+		if n%1024 == 0 {
+			progress(float64(n) / float64(flow.Value.File.Records))
+		}
+	}
+	return nil
+}
+
+// assumeSchemas gives a capture without schemas those that its IDs have in the run's registry, as far as they fit.
+func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, source datafile.Source) error {
+	catalog, m := c.registry.Catalog(flow.Replay.Topic), &source.Selection.Metadata
+	err := c.each(ctx, flow, source, func(r *capture.Record) error {
+		if flow.Key.Kind != "captured" {
+			r.Key = nil
+		}
+		catalog.Add(ctx, r)
+		if err := catalog.Err(); err != nil {
+			return usagef("--schema-registry: %v", err)
+		}
+		return nil
+	})
+	catalog.Describe(m)
+	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool {
+		foreign := schema.Foreign(&s, flow)
+		if foreign {
+			m.Unresolved = fmt.Sprintf("the registry's %s belongs to another topic", &s)
+		}
+		return foreign
+	})
+	if len(m.Schemas) > 0 {
+		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
+	}
+	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
+	return err
+}
+
+// tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
+func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
+	const triedRecords = 1000
+	masker, err := gen.NewMasker(flow, source.Selection.Metadata.Schemas)
+	if err != nil {
+		return err
+	}
+	audit.Maskers = append(audit.Maskers, masker)
+	var kept int64
+	err = c.each(ctx, flow, source, func(r *capture.Record) error {
+		keep, err := audit.Apply(masker, r)
+		if keep {
+			kept++
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if kept == 0 {
+		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Notes()[0])
+	}
+	s.ShortenReplay(flow, kept)
+	records, err := gen.NewRecords(flow, gen.SampleSeed, 0, 0, 1)
+	for n := min(kept, triedRecords); n > 0 && err == nil; n-- {
+		records.Sample(gen.SampleTime)
+		err = records.Values.Err()
+	}
+	return err
+}
+
+// resolveSchemas gives the plan's generated and captured records the schema IDs of the run's registry.
+func (o *runOptions) resolveSchemas(ctx context.Context, p *plan.Plan) error {
+	if o.Registry == nil {
+		if o.RegisterSchemas {
+			return errors.New("it is missing, and --register-schemas needs it")
+		}
+		return nil
+	}
+	for _, s := range p.Scenarios {
+		for i := range s.Produce {
+			if err := o.translate(ctx, &s.Produce[i]); err != nil {
+				return fmt.Errorf("nothing was sent: %w", err)
+			}
+		}
+	}
+	return o.Registry.Register(ctx, p)
+}
+
+func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
+	if flow.Replay == nil {
+		return nil
+	}
+	source, err := datafile.Decode(flow.Value.File.Source[0])
+	if err != nil {
+		return err
+	}
+	switch m := source.Selection.Metadata; {
+	case m.Unresolved != "" && !o.SkipTopicCheck:
+		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry of its cluster, "+
+			"or pass --skip-topic-check to send those IDs unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
+	case m.Registry || o.RegisterSchemas:
+		return o.Registry.Translate(ctx, flow, m.Schemas, o.RegisterSchemas)
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+type registered = registryclient.Version
+
+// listRegistry serves versions, whose IDs are their positions from 1, and returns the flag that names it.
+func listRegistry(t *testing.T, initial ...registered) string {
+	var mu sync.Mutex
+	var versions []registered
+	counts := map[string]int{}
+	add := func(v registered) {
+		counts[v.Subject]++
+		v.ID, v.Version = len(versions)+1, counts[v.Subject]
+		versions = append(versions, v)
+	}
+	for _, v := range initial {
+		add(v)
+	}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		posted := registered{Subject: strings.Split(r.URL.Path, "/")[2]}
+		if json.NewDecoder(r.Body).Decode(&posted) == nil && strings.HasSuffix(r.URL.Path, "/versions") {
+			add(posted)
+		}
+		for _, v := range slices.Backward(versions) {
+			byID := fmt.Sprint("/schemas/ids/", v.ID)
+			response := map[string]any{byID: v, byID + "/versions": []registered{v},
+				registryclient.VersionPath(v.Subject, v.Version): v, registryclient.VersionPath(v.Subject, -1): v}[r.URL.Path]
+			if posted.Subject == v.Subject && posted.Schema == v.Schema && slices.Equal(posted.References, v.References) {
+				response = v
+			}
+			if response != nil {
+				_ = json.NewEncoder(w).Encode(response)
+				return
+			}
+		}
+		http.Error(w, `{"error_code": 40403}`, http.StatusNotFound)
+	}))
+	t.Cleanup(s.Close)
+	return " --schema-registry " + s.URL
+}
+
+func avroRecord(subject, name string, fields ...string) registered {
+	for i, f := range fields {
+		fields[i] = fmt.Sprintf(`{"name":%q,"type":"string"}`, f)
+	}
+	return registered{Subject: subject, Schema: fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, strings.Join(fields, ","))}
+}
+
+func avroData(id byte, fields ...string) []byte {
+	data := []byte{0, 0, 0, 0, id}
+	for _, f := range fields {
+		data = append(append(data, byte(2*len(f))), f...)
+	}
+	return data
+}
+
+// replayDir is a directory for captures, scripts and results.
+type replayDir struct {
+	t    *testing.T
+	path string
+}
+
+func (d replayDir) write(name, text string) string {
+	path := filepath.Join(d.path, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		d.t.Fatal(err)
+	}
+	return path
+}
+
+// run returns the command line for a scenario with the given arguments.
+func (d replayDir) run(args string) string {
+	return "run -q --brokers BROKER --out " + d.path + "/out " + d.write("s.star", `scenario("s", `+args+")")
+}
+
+func (d replayDir) capture() string { return "capture t --force --brokers BROKER -o " + d.path + "/c" }
+
+func stagingCluster(t *testing.T, partitions int32) topicCluster {
+	fake := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "t"), kfake.ClusterID("staging"))
+	t.Cleanup(fake.Close)
+	return topicCluster{fake, t}
+}
+
+func TestMaskedTrafficReachesAnotherRegistry(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const address, secret = "ada@real.test", "the secret of real.test"
+	key, first, city := registered{Subject: "t-key", Schema: `"string"`}, avroRecord("t-value", "U", "email"), avroRecord("city", "City", "name")
+	second := avroRecord("t-value", "U", "city", "email")
+	second.Schema = strings.Replace(second.Schema, "string", "City", 1)
+	second.References = []registryclient.Reference{{Name: "City", Subject: "city", Version: 1}}
+	source := listRegistry(t, key, first, city, second)
+	target := listRegistry(t, avroRecord("city", "City"), avroRecord("payments-value", "P", "iban"), key, first)
+	production := newTopicCluster(t, kgo.KeySliceRecord(avroData(1, address), avroData(2, address)),
+		kgo.KeySliceRecord(avroData(1, address), avroData(4, "Lyon", address)))
+	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	withSecret := " --mask-secret-file " + replayDir{t, t.TempDir()}.write("secret", secret)
+	const plain = `replay("c", speed = "max")`
+
+	production.expect(d.capture(), plan.ExitPass, "only if you capture with --schema-registry")
+	staging.expect(d.run(plain)+target, plan.ExitConfig, "belongs to another topic.*--skip-topic-check")
+	production.expect(d.run(`replay("c", to = "u", key = gen.uuid(), fields = {"email": gen.email()})`)+source, plan.ExitPass, "taken to be")
+
+	production.expect(d.capture()+source, plan.ExitPass, "3 schemas")
+	staging.expect(d.run(plain), plan.ExitConfig, "name its registry")
+	staging.expect(d.run(plain)+target, plan.ExitConfig, "value schema 4.*City.*--register-schemas")
+	staging.expect(d.run(`replay("c", mask = ["key", "value.email"], fields = {"city.name?": "Lyon"})`)+target+withSecret+" --register-schemas",
+		plan.ExitPass, "")
+
+	production.expect(d.capture()+source+" --mask value.email", plan.ExitConfig, "the key has a copy.*no file was written")
+	production.expect(d.capture()+source+withSecret+" --mask value.email --mask key", plan.ExitPass, "")
+	staging.expect(d.run(plain)+target, plan.ExitPass, "")
+
+	got := staging.records()
+	if len(got) != 4 || !bytes.HasSuffix(got[0].Key, []byte("@example.com")) {
+		t.Fatalf("got %+v", got)
+	}
+	pseudonym := string(got[0].Key[6:])
+	for i, r := range got {
+		want := [][]byte{avroData(4, pseudonym), avroData(6, "Lyon", pseudonym)}[i%2]
+		if !bytes.Equal(r.Key, avroData(3, pseudonym)) || !bytes.Equal(r.Value, want) {
+			t.Errorf("record %d is %q, %q", i, r.Key, r.Value)
+		}
+	}
+	_ = filepath.WalkDir(d.path, func(path string, _ fs.DirEntry, _ error) error {
+		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte("real.test")) {
+			t.Errorf("%s has the address or the secret", path)
+		}
+		return nil
+	})
+	// A translated key has another hash, so the destination need not have the captured partition count.
+	wide := stagingCluster(t, 7)
+	wide.expect(d.run(plain)+target, plan.ExitPass, "")
+	if n := wide.PartitionInfo("t", gen.Partition(got[0].Key, 7)).HighWatermark; n != 2 {
+		t.Errorf("the key's partition has %d records", n)
+	}
+}
+
+func TestCaptureHasTheCodecAndSettingsButNoUnmaskableRecord(t *testing.T) {
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	client := c.client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.GzipCompression()))
+	_, err := kadm.NewClient(client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("5000")}}, "t")
+	text := strings.Repeat("real ", 200)
+	if err := errors.Join(err, client.ProduceSync(t.Context(), kgo.StringRecord(text), kgo.StringRecord(`{"a":"`+text+`"}`)).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	c.expect(d.capture()+" --mask value.a --skip-unmaskable", plan.ExitPass, "omits 1 record")
+	file, _ := os.ReadFile(d.path + "/c")
+	if bytes.Contains(file, []byte("real ")) || !bytes.Contains(file, []byte(`"codec":"gzip","settings":{"max.message.bytes":"5000"}`)) {
+		t.Errorf("got %q", file)
+	}
+}
+
+func kcatLine(partition int32, key string, value []byte) string {
+	return fmt.Sprintf(`{"topic":"a","partition":%d,"ts":1,"key":%q,"payload":%s}`+"\n", partition, key, gen.Quote(value))
+}
+
+func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	registry := listRegistry(t, avroRecord("a-value", "U", "email"), avroRecord("a-value", "U", "mail"))
+	many := strings.Repeat(kcatLine(0, "", []byte(`{"email":"ada@real.test"}`)), 1500)
+	for _, bad := range []struct{ last, fields, want string }{
+		{`{}`, `"phone": 1`, `no captured record has "phone"`},
+		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
+		{`{"mail":"ada@real.test"}`, `"email": gen.email()`, `lacks "email"`},
+		{string(avroData(2, "ada@real.test")), `"email": "x"`, `lacks "email"`},
+		{`ada@real.test`, `"email": "x"`, "not a JSON.*--skip-unmaskable"},
+	} {
+		d.write("c", many+kcatLine(0, "", []byte(bad.last)))
+		c.expect(d.run(`replay("c", to = "t", fields = {`+bad.fields+`})`)+registry, plan.ExitScript, bad.want)
+	}
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": gen.email()})`)+" --skip-unmaskable", plan.ExitPass, "omits 1 record")
+	got := c.records()
+	if len(got) != 1500 || !bytes.Equal(got[0].Value, got[1499].Value) || !bytes.Contains(got[0].Value, []byte("@example.")) {
+		t.Fatalf("%d records, from %s", len(got), got[0].Value)
+	}
+	// A replacement that the schema rejects only after the tried records ends the load.
+	d.write("c", many+kcatLine(0, "", avroData(1, "ada@real.test")))
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": [1]})`)+registry, plan.ExitPass, `(?s)INVALID.*schema\s+1|schema\s+1.*INVALID`)
+	if n := len(c.records()); n != 3000 {
+		t.Errorf("%d records", n)
+	}
+}
+
+func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
+	testenv.RealTime(t)
+	t.Parallel()
+	const load = `, executor = records(3)`
+	d, registry := replayDir{t, t.TempDir()}, listRegistry(t, avroRecord("t-value", "U", "email"))
+	avro, empty := newTopicCluster(t, kgo.SliceRecord(avroData(1, "text"))), stagingCluster(t, 12)
+	var lines string
+	for _, key := range strings.Split("abcdefghij", "") {
+		lines += kcatLine(gen.Partition([]byte(key), 3), key, []byte("{}"))
+	}
+	d.write("c", lines)
+	const refusal = `(?s)values\s+are\s+data.*--skip-topic-check`
+	for _, flows := range []string{`produce("t")`, `produce("in"), process("in", to = "t", group = "g")`, `replay("c", to = "t", partitioner = "key")`} {
+		avro.expect(d.run(flows+load), plan.ExitConfig, refusal)
+	}
+	avro.expect("producer-perf-test --bootstrap-server BROKER --topic t --num-records 1 --record-size 9 --throughput -1", plan.ExitConfig, refusal)
+	if n := len(avro.records()); n != 1 {
+		t.Errorf("the topic has %d records", n)
+	}
+	avro.expect(d.run(`produce("t", value = gen.schema(subject = "t-value"))`+load)+registry, plan.ExitPass, "")
+	avro.expect(d.run(`produce("t")`+load)+" --skip-topic-check", plan.ExitPass, "")
+	empty.expect(d.run(`produce("t")`+load)+registry, plan.ExitConfig, "subject t-value")
+	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
+}

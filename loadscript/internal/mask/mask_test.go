@@ -1,0 +1,179 @@
+package mask
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/loadscript/internal/capture"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire/schema"
+)
+
+const (
+	address = "ada@real.test"
+	id      = "\x00\x00\x00\x00"
+)
+
+var secret = []byte("0123456789abcdef")
+
+var definitions = map[byte]registryclient.Version{
+	1: {Schema: `{"type":"record","name":"R","fields":[{"name":"email","type":["null","string","bytes"]}]}`},
+	2: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A {} message B { string email = 1; }`},
+	3: {Type: schema.JSON, Schema: `{"properties":{"email":{"pattern":"test$"}},"required":["n"]}`},
+	4: {Schema: `["null",{"type":"record","name":"x.A","fields":[]},{"type":"record","name":"x.B","fields":[{"name":"email","type":"string"}]}]`},
+	5: {Schema: `"string"`},
+}
+
+func masker(t testing.TB, paths string) *Masker {
+	t.Helper()
+	rules, err := ParseRules(strings.Fields(paths))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(Options{Topic: "t", Rules: rules, Secret: secret, Resolve: func(_ capture.Part, id []byte) *capture.Schema {
+		if d, ok := definitions[id[4]]; ok {
+			return &capture.Schema{Definition: d}
+		}
+		return nil
+	}})
+}
+
+// In maskCases, $ stands for the address or its pseudonym. want is the key, value and header, or else refusal is set.
+var maskCases = map[string]struct{ paths, key, value, header, want, refusal string }{
+	"spacing":      {value: `{ "n" : 1 , "email" : "$" }`, want: `{ "n" : 1 , "email" : "$" }`},
+	"a name twice": {value: `{"email":"$","em\u0061il":"ada\u0040real.test"}`, want: `{"email":"$","em\u0061il":"$"}`},
+	"arrays":       {paths: "value.a.b", value: `[{"a":[{"b":["$",null]},null]}]`, want: `[{"a":[{"b":["$",null]},null]}]`},
+	"nested arrays": {paths: "value.a.b?=0", value: `{"b":1,"a":[{"b":[1]}, {"c":2},[{"b":"x\""}],[]]}`,
+		want: `{"b":1,"a":[{"b":0}, {"c":2},[{"b":0}],[]]}`},
+	"a dotted name":    {paths: "value.a.b", value: `{"a.b":"$"}`, want: `{"a.b":"$"}`},
+	"a wildcard":       {paths: "value.*", value: `{"a":"$","b":true}`, want: `{"a":"$","b":false}`},
+	"a constant":       {paths: "value.a={}", value: `{"a":{"$":1}}`, want: `{"a":{}}`},
+	"optional":         {paths: "value.email? header.h? u:value.n", value: `{"n":1}`, want: `{"n":1}`},
+	"a tombstone":      {paths: "t:key value.email", key: "$", want: "$"},
+	"all parts":        {paths: "key.k header.user value", key: `{"k":"$"}`, value: `"$"`, header: "User=$", want: `{"k":"$"}"$"$`},
+	"an Avro key":      {paths: "key", key: id + "\x05\x1a$", want: id + "\x05\x38$"},
+	"ambiguous scalar": {value: id + "\x01\x02\x1a$", want: id + "\x01\x02\x38$"},
+	"ambiguous record": {paths: "value.email?", value: id + "\x04\x04\x1a$", want: id + "\x04\x04\x38$"},
+	"undeclared field": {value: id + "\x02\x02\x02\x0a\x0d$\x12\x0d$", want: id + "\x02\x02\x02\x0a\x1c$"},
+	"ID in a header":   {value: "\x0a\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02", want: "\x0a\x1c$" + id + "\x02\x02\x02"},
+	"invalid before":   {value: id + "\x03" + `{"email":"$"}`, want: id + "\x03" + `{"email":"$"}`},
+	"invalid after":    {value: id + "\x03" + `{"email":"$","n":1}`, refusal: "does not match the schema 3"},
+	"renamed":          {value: `{"mail":"$"}`, refusal: `lacks "value.email"`},
+	"one element":      {value: `[{"email":""},{"mail":"$"}]`, refusal: "lacks"},
+	"no header":        {paths: "header.h", header: "g=$", refusal: "lacks"},
+	"truncated JSON":   {value: `{"email":"$"`, refusal: "not a JSON"},
+	"two documents":    {value: `{"email":""}{"email":"$"}`, refusal: "not a JSON"},
+	"embedded JSON":    {paths: "value.a.email?", value: `{"a":"{\"email\":\"$\"}"}`, refusal: "inside a string"},
+	"an object":        {value: `{"email":{"$":1}}`, refusal: "is an object"},
+	"too deep":         {value: strings.Repeat("[", 99) + `{"email":"$"}` + strings.Repeat("]", 99), refusal: "nested"},
+	"too many":         {value: `{"email":[` + strings.Repeat(`"$",`, 15000) + "0]}", refusal: "too many"},
+	"unknown schema":   {value: id + "\x09\x1a$", refusal: "--schema-registry"},
+	"corrupt Avro":     {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
+	"copy in a field":  {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
+	"copy in the key":  {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
+	"copy in a header": {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
+}
+
+func expand(text string) []byte { return []byte(strings.ReplaceAll(text, "$", address)) }
+
+func TestARecordIsMaskedOrRefused(t *testing.T) {
+	pseudonym := string(NewPseudonyms(secret).raw([]byte(address)))
+	for name, c := range maskCases {
+		header, value, _ := strings.Cut(c.header, "=")
+		r := capture.Record{Key: expand(c.key), Value: expand(c.value), Headers: []capture.Header{{Name: []byte(header), Value: expand(value)}}}
+		err := masker(t, cmp.Or(c.paths, "value.email")).Apply(&r)
+		got, said := string(r.Key)+string(r.Value), fmt.Sprint(err)
+		for _, h := range r.Headers {
+			got += string(h.Value)
+		}
+		if got != strings.ReplaceAll(c.want, "$", pseudonym) || !strings.Contains(said, cmp.Or(c.refusal, "<nil>")) || strings.Contains(said, "real") {
+			t.Errorf("%s: got %.200q, %v", name, got, err)
+		}
+	}
+}
+
+func TestPseudonymsKeepTheirKindAndNeedTheSecret(t *testing.T) {
+	p, other := NewPseudonyms(secret), NewPseudonyms(nil)
+	for original, want := range map[string]string{
+		address: `[a-z]{16}@example\.com`, "Ada": `[a-z]{16}`, "4711": `\d+`, "-52.5200081": `-\d\d\.\d{7}`,
+		"2020-02-29T10:00:00+01:00": `\d{4}-\d\d-\d\dT.{8}Z`, "123e4567-e89b-12d3-a456-426614174000": uuidSyntax.String(),
+	} {
+		got := p.raw([]byte(original))
+		if !regexp.MustCompile("^"+want+"$").Match(got) || bytes.Equal(got, other.raw([]byte(original))) {
+			t.Errorf("%s became %s", original, got)
+		}
+	}
+	if long := p.raw(binary.BigEndian.AppendUint64(nil, 4711)); fmt.Sprint(binary.BigEndian.Uint64(long)) != string(p.raw([]byte("4711"))) {
+		t.Errorf("the binary key %x no longer equals its field", long)
+	}
+}
+
+func TestIntegersStayDistinctAndFitTheirType(t *testing.T) {
+	testenv.Slow(t)
+	p, seen := NewPseudonyms(secret), map[int64]bool{}
+	// A hash of 31 bits would have five collisions among the first range.
+	for first, count := range map[int64]int64{-100: 150_000, math.MaxInt32 - 50: 100, math.MinInt32 - 50: 100, math.MinInt64: 100} {
+		for n := first; n < first+count; n++ {
+			got := p.integer(n)
+			if seen[got] || got == n || (got < 0) != (n < 0) || (got == int64(int32(got))) != (n == int64(int32(n))) {
+				t.Fatalf("%d became %d", n, got)
+			}
+			seen[got] = true
+		}
+	}
+}
+
+// FuzzMasker checks that whatever a masker passes on can be decoded again.
+func FuzzMasker(f *testing.F) {
+	for _, c := range maskCases {
+		f.Add(expand(c.key), expand(c.value[:min(len(c.value), 300)]), "value.email?")
+	}
+	m := masker(f, "key value.email?")
+	f.Fuzz(func(t *testing.T, key, value []byte, rule string) {
+		_, _ = ParseRules([]string{rule})
+		r := capture.Record{Key: key, Value: value}
+		if m.Apply(&r) == nil && len(value) > 0 && m.codecs[capture.Value].Decode(&r) != nil {
+			t.Errorf("got %q", r.Value)
+		}
+	})
+}
+
+// FuzzEdit compares the editor with encoding/json.
+func FuzzEdit(f *testing.F) {
+	f.Add([]byte(`[{"a" : {"b":"\\\"}"}, "b":[1e2 ,true]}, {"\u0061":0,"a":[]}]`))
+	var blank func(v any)
+	blank = func(v any) {
+		if object, ok := v.(map[string]any); ok {
+			for name := range object {
+				if name == "a" {
+					object[name] = nil
+				}
+			}
+		}
+		list, _ := v.([]any)
+		for _, item := range list {
+			blank(item)
+		}
+	}
+	f.Fuzz(func(t *testing.T, document []byte) {
+		var want, got any
+		if json.Unmarshal(document, &want) != nil {
+			return
+		}
+		blank(want)
+		e := edit{with: func(dst, _ []byte) []byte { return append(dst, "null"...) }}
+		out := e.apply(nil, bytes.TrimSpace(document), "a", 0)
+		if e.err == nil && (json.Unmarshal(out, &got) != nil || !reflect.DeepEqual(got, want)) {
+			t.Errorf("got %s", out)
+		}
+	})
+}

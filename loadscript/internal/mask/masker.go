@@ -1,0 +1,250 @@
+package mask
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/capture"
+)
+
+// Options configures a Masker.
+type Options struct {
+	Topic   string
+	Rules   []Rule
+	Secret  []byte
+	Resolve Resolver
+	// DropsKey and DropsHeader say what the caller does not pass on, so that an original may remain there. DropsHeader can
+	// be nil.
+	DropsKey    bool
+	DropsHeader func(name []byte) bool
+}
+
+// Masker masks the records of one topic. It is not safe for concurrent use.
+type Masker struct {
+	opts       Options
+	pseudonyms *Pseudonyms
+	codecs     [capture.Parts]*Codec
+	buffers    [capture.Parts][]byte
+	// byPart and headers divide the rules that apply to the topic. Deferred rules come last.
+	byPart  [capture.Parts][]*activeRule
+	headers []*activeRule
+	rules   []activeRule
+	// originals holds what was replaced in the current record.
+	originals []original
+}
+
+type activeRule struct {
+	Rule
+	// found and absent describe the current record, as in edit.
+	found, absent bool
+	// matches and misses count the records that were masked.
+	matches, misses int64
+}
+
+type original struct {
+	text []byte
+	rule *activeRule
+}
+
+// New returns a Masker.
+func New(o Options) *Masker {
+	m := &Masker{opts: o, pseudonyms: NewPseudonyms(o.Secret), rules: make([]activeRule, len(o.Rules))}
+	for p := range capture.Parts {
+		m.codecs[p], m.buffers[p] = NewCodec(p, o.Resolve), []byte{}
+	}
+	for _, deferred := range []bool{false, true} {
+		for i, r := range o.Rules {
+			m.rules[i].Rule = r
+			switch {
+			case r.Deferred != deferred || !r.appliesTo(o.Topic):
+			case r.Header != "":
+				m.headers = append(m.headers, &m.rules[i])
+			default:
+				m.byPart[r.Part] = append(m.byPart[r.Part], &m.rules[i])
+			}
+		}
+	}
+	return m
+}
+
+// Apply masks a record, which is then valid until the next call. After an error, the record has no content.
+func (m *Masker) Apply(r *capture.Record) error {
+	m.originals = m.originals[:0]
+	for i := range m.rules {
+		m.rules[i].found, m.rules[i].absent = false, false
+	}
+	if err := m.mask(r); err != nil {
+		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
+		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
+	}
+	for i := range m.rules {
+		if rule := &m.rules[i]; rule.found {
+			rule.matches++
+		} else if rule.absent {
+			rule.misses++
+		}
+	}
+	return nil
+}
+
+func (m *Masker) mask(r *capture.Record) (err error) {
+	var remaining [capture.Parts][]byte
+	for p := range capture.Parts {
+		if remaining[p], err = m.maskPart(r, p); err != nil {
+			return err
+		}
+	}
+	for _, rule := range m.headers {
+		for i, h := range r.Headers {
+			if strings.EqualFold(string(h.Name), rule.Header) {
+				r.Headers[i].Value = m.replaceRaw(rule, h.Value)
+			}
+		}
+		rule.absent = !rule.found
+		if rule.absent && !rule.Optional {
+			return errAbsent(rule)
+		}
+	}
+	if m.opts.DropsKey {
+		remaining[capture.Key] = nil
+	}
+	return m.findCopies(r, remaining)
+}
+
+// maskPart masks the key or the value. It returns the content that will be passed on, for findCopies.
+func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, err error) {
+	data, rules, c := r.Data(p), m.byPart[p], m.codecs[p]
+	if len(rules) == 0 || len(*data) == 0 {
+		return *data, nil
+	}
+	if err := c.Decode(r); err != nil {
+		// Without a schema ID, the data needs no decoding to be replaced as a whole.
+		whole := slices.IndexFunc(rules, func(r *activeRule) bool { return r.Path == "" && !r.Deferred })
+		if whole < 0 || capture.LikelySchemaID(*data, r.SchemaHeader(p)) {
+			return nil, err
+		}
+		*data = m.replaceRaw(rules[whole], *data)
+		return nil, nil
+	}
+	for i, rule := range rules {
+		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte { return m.replace(rule, dst, value) }}
+		c.edit(&e, rule.Path)
+		if e.err != nil {
+			return nil, fmt.Errorf("%q %w", rule.Name, e.err)
+		}
+		rule.found, rule.absent = e.found, e.absent
+		// Deferred rules only blank their fields for findCopies, so the result is encoded before them.
+		if !rule.Deferred && (i+1 == len(rules) || rules[i+1].Deferred) {
+			if m.buffers[p], err = c.Encode(m.buffers[p][:0]); err != nil {
+				return nil, err
+			}
+			*data = m.buffers[p]
+		}
+	}
+	for _, rule := range rules {
+		if rule.absent && !rule.Optional && (!rule.Lenient || c.schema != nil || isElsewhere(rule, rules, c.document)) {
+			return nil, errAbsent(rule)
+		}
+	}
+	return c.document, nil
+}
+
+func errAbsent(rule *activeRule) error {
+	return fmt.Errorf("it lacks %q, and may have that data under another name: correct the path, or write %q if it is optional",
+		rule.Name, rule.Name+"?")
+}
+
+var emailDomain = regexp.MustCompile(`\w@([\w-]+)\.`)
+
+// isElsewhere reports whether a document seems to have the data of a rule at another path.
+func isElsewhere(rule *activeRule, all []*activeRule, document []byte) bool {
+	isReal := func(match [][]byte) bool { return string(match[1]) != "example" }
+	if rule.Email && slices.ContainsFunc(emailDomain.FindAllSubmatch(document, -1), isReal) {
+		return true
+	}
+	// The name is no evidence if another rule has found a field that has it.
+	return !slices.ContainsFunc(all, func(r *activeRule) bool { return r.found && strings.EqualFold(r.field(), rule.field()) }) &&
+		bytes.Contains(bytes.ToLower(bytes.ReplaceAll(document, []byte(`\`), nil)), []byte(`"`+strings.ToLower(rule.field())+`"`))
+}
+
+// replace appends the replacement of a JSON value.
+func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
+	start, text := len(dst), Text(value)
+	switch kind := value[0]; {
+	case rule.Deferred || kind == 'n':
+		return append(dst, "null"...)
+	case rule.With != nil:
+		dst = rule.With(dst, text)
+	case kind == 't' || kind == 'f':
+		return append(dst, "false"...)
+	case kind == '"':
+		dst = append(m.pseudonyms.text(append(dst, '"'), text), '"')
+	default:
+		m.pseudonyms.start(text)
+		dst = m.pseudonyms.number(dst, numberSyntax.FindSubmatch(text))
+	}
+	m.remember(rule, text, dst[start:])
+	if len(text) < len(value)-len(`""`) {
+		m.remember(rule, value[1:len(value)-1], dst[start:])
+	}
+	return dst
+}
+
+// replaceRaw returns the replacement of data that is no document.
+func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte) {
+	rule.found = true
+	switch {
+	case len(data) == 0:
+		return data
+	case data[0] == '"' && data[len(data)-1] == '"' && json.Valid(data):
+		return m.replace(rule, nil, data)
+	case rule.With == nil:
+		out = m.pseudonyms.raw(data)
+	default:
+		if constant := rule.With(nil, data); string(constant) != "null" {
+			out = Text(constant)
+		}
+	}
+	m.remember(rule, data, out)
+	return out
+}
+
+// Short texts recur by chance. An original counts as a copy if it is a whole key or header of minWholeCopy bytes, or has
+// minCopy bytes. maxSearch limits the bytes that the search reads for one record.
+const (
+	minWholeCopy = 4
+	minCopy      = 8
+	maxSearch    = 1 << 32
+)
+
+func (m *Masker) remember(rule *activeRule, text, replacement []byte) {
+	if len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
+		m.originals = append(m.originals, original{bytes.Clone(text), rule})
+	}
+}
+
+// findCopies enforces M2.
+func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) error {
+	if int64(len(m.originals))*int64(r.Size()) > maxSearch {
+		return errors.New("it has too many masked fields to search it for their copies: replace their array with =[]")
+	}
+	for _, o := range m.originals {
+		has := func(data []byte) bool {
+			return bytes.Equal(data, o.text) || (len(o.text) >= minCopy && bytes.Contains(data, o.text))
+		}
+		if p := slices.IndexFunc(remaining[:], has); p >= 0 {
+			return fmt.Errorf("the %s has a copy of %q: mask that too", capture.Part(p), o.rule.Name)
+		}
+		for i, h := range r.Headers {
+			if (has(h.Name) || has(h.Value)) && (m.opts.DropsHeader == nil || !m.opts.DropsHeader(h.Name)) {
+				return fmt.Errorf("header number %d has a copy of %q: mask that too", i+1, o.rule.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package mask
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/capture"
+)
+
+// Rule selects data to replace.
+type Rule struct {
+	// Name is the rule as the user wrote it, without its constant.
+	Name string
+	// Topic is empty for all topics.
+	Topic string
+	// The rule applies to the headers named Header, or else to Path in Part. An empty path is the whole part.
+	Header string
+	Part   capture.Part
+	Path   string
+
+	// Optional lets a record lack the field.
+	Optional bool
+	// Lenient lets JSON without a schema lack the field, unless the field's name occurs elsewhere in it.
+	Lenient bool
+	// Email says that the field is an e-mail address. Lenient then does not apply to JSON with a real address elsewhere.
+	Email bool
+	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
+	With func(dst, original []byte) []byte
+	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.
+	Deferred bool
+}
+
+var ruleSyntax = regexp.MustCompile(`^(?:([\w.-]+):)?(?:(key|value)((?:\.[^.?]+)*)|header\.([^?]+))(\?)?$`)
+
+// ParseRules parses rules of the form [TOPIC:]PATH[?][=JSON].
+func ParseRules(texts []string) (rules []Rule, err error) {
+	for _, text := range texts {
+		name, constant, hasConstant := strings.Cut(text, "=")
+		m := ruleSyntax.FindStringSubmatch(name)
+		if m == nil {
+			return nil, fmt.Errorf("%q is not a path such as value.customer.email, key, key.id or header.user", name)
+		}
+		r := Rule{Name: name, Topic: m[1], Part: capture.Value, Path: strings.TrimPrefix(m[3], "."), Header: m[4], Optional: m[5] != ""}
+		if m[2] == "key" {
+			r.Part = capture.Key
+		}
+		if hasConstant {
+			if !json.Valid([]byte(constant)) {
+				return nil, fmt.Errorf(`the replacement of %s is not JSON, such as 0, null or "text" with its quotes`, name)
+			}
+			r.With = func(dst, _ []byte) []byte { return append(dst, strings.TrimSpace(constant)...) }
+		}
+		rules = append(rules, r)
+	}
+	return rules, nil
+}
+
+func (r *Rule) appliesTo(topic string) bool { return r.Topic == "" || r.Topic == topic }
+
+// field returns the last name of the path.
+func (r *Rule) field() string { return r.Path[strings.LastIndexByte(r.Path, '.')+1:] }
+
+// ChangesKeys reports whether a rule applies to the keys of a topic.
+func ChangesKeys(rules []Rule, topic string) bool {
+	for _, r := range rules {
+		if r.Part == capture.Key && r.appliesTo(topic) {
+			return true
+		}
+	}
+	return false
+}
