@@ -146,12 +146,27 @@ type RegistryError struct {
 func (e *RegistryError) Error() string { return fmt.Sprintf("%s (error %d)", e.Message, e.Code) }
 
 // ErrRegistryUnavailable is wrapped by the errors that say nothing about the request: the registry is unreachable,
-// fails, or does not accept the credentials.
+// fails, keeps throttling, or does not accept the credentials.
 var ErrRegistryUnavailable = errors.New("cannot use the schema registry")
 
 func hasStatus(err error, status int) bool {
 	e, ok := errors.AsType[*RegistryError](err)
 	return ok && e.Status == status
+}
+
+func hasCode(err error, code int) bool {
+	e, ok := errors.AsType[*RegistryError](err)
+	return ok && e.Code == code
+}
+
+// noEndpointError is a lasting response that is not a registry's, such as a web server sends for a path that it lacks.
+type noEndpointError struct{ error }
+
+func (e noEndpointError) Unwrap() error { return e.error }
+
+// inconclusive reports whether a request has failed without showing that the registry lacks or refuses what it asked for.
+func inconclusive(err error) bool {
+	return errors.Is(err, ErrRegistryUnavailable) && !errors.As(err, new(noEndpointError)) && !hasStatus(err, http.StatusNotImplemented)
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
@@ -161,11 +176,19 @@ func (r *Registry) call(ctx context.Context, method, path string, in, out any) e
 	return r.explain(r.http.Call(ctx, method, path, in, out))
 }
 
+// list returns all pages of a listing.
+func list[T comparable](ctx context.Context, r *Registry, path string) ([]T, error) {
+	all, err := registryclient.List[T](ctx, r.http, path)
+	return all, r.explain(err)
+}
+
 // explain converts an error of the HTTP client to this package's errors. It returns nil for nil.
 func (r *Registry) explain(err error) error {
 	switch e, responded := errors.AsType[*registryclient.StatusError](err); {
 	case err == nil:
 		return nil
+	case errors.Is(err, registryclient.ErrNotRegistry):
+		err = noEndpointError{err}
 	case !responded:
 	case e.Status == http.StatusUnauthorized:
 		message := "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
@@ -175,8 +198,12 @@ func (r *Registry) explain(err error) error {
 		err = &RegistryError{e.Status, e.Status, message}
 	case e.Code == 0:
 		err = fmt.Errorf("HTTP status %d, without a schema registry's error code", e.Status)
+		if !e.Transient() {
+			err = noEndpointError{err}
+		}
 	default:
-		if err = (&RegistryError{e.Status, e.Code, printable(e.Message)}); e.Status < 500 {
+		err = &RegistryError{e.Status, e.Code, printable(e.Message)}
+		if e.Status < 500 && !e.Transient() {
 			return err
 		}
 	}

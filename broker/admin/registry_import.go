@@ -56,6 +56,10 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	}
 	m := &importer{from: from, to: r, opened: map[string]bool{}}
 	err := m.compare(ctx, o)
+	// A dry run has no verification, and for a deletion or an adoption it would come too late.
+	if err == nil && (o.DryRun || o.Prune || o.adopting) {
+		err = m.source.checkComplete(ctx, from)
+	}
 	if err == nil && !o.adopting && len(m.steps()) > 0 {
 		err = m.checkWritable(ctx)
 	}
@@ -86,6 +90,9 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 		verified = fmt.Sprintf("verified: the target has the source's versions, soft deletions, settings and IDs, "+
 			"and %s that the source lacks", countExtras(n))
 	}
+	if len(m.source.warnings) > 0 {
+		verified += ", except for the settings that the source does not reveal (see the warnings)"
+	}
 	o.Progress(verified)
 	return result, nil
 }
@@ -108,7 +115,9 @@ func (m *importer) compare(ctx context.Context, o ImportOptions) error {
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	source.dropEchoedModes(ctx, m.from)
+	if err := source.dropEchoedModes(ctx, m.from); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
 	if err := target.readSettings(ctx, m.to, slices.Collect(maps.Keys(source.scopes))); err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
@@ -163,7 +172,7 @@ func (m *importer) verify(ctx context.Context) error {
 	if steps := m.steps(); len(steps) > 0 {
 		return fmt.Errorf("%d steps remain, such as: %s", len(steps), steps[0])
 	}
-	return nil
+	return m.source.checkComplete(ctx, m.from)
 }
 
 // apply makes all changes but those of modes.

@@ -25,7 +25,8 @@ type snapshot struct {
 	scopes   map[string]scopeSettings
 	highest  map[string]int // the highest ID that each context ever had, where the registry reports it
 	noModes  bool           // the registry has no modes of subjects
-	warnings []string
+	latest   []versionKey   // according to the listing of schemas, if the registry has one
+	warnings []string       // name what the registry does not reveal
 }
 
 // scopeSettings is a scope's own configuration and mode.
@@ -56,21 +57,24 @@ func (r *Registry) snapshot(ctx context.Context, further []string) (*snapshot, e
 		return nil, err
 	}
 	// Some registries list other contexts only on request, and some do not know these parameters.
-	var more []string
-	err = r.call(ctx, http.MethodGet, "/subjects?deleted=true&subjectPrefix=:*:&configured=true", nil, &more)
+	more, err := list[string](ctx, r, "/subjects?deleted=true&subjectPrefix=:*:&configured=true")
 	if errors.Is(err, ErrRegistryUnavailable) {
 		return nil, err
 	}
 	listed = slices.Compact(slices.Sorted(slices.Values(append(listed, more...))))
 	latest, err := r.listSchemas(ctx, "aliases=true&latestOnly=true&deleted=true&subjectPrefix=:*:")
-	if err != nil {
+	if inconclusive(err) {
+		return nil, err
+	} else if err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("aliases cannot be listed: %v", err))
 	}
 	scopes := slices.Concat([]string{""}, listed, further)
 	for _, v := range latest {
-		scopes = append(scopes, v.Aliases...)
+		scopes, s.latest = append(scopes, v.Aliases...), append(s.latest, v.key())
 	}
-	if _, err := r.Setting(ctx, SchemaMode, "", false); err != nil {
+	if _, err := r.Setting(ctx, SchemaMode, "", false); inconclusive(err) {
+		return nil, err
+	} else if err != nil {
 		s.noModes, s.warnings = true, append(s.warnings, fmt.Sprintf("modes cannot be read: %v", err))
 	}
 	if err := s.readSettings(ctx, r, scopes); err != nil {
@@ -82,12 +86,12 @@ func (r *Registry) snapshot(ctx context.Context, further []string) (*snapshot, e
 	return s, s.readHighest(ctx, r)
 }
 
-// concurrently calls f for each name, a few at a time.
-func concurrently(ctx context.Context, names []string, f func(ctx context.Context, name string) error) error {
+// concurrently calls f for each item, a few at a time.
+func concurrently[T any](ctx context.Context, items []T, f func(context.Context, T) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(registryclient.Requests)
-	for _, name := range names {
-		g.Go(func() error { return f(ctx, name) })
+	for _, item := range items {
+		g.Go(func() error { return f(ctx, item) })
 	}
 	return g.Wait()
 }
@@ -122,9 +126,12 @@ func scopeName(scope string) string { return cmp.Or(printable(scope), "the regis
 
 // dropEchoedModes removes the modes of a registry that answers with its global mode for a subject that has none.
 // Karapace does that for the subjects that exist, and old releases of Confluent's registry for all.
-func (s *snapshot) dropEchoedModes(ctx context.Context, r *Registry) {
+func (s *snapshot) dropEchoedModes(ctx context.Context, r *Registry) error {
 	global := s.scopes[""].mode
-	absent, _ := r.Setting(ctx, SchemaMode, "streambus-import-probe", false) // a failure shows no echo
+	absent, err := r.Setting(ctx, SchemaMode, "streambus-import-probe", false)
+	if inconclusive(err) {
+		return err
+	}
 	echoes := absent != nil || global == writableMode && len(s.all) > 0 &&
 		!slices.ContainsFunc(s.all, func(v SchemaVersion) bool { return s.scopes[v.Subject].mode != global })
 	for scope, own := range s.scopes {
@@ -132,6 +139,7 @@ func (s *snapshot) dropEchoedModes(ctx context.Context, r *Registry) {
 			s.scopes[scope] = scopeSettings{config: own.config}
 		}
 	}
+	return nil
 }
 
 func (s *snapshot) readVersions(ctx context.Context, r *Registry, subjects []string) error {
@@ -143,7 +151,7 @@ func (s *snapshot) readVersions(ctx context.Context, r *Registry, subjects []str
 		} else {
 			found, err = r.Versions(ctx, []string{subject}, true, false)
 		}
-		if e, ok := errors.AsType[*RegistryError](err); ok && e.Code == subjectNotFound { // it has only settings
+		if hasCode(err, subjectNotFound) { // it has only settings
 			return nil
 		}
 		mu.Lock()
@@ -159,8 +167,8 @@ func (s *snapshot) readVersions(ctx context.Context, r *Registry, subjects []str
 	return err
 }
 
-// subjectNotFound is an error code of the REST API.
-const subjectNotFound = 40401
+// These are error codes of the REST API.
+const subjectNotFound, schemaNotFound = 40401, 40403
 
 // hiddenVersions returns the versions that a subject had before it became an alias. Records still name their IDs.
 func (r *Registry) hiddenVersions(ctx context.Context, subject string) ([]SchemaVersion, error) {
@@ -186,20 +194,9 @@ type listedSchema struct {
 	Aliases []string `json:"aliases"`
 }
 
-// listSchemas returns all pages of a listing. Some registries ignore the paging, and return everything each time.
-func (r *Registry) listSchemas(ctx context.Context, query string) (all []listedSchema, _ error) {
-	const pageSize = 200
-	for {
-		var page []listedSchema
-		path := fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, len(all), pageSize)
-		if err := r.call(ctx, http.MethodGet, path, nil, &page); err != nil {
-			return nil, err
-		}
-		if len(page) == 0 || len(all) > 0 && page[0].key() == all[0].key() {
-			return all, nil
-		}
-		all = append(all, page...)
-	}
+func (r *Registry) listSchemas(ctx context.Context, query string) ([]listedSchema, error) {
+	all, err := registryclient.ListFunc(ctx, r.http, "/schemas?"+query, listedSchema.key)
+	return all, r.explain(err)
 }
 
 // readHighest asks for the highest ID of each context, which a registry reveals only together with one of its schemas.
@@ -212,7 +209,7 @@ func (s *snapshot) readHighest(ctx context.Context, r *Registry) error {
 		var out struct{ MaxID int }
 		err := r.call(ctx, http.MethodGet, fmt.Sprintf("/schemas/ids/%d?fetchMaxId=true&subject=%s", v.ID,
 			url.QueryEscape(cmp.Or(v.Subject, ":.:absent"))), nil, &out)
-		if err != nil && v.Subject != "" && !isNotFound(err) {
+		if inconclusive(err) || (err != nil && v.Subject != "" && !isNotFound(err)) {
 			return fmt.Errorf("read the highest ID: %w", err)
 		}
 		if out.MaxID > 0 {

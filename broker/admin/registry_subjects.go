@@ -19,17 +19,17 @@ const LatestVersion = registryclient.Latest
 
 // Subjects returns the subjects of all contexts, sorted.
 func (r *Registry) Subjects(ctx context.Context, deleted bool) (subjects []string, err error) {
-	err = r.call(ctx, http.MethodGet, fmt.Sprintf("/subjects?deleted=%t", deleted), nil, &subjects)
+	subjects, err = list[string](ctx, r, fmt.Sprintf("/subjects?deleted=%t", deleted))
 	slices.Sort(subjects)
 	return subjects, err
 }
 
 // versionNumbers returns the numbers of a subject's versions in order, and which of them are soft-deleted.
 func (r *Registry) versionNumbers(ctx context.Context, subject string, deleted bool) (all []int, isDeleted func(int) bool, err error) {
-	var live []int
 	path := registryclient.SubjectPath(subject) + "/versions"
-	if err = r.call(ctx, http.MethodGet, path, nil, &live); deleted && (err == nil || isNotFound(err)) {
-		err = r.call(ctx, http.MethodGet, path+"?deleted=true", nil, &all)
+	live, err := list[int](ctx, r, path)
+	if deleted && (err == nil || isNotFound(err)) {
+		all, err = list[int](ctx, r, path+"?deleted=true")
 	} else {
 		all = live
 	}

@@ -14,9 +14,11 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Requests is the number of concurrent requests for which a Client keeps connections.
@@ -34,7 +36,7 @@ type Options struct {
 
 	TLS     *tls.Config
 	DialTLS func(ctx context.Context, network, address string) (net.Conn, error) // optional
-	Timeout time.Duration                                                        // of a request
+	Timeout time.Duration                                                        // of each attempt of a request
 
 	UserAgent       string
 	FollowRedirects bool
@@ -45,6 +47,8 @@ type Client struct {
 	o    Options
 	base string
 	http *http.Client
+
+	reached atomic.Bool // the registry has responded to some request
 }
 
 // New returns a Client without contacting it.
@@ -108,33 +112,49 @@ var ErrNotRegistry = errors.New("the response is not that of a schema registry")
 
 // Call sends in as JSON, unless it is nil, and decodes the response into out, unless that is nil. path is escaped, and may
 // have a query. Errors never quote the URL: *StatusError, ErrNotRegistry, or a failure to get a response.
+// Call retries throttled requests and transient failures, within bounds.
 func (c *Client) Call(ctx context.Context, method, path string, in, out any) error {
-	status, body, err := c.roundTrip(ctx, method, path, in)
+	var r retries
+	for {
+		asked, err := c.attempt(ctx, method, path, in, out)
+		if err == nil || !retriable(method, err, c.reached.Load()) {
+			return err
+		}
+		delay, ok := r.next(err, asked)
+		if !ok || sleep.For(ctx, delay) != nil {
+			return err
+		}
+	}
+}
+
+// attempt sends a request once. Beside an error, it returns the delay that the registry asks for.
+func (c *Client) attempt(ctx context.Context, method, path string, in, out any) (time.Duration, error) {
+	resp, body, err := c.roundTrip(ctx, method, path, in)
 	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
+		return 0, e.Err
 	}
 	switch {
 	case err != nil:
-		return err
-	case status/100 != 2:
-		e := &StatusError{Status: status}
+		return 0, err
+	case resp.StatusCode/100 != 2:
+		e := &StatusError{Status: resp.StatusCode}
 		_ = json.Unmarshal(body, e) // a proxy's error has another form
-		return e
+		return retryAfter(resp.Header, time.Now()), e
 	case out != nil && json.Unmarshal(body, out) != nil:
-		return ErrNotRegistry
+		return 0, ErrNotRegistry
 	}
-	return nil
+	return 0, nil
 }
 
-func (c *Client) roundTrip(ctx context.Context, method, path string, in any) (status int, body []byte, err error) {
+func (c *Client) roundTrip(ctx context.Context, method, path string, in any) (resp *http.Response, body []byte, err error) {
 	if in != nil {
 		if body, err = json.Marshal(in); err != nil {
-			return 0, nil, err
+			return nil, nil, err
 		}
 	}
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	req.URL.RawQuery = strings.Trim(c.o.URL.RawQuery+"&"+req.URL.RawQuery, "&")
 	req.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
@@ -142,19 +162,20 @@ func (c *Client) roundTrip(ctx context.Context, method, path string, in any) (st
 	if c.o.Token != nil {
 		token, err := c.o.Token(ctx)
 		if err != nil {
-			return 0, nil, err
+			return nil, nil, err
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
 	} else if c.o.User != "" || c.o.Password != "" {
 		req.SetBasicAuth(c.o.User, c.o.Password)
 	}
-	resp, err := c.http.Do(req)
+	resp, err = c.http.Do(req)
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
+	c.reached.Store(true)
 	defer resp.Body.Close()
 	if body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse+1)); len(body) > maxResponse {
 		err = fmt.Errorf("the response is larger than %d MiB", maxResponse>>20)
 	}
-	return resp.StatusCode, body, err
+	return resp, body, err
 }
