@@ -12,4 +12,5 @@
 //	oauth.go            tokens from an identity provider
 //	msk.go              AWS credentials for Amazon MSK
 //	visibility.go       whether ACLs hide topics from the user
+//	errors.go           whether a cluster lacks a request
 package client

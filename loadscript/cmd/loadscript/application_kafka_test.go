@@ -52,7 +52,7 @@ func (a application) start(t *testing.T, version string, capacity int) applicati
 	args := slices.Concat(a.command[1:], []string{a.brokers, a.name, version, fmt.Sprint(capacity)})
 	process := supervise(t, a.dir, 0, exec.Command(a.command[0], args...))
 	for {
-		if g, _ := kclient.DescribeGroup(t.Context(), admin, a.name, ""); g.State == "Stable" {
+		if g, _ := kclient.DescribeGroup(t.Context(), client, a.name, ""); g.State == "Stable" {
 			return a
 		}
 		if !process.Running() {

@@ -35,7 +35,7 @@ func (x *execution) restartApplication(ctx context.Context, group string) (evide
 	if group == "" {
 		return "the hook exited with 0", x.opts.RestartApplication(group)
 	}
-	before, err := kclient.DescribeGroup(ctx, x.admin, group, "")
+	before, err := kclient.DescribeGroup(ctx, x.conn, group, "")
 	if err != nil {
 		return "", fmt.Errorf("describing group %s: %w; without the group, the fault relies on the hook's exit code", group, err)
 	}
@@ -43,7 +43,7 @@ func (x *execution) restartApplication(ctx context.Context, group string) (evide
 		return "", err
 	}
 	for ctx.Err() == nil {
-		after, _ := kclient.DescribeGroup(ctx, x.admin, group, "") // An error leaves it without members.
+		after, _ := kclient.DescribeGroup(ctx, x.conn, group, "") // An error leaves it without members.
 		for member := range after.Assignment {
 			if _, old := before.Assignment[member]; !old {
 				return "a new member joined the group", nil

@@ -387,7 +387,7 @@ func (f *consumeFlow) committedOffsets() map[int32]int64 {
 func (f *consumeFlow) checkStable(ctx context.Context) (members int, state string) {
 	stable := f.group == ""
 	if !stable {
-		group, err := kclient.DescribeGroup(ctx, f.run.admin, f.group, f.topic.plan.Name)
+		group, err := kclient.DescribeGroup(ctx, f.run.conn, f.group, f.topic.plan.Name)
 		if err != nil {
 			if kclient.IsDenied(err) {
 				f.noteError(-1, err)

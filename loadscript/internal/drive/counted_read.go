@@ -102,7 +102,7 @@ func (r CountedRead) prepare(ctx context.Context, config kclient.Config) (topics
 	if _, err := admin.BrokerMetadata(ctx); err != nil {
 		return nil, config.Explain(DefaultPrepare, err)
 	}
-	for _, id := range kclient.GroupMembers(ctx, admin, []string{r.Flow.Group})[r.Flow.Group] {
+	for _, id := range kclient.GroupMembers(ctx, client, r.Flow.Group) {
 		if id != r.Flow.ClientID {
 			return nil, fmt.Errorf("%w: group %s has a member with the client ID %q, which would miss the records that this test reads: "+
 				"choose another --group, or give all members of a test one client.id", ErrNotRead, r.Flow.Group, id)

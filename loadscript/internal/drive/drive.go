@@ -98,7 +98,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 	check := &topicCheck{opts: opts, clusterID: meta.Cluster, profiles: map[string]*topiccheck.Profile{}}
 	setupOpts := opts.setup(ctx)
 	setupOpts.Sampled = check.observe
-	fixtures := setup.Open(ctx, admin, setupOpts, res.Cluster.Nodes)
+	fixtures := setup.Open(ctx, client, admin, setupOpts, res.Cluster.Nodes)
 	defer fixtures.Close(context.WithoutCancel(ctx))
 	if err := fixtures.Inspect(connectCtx, p); err != nil {
 		return err
@@ -128,7 +128,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		}
 		var r round
 		for _, i := range numbers {
-			s := newScenario(p, i, admin, fixtures, partial, opts)
+			s := newScenario(p, i, client, admin, fixtures, partial, opts)
 			s.position.round, s.checkpoints = number, saved
 			r = append(r, s)
 			done[i] = true
@@ -169,5 +169,5 @@ func Survey(ctx context.Context, p *plan.Plan, opts Options) ([]string, error) {
 		return nil, err
 	}
 	defer client.Close()
-	return setup.Survey(ctx, kadm.NewClient(client), p, opts.setup(ctx))
+	return setup.Survey(ctx, client, p, opts.setup(ctx))
 }

@@ -39,9 +39,9 @@ func runWithHook(t *testing.T, opts Options, p *plan.Plan, during func(s *scenar
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	h := setup.Open(t.Context(), admin, opts.setup(t.Context()), 1)
+	h := setup.Open(t.Context(), client, admin, opts.setup(t.Context()), 1)
 	defer h.Close(t.Context())
-	s := newScenario(p, 0, admin, h, &distributed.Writer{}, opts)
+	s := newScenario(p, 0, client, admin, h, &distributed.Writer{}, opts)
 	done, over := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

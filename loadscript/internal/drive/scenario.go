@@ -51,7 +51,8 @@ type execution struct {
 	schedule *workload.Schedule
 	opts     Options
 	admin    *kadm.Client
-	runID    uint64 // identifies this scenario's records, because scenarios may share topics
+	conn     *kgo.Client // admin's, for the requests that kadm lacks
+	runID    uint64      // identifies this scenario's records, because scenarios may share topics
 	probeID  uint64
 
 	clocks   *measure.Clocks
@@ -84,14 +85,15 @@ type topicState struct {
 	grown       atomic.Bool    // partitions were added during the run
 }
 
-func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures, partial *distributed.Writer, opts Options) *scenario {
+func newScenario(p *plan.Plan, index int, conn *kgo.Client, admin *kadm.Client, fx *setup.Fixtures,
+	partial *distributed.Writer, opts Options) *scenario {
 	c, clocks := workload.NewSchedule(&p.Scenarios[index], opts.Segment), measure.NewClocks()
 	if opts.Operation != nil {
 		setLastStage(c, workload.OpenEnded)
 	}
 	s := &scenario{
 		execution: &execution{
-			plan: c.Plan, schedule: c, opts: opts, admin: admin,
+			plan: c.Plan, schedule: c, opts: opts, admin: admin, conn: conn,
 			runID: opts.RunID + uint64(index)*2, probeID: opts.RunID + uint64(index)*2 + 1,
 			clocks: clocks, links: &links{plan: c.Plan, opts: opts}, inFlight: newInFlight(c), metrics: measure.NewMetrics(c),
 			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),

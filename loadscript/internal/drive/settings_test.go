@@ -53,12 +53,12 @@ func TestClientSettingsReachTheBroker(t *testing.T) {
 			}
 			return nil, nil, false
 		})
-		admin, members := kadm.NewClient(b.client(t)), make(chan []string, 1)
+		admin, members := b.client(t), make(chan []string, 1)
 		go func() {
 			var ids []string
 			for i := 0; i < 600 && len(ids) == 0; i++ {
 				time.Sleep(100 * time.Millisecond)
-				ids = kclient.GroupMembers(t.Context(), admin, []string{"g"})["g"]
+				ids = kclient.GroupMembers(t.Context(), admin, "g")
 			}
 			members <- ids
 		}()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -123,10 +124,28 @@ func (w *watchedGroup) isInput(topic string) bool {
 	return len(w.inputs) == 0 || slices.Contains(w.inputs, topic)
 }
 
+// committed returns the group's committed offsets, or the start offsets of a share group.
+func (w *watchedGroup) committed(ctx context.Context) (kadm.OffsetResponses, error) {
+	name := w.plan.Group
+	offsets, err := w.run.admin.FetchOffsets(ctx, name)
+	if len(offsets) > 0 || (err != nil && !kclient.IsGroupNotFound(err)) {
+		return offsets, err
+	}
+	if g, lookupErr := groups.DescribeOne(ctx, w.run.conn, name); lookupErr != nil || g.Type != groups.Share {
+		return offsets, err
+	}
+	starts, err := w.run.admin.DescribeShareGroupOffsets(ctx, name)
+	offsets = kadm.OffsetResponses{}
+	starts[name].Offsets.Each(func(o kadm.ShareOffset) {
+		offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}, Err: o.Err})
+	})
+	return offsets, cmp.Or(err, starts[name].Err)
+}
+
 // fetch returns the offsets of the group's topics, and of the inputs in which it may yet commit.
 func (w *watchedGroup) fetch(ctx context.Context) (topics []string, offsets map[watch.Key]watch.Offsets, err error) {
 	admin := w.run.admin
-	committed, err := admin.FetchOffsets(ctx, w.plan.Group)
+	committed, err := w.committed(ctx)
 	if err = cmp.Or(err, committed.Error()); err != nil && !kclient.IsGroupNotFound(err) {
 		return nil, nil, err
 	}

@@ -73,7 +73,7 @@ func (w *watchedGroup) mustDrain(ctx context.Context) bool {
 // exists reports whether the group has offsets, or members that may yet commit some. A misspelled name has neither.
 func (w *watchedGroup) exists(ctx context.Context) bool {
 	_, measured := w.state()
-	return measured || len(kclient.GroupMembers(ctx, w.run.admin, []string{w.plan.Group})) > 0
+	return measured || len(kclient.GroupMembers(ctx, w.run.conn, w.plan.Group)) > 0
 }
 
 func (w *watchedGroup) drained() bool {

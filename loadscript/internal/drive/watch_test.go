@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
@@ -76,4 +77,28 @@ func watchIdleGroup(t *testing.T, c *mock.Broker, opts Options) {
 	if o, ok := after.Lookup("other", 0); err != nil || !ok || o.At != 70 {
 		t.Errorf("the group's offset is now %+v (%v)", o, err)
 	}
+}
+
+// A share group has start offsets in place of commits, and a run must not take its name for a consumer group.
+func TestShareGroupOfAnApplication(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		client := c.client(t)
+		defer client.Close()
+		admin := kadm.NewClient(client)
+		var starts kadm.Offsets
+		starts.AddOffset("orders", 1, 7, -1)
+		if _, err := admin.AlterShareGroupOffsets(t.Context(), "billing", starts); err != nil {
+			t.Fatal(err)
+		}
+		w := &watchedGroup{run: &execution{admin: admin, conn: client}, plan: plan.Watch{Group: "billing"}}
+		if got, err := w.committed(t.Context()); err != nil || got["orders"][1].At != 7 {
+			t.Errorf("%v, %v", got, err)
+		}
+		notes, err := Survey(t.Context(), load(withGroup(1)), options(c, Options{}))
+		if !strings.Contains(fmt.Sprint(notes), "group billing is a share group") {
+			t.Errorf("%q, %v", notes, err)
+		}
+	})
 }

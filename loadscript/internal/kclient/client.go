@@ -6,7 +6,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/internal/backoff"
@@ -48,32 +47,6 @@ func (c Config) Opts(name string) []kgo.Opt {
 		return append(list, kgo.Dialer(c.Dial)) // replaces DialTimeout
 	}
 	return append(list, kgo.DialTimeout(5*time.Second))
-}
-
-// GroupMembers returns the client IDs of the groups' members, for both the classic and the KIP-848 protocol.
-func GroupMembers(ctx context.Context, admin *kadm.Client, groups []string) map[string][]string {
-	clients := map[string][]string{}
-	var other []string
-	described, _ := admin.DescribeGroups(ctx, groups...) // groups without a response are retried below
-	for _, group := range groups {
-		d, ok := described[group]
-		for _, m := range d.Members {
-			clients[group] = append(clients[group], m.ClientID)
-		}
-		if !ok || d.Err != nil || d.State == "Dead" {
-			other = append(other, group)
-		}
-	}
-	if len(other) == 0 {
-		return clients
-	}
-	newer, _ := admin.DescribeConsumerGroups(ctx, other...) // a cluster without this API has no such groups
-	for group, d := range newer {
-		for _, m := range d.Members {
-			clients[group] = append(clients[group], m.ClientID)
-		}
-	}
-	return clients
 }
 
 // StampHeader returns the value of a record's stamp header, or nil if it has none.

@@ -2,9 +2,12 @@ package kclient
 
 import (
 	"context"
+	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/groups"
 )
 
 // Group is a consumer group as its coordinator describes it, with respect to one topic.
@@ -13,40 +16,23 @@ type Group struct {
 	Assignment map[string][]int32 // the topic's partitions by member ID; every member has an entry
 }
 
-// DescribeGroup describes a group of the classic or the KIP-848 protocol.
-func DescribeGroup(ctx context.Context, admin *kadm.Client, group, topic string) (Group, error) {
-	g := Group{Assignment: map[string][]int32{}}
-	classic, err := admin.DescribeGroups(ctx, group)
-	if d, ok := classic[group]; err == nil && ok && d.Err == nil && d.State != "Dead" {
-		g.State = d.State
-		for _, m := range d.Members {
-			g.Assignment[m.MemberID] = nil
-			if assigned, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range assigned.Topics {
-					if t.Topic == topic {
-						g.Assignment[m.MemberID] = t.Partitions
-					}
-				}
-			}
-		}
-		return g, nil
-	}
-	if IsDenied(err) {
-		return g, err
-	}
-	described, err := admin.DescribeConsumerGroups(ctx, group)
-	if err != nil {
-		return g, err
-	}
-	d := described[group]
-	g.State = d.State
+// DescribeGroup describes a group of any type.
+func DescribeGroup(ctx context.Context, client *kgo.Client, group, topic string) (Group, error) {
+	d, err := groups.DescribeOne(ctx, client, group)
+	g := Group{State: d.State, Assignment: map[string][]int32{}}
 	for _, m := range d.Members {
-		g.Assignment[m.MemberID] = nil
-		for p := range m.Assignment[topic] {
-			g.Assignment[m.MemberID] = append(g.Assignment[m.MemberID], p)
-		}
+		g.Assignment[m.ID] = slices.Sorted(maps.Keys(m.Assigned[topic]))
 	}
-	return g, d.Err
+	return g, err
+}
+
+// GroupMembers returns the client IDs of a group's members, or none if the group cannot be described.
+func GroupMembers(ctx context.Context, client *kgo.Client, group string) (ids []string) {
+	d, _ := groups.DescribeOne(ctx, client, group)
+	for _, m := range d.Members {
+		ids = append(ids, m.ClientID)
+	}
+	return ids
 }
 
 // Balanced reports whether each of the topic's first partitions has exactly one owner, and whether as many of the

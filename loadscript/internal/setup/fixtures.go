@@ -58,15 +58,15 @@ type Fixtures struct {
 
 // Open returns the fixtures of a run on a cluster with the given number of brokers. On a shared cluster it starts the
 // run's heartbeat in the run list. The caller must call Close.
-func Open(ctx context.Context, admin *kadm.Client, opts Options, brokers int) *Fixtures {
-	fx := newFixtures(admin, opts, brokers)
+func Open(ctx context.Context, client *kgo.Client, admin *kadm.Client, opts Options, brokers int) *Fixtures {
+	fx := newFixtures(client, admin, opts, brokers)
 	if !opts.Dedicated {
 		fx.otherRuns.runs.StartHeartbeat(ctx)
 	}
 	return fx
 }
 
-func newFixtures(admin *kadm.Client, opts Options, brokers int) *Fixtures {
+func newFixtures(client *kgo.Client, admin *kadm.Client, opts Options, brokers int) *Fixtures {
 	id := opts.Segment.DiscoveryID(opts.RunID, opts.Segment.Index)
 	fx := &Fixtures{
 		admin: admin, opts: opts, warnings: map[string]string{}, Existing: map[string]Existing{},
@@ -78,7 +78,7 @@ func newFixtures(admin *kadm.Client, opts Options, brokers int) *Fixtures {
 		},
 	}
 	fx.Groups = &Groups{
-		admin: admin, opts: opts, notices: fx.notices, otherRuns: fx.otherRuns, topics: fx.topics,
+		client: client, admin: admin, opts: opts, notices: fx.notices, otherRuns: fx.otherRuns, topics: fx.topics,
 		names: map[string]string{}, created: map[string]bool{}, configured: map[string][]plan.Config{},
 	}
 	return fx

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -55,6 +56,7 @@ func groupsOf(scenarios ...plan.Scenario) (list []string) {
 
 // Groups manages the consumer groups of a run.
 type Groups struct {
+	client    *kgo.Client
 	admin     *kadm.Client
 	opts      Options
 	notices   *notices
@@ -63,7 +65,7 @@ type Groups struct {
 
 	names     map[string]string // name in the script -> name on the cluster
 	created   map[string]bool   // groups to delete at cleanup
-	described map[string]kadm.DescribedGroup
+	described map[string]groups.Group
 
 	configured map[string][]plan.Config // settings to delete at cleanup, by share group
 }
@@ -126,28 +128,31 @@ func (g *Groups) claim(ctx context.Context, sc *plan.Scenario) {
 }
 
 // inUse returns the groups that this run must not join, each with the reason.
-func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
+func (g *Groups) inUse(ctx context.Context, names []string) map[string]string {
 	reasons := map[string]string{}
-	if len(groups) == 0 {
+	if len(names) == 0 {
 		return reasons
 	}
-	clients := kclient.GroupMembers(ctx, g.admin, groups)
-	offsets := g.admin.FetchManyOffsets(ctx, groups...)
-	for _, group := range groups {
-		fetched := offsets[group]
+	// The offsets decide about a group that cannot be described.
+	described, _ := groups.Describe(ctx, g.client, names...)
+	offsets := g.admin.FetchManyOffsets(ctx, names...)
+	for _, group := range names {
+		d, fetched := described[group], offsets[group]
 		foreign := 0
 		fetched.Fetched.Each(func(o kadm.OffsetResponse) {
 			if o.Err == nil && o.At >= 0 && !strings.HasPrefix(o.Metadata, commitMark) {
 				foreign++
 			}
 		})
-		runs := len(clients[group]) > 0 && !slices.ContainsFunc(clients[group],
-			func(id string) bool { return !strings.HasPrefix(id, "loadscript-") })
+		runs := len(d.Members) > 0 && !slices.ContainsFunc(d.Members,
+			func(m groups.Member) bool { return !strings.HasPrefix(m.ClientID, "loadscript-") })
 		switch {
 		case runs && foreign == 0:
 			reasons[group] = "has members from another run, which may have just been killed"
-		case len(clients[group]) > 0:
-			reasons[group] = "is in use by " + text.Plural(len(clients[group]), "member")
+		case len(d.Members) > 0:
+			reasons[group] = "is in use by " + text.Plural(len(d.Members), "member")
+		case d.Err == nil && (d.Type == groups.Share || d.Type == groups.Streams):
+			reasons[group] = fmt.Sprintf("is a %s group", d.Type)
 		case foreign > 0:
 			reasons[group] = "has committed offsets from another application"
 		case fetched.Err != nil && !kclient.IsGroupNotFound(fetched.Err):
@@ -162,7 +167,7 @@ func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
 		for topic, e := range other.Topics {
 			present, _ := g.otherRuns.runs.Presence(other, topic)
 			for _, group := range e.Groups {
-				if present && reasons[group] == "" && slices.Contains(groups, group) {
+				if present && reasons[group] == "" && slices.Contains(names, group) {
 					reasons[group] = "belongs to another active run"
 				}
 			}
@@ -182,14 +187,12 @@ func (g *Groups) Prepare(ctx context.Context, group, topic string, partitions in
 		}
 		return name
 	}
-	abandoned := false
-	if described, err := g.describe(ctx, name); err == nil {
-		abandoned = described.Err == nil && described.State == "Empty"
-		if errors.Is(described.Err, kerr.GroupIDNotFound) || described.Err == nil && (described.State == "Dead" || described.State == "") {
-			g.created[name] = true
-			return name
-		}
+	described, err := g.describe(ctx, name)
+	if kclient.IsGroupNotFound(err) || (err == nil && described.State == "") {
+		g.created[name] = true
+		return name
 	}
+	abandoned := err == nil && described.State == "Empty"
 	if !freshTopic || g.created[name] {
 		return name
 	}
@@ -215,13 +218,12 @@ func (g *Groups) Prepare(ctx context.Context, group, topic string, partitions in
 }
 
 // describe returns a group's description, from the DescribeAll cache if possible.
-func (g *Groups) describe(ctx context.Context, name string) (kadm.DescribedGroup, error) {
+func (g *Groups) describe(ctx context.Context, name string) (groups.Group, error) {
 	if found, known := g.described[name]; known {
 		delete(g.described, name) // the group is about to change
-		return found, nil
+		return found, found.Err
 	}
-	described, err := g.admin.DescribeGroups(ctx, name)
-	return described[name], err
+	return groups.DescribeOne(ctx, g.client, name)
 }
 
 // groupsPerRequest limits how many groups one request describes.
@@ -236,9 +238,9 @@ func (g *Groups) DescribeAll(ctx context.Context, sc *plan.Scenario) {
 	if len(names) < 2 {
 		return
 	}
-	g.described = map[string]kadm.DescribedGroup{}
+	g.described = map[string]groups.Group{}
 	for some := range slices.Chunk(names, groupsPerRequest) {
-		if described, err := g.admin.DescribeGroups(ctx, some...); err == nil {
+		if described, err := groups.Describe(ctx, g.client, some...); err == nil {
 			maps.Copy(g.described, described)
 		}
 	}

@@ -41,8 +41,9 @@ const (
 
 // Survey describes how a run of the plan would affect a shared cluster, without changing the cluster. It returns nil if
 // there is nothing to report.
-func Survey(ctx context.Context, admin *kadm.Client, p *plan.Plan, opts Options) ([]string, error) {
-	fx := newFixtures(admin, opts, 0)
+func Survey(ctx context.Context, client *kgo.Client, p *plan.Plan, opts Options) ([]string, error) {
+	admin := kadm.NewClient(client)
+	fx := newFixtures(client, admin, opts, 0)
 	if _, err := fx.admin.BrokerMetadata(ctx); err != nil {
 		return nil, err
 	}
