@@ -162,7 +162,7 @@ func (all Letters) contains(partition int32, offset int64) bool {
 // checkDeadLetterTopic refuses two mistakes that brokers only report: a dead-letter topic that does not exist, which a
 // tool may create afterwards, and one among the topics that the group consumes. What it cannot look up passes.
 func (c *Client) checkDeadLetterTopic(ctx context.Context, group, topic string) error {
-	if _, isShare := c.shareGroup(ctx, group); isShare {
+	if c.isShareGroup(ctx, group) {
 		if consumed, _ := c.shareTopics(ctx, group); consumed[topic] {
 			return fmt.Errorf("%w: %s=%s cannot work: group %s consumes that topic, so its dead letters would fail again without end",
 				ErrOptions, deadLetterSetting, topic, group)

@@ -83,7 +83,7 @@ func (c *Client) explain(what string, err error) error {
 		return fmt.Errorf("%s: %w", what, advised{err, strings.TrimSuffix(text, ".") + "; " + c.o.file.CredentialsAdvice()})
 	case errors.As(err, &code):
 		return fmt.Errorf("%s: %w", what, withAdvice(code, err))
-	case kafka.Unsupported(err):
+	case client.Unsupported(err):
 		return fmt.Errorf("%s: %w (%s); `streambus cluster api-versions` lists the supported requests", what, ErrUnsupported, text)
 	case strings.Contains(text, "controller broker is not available"): // franz-go has no sentinel error for this
 		return fmt.Errorf("%s: %w", what,

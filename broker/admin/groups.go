@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/lag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,7 +17,7 @@ import (
 type Group struct {
 	Group       string `json:"group"`
 	State       string `json:"state"`
-	Type        string `json:"type"` // protocol type, usually "consumer"; "share" for a share group
+	Type        string `json:"type"` // protocol type, usually "consumer"; "share" or "streams" for such a group
 	Coordinator int32  `json:"coordinator"`
 }
 
@@ -24,16 +25,17 @@ type Group struct {
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	all, err := c.kadm.ListGroups(ctx)
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && errors.Is(shards.Errs[0].Err, kerr.PolicyViolation) {
+	all, err := groups.List(ctx, c.kgo)
+	if e, ok := errors.AsType[groups.BrokerError](err); ok && errors.Is(e, kerr.PolicyViolation) {
 		return nil, fmt.Errorf("list groups: broker %d has more than its memory limit allows in one response; raise that limit, "+
-			"or lower offsets.retention.minutes", shards.Errs[0].Broker.NodeID)
+			"or lower offsets.retention.minutes", e.Broker)
 	} else if err != nil {
 		return nil, c.explain("list groups", err)
 	}
 	rows := []Group{}
-	for _, g := range all.Sorted() {
-		rows = append(rows, Group{g.Group, g.State, g.ProtocolType, g.Coordinator})
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		g := all[name]
+		rows = append(rows, Group{name, g.State, g.ProtocolType, g.Coordinator})
 	}
 	return rows, nil
 }
@@ -67,30 +69,14 @@ func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
 	}
 	rows, errs := []Lag{}, []error{}
 	for _, g := range all.Sorted() {
-		if notFound(g.State, g.DescribeErr) {
-			if d, found := c.consumerGroup(ctx, g.Group); found {
-				of, err := c.consumerLags(ctx, d)
-				if err != nil {
-					errs = append(errs, c.explain("group "+g.Group, err))
-				}
-				rows = append(rows, of...)
-				continue
-			}
-			if d, found := c.shareGroup(ctx, g.Group); found {
-				of, err := c.shareLags(ctx, d)
-				if err != nil {
-					errs = append(errs, c.explain("group "+g.Group, err))
-				}
-				rows = append(rows, of...)
-				continue
-			}
+		// kadm knows only classic groups.
+		if g.State == "Dead" || errors.Is(g.DescribeErr, kerr.GroupIDNotFound) {
+			of, err := c.groupLags(ctx, g.Group)
+			rows, errs = append(rows, of...), append(errs, c.explain("group "+g.Group, err))
+			continue
 		}
 		if err := g.Error(); err != nil {
 			errs = append(errs, c.explain("group "+g.Group, err))
-			continue
-		}
-		if g.State == "Dead" {
-			errs = append(errs, c.explain("group "+g.Group, kerr.GroupIDNotFound))
 			continue
 		}
 		for _, l := range g.Lag.Sorted() {
@@ -121,39 +107,31 @@ type Member struct {
 	Partitions int      `json:"partitions"` // number of assigned partitions
 }
 
-// Members lists the members of groups.
-func (c *Client) Members(ctx context.Context, groups ...string) ([]Member, error) {
+// Members lists the members of the named groups, or of all.
+func (c *Client) Members(ctx context.Context, names ...string) ([]Member, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	all, err := c.kadm.DescribeGroups(ctx, groups...)
+	if len(names) == 0 {
+		listed, err := groups.List(ctx, c.kgo)
+		if err != nil {
+			return nil, c.explain("list groups", err)
+		}
+		names = slices.Collect(maps.Keys(listed))
+	}
+	all, err := groups.Describe(ctx, c.kgo, names...)
 	if err != nil {
 		return nil, c.explain("describe groups", err)
 	}
 	rows, errs := []Member{}, []error{}
-	for _, g := range all.Sorted() {
-		if notFound(g.State, g.Err) {
-			if d, found := c.consumerGroup(ctx, g.Group); found {
-				rows = append(rows, consumerMembers(d)...)
-				continue
-			}
-			if d, found := c.shareGroup(ctx, g.Group); found {
-				rows = append(rows, shareMembers(d)...)
-				continue
-			}
-		}
-		if g.Err != nil {
-			errs = append(errs, c.kadmError("group "+g.Group, g.Err, g.ErrMessage))
-			continue
-		}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		g := all[name]
+		errs = append(errs, c.explain("group "+name, g.Err))
 		for _, m := range g.Members {
-			row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""),
-				Client: m.ClientID, Host: m.ClientHost,
-				Strategy: g.Protocol, Assigned: []string{}}
-			if a, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range a.Topics {
-					row.Partitions += len(t.Partitions)
-					row.Assigned = append(row.Assigned, topicPartitions(t.Topic, t.Partitions))
-				}
+			row := Member{Group: name, State: g.State, Member: m.ID, Instance: deref(m.InstanceID, ""),
+				Client: m.ClientID, Host: m.Host, Strategy: g.Assignor, Assigned: []string{}}
+			for _, t := range m.Assigned.Sorted() {
+				row.Partitions += len(t.Partitions)
+				row.Assigned = append(row.Assigned, topicPartitions(t.Topic, t.Partitions))
 			}
 			rows = append(rows, row)
 		}
@@ -279,7 +257,7 @@ func committedOrEnd(committed, end int64) int64 {
 func (c *Client) ResetOffsets(ctx context.Context, group string, plan []OffsetReset) error {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	if _, share := c.shareGroup(ctx, group); share {
+	if c.isShareGroup(ctx, group) {
 		return c.ResetShareOffsets(ctx, group, plan)
 	}
 	var offsets kadm.Offsets
@@ -311,7 +289,7 @@ type DeletedOffset struct {
 func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) ([]DeletedOffset, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	if _, share := c.shareGroup(ctx, group); share {
+	if c.isShareGroup(ctx, group) {
 		return c.deleteShareOffsets(ctx, group, scope)
 	}
 	set := kadm.TopicsSet{}

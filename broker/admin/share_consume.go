@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -83,8 +84,8 @@ func (r *consumer) asShareMember(ctx context.Context, begin map[int32]int64) (er
 func (c *Client) checkShareGroupName(ctx context.Context, group string) error {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	all, _ := c.kadm.ListGroups(ctx) // an unavailable coordinator need not be this group's
-	if g, exists := all[group]; exists && g.ProtocolType != "share" {
+	all, _ := groups.List(ctx, c.kgo) // an unavailable coordinator need not be this group's
+	if g, exists := all[group]; exists && !g.IsShare() {
 		return notShareGroup(group)
 	}
 	return nil
@@ -133,7 +134,7 @@ func (s *shareConsumer) poll(ctx context.Context) (int, error) {
 	fetches := s.client.PollRecords(soon, int(most))
 	cancel()
 	for _, e := range fetches.Errors() {
-		if code := (*kerr.Error)(nil); errors.As(e.Err, &code) && !code.Retriable || kafka.Unsupported(e.Err) {
+		if code := (*kerr.Error)(nil); errors.As(e.Err, &code) && !code.Retriable || client.Unsupported(e.Err) {
 			return 0, s.c.explain(fmt.Sprintf("read %s in share group %s", s.o.Topic, s.o.ShareGroup), e.Err)
 		}
 	}

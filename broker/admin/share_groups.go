@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,29 +20,14 @@ import (
 // Share groups (KIP-932) have their own requests. The methods for groups use them if a group turns out to be one. The
 // start offset of a share partition takes the place of the committed offset.
 
-// shareGroup describes a share group, and reports whether it exists.
-func (c *Client) shareGroup(ctx context.Context, group string) (kadm.DescribedShareGroup, bool) {
-	all, err := c.kadm.DescribeShareGroups(ctx, group)
-	d, found := all[group]
-	return d, err == nil && found && d.Err == nil
+// isShareGroup reports whether a group is known to be a share group.
+func (c *Client) isShareGroup(ctx context.Context, group string) bool {
+	g, err := groups.DescribeOne(ctx, c.kgo, group)
+	return err == nil && g.Type == groups.Share
 }
 
 func notShareGroup(group string) error {
 	return fmt.Errorf("group %s exists and is not a share group; choose another name, or delete it", group)
-}
-
-// shareMembers returns the Members rows of a share group.
-func shareMembers(g kadm.DescribedShareGroup) (rows []Member) {
-	for _, m := range g.Members {
-		row := Member{Group: g.GroupID, State: g.GroupState, Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost,
-			Strategy: g.Assignor, Assigned: []string{}}
-		for _, t := range m.Assignment.Sorted() {
-			row.Partitions += len(t.Partitions)
-			row.Assigned = append(row.Assigned, topicPartitions(t.Topic, t.Partitions))
-		}
-		rows = append(rows, row)
-	}
-	return rows
 }
 
 // shareOffsets returns a share group's start offsets. A group that does not exist has none. It retries until ctx ends,
@@ -60,14 +46,14 @@ func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffs
 }
 
 // shareLags returns the Lags rows of a share group. They name no member, because many may consume a partition.
-func (c *Client) shareLags(ctx context.Context, g kadm.DescribedShareGroup) (rows []Lag, err error) {
-	offsets, err := c.shareOffsets(ctx, g.GroupID)
+func (c *Client) shareLags(ctx context.Context, g groups.Group) (rows []Lag, err error) {
+	offsets, err := c.shareOffsets(ctx, g.Name)
 	if err != nil {
 		return nil, err
 	}
 	sorted := offsets.Sorted()
 	for _, o := range sorted {
-		rows = append(rows, Lag{Group: g.GroupID, State: g.GroupState, Topic: o.Topic, Partition: o.Partition,
+		rows = append(rows, Lag{Group: g.Name, State: g.State, Topic: o.Topic, Partition: o.Partition,
 			Committed: o.StartOffset, End: -1})
 	}
 	err = c.fillLag(ctx, rows)
@@ -158,7 +144,7 @@ func (c *Client) shareTopics(ctx context.Context, group string) (map[string]bool
 
 // groupOffsets returns the committed offsets of a group, or the start offsets of a share group.
 func (c *Client) groupOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	if _, share := c.shareGroup(ctx, group); !share {
+	if !c.isShareGroup(ctx, group) {
 		return c.kadm.FetchOffsets(ctx, group)
 	}
 	offsets, err := c.shareOffsets(ctx, group)

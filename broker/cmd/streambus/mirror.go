@@ -109,8 +109,9 @@ The schema registry's topic _schemas is cut over only if --topic selects it. Do 
 --force needs nothing from the source. It mirrors what the source still delivers within --timeout (a first copy goes on while it
 progresses), and opens the topics that were mirrored from it, with _schemas if its registry was the built-in one. The table says up to
 which time each is current. The exit code is 1, although topics are open, if one is missing, had stopped following or had never
-caught up, if a DENY locks every application out of one, if the source's registry is left out, or if nothing can be verified and the
-mirror had found a lasting difference. Keep clients away from the source if it returns.`,
+caught up, if records are stuck above the source's high watermark, if a DENY locks every application out of one, if the source's
+registry is left out, or if nothing can be verified and the mirror had found a lasting difference. Keep clients away from the source
+if it returns. The copy of a deleted topic opens without retention.`,
 		Example: "  streambus mirror cutover --from kafka-1:9092 --rehearse   # while the clients still run\n" +
 			"  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'\n" +
 			"  streambus mirror cutover --from primary-1:9092 --force   # the source is lost",

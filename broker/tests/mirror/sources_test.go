@@ -135,3 +135,37 @@ func TestMirrorCutoverNeedsEvidence(t *testing.T) {
 	wantError(t, err, "--waive access")
 	target.must(target.Mirror(target.ctx, source.Client, admin.MirrorOptions{Until: true}))
 }
+
+func TestUnsupportedApplicationsAreNamed(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	// The source does not report log end offsets either, which needs no waiver while its replicas are in sync.
+	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.OffsetForLeaderEpoch: -1})
+	source.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+		resp.Groups = []kmsg.ListGroupsResponseGroup{{Group: "g", GroupType: "streams"}, {Group: "elsewhere", GroupType: "Streams"},
+			{Group: "range", GroupType: "consumer"}, {Group: "custom", GroupType: "consumer"}}
+		return resp, nil, true
+	})
+	source.ControlKey(int16(kmsg.ConsumerGroupDescribe), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+		for _, name := range req.(*kmsg.ConsumerGroupDescribeRequest).Groups {
+			resp.Groups = append(resp.Groups, kmsg.ConsumerGroupDescribeResponseGroup{Group: name, AssignorName: name})
+		}
+		return resp, nil, true
+	})
+	b := startSite(t)
+	_, err := b.Cutover(b.ctx, from, admin.MirrorOptions{Rehearse: true})
+	for _, text := range []string{"group.protocol=classic", "--waive 'group:g/group.protocol'", "elsewhere/", "custom/group.remote.assignor"} {
+		wantError(t, err, text)
+	}
+	if strings.Contains(err.Error(), "range/") {
+		t.Errorf("a supported assignor is named: %v", err)
+	}
+	_, err = b.Cutover(b.ctx, from, admin.MirrorOptions{Topics: []string{"t"}, Waive: []string{"group:g/group.protocol"}})
+	if err != nil || b.offset("g", "t") != 1 {
+		t.Errorf("the group is at %d: %v", b.offset("g", "t"), err)
+	}
+}

@@ -2,9 +2,8 @@ package kafka
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -28,18 +27,8 @@ func Error(code int16, message *string) error {
 	return BrokerError{kerr.TypedErrorForCode(code), *message}
 }
 
-// Unsupported reports whether a cluster does not serve a request at all. franz-go exports no error for that.
-func Unsupported(err error) bool {
-	if code, ok := errors.AsType[*kerr.Error](err); ok {
-		return code == kerr.UnsupportedVersion
-	}
-	text := fmt.Sprint(err)
-	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old") ||
-		strings.Contains(text, "is not supported")
-}
-
 // Retriable reports whether the same request may succeed later.
 func Retriable(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
-	return !Unsupported(err) && (!ok || code.Retriable)
+	return !client.Unsupported(err) && (!ok || code.Retriable)
 }

@@ -89,7 +89,7 @@ type metadata struct {
 	topics    map[string]*side
 }
 
-// metadata describes the named topics, or all. The offsets of the partitions are not filled in.
+// metadata describes the named topics, or all but the internal ones. The offsets of the partitions are not filled in.
 func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, error) {
 	return c.metadataFrom(ctx, c, names)
 }
@@ -111,7 +111,7 @@ func (c *Cluster) metadataFrom(ctx context.Context, via kmsg.Requestor, names []
 		m.clusterID = *resp.ClusterID
 	}
 	for _, t := range resp.Topics {
-		if t.Topic == nil || t.IsInternal || t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		if t.Topic == nil || (t.IsInternal && len(names) == 0) || t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 			continue
 		}
 		name := *t.Topic
@@ -125,7 +125,8 @@ func (c *Cluster) metadataFrom(ctx context.Context, via kmsg.Requestor, names []
 		for _, p := range t.Partitions {
 			s.replicas = min(cmp.Or(s.replicas, len(p.Replicas)), len(p.Replicas))
 			if p.Partition >= 0 && int(p.Partition) < len(s.logs) {
-				s.logs[p.Partition].leader, s.logs[p.Partition].epoch = p.Leader, p.LeaderEpoch
+				l := &s.logs[p.Partition]
+				l.leader, l.epoch, l.replicas, l.inSync = p.Leader, p.LeaderEpoch, len(p.Replicas), len(p.ISR)
 			}
 		}
 		for i := range s.logs {

@@ -30,7 +30,7 @@ func (c *Cluster) fence(ctx context.Context, topics []string) error {
 }
 
 // checkFenced returns nil once the leader of every partition treats the topics as mirror topics, and has committed all that
-// it accepted before. A mirror's write without batches succeeds exactly then.
+// it accepted before. A mirror's write without batches succeeds exactly then, except below min ISR.
 func (c *Cluster) checkFenced(ctx context.Context, topics []string) error {
 	m, err := c.metadata(ctx)
 	if err != nil {
@@ -45,11 +45,22 @@ func (c *Cluster) checkFenced(ctx context.Context, topics []string) error {
 			probes = append(probes, payload{l.route, []byte{}})
 		}
 	}
+	var degraded []*partitionLog
 	for id, p := range c.produce(ctx, probes, true) {
 		if errors.Is(p.err, kerr.PolicyViolation) {
 			return fmt.Errorf("%s: the leader of %s still accepts producers", c.Name, id)
+		} else if errors.Is(p.err, kerr.NotEnoughReplicas) {
+			degraded = append(degraded, &m.topics[id.topic].logs[id.index])
 		} else if p.err != nil {
 			return p.err
+		}
+	}
+	// A leader checks the fence before its ISR, so these are fenced. Their offsets tell whether all is committed.
+	c.listOffsets(ctx, degraded)
+	failures := c.listLogEnds(ctx, degraded)
+	for _, l := range degraded {
+		if err := failures[l.partitionID]; err != nil || l.logEnd > l.end {
+			return cmp.Or(err, fmt.Errorf("%s: %s is below min ISR, and %w", c.Name, l.partitionID, errUncommitted))
 		}
 	}
 	return nil

@@ -7,30 +7,31 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// listedGroup is a group in a ListGroups response.
-type listedGroup struct {
-	members bool // it is known to have members
-	share   bool
-}
-
 // listGroups returns the groups that the principal may describe.
-func (c *Cluster) listGroups(ctx context.Context) (map[string]listedGroup, error) {
+func (c *Cluster) listGroups(ctx context.Context) (map[string]groups.Listed, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	listed, err := kadm.NewClient(c.Client).ListGroups(ctx)
-	if err != nil {
-		return nil, c.wrap(err, "list groups", "DESCRIBE on the cluster")
+	listed, err := groups.List(ctx, c.Client)
+	return listed, c.wrap(err, "list groups", "DESCRIBE on the cluster")
+}
+
+// describeGroups returns an entry for each name. A group that has been deleted since it was listed is no error.
+func (c *Cluster) describeGroups(ctx context.Context, names []string) (map[string]groups.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	all, err := groups.Describe(ctx, c.Client, names...)
+	for _, g := range all {
+		if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			err = cmp.Or(err, g.Err)
+		}
 	}
-	groups := make(map[string]listedGroup, len(listed))
-	for name, g := range listed {
-		groups[name] = listedGroup{g.State != "" && g.State != "Empty" && g.State != "Dead", g.ProtocolType == "share"}
-	}
-	return groups, nil
+	return all, c.wrap(err, "describe groups", "DESCRIBE on the groups")
 }
 
 // checkSeesAllGroups returns an error if listGroups may omit groups, which brokers do silently.
@@ -108,6 +109,20 @@ func (c *Cluster) fetchOffsets(ctx context.Context, groups []string) map[string]
 type routedCommit struct {
 	route
 	commit
+}
+
+// changeOffsets commits and deletes the offsets of a group, or the start offsets of a share group.
+func (c *Cluster) changeOffsets(ctx context.Context, group string, share bool, commits []routedCommit, deletes []route) (err error) {
+	if share {
+		return c.alterStartOffsets(ctx, group, commits, deletes)
+	}
+	if len(commits) > 0 {
+		err = c.commitOffsets(ctx, group, commits)
+	}
+	if len(deletes) > 0 && err == nil {
+		err = c.deleteOffsets(ctx, group, deletes)
+	}
+	return err
 }
 
 // commitOffsets commits for a group from outside, which the coordinator refuses while the group has members.

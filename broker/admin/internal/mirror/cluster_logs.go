@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -81,6 +82,66 @@ func (c *Cluster) listAt(ctx context.Context, leader int32, logs []*partitionLog
 		}
 	}
 	return listed, nil
+}
+
+var errNoLogEnd = errors.New("the source does not report log end offsets")
+
+// listLogEnds fills in the log end offsets of logs, and returns the failures. ListOffsets stops at the high watermark, but
+// the end of the current leader epoch includes the records above it.
+func (c *Cluster) listLogEnds(ctx context.Context, logs []*partitionLog) map[partitionID]error {
+	var mu sync.Mutex
+	failures := map[partitionID]error{}
+	var led []*partitionLog
+	for _, l := range logs {
+		if l.err != nil || l.epoch < 0 {
+			failures[l.partitionID] = cmp.Or(l.err, errNoLogEnd)
+		} else {
+			led = append(led, l)
+		}
+	}
+	perLeader(led, listBatch, func(leader int32, logs []*partitionLog) {
+		ends, err := c.epochEnds(ctx, leader, logs)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, l := range logs {
+			p, ok := ends[l.partitionID]
+			switch err := cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); {
+			// Old releases of Kafka serve the request only to brokers.
+			case client.Unsupported(err), errors.Is(err, kerr.ClusterAuthorizationFailed), err == nil && p.EndOffset < 0:
+				failures[l.partitionID] = errNoLogEnd
+			case err != nil || !ok:
+				failures[l.partitionID] = c.wrap(cmp.Or(err, kafka.ErrOmitted), "read the log end offset of "+l.String(), "DESCRIBE on topic "+l.topic)
+			default:
+				l.logEnd = p.EndOffset
+			}
+		}
+	})
+	return failures
+}
+
+func (c *Cluster) epochEnds(ctx context.Context, leader int32, logs []*partitionLog) (
+	map[partitionID]kmsg.OffsetForLeaderEpochResponseTopicPartition, error) {
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	for name, logs := range byTopic(logs) {
+		t := kmsg.OffsetForLeaderEpochRequestTopic{Topic: name}
+		for _, l := range logs {
+			t.Partitions = append(t.Partitions,
+				kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: l.index, CurrentLeaderEpoch: l.epoch, LeaderEpoch: l.epoch})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, c.broker(leader))
+	if err != nil {
+		return nil, err
+	}
+	ends := map[partitionID]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			ends[partitionID{t.Topic, p.Partition}] = p
+		}
+	}
+	return ends, nil
 }
 
 // cursor is an offset in a partition.

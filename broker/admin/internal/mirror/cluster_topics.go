@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -52,7 +53,7 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 			return err
 		})
 	for name, err := range failures {
-		if topics[name].settings = nil; !kafka.Unsupported(err) {
+		if topics[name].settings = nil; !client.Unsupported(err) {
 			topics[name].err = err
 		}
 	}
@@ -243,25 +244,35 @@ func (c *Cluster) describe(ctx context.Context, name string) (t *side, err error
 // and has not been cut over since it had these settings.
 func onlyIfMirror(s settings) string { return mirrorCutovers + "=" + s[mirrorCutovers].value }
 
-// deleteUnchanged deletes a mirror topic unless it has been cut over or has grown since it was described. It names the
-// topic by its ID, and so never deletes a successor. The controller checks for a cutover, which may come at any time.
-func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) error {
-	cutOver := permanentf("topic %s has been cut over", name)
+func cutOverError(topic string) error { return permanentf("topic %s has been cut over", topic) }
+
+// checkUnchanged reports whether a mirror topic still exists as it was described. It fails if the topic has been cut over or
+// has grown.
+func (c *Cluster) checkUnchanged(ctx context.Context, name string, was *side) (exists bool, err error) {
 	now, err := c.describe(ctx, name)
 	switch {
 	case err != nil || now == nil || now.id != was.id:
-		return err
+		return false, err
 	case !was.settings.mirrored() || !now.settings.mirrored():
-		return cutOver
+		return false, cutOverError(name)
 	case !slices.EqualFunc(now.logs, was.logs, func(a, b partitionLog) bool { return a.end == b.end }):
-		return fmt.Errorf("topic %s has received records meanwhile", name)
+		return false, fmt.Errorf("topic %s has received records meanwhile", name)
 	}
-	err = kafka.DeleteTopic(ctx, c, kmsg.DeleteTopicsRequestTopic{Topic: new(onlyIfMirror(was.settings)), TopicID: was.id}, c.Timeout)
+	return true, nil
+}
+
+// deleteUnchanged deletes a mirror topic unless it has been cut over or has grown since it was described. It names the
+// topic by its ID, and so never deletes a successor. The controller checks for a cutover, which may come at any time.
+func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) error {
+	if exists, err := c.checkUnchanged(ctx, name, was); !exists {
+		return err
+	}
+	err := kafka.DeleteTopic(ctx, c, kmsg.DeleteTopicsRequestTopic{Topic: new(onlyIfMirror(was.settings)), TopicID: was.id}, c.Timeout)
 	switch {
 	case errors.Is(err, kerr.UnknownTopicID): // another process was faster
 		return nil
 	case errors.Is(err, kerr.PolicyViolation):
-		return cutOver
+		return cutOverError(name)
 	case errors.Is(err, kerr.InvalidRequest):
 		return permanentf("%s: a broker's release cannot exclude a cutover during the deletion of topic %[2]s; upgrade it, or check "+
 			"that nobody cuts the topic over and run `streambus topic delete %[2]s`", c.Name, name)

@@ -3,12 +3,16 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/client"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -79,6 +83,51 @@ func (c *Cluster) transactionsOn(ctx context.Context, leader int32, routes []rou
 		}
 	}
 	return all, err
+}
+
+var errMarkersPending = errors.New("a committed transaction lacks a marker")
+
+// awaitMarkers waits for the transactions that the cluster is committing in the partitions of some open ones, and returns
+// those that do not complete. Kafka before 3.0 does not reveal them.
+func (c *Cluster) awaitMarkers(ctx context.Context, open []transaction) (stuck kadm.DescribedTransactions, _ error) {
+	const committing, what, needs = "PrepareCommit", "look for committed transactions", "DESCRIBE on the transactional IDs"
+	ctx, cancel := context.WithTimeout(ctx, 3*c.Timeout)
+	defer cancel()
+	adm := kadm.NewClient(c.Client)
+	if err := c.checkCoordinators(ctx, "__transaction_state", adm.FindTxnCoordinators); err != nil {
+		return nil, err
+	}
+	listed, err := adm.ListTransactions(ctx, nil, []string{committing})
+	if client.Unsupported(err) {
+		return nil, nil
+	} else if err != nil || len(listed) == 0 {
+		return nil, c.wrap(err, what, needs)
+	}
+	ids := listed.TransactionalIDs()
+	err = retry(ctx, c.Timeout, func() error {
+		now, err := adm.DescribeTransactions(ctx, ids...)
+		for _, txn := range now {
+			err = cmp.Or(err, txn.Err)
+		}
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(now, func(id string, txn kadm.DescribedTransaction) bool {
+			// A running producer may already be committing its next transaction.
+			next := stuck != nil && stuck[id].StartTimestamp != txn.StartTimestamp
+			return next || txn.State != committing ||
+				!slices.ContainsFunc(open, func(x transaction) bool { return txn.Topics.Lookup(x.topic, x.index) })
+		})
+		stuck, ids = now, now.TransactionalIDs()
+		if len(stuck) > 0 {
+			return errMarkersPending
+		}
+		return nil
+	})
+	if errors.Is(err, errMarkersPending) {
+		return stuck, nil
+	}
+	return nil, c.wrap(err, what, needs)
 }
 
 // endOrphans returns once topics that are cut over have no orphans, for which read_committed consumers would wait

@@ -60,7 +60,7 @@ func (m *mirror) cutOver(ctx context.Context) ([]string, error) {
 	for _, t := range mirrored { // a waiver overrides the refusal, but the cutover has not succeeded
 		errs = append(errs, verdict(knownDefects(m.store.state, t)))
 	}
-	errs = append(errs, m.checkSourceIdle(ctx, v.with(actionFollow)))
+	errs = append(errs, m.checkSourceIdle(ctx, v.snapshot))
 	opened.topics = append(namesOf(v.unfinished()), opened.topics...)
 	if opened.err == nil {
 		errs = append(errs, m.finish(interruptible, v.snapshot, opened.topics))
@@ -136,6 +136,9 @@ func refusals(prefix string, failures map[string]error) (checks []Check) {
 // openingPlan returns the plan that opens a topic, and whether the built-in schema registry adopts it.
 func (m *mirror) openingPlan(ctx context.Context, t *topic, schemasVerified bool) (p settingsPlan, adopts bool) {
 	p = mirrorPlan(false)
+	for _, key := range t.suspendedRetention() {
+		p = p.withState(key, "-1")
+	}
 	if t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name) { // an older release skips no IDs
 		return p, false
 	}
@@ -248,31 +251,37 @@ func namesOf(topics []*topic) (names []string) {
 }
 
 // checkSourceIdle returns an error if a producer wrote to the source between verification and cutover.
-func (m *mirror) checkSourceIdle(ctx context.Context, verified []*topic) error {
+func (m *mirror) checkSourceIdle(ctx context.Context, verified *snapshot) error {
+	before, known := sourcesOf(verified.with(actionFollow)), map[string]bool{}
+	for _, t := range verified.topics {
+		known[t.name] = t.source != nil
+	}
 	var grown []string
 	err := retry(ctx, m.source.Timeout, func() error {
 		now, err := m.source.metadata(ctx)
 		if err != nil {
 			return err
 		}
-		sides := map[string]*side{}
-		for _, t := range verified {
-			if s := now.topics[t.name]; s != nil {
-				sides[t.name] = s
-			}
-		}
+		sides := now.topics
+		maps.DeleteFunc(sides, func(name string, _ *side) bool {
+			created := !known[name] && m.includes(name) && !slices.Contains(verified.unselected, name)
+			return before[name] == nil && !created
+		})
 		m.source.listOffsets(ctx, logsOf(sides))
+		failures := m.source.listLogEnds(ctx, logsOf(sides))
 		grown = nil
-		for _, t := range verified {
-			for i, l := range cmp.Or(sides[t.name], &side{}).logs {
-				// The target has nothing of a new partition, or of a re-created topic.
-				var mirrored int64
-				if i < len(t.source.logs) && sides[t.name].id == t.source.id {
-					mirrored = t.source.logs[i].end
+		for _, name := range slices.Sorted(maps.Keys(sides)) {
+			for i, l := range sides[name].logs {
+				// The target has nothing of a new partition, or of a new or re-created topic.
+				var was partitionLog
+				if t := before[name]; t != nil && i < len(t.logs) && t.id == sides[name].id {
+					was = t.logs[i]
 				}
-				err = cmp.Or(err, l.err)
-				if l.err == nil && l.end > mirrored {
-					grown = append(grown, fmt.Sprintf("%s from offset %d", l.partitionID, mirrored))
+				if failure := failures[l.partitionID]; !errors.Is(failure, errNoLogEnd) {
+					err = cmp.Or(err, failure)
+				}
+				if l.err == nil && (l.end > was.end || l.logEnd > max(was.end, was.logEnd)) {
+					grown = append(grown, fmt.Sprintf("%s from offset %d", l.partitionID, was.end))
 				}
 			}
 		}

@@ -31,6 +31,7 @@
 //	            reconcile*.go one round
 //	            checks.go     the table of all checks, and its runner; verify*.go has the checks
 //	            differences.go what keeps the target from taking over
+//	            kept.go       what lets an application resume from a kept copy
 //	            replicator.go the streams
 //	            back.go       the rounds of a failback; failback.go writes to a cluster that is not StreamBus
 //	            reverse.go    making a former primary a target; saved.go writes its records to files

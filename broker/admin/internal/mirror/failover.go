@@ -27,12 +27,15 @@ type failover struct {
 	cause    error         // why there is no verification
 	limit    deadline
 	omitted  []Check // what the checks that need the source have found in any round
+
+	// lastSeen has the source's topic from the last round that read a partition's log end offset.
+	lastSeen map[partitionID]*side
 }
 
 // failOver opens the mirror topics, and reports what is uncertain. It returns nil only if every selected topic is open,
 // and was current at a known time.
 func (m *mirror) failOver(ctx context.Context) ([]string, error) {
-	f := &failover{mirror: m}
+	f := &failover{mirror: m, lastSeen: map[partitionID]*side{}}
 	if err := f.catchUp(ctx); err != nil {
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}
@@ -161,6 +164,7 @@ func (f *failover) reconcile(ctx context.Context, final bool) (*snapshot, error)
 		s, err = f.mirror.reconcile(ctx, final)
 	}
 	if err == nil {
+		f.observeLogEnds(ctx, s)
 		// A source that fails during a check is what a forced cutover expects.
 		checks := f.inspect(ctx, forForce, s, stage{with: needsSource})
 		f.omitted = union(f.omitted, slices.DeleteFunc(checks, func(c Check) bool { return c.Err != nil }))

@@ -8,7 +8,8 @@ import (
 // A mirror topic whose copy has failed an audit is rebuilt. A log cannot be rewritten in place, so the mirror
 //
 //	R1  records an oldCopy, and copies the topic's batches into the sibling topic that the record names,
-//	R2  reads the sibling back, and deletes the topic unless it is cut over, so that the next round mirrors it again,
+//	R2  reads the sibling back, gives it the committed offsets, and deletes the topic unless it is cut over, so that the
+//	    next round mirrors it again,
 //	R3  deletes the sibling once the new copy is proven and continues it.
 //
 // Each step follows from the state and a snapshot, so any process can repeat it.

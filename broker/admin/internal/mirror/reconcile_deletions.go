@@ -117,7 +117,7 @@ func (m *mirror) syncDeletions(ctx context.Context, s *snapshot) error {
 	return m.store.write(ctx, entries)
 }
 
-// freeNames moves the copies of deleted topics into siblings. A move drops the committed offsets, so it comes only after a
+// freeNames moves the copies of deleted topics into siblings. Consumers need the new name then, so it comes only after a
 // planned cutover has opened the other topics. A copy that cannot move stays a mirror topic.
 func (m *mirror) freeNames(ctx context.Context, s *snapshot) error {
 	if err := m.recordDeletions(ctx, s); err != nil {
@@ -179,7 +179,7 @@ func (m *mirror) keptCopies(s *snapshot) (checks []Check) {
 		if t.action == actionSkip {
 			detail := t.err.Error()
 			if m.purpose == forCutover || m.purpose == forSwitch {
-				detail = "it was deleted on the source; the cutover moves its copy aside, without the committed offsets"
+				detail = "it was deleted on the source; the cutover moves its copy and the committed offsets to topic " + t.sibling()
 			}
 			checks = append(checks, newCheck("topic", t.name, "-", partitionCount(t.target), Note, detail))
 		}
@@ -187,7 +187,8 @@ func (m *mirror) keptCopies(s *snapshot) (checks []Check) {
 	for key, old := range m.store.oldCopies {
 		if old.Deleted.recorded() && old.SourceCluster == s.sourceCluster && m.selection.admits(old.Topic) {
 			checks = append(checks, newCheck("topic", key.Name, "-", "", Note,
-				"it was set aside with the records of a deleted topic, and stays "+old.Deleted.until()+"; after a cutover, delete it yourself"))
+				"it was set aside with the records and committed offsets of the deleted topic "+old.Topic+", whose consumers can "+
+					"resume here, and stays "+old.Deleted.until()+"; after a cutover, delete it yourself"))
 		}
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })

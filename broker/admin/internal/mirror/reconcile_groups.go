@@ -61,6 +61,9 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 			changes = append(changes, c)
 		}
 	}
+	if err := m.confirmSources(ctx, s, changes); err != nil {
+		return err
+	}
 	if err := m.store.write(ctx, entries); err != nil {
 		return err
 	}
@@ -75,17 +78,8 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			if c.share {
-				failures[i] = errors.Join(m.target.setGroupSettings(ctx, c.name, c.settings),
-					m.target.alterStartOffsets(ctx, c.name, c.commits, c.deletes))
-				return
-			}
-			if len(c.commits) > 0 {
-				failures[i] = m.target.commitOffsets(ctx, c.name, c.commits)
-			}
-			if len(c.deletes) > 0 && failures[i] == nil {
-				failures[i] = m.target.deleteOffsets(ctx, c.name, c.deletes)
-			}
+			failures[i] = errors.Join(m.target.setGroupSettings(ctx, c.name, c.settings),
+				m.target.changeOffsets(ctx, c.name, c.share, c.commits, c.deletes))
 		})
 	}
 	wg.Wait()

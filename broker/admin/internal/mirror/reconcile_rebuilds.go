@@ -134,7 +134,8 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic) *rebuildRun {
 		// The slots bound the memory when many topics are set aside at once.
 		m.rebuildSlots <- struct{}{}
 		defer func() { <-m.rebuildSlots }()
-		if end(m.setAside(ctx, name, id, sibling)); run.err == nil {
+		end(m.setAside(ctx, name, id, sibling, old.Deleted.recorded()))
+		if run.err == nil {
 			m.streams.requestRound()
 		}
 	})
@@ -163,9 +164,9 @@ func (m *mirror) checkUnused(ctx context.Context, topic, sourceCluster string) e
 	}
 	names, mirrored := slices.Sorted(maps.Keys(groups)), m.store.groups(sourceCluster)
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return slices.Contains(mirrored, name) && !groups[name].members && !m.store.moved[movedKey(sourceCluster, name)]
+		return slices.Contains(mirrored, name) && !groups[name].HasMembers() && !m.store.moved[movedKey(sourceCluster, name)]
 	})
-	all := m.target.fetchGroups(ctx, names, func(name string) bool { return groups[name].share })
+	all := m.target.fetchGroups(ctx, names, func(name string) bool { return groups[name].IsShare() })
 	for _, name := range names {
 		if all[name].err != nil {
 			return all[name].err
@@ -181,7 +182,7 @@ func (m *mirror) checkUnused(ctx context.Context, topic, sourceCluster string) e
 }
 
 // setAside copies one incarnation of a mirror topic into its sibling, and deletes it. It runs on any goroutine.
-func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling string) error {
+func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling string, deleted bool) error {
 	c := m.target
 	old, err := c.describe(ctx, name)
 	if err != nil || old == nil || old.id != id {
@@ -197,8 +198,9 @@ func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling 
 	if err != nil {
 		return err
 	}
+	var kept *side
 	for _, step := range []func(ctx context.Context, from, to partitionLog) error{m.copyLog, m.checkCopied} {
-		kept, err := c.describe(ctx, sibling)
+		kept, err = c.describe(ctx, sibling)
 		if err != nil || kept == nil || len(kept.logs) < len(old.logs) {
 			return cmp.Or(err, c.wrap(kerr.LeaderNotAvailable, sibling, ""))
 		}
@@ -207,6 +209,9 @@ func (m *mirror) setAside(ctx context.Context, name string, id topicID, sibling 
 				return err
 			}
 		}
+	}
+	if err := c.makeResumable(ctx, name, old, kept, deleted); err != nil {
+		return err
 	}
 	return c.deleteUnchanged(ctx, name, old)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
 )
@@ -221,13 +222,13 @@ func newReverseTopic(t *topic) *reverseTopic {
 }
 
 // localGroups returns the cluster's groups and their offsets.
-func (c *Cluster) localGroups(ctx context.Context) (map[string]listedGroup, map[string]committed, error) {
-	groups, err := c.listAllGroups(ctx)
-	offsets := c.fetchGroups(ctx, slices.Collect(maps.Keys(groups)), func(name string) bool { return groups[name].share })
+func (c *Cluster) localGroups(ctx context.Context) (map[string]groups.Listed, map[string]committed, error) {
+	listed, err := c.listAllGroups(ctx)
+	offsets := c.fetchGroups(ctx, slices.Collect(maps.Keys(listed)), func(name string) bool { return listed[name].IsShare() })
 	for _, g := range offsets {
 		err = cmp.Or(err, g.err)
 	}
-	return groups, offsets, err
+	return listed, offsets, err
 }
 
 // checkReversible returns an error if the target's groups use some topics, or if an ACL could hide that.
@@ -244,21 +245,21 @@ func (m *mirror) checkNoMembers(ctx context.Context, topics []string) []Check {
 	if len(topics) == 0 {
 		return nil
 	}
-	var groups map[string]listedGroup
+	var listed map[string]groups.Listed
 	var offsets map[string]committed
 	if err := retry(ctx, m.target.Timeout, func() (err error) {
-		groups, offsets, err = m.target.localGroups(ctx)
+		listed, offsets, err = m.target.localGroups(ctx)
 		return err
 	}); err != nil {
 		return []Check{unknown("group", "*", err)}
 	}
 	var active []string
-	for _, name := range slices.Sorted(maps.Keys(groups)) {
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		concerned := len(m.selection) == 0
 		for id := range offsets[name].offsets {
 			concerned = concerned || slices.Contains(topics, id.topic)
 		}
-		if groups[name].members && concerned {
+		if listed[name].HasMembers() && concerned {
 			active = append(active, name)
 		}
 	}

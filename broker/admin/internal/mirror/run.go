@@ -78,6 +78,7 @@ type mirror struct {
 	last            *snapshot             // of the last round that reached the records
 	found           findings
 	offsetsCaughtUp time.Time
+	offsetsRenewed  time.Time
 	usersCompared   time.Time
 	// reportedSince has, by this process's monotonic clock, the time from which each copy of a deleted topic counts as reported.
 	reportedSince map[stateKey]time.Time

@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/groups"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,6 +32,8 @@ type snapshot struct {
 	fences  []acl
 	groups  []*group
 	revoked []acl // dropped on the target on purpose
+
+	sourceGroups map[string]groups.Listed // including those without offsets
 }
 
 // with returns the topics that have an action.
@@ -250,6 +253,7 @@ func (m *mirror) observeOffsets(ctx context.Context, s *snapshot) ([]*group, err
 	if err != nil {
 		return nil, err
 	}
+	s.sourceGroups = onSource
 	onTarget, err := m.target.listGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -259,9 +263,9 @@ func (m *mirror) observeOffsets(ctx context.Context, s *snapshot) ([]*group, err
 	names = slices.Compact(names)
 	isShare := func(name string) bool {
 		if g, ok := onSource[name]; ok {
-			return g.share
+			return g.IsShare()
 		}
-		return onTarget[name].share
+		return onTarget[name].IsShare()
 	}
 	targets := m.target.fetchGroups(ctx, names, isShare)
 	if err := m.store.refresh(ctx); err != nil {
@@ -277,7 +281,7 @@ func (m *mirror) observeOffsets(ctx context.Context, s *snapshot) ([]*group, err
 	for _, name := range names {
 		source, target := sources[name], targets[name]
 		g := &group{
-			name: name, share: isShare(name), sourceMembers: onSource[name].members, targetMembers: onTarget[name].members,
+			name: name, share: isShare(name), sourceMembers: onSource[name].HasMembers(), targetMembers: onTarget[name].HasMembers(),
 			moved: m.store.moved[movedKey(s.sourceCluster, name)], err: cmp.Or(source.err, target.err),
 		}
 		ids := slices.AppendSeq(slices.Collect(maps.Keys(source.offsets)), maps.Keys(target.offsets))
@@ -330,7 +334,7 @@ func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) 
 	known := m.store.aclsOf(s.sourceCluster)
 	target, targetErr := m.target.describeACLs(ctx, "")
 	source, err := m.source.describeACLs(ctx, "")
-	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
+	if errors.Is(err, kerr.SecurityDisabled) || client.Unsupported(err) {
 		return aclPlan{}, errNoAuthorizer
 	}
 	if err != nil {

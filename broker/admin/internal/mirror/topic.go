@@ -37,6 +37,9 @@ type partitionLog struct {
 	route
 	start, end int64 // log start offset and high watermark
 	err        error
+
+	logEnd           int64 // the leader's log end offset; 0 until listLogEnds has read it
+	replicas, inSync int
 }
 
 // side is a topic in one cluster.

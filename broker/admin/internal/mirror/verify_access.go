@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/streambus/streambus/broker/admin/internal/kafka"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +28,7 @@ func (c *Cluster) installation(ctx context.Context, without []acl) (x installati
 	x.transactions = sync.OnceValue(func() listing { return c.transactions(ctx) })
 	x.broker, x.brokerErr = c.brokerSettings(ctx)
 	acls, err := c.describeACLs(ctx, "")
-	if errors.Is(err, kerr.SecurityDisabled) || kafka.Unsupported(err) {
+	if errors.Is(err, kerr.SecurityDisabled) || client.Unsupported(err) {
 		return x
 	}
 	for _, a := range without {

@@ -149,7 +149,7 @@ func (m *mirror) checkMissingOffsets(ctx context.Context, cluster string, topics
 		return []Check{newCheck("group", "*", "?", "?", Note, err.Error())}
 	}
 	names := slices.Sorted(slices.Values(m.store.groups(cluster)))
-	groups := m.target.fetchGroups(ctx, names, func(name string) bool { return listed[name].share })
+	groups := m.target.fetchGroups(ctx, names, func(name string) bool { return listed[name].IsShare() })
 	for _, name := range names {
 		if err := groups[name].err; err != nil {
 			checks = append(checks, newCheck("group", name, "?", "?", Note, err.Error()))

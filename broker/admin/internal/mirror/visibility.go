@@ -10,6 +10,8 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/groups"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -130,11 +132,57 @@ func (in *inspection) hiddenOnTarget(name, what, consequence string) Check {
 }
 
 // listAllGroups is listGroups for a reversal or a rebuild, which must not miss a group.
-func (c *Cluster) listAllGroups(ctx context.Context) (map[string]listedGroup, error) {
+func (c *Cluster) listAllGroups(ctx context.Context) (map[string]groups.Listed, error) {
 	if err := c.checkSeesAllGroups(ctx); err != nil {
 		return nil, err
 	}
+	if err := c.checkGroupCoordinators(ctx); err != nil {
+		return nil, err
+	}
 	return c.listGroups(ctx)
+}
+
+func (in *inspection) checkOfflineGroups(ctx context.Context) []Check {
+	return unlessDenied("group", "*/coordinators", in.source.checkGroupCoordinators(ctx))
+}
+
+func (c *Cluster) checkGroupCoordinators(ctx context.Context) error {
+	return c.checkCoordinators(ctx, "__consumer_offsets", kadm.NewClient(c.Client).FindGroupCoordinators)
+}
+
+// coordinatorProbes is up to how many partitions of a hidden topic checkCoordinators covers. Kafka's default is 50.
+const coordinatorProbes = 200
+
+// checkCoordinators returns an error if a partition of the coordinators' topic has no leader. No broker then lists its groups
+// or transactional IDs, and none reports an error.
+func (c *Cluster) checkCoordinators(ctx context.Context, topic string,
+	find func(context.Context, ...string) kadm.FindCoordinatorResponses) error {
+	m, err := c.metadata(ctx, topic)
+	t := m.topics[topic]
+	if err != nil || t == nil {
+		return err
+	}
+	for _, l := range t.logs {
+		err = cmp.Or(err, l.err)
+	}
+	if denied(t.err) {
+		// These keys have consecutive Java hash codes, so they map to all partitions.
+		keys := make([]string, coordinatorProbes)
+		for i := range keys {
+			keys[i] = fmt.Sprintf("%s%c%c", probeName, 'A'+i/31, 'A'+i%31)
+		}
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		for _, found := range find(ctx, keys...) {
+			if !permanent(found.Err) {
+				err = cmp.Or(err, c.wrap(found.Err, "find the leaders of "+topic, ""))
+			}
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("a coordinator is offline, so the listings may be incomplete: %w", err)
+	}
+	return nil
 }
 
 // hiddenTopics returns the patterns of topics that a selection's patterns may match and that the principal may not
@@ -142,7 +190,7 @@ func (c *Cluster) listAllGroups(ctx context.Context) (map[string]listedGroup, er
 func (c *Cluster) hiddenTopics(ctx context.Context, s selection) (hidden []string, failure error) {
 	for _, prefix := range s.prefixes() {
 		patterns, err := client.HiddenTopicsWithPrefix(ctx, c, prefix)
-		if !kafka.Unsupported(err) && (failure == nil || err != nil && denied(failure)) {
+		if !client.Unsupported(err) && (failure == nil || err != nil && denied(failure)) {
 			failure = err
 		}
 		for _, pattern := range patterns {
@@ -173,7 +221,7 @@ func (c *Cluster) hiddenTransactionalIDs(ctx context.Context) (hidden []string, 
 			break
 		}
 	}
-	if kafka.Unsupported(err) {
+	if client.Unsupported(err) {
 		return nil, nil
 	}
 	hidden = slices.DeleteFunc(hidden, func(pattern string) bool { return pattern == mirrorID })

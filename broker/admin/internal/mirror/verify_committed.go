@@ -1,0 +1,157 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A mirror reads as a consumer does, up to the high watermark. A log can still grow after its producers have stopped:
+// records that were acknowledged with acks=1 wait above the high watermark for a follower, and a transaction whose commit
+// was acknowledged waits for its markers.
+
+// belowMinISRWait is how long a check waits for a high watermark below min ISR. Only older releases of Kafka advance it there.
+const belowMinISRWait = time.Second
+
+var errUncommitted = errors.New("the leader has records above its high watermark")
+
+// belowMinISR reports whether one of the topic's partitions has too few in-sync replicas to commit records.
+func (s *side) belowMinISR(l *partitionLog) bool {
+	return l.inSync < min(int(number(s.settings["min.insync.replicas"].value)), l.replicas)
+}
+
+// sourcesOf returns the source's sides of some topics, by name.
+func sourcesOf(topics []*topic) map[string]*side {
+	sides := map[string]*side{}
+	for _, t := range topics {
+		if t.source != nil && t.source.err == nil {
+			sides[t.name] = t.source
+		}
+	}
+	return sides
+}
+
+// checkCommitted compares the source's log end offsets with the snapshot's high watermarks, and puts them into the snapshot.
+// A busy log always has some records in between, so those count as lag if the source goes on to commit them.
+func (in *inspection) checkCommitted(ctx context.Context) (checks []Check) {
+	if in.Force {
+		// A forced cutover has no time to wait, and reports these records in checkAbandoned.
+		return nil
+	}
+	cutOver := slices.DeleteFunc(in.s.with(actionNone), func(t *topic) bool { return t.source == nil || t.source.settings.mirrored() })
+	sides := sourcesOf(slices.Concat(in.s.with(actionFollow), cutOver))
+	logs := slices.DeleteFunc(logsOf(sides), func(l *partitionLog) bool { return l.err != nil })
+	failures := in.source.listLogEnds(ctx, logs)
+
+	var ahead []*partitionLog
+	wait := belowMinISRWait
+	for _, l := range logs {
+		switch err := failures[l.partitionID]; {
+		case errors.Is(err, errNoLogEnd) && l.inSync >= l.replicas:
+			checks = append(checks, newCheck("partition", "*", "?", "", Note,
+				err.Error()+", so a partition counts as committed if all its replicas are in sync"))
+		case errors.Is(err, errNoLogEnd):
+			checks = append(checks, unknown("partition", uncommittedName(l),
+				permanentf("%w, and a replica is out of sync, so records may wait for it; restore it, or waive this check", err)))
+		case err != nil:
+			checks = append(checks, unknown("partition", uncommittedName(l), err))
+		case l.logEnd > l.end:
+			ahead = append(ahead, new(*l))
+			if !sides[l.topic].belowMinISR(l) {
+				wait = in.source.Timeout
+			}
+		}
+	}
+	// Each partition's row reports the outcome.
+	_ = retry(ctx, wait, func() error {
+		in.source.listOffsets(ctx, ahead)
+		if slices.ContainsFunc(ahead, func(l *partitionLog) bool { return l.err == nil && l.end < l.logEnd }) {
+			return errUncommitted
+		}
+		return nil
+	})
+	for _, l := range ahead {
+		switch {
+		case l.err != nil:
+			checks = append(checks, unknown("partition", uncommittedName(l), l.err))
+		case l.end < l.logEnd:
+			checks = append(checks, uncommitted(l, "restore the source's replicas, and run the command again"))
+		default:
+			checks = append(checks, newCheck("partition", "*", "", "", Differs,
+				"the source has received records during the comparison; stop the producers and "+runMirror).lagging())
+		}
+	}
+	slices.SortFunc(checks, func(a, b Check) int { return cmp.Compare(a.String(), b.String()) })
+	return slices.CompactFunc(checks, sameRow)
+}
+
+func uncommittedName(l *partitionLog) string { return l.String() + "/uncommitted" }
+
+func uncommitted(l *partitionLog, advice string) Check {
+	return newCheck("partition", uncommittedName(l), fmt.Sprintf("%d..%d", l.end, l.logEnd), "-", Differs,
+		fmt.Sprintf("offsets %d to %d may have been acknowledged, but lie above the source's high watermark, where no mirror "+
+			"can read them (%d of %d replicas are in sync); %s", l.end, l.logEnd-1, l.inSync, l.replicas, advice))
+}
+
+// observeLogEnds remembers the source's log end offsets for checkAbandoned, because the source may fail at any time.
+func (f *failover) observeLogEnds(ctx context.Context, s *snapshot) {
+	sides := sourcesOf(s.with(actionFollow))
+	logs := logsOf(sides)
+	failures := f.source.listLogEnds(ctx, logs)
+	for _, l := range logs {
+		if failures[l.partitionID] == nil {
+			f.lastSeen[l.partitionID] = sides[l.topic]
+		}
+	}
+}
+
+// checkAbandoned names the records that a forced cutover leaves above the source's high watermarks.
+func (in *inspection) checkAbandoned(context.Context) (checks []Check) {
+	for _, t := range in.s.with(actionOpen) {
+		for i, target := range t.target.logs {
+			source := in.forced.lastSeen[target.partitionID]
+			if source == nil {
+				continue
+			}
+			l := source.logs[i]
+			l.end = max(l.end, target.end)
+			if l.logEnd <= l.end {
+				continue
+			}
+			c := uncommitted(&l, "once its replicas are back, save them with `streambus mirror reverse` or a consumer")
+			if in.forced.verified == nil && !source.belowMinISR(&l) {
+				// They are a part of a busy source's backlog.
+				c.Result = Note
+			}
+			checks = append(checks, c)
+		}
+	}
+	return checks
+}
+
+// checkMarkers finds transactions that the source has committed, and that a cutover would abort for lack of their markers.
+// It precedes checkCommitted, which notices a marker that arrives meanwhile.
+func (in *inspection) checkMarkers(ctx context.Context) (checks []Check) {
+	if in.Force {
+		// A forced cutover names every transaction that it aborts.
+		return nil
+	}
+	open, err := in.target.orphans(ctx, namesOf(in.s.with(actionFollow)))
+	if len(open) == 0 {
+		return unlessDenied("partition", "*/markers", err)
+	}
+	stuck, err := in.source.awaitMarkers(ctx, open)
+	for _, txn := range stuck.Sorted() {
+		for _, x := range open {
+			if txn.Topics.Lookup(x.topic, x.index) {
+				checks = append(checks, newCheck("partition", x.String()+"/markers", txn.State, "open", Differs,
+					"the source has committed a transaction of "+txn.TxnID+" but has not written its marker, so a cutover would "+
+						"abort it; restore the source's replicas, and run the command again"))
+			}
+		}
+	}
+	return union(checks, unlessDenied("partition", "*/markers", err))
+}
