@@ -1,7 +1,7 @@
 """An A/B comparison of two producer configurations, interleaved so that machine drift affects both.
 
 A sends immediately without compression; B lingers for larger batches and compresses them. Each round is a scenario with
-the same seed, so both sides send the same records. The report lists them in order: a-1, b-1, a-2 and so on. With 4
+the same rate and the same kind of records. The report lists them in order: a-1, b-1, a-2 and so on. With 4
 rounds, a difference is significant only if one side's worst round beats the other's best. To compare two broker
 binaries, use `loadscript run --ab`.
 Takes 4 minutes by default: 2 configurations, 4 rounds, 30 s each; --duration 40s shortens the rounds.

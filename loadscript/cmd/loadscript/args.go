@@ -247,7 +247,7 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.omb, "import-omb", "", "use an Open Messaging Benchmark workload `file` instead of a script")
 	flags.StringVar(&f.driver, "omb-driver", "", "with --import-omb: the Kafka driver `file`, which configures clients and topics")
 	flags.Uint64Var(&f.maxSteps, "max-steps", 0, "maximum `number` of Starlark steps for evaluating the script (default 10 million)")
-	flags.Uint64Var(&f.seed, "seed", 0, "override every scenario's seed with this `number`")
+	flags.Uint64Var(&f.seed, "seed", 0, "repeat the run that printed this `number`, or override every scenario's seed")
 	addAllowRead(flags, &f.allowRead)
 	f.masking.add(flags)
 }
@@ -366,9 +366,7 @@ func (f *scriptFlags) applyTo(flags *pflag.FlagSet, p *plan.Plan) error {
 		p.Scenarios = p.Scenarios[i : i+1]
 	}
 	if flags.Changed("seed") {
-		for i := range p.Scenarios {
-			p.Scenarios[i].Seed = f.seed
-		}
+		p.SetSeed(f.seed)
 	}
 	for i := range p.Scenarios {
 		p.Scenarios[i].CorrectnessOnly = f.correctnessOnly

@@ -224,9 +224,6 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err := opts.Drill.check(cmd.Flags(), l.plan, l.brokers); err != nil {
 		return err
 	}
-	if cmd.Flags().Changed("seed") {
-		opts.Seed = &f.seed
-	}
 	if opts.Out == "" {
 		base := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 		if path == stdinPath {

@@ -61,7 +61,7 @@ func newProducerPerf(stdout, stderr io.Writer) *cobra.Command {
 	flags.IntVar(&f.keyRange, "record-key-range", 0, "`number` of different keys")
 	flags.Int64Var(&f.seed, "random-seed", 0, "`seed` of the keys and payloads")
 	flags.Int64("reporting-interval", 0, noEffect+"loadscript shows its own progress on stderr")
-	flags.BoolVar(&f.verify, "verify", false, "read the records back, and fail if any is lost, duplicated, reordered or corrupt")
+	flags.BoolVar(&f.verify, "verify", false, "stamp the records, read them back, and fail if any is lost, duplicated, reordered or corrupt")
 	flags.StringVar(&f.out, "out", "", "also write the report and the result files into this `directory`")
 	addSkipTopicCheck(flags, &f.skipTopicCheck)
 	return cmd
@@ -148,13 +148,13 @@ func (f *producerPerf) check() error {
 
 // javaProducer holds the defaults of Kafka 4's producer, with the client ID of the tool.
 var javaProducer = plan.Defaults{ProducerID: "perf-producer-client", Acks: "all", Compression: "none",
-	Linger: 5 * time.Millisecond, BatchBytes: 16384}
+	Linger: 5 * time.Millisecond, BatchBytes: plan.JavaBatchSize}
 
 // plan returns a scenario for the warm-up, if there is one, and a scenario for the other records.
 func (f *producerPerf) plan(properties *client.Properties, transactional bool) (*plan.Plan, error) {
 	d := tuning.Defaults(properties, javaProducer)
 	flow := plan.Produce{
-		Topic: plan.Topic{Name: f.topic, Keep: true}, Producers: 1, NoProbes: true,
+		Topic: plan.Topic{Name: f.topic, Keep: true}, Producers: 1, NoProbes: true, NoStamps: !f.verify, JavaBatch: true,
 		Key:  plan.Key{Kind: perfKeys[f.keys], N: f.keyRange, Format: "decimal"},
 		Acks: d.Acks, Idempotent: d.Acks == "all" && !d.NoIdempotence, Compression: d.Compression, Linger: d.Linger,
 		ClientID: d.ProducerID, InFlight: d.InFlight, DeliveryTimeout: d.DeliveryTimeout,
@@ -176,7 +176,7 @@ func (f *producerPerf) plan(properties *client.Properties, transactional bool) (
 	add := func(name string, records int64) {
 		s := plan.Scenario{
 			Name: name, Produce: []plan.Produce{flow}, Arrivals: plan.Uniform, Drain: time.Minute,
-			Seed: uint64(f.seed), Stream: len(p.Scenarios),
+			Seed: uint64(f.seed), SeedGiven: true, Stream: len(p.Scenarios),
 			Executor:   &plan.Executor{Kind: plan.ExecutorRecords, Records: records, Throttle: max(f.throughput, 0)},
 			Thresholds: []plan.Threshold{{Expr: "errors.rate <= 0%", Metric: "errors.rate", Op: "<="}},
 		}

@@ -26,6 +26,7 @@ func TestProducerPerfTest(t *testing.T) {
 	for _, c := range []struct{ flags, prints, stored string }{
 		{"--record-size 5 --producer-props acks=1 bootstrap.servers=BROKER buffer.memory=1 --throughput -1",
 			`^4 records sent, .* 99.9th.\n(?s:.*)command line: note: buffer.memory is not applied`, `(=[A-Z]{5} ){4}`},
+		{"--record-size 100 --throughput -1 --bootstrap-server BROKER", `^4 records sent`, `(=[A-Z]{100} ){4}`},
 		{"--payload-monotonic --throughput=1e9 --bootstrap BROKER --key-distribution range --record-key-range 3 --verify",
 			`^4 records sent`, `0=0 1=1 2=2 0=3 `},
 		{"--payload-monotonic --throughput 500 --bootstrap-server BROKER --warmup-records 1 --print-metrics --reporting-interval 5",
@@ -37,6 +38,9 @@ func TestProducerPerfTest(t *testing.T) {
 		cluster.expect("producer-perf-test --topic t --num-records 4 "+strings.ReplaceAll(c.flags, "DIR", dir), plan.ExitPass, c.prints)
 		var stored strings.Builder
 		for _, r := range cluster.records() {
+			if stamped := len(r.Headers) > 0; stamped != strings.Contains(c.flags, "--verify") {
+				t.Errorf("%s: a record has the headers %v", c.flags, r.Headers)
+			}
 			if r.Attrs.IsTransactional() {
 				stored.WriteString("txn")
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -27,7 +28,6 @@ type runOptions struct {
 	Brokers    []string // host:port; empty = start the embedded cluster
 	Out        string   // results directory; may not exist yet
 	Only       string   // --only; already applied to the plan
-	Seed       *uint64  // --seed; already applied to the plan
 	Quiet      bool     // hide progress
 	Format     string   // summary format: "text", "json" or "kafka-perf"
 	Brief      bool     // print a brief summary, for repeated runs
@@ -152,7 +152,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		defer close(noted)
 		progress.Note("stopped by a signal: ending the load, verifying sent records and writing the report; a second signal exits immediately")
 	})
-	res := drive.Run(ctx, p, options)
+	res := drive.Run(ctx, p.WithRunSeed(opts.runSeed()), options)
 	if !stopNote() {
 		<-noted // let the note finish before anything else is printed
 	}
@@ -176,6 +176,14 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		return res, code
 	}
 	return res, plan.ExitPass
+}
+
+// runSeed draws the seed of one run's records. The segments of a distributed run derive the same one from its ID.
+func (o *runOptions) runSeed() uint64 {
+	if o.Segment.Distributed() {
+		return plan.NewRunSeed(o.RunID)
+	}
+	return plan.NewRunSeed(rand.Uint64())
 }
 
 // deliver writes the result files and prints the summary.
@@ -205,6 +213,9 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 		err = report.WriteKafkaPerf(opts.Stdout, res)
 		for _, reason := range res.Verdict.Reasons { // Kafka's line has no place for a failure
 			report.Printf(opts.Stderr, "loadscript: %s\n", reason)
+		}
+		if advice := res.SeedAdvice(); advice != "" && !opts.Quiet {
+			report.Printf(opts.Stderr, "loadscript: %s\n", advice)
 		}
 	default:
 		err = report.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))

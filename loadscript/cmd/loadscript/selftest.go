@@ -102,7 +102,7 @@ func selftestPlan(change func(*plan.Scenario)) *plan.Plan {
 			Topic: plan.Topic{Name: "orders", Partitions: 3, Replication: 1}, Producers: 2,
 			Value: plan.Value{Kind: "bytes", Size: selftestValue}, Key: plan.Key{Kind: "none"},
 			// small batches, so that enough requests trigger the fault even on a busy machine
-			Acks: "all", Compression: "none", BatchBytes: 2000,
+			Acks: "all", Compression: "none", BatchBytes: 2000, Partitioner: plan.Rotate,
 		}},
 		Stages:   []plan.Stage{{Kind: "hold", Name: "steady", Duration: 1500 * time.Millisecond, From: 1000, To: 1000}},
 		Arrivals: plan.Uniform, Drain: 5 * time.Second, Seed: 1,

@@ -117,7 +117,7 @@ func info(g *Group) GroupInfo {
 }
 
 func comparePair(a, b *Group, ia, ib GroupInfo, margins Margins) Pair {
-	p := Pair{A: a.Label, B: b.Label, Differences: differences(a.Runs[0], b.Runs[0])}
+	p := Pair{A: a.Label, B: b.Label, Differences: append(differences(a.Runs[0], b.Runs[0]), batchingDifferences(a, b)...)}
 	p.VerdictP = fisher(ia.Passed, len(a.Runs), ib.Passed, len(b.Runs))
 	p.Verdict = verdict(ia, ib, p.VerdictP)
 	for _, name := range scenarios(a, b) {

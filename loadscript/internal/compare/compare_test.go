@@ -254,3 +254,27 @@ func TestALowerBoundIsPointedOut(t *testing.T) {
 		t.Errorf("warnings: %s", got)
 	}
 }
+
+func TestDifferentBatchingIsReported(t *testing.T) {
+	const prefix = "spike was batched differently: "
+	for _, c := range []struct {
+		change func(*report.Scenario)
+		want   string
+	}{
+		{func(s *report.Scenario) { s.Wire.Batches, s.Seed = 140, plan.NewRunSeed(1) }, ""},
+		{func(s *report.Scenario) { s.Wire = report.Wire{} }, ""},
+		{func(s *report.Scenario) { s.Wire.Batches = 400 }, prefix + "mean batch 4KiB → 1KiB"},
+		{func(s *report.Scenario) { s.Wire.Batches = 50 }, prefix + "mean batch 4KiB → 8KiB"},
+		{func(s *report.Scenario) { s.Config.Produce[0].Partitioner = plan.Sticky },
+			prefix + "linger 0s, batch 0B, partitioner rotate → linger 0s, batch 0B, partitioner sticky"},
+	} {
+		sides := groups(1, 0, 1, 1)
+		for _, g := range sides {
+			g.Runs[0].Scenarios[0].Wire = report.Wire{Batches: 100, UncompressedBytes: 400 << 10}
+		}
+		c.change(&sides[1].Runs[0].Scenarios[0])
+		if got := strings.Join(Compare(sides, DefaultMargins).Pairs[0].Differences, "\n"); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}

@@ -131,10 +131,11 @@ func settings(r *report.Results) string {
 	return strings.Join(list, " ")
 }
 
+// seeds omits the run seeds, which always differ.
 func seeds(r *report.Results) string {
 	var list []string
 	for i := range r.Scenarios {
-		list = append(list, fmt.Sprint(r.Scenarios[i].Seed))
+		list = append(list, fmt.Sprint(r.Scenarios[i].Config.Seed))
 	}
 	return strings.Join(list, " ")
 }

@@ -25,6 +25,7 @@ import (
 // Cancelling ctx stops the run gracefully (D4).
 func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	opts.defaults()
+	p = p.WithPartitioners(opts.Hooks != nil || opts.Operation != nil)
 	begun := time.Now()
 	res := &report.Results{
 		Schema: report.SchemaVersion, RunID: fmt.Sprintf("%016x", opts.RunID),

@@ -80,6 +80,11 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 		if p.Clients == 0 || (e.Records > 0 && p.Records == 0) {
 			return pace.Counts{} // there are more shards than clients or records
 		}
+		if p.Throttle > 0 {
+			clock, done := o.pacerClock()
+			defer done()
+			p.Clock = clock
+		}
 		sh.responses = pace.NewResponses()
 		return p.Run(ctx, closedSender{sh}, sh.responses)
 	})

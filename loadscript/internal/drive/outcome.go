@@ -74,7 +74,7 @@ func (s *scenario) writePartial(started time.Time) {
 	s.partial.End(s.position.index, final)
 }
 
-// addNotes notes the topics that changed during the run, and how to read the latencies.
+// addNotes notes the topics that changed during the run, what the load did not exercise, and how to read the latencies.
 func (s *scenario) addNotes() {
 	for _, t := range s.plan.Topics() {
 		switch f := s.topics[t.Name]; {
@@ -90,5 +90,15 @@ func (s *scenario) addNotes() {
 					s.topics[t.Name].partitions))
 		}
 	}
+	for _, f := range s.plan.Produce {
+		if f.SetsTimestamps() && s.topics[f.Topic.Name].settings["message.timestamp.type"] == "LogAppendTime" {
+			s.outcome.Notes = append(s.outcome.Notes,
+				"the broker replaced the timestamps in topic "+f.Topic.Name+": set message.timestamp.type=CreateTime to keep them")
+		}
+	}
+	if why := s.plan.RepeatedIDs(); why != "" {
+		s.outcome.Notes = append(s.outcome.Notes, "an application that deduplicates may skip records that it knows from an earlier run, because "+why)
+	}
+	s.noteIdlePartitions()
 	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)
 }

@@ -257,12 +257,12 @@ const keyTries = 20
 // key. Probes without a key take the partitions in turn, from next.
 func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 	sh, probes := g.shard, map[int32]kgo.Record{}
-	now := sh.run.clocks.NowNs()
+	now := g.EventTime(sh.run.clocks.NowNs())
 	if sh.flow.Pinned {
 		count = 1
 	}
 	for try := 0; try < keyTries*count && len(probes) < count; try++ {
-		r := kgo.Record{Topic: sh.topic.plan.Name}
+		r := kgo.Record{Topic: sh.topic.plan.Name, Timestamp: sh.timestamp(now)}
 		g.Begin(now)
 		key, keyed := g.Keys.Append([]byte{}, now)
 		if g.Keys.OfValue() {
@@ -307,10 +307,14 @@ func (g *probeBuilder) complete(r *kgo.Record, now int64) {
 	for i, v := range g.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: g.shard.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
 	}
+	if g.shard.flow.NoStamps {
+		return
+	}
 	var stamp []byte
 	if !g.Values.Stamped() || len(r.Value) < stamps.Size {
 		stamp = make([]byte, stamps.Size)
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
 	}
-	stamps.Encode(stamps.Stamp{RunID: g.shard.run.probeID, IntendedNs: now, Partition: r.Partition}, r.Key, r.Value, stamp)
+	run := g.shard.run
+	stamps.Encode(stamps.Stamp{RunID: run.probeID, IntendedNs: run.clocks.NowNs(), Partition: r.Partition}, r.Key, r.Value, stamp)
 }

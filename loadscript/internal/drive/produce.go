@@ -69,9 +69,8 @@ type producer struct {
 	client      *kgo.Client
 	txn         *txnProducer     // nil without transactions
 	streams     []*ledger.Stream // by partition
-	sticky      int32            // current partition for keyless records
-	stickyBytes int              // bytes sent to that partition
-	failed      []bool           // by partition: the last record was rejected; used only in the client's promises
+	partitioner *partitioner
+	failed      []bool // by partition: the last record was rejected; used only in the client's promises
 
 	resend resendQueue
 }
@@ -112,7 +111,7 @@ func (s *scenario) openProducers() error {
 				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
-		shards, shares, byKey := shardCount(n), 1, flow.OrdersRows()
+		shards, shares, byKey := shardCount(s.schedule.Script, f, n), 1, flow.OrdersRows()
 		if byKey || flow.Streams() {
 			shards, shares = 1, shards
 		}
@@ -123,6 +122,10 @@ func (s *scenario) openProducers() error {
 		if s.plan.Interleaves(f) {
 			first, of = sharing, s.plan.Sharing()
 			sharing++
+		}
+		batch, err := s.batchLimit(flow)
+		if err != nil {
+			return err
 		}
 		part := s.metrics.Submetric(flow.Topic.Name, "")
 		for i := range shards {
@@ -144,8 +147,8 @@ func (s *scenario) openProducers() error {
 			sh.pool.New = func() any { return sh.newRecord() }
 			s.shards = append(s.shards, sh)
 			for c := i; c < n; c += shards {
-				p := &producer{id: id, failed: make([]bool, state.partitions), sticky: int32(c) % state.partitions}
-				if err := sh.open(p, c); err != nil {
+				p := &producer{id: id, failed: make([]bool, state.partitions), partitioner: newPartitioner(flow, batch, state.partitions, c, n)}
+				if err := sh.open(p, c, batch); err != nil {
 					return fmt.Errorf("producer of %s: %w", flow.Topic.Name, err)
 				}
 				for part := range state.partitions {
@@ -183,13 +186,16 @@ func (s *scenario) noteSegmentedRows(flow *plan.Produce) {
 	}
 }
 
-// open opens the client of the flow's nth producer.
-func (sh *shard) open(p *producer, n int) (err error) {
-	compressor, err := kgo.DefaultCompressor(codec(sh.flow.Compression))
+// open opens the client of the flow's nth producer. batch is the result of batchLimit.
+func (sh *shard) open(p *producer, n, batch int) (err error) {
+	compressor, err := newCompressor(sh.flow)
 	if err != nil {
 		return err
 	}
-	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire}))
+	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire, &p.partitioner.sent}))
+	if batch > 0 {
+		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(batch)))
+	}
 	if sh.flow.Transaction != nil {
 		p.txn = newTxnProducer(sh, p)
 		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout+sh.flow.Transaction.MaxAge),
@@ -200,7 +206,7 @@ func (sh *shard) open(p *producer, n int) (err error) {
 	return err
 }
 
-// clientOpts overrides every franz-go default that a plan can set, apart from the compressor.
+// clientOpts overrides every franz-go default that a plan can set, apart from the compressor and the batch size.
 func (sh *shard) clientOpts(n int) []kgo.Opt {
 	run, flow := sh.run, sh.flow
 	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
@@ -216,9 +222,6 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 	if flow.SetsTimestamps() {
 		// franz-go counts the timeout from a record's timestamp, so old records would fail at once. They wait for the drain.
 		opts = append(opts, kgo.RecordDeliveryTimeout(0))
-	}
-	if flow.BatchBytes > 0 {
-		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(flow.BatchBytes)))
 	}
 	switch flow.Acks {
 	case "0":
@@ -283,18 +286,11 @@ func (sh *shard) Acquire() bool {
 	return sh.run.inFlight.tryAcquire()
 }
 
-// Idle implements pace.Sink. At low rates, keyless records rotate through the partitions, as with a sticky partitioner
-// that switches after each batch.
+// Idle implements pace.Sink.
 func (sh *shard) Idle() {
 	for _, p := range sh.clients {
-		if p.stickyBytes > 0 {
-			p.next(sh.topic.partitions)
-		}
+		p.partitioner.idled = true
 	}
-}
-
-func (p *producer) next(partitions int32) {
-	p.sticky, p.stickyBytes = (p.sticky+1)%partitions, 0
 }
 
 // Drop implements pace.Sink.
@@ -367,7 +363,7 @@ func (rec *record) markSent(now time.Duration) {
 // once the record's buffer is large enough.
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
-	now := run.clocks.Load.Unix(h.Now)
+	now := sh.generators.EventTime(run.clocks.Load.Unix(h.Now))
 	sh.generators.Begin(now)
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
 	keyAt, keyEnd := stamps.Size, len(buf)
@@ -390,7 +386,8 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	if sh.generators.Values.Null() {
 		value = nil
 	}
-	partition := p.sticky
+	stampHeader := !sh.flow.NoStamps && (!sh.generators.Values.Stamped() || len(value) < stamps.Size)
+	var partition int32
 	if keyed {
 		partition = gen.Partition(key, sh.topic.partitions)
 		if sh.byKey && sh.replay == nil {
@@ -398,15 +395,17 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		}
 	} else {
 		key = nil
-		if p.stickyBytes += len(value); p.stickyBytes >= max(sh.flow.BatchBytes, 16<<10) {
-			p.next(sh.topic.partitions)
+		size := len(buf) - stamps.Size
+		if stampHeader {
+			size += len(stamps.Header) + stamps.Size
 		}
+		partition = p.partitioner.place(size, h.Now)
 	}
 	if sh.flow.Pinned {
 		partition = int32(sh.flow.Partition)
 	}
 	rec.headers = rec.headers[:0]
-	var timestamp time.Time
+	timestamp := sh.timestamp(now)
 	if sh.replay != nil {
 		// One client writes each partition, so that all its records keep their order.
 		partition = sh.replay.partition(key, sh.topic.partitions)
@@ -421,7 +420,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		rec.headers = append(rec.headers, header)
 		headerAt = end
 	}
-	if sh.generators.Values.Stamped() && len(value) >= stamps.Size {
+	if !stampHeader {
 		stamp = nil
 	} else {
 		rec.headers = append(rec.headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
@@ -429,11 +428,21 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
 	rec.txn, rec.from = p.txn, p
 	rec.seq = rec.stream.Sent()
-	stamps.Encode(stamps.Stamp{
-		RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
-	}, key, value, stamp)
+	if !sh.flow.NoStamps {
+		stamps.Encode(stamps.Stamp{
+			RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
+		}, key, value, stamp)
+	}
 	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers,
 		Timestamp: timestamp}
+}
+
+// timestamp returns the timestamp of a record with the given event time. It is zero if the client should use the send time.
+func (sh *shard) timestamp(eventNs int64) time.Time {
+	if sh.flow.Timestamps == nil {
+		return time.Time{}
+	}
+	return time.Unix(0, eventNs)
 }
 
 // finish is the client's promise. It records the record's outcome.

@@ -64,6 +64,9 @@ func TestDocumentsWithHeaders(t *testing.T) {
 func TestMakingARecordAllocatesNothing(t *testing.T) {
 	for name, change := range map[string]func(*plan.Scenario){
 		"bytes": func(*plan.Scenario) {}, "document": order,
+		"event time": func(sc *plan.Scenario) {
+			sc.Produce[0].Timestamps = &plan.Timestamps{Kind: "mix", Values: []time.Duration{0, -time.Hour}, Weights: []float64{9, 1}}
+		},
 		"sizes": func(sc *plan.Scenario) {
 			sc.Produce[0].Value.Sizes = &plan.Sizes{Kind: "lognormal", A: 100, B: 500, Max: 600}
 		},
@@ -98,6 +101,6 @@ func shardWithoutClient(t testing.TB, sc *plan.Scenario) *shard {
 		t.Fatal(err)
 	}
 	sh.pool.New = func() any { return sh.newRecord() }
-	sh.clients = []*producer{{streams: []*ledger.Stream{sh.topic.ledger.Stream(0, 0)}}}
+	sh.clients = []*producer{{partitioner: newPartitioner(flow, flow.BatchBytes, 1, 0, 1), streams: []*ledger.Stream{sh.topic.ledger.Stream(0, 0)}}}
 	return sh
 }

@@ -1,10 +1,10 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -305,9 +305,22 @@ func (s *scenario) verify(ctx context.Context) error {
 	return err
 }
 
-// shardCount returns how many goroutines pace a flow: enough to use all cores, but not one per client, because each
-// wakes up a thousand times a second.
-func shardCount(clients int) int { return min(clients, 2*runtime.GOMAXPROCS(0)) }
+// shardCount returns how many goroutines pace the clients of produce flow f: enough for its load, but not one per client,
+// because each wakes up a thousand times a second. Each has its own random streams, so the count must depend on the plan
+// alone, and not on the machine.
+func shardCount(sc *plan.Scenario, f, clients int) int {
+	const (
+		fewest, unknownLoad, most = 4, 16, 64
+		// One shard generates this much per second with a small part of a core.
+		records, bytes = 50_000, 100e6
+	)
+	flow := &sc.Produce[f]
+	if sc.Executor != nil || flow.Encodes() {
+		return min(clients, unknownLoad)
+	}
+	rate := cmp.Or(flow.Rate, sc.PeakRate()*sc.SharedFraction(f))
+	return min(clients, int(min(max(rate/records, rate*flow.Value.MeanSize()/bytes, fewest), most)))
+}
 
 func roundTime(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
 

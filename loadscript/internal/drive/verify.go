@@ -104,7 +104,7 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 	if a.plan.IsDeadLetterTopic(f.plan.Name) {
 		return f.ledger.Verify(nil), a.readDeadLetters(ctx, f)
 	}
-	expires := f.settings.Expires(a.clocks.Load.Now() + maxClockSkew(a.plan.Faults))
+	expires := f.expires(a.plan, a.clocks.Load.Now())
 	err := a.ensureRead(ctx, f, expires)
 	var starts []int64
 	if expires {
@@ -120,6 +120,11 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 		v.KeepLosses(&f.skipped)
 	}
 	return v, err
+}
+
+// expires reports whether retention may have deleted some of the scenario's records once it has run for the given time.
+func (f *topicState) expires(sc *plan.Scenario, elapsed time.Duration) bool {
+	return f.settings.Expires(elapsed + maxClockSkew(sc.Faults) + sc.EventAge(f.plan.Name))
 }
 
 // maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.
@@ -221,7 +226,7 @@ func written(sc *plan.Scenario, topic string) bool {
 // mayExpireUnread reports whether retention may delete records of a topic that only the final read-back would verify.
 // Reading them during the run instead would add a consumer's load to the measurement.
 func mayExpireUnread(sc *plan.Scenario, f *topicState) bool {
-	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.settings.Expires(sc.Duration()+maxClockSkew(sc.Faults)) &&
+	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.expires(sc, sc.Duration()) &&
 		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.plan.Name })
 }
 

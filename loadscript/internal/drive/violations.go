@@ -56,7 +56,7 @@ func (w *violationWatcher) watch(ctx context.Context) {
 // retention cannot explain it.
 func (w *violationWatcher) check(ctx context.Context, f *topicState) ledger.Verdict {
 	v := f.ledger.Violations(nil)
-	expires := f.settings.Expires(w.run.clocks.Load.Now() + maxClockSkew(w.run.plan.Faults))
+	expires := f.expires(w.run.plan, w.run.clocks.Load.Now())
 	switch {
 	case w.run.opts.Segment.Distributed(): // another segment may have read them
 		v.Lost = 0

@@ -2,6 +2,7 @@ package drive
 
 import (
 	"bytes"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,10 +18,13 @@ type batchMeter struct {
 	// compressor is nil without compression.
 	compressor kgo.Compressor
 	to         *measure.Wire
+	// sent tells the partitioner that a batch has ended.
+	sent *atomic.Bool
 }
 
 // Compress implements kgo.Compressor. The client sends src unless the result is shorter.
 func (m batchMeter) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.CompressFlag) (out []byte, codec kgo.CompressionCodecType) {
+	m.sent.Store(true)
 	var took time.Duration
 	if m.compressor != nil {
 		begun := time.Now()

@@ -16,7 +16,7 @@ import (
 // Describe returns a scenario's report with the fields that are known before the first record. topics may be nil.
 func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 	r := report.Scenario{
-		Name: c.Plan.Name, Seed: c.Plan.Seed, WarmupNs: int64(c.Plan.Warmup), Config: config(c.Script, topics),
+		Name: c.Plan.Name, Seed: c.Plan.RepeatingSeed(), WarmupNs: int64(c.Plan.Warmup), Config: config(c.Script, topics),
 		// Lists in results.json are empty rather than null.
 		Flows: []string{}, Stages: []report.Stage{}, Metrics: []report.Metric{}, Ledger: []ledger.Verdict{},
 		Invariants: []report.Invariant{},

@@ -3,6 +3,7 @@ package gen
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
@@ -16,6 +17,8 @@ type Records struct {
 	Keys    *Keys
 	Values  *Values
 	Headers []*Values // in the plan's order
+
+	eventTimes func() time.Duration // nil without plan.Timestamps
 
 	scope *scope
 	// pseudonyms is nil unless a generator replaces the keys of a replay.
@@ -54,6 +57,9 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 		}
 		r.Headers = append(r.Headers, v)
 	}
+	if flow.Timestamps != nil {
+		r.eventTimes = newEventTimes(flow.Timestamps, valueSeed, worker)
+	}
 	return r, nil
 }
 
@@ -82,6 +88,7 @@ type Sample struct {
 
 // Sample returns the next record.
 func (r *Records) Sample(nowNs int64) Sample {
+	nowNs = r.EventTime(nowNs)
 	r.Begin(nowNs)
 	shown := func(g *Values, data []byte) []byte {
 		if g.Null() {

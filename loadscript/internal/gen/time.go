@@ -57,21 +57,21 @@ func CheckTimeFormat(format string) error {
 	return err
 }
 
-// layout is the send time in UTC.
+// layout is the record's time in UTC.
 type layout string
 
 func (p layout) append(g *Values, dst []byte) []byte {
 	return time.Unix(0, g.nowNs).UTC().AppendFormat(dst, string(p))
 }
 
-// unixTime is the send time, as a count of its unit.
+// unixTime is the record's time, as a count of its unit.
 type unixTime time.Duration
 
 func (p unixTime) append(g *Values, dst []byte) []byte {
 	return strconv.AppendInt(dst, g.nowNs/int64(p), 10)
 }
 
-// fraction is that many digits of the send time's fraction of a second.
+// fraction is that many digits of the time's fraction of a second.
 type fraction int
 
 func (p fraction) append(g *Values, dst []byte) []byte {

@@ -118,7 +118,7 @@ func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Cou
 			}
 			if early := begin + c.earliest(counts.Sent) - now; early > 0 {
 				sink.Idle()
-				_ = c.Clock.Sleep(ctx, max(early, DefaultSlice)) // the outer loop notices cancellation
+				_ = c.Clock.Sleep(ctx, max(early, throttleSlice)) // the outer loop notices cancellation
 				break
 			}
 			sink.Send(Dispatch{Index: counts.Sent, Intended: now, Now: now})
@@ -127,6 +127,10 @@ func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Cou
 	}
 	return counts
 }
+
+// throttleSlice is the throttle's shortest sleep. Its bursts become the batches of a producer without a linger.
+// kafka-producer-perf-test sends a burst every 2 ms, but its client splits some of them.
+const throttleSlice = 1500 * time.Microsecond
 
 // earliest returns how long after the start the throttle allows record n.
 func (c *Closed) earliest(n int64) time.Duration {

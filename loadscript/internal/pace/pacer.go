@@ -20,7 +20,7 @@ type Sink interface {
 	Acquire() bool
 	// Send passes the record to the client, after a successful Acquire. It must not block.
 	Send(Dispatch)
-	// Idle signals that the backlog is empty, a good time to switch a sticky partition.
+	// Idle signals that the backlog is empty, so the client may send its open batches.
 	Idle()
 	// Drop signals that the record will never be sent.
 	Drop(index int64, intended time.Duration)

@@ -58,11 +58,17 @@ const (
 	MaxInFlightRequests = 1000
 )
 
-// ClientSettings describes the flow's client ID and target partition, each after a comma. It is empty by default.
+// ClientSettings describes the flow's client ID, partitions and timestamps, each after a comma. It is empty by default.
 func (p *Produce) ClientSettings() string {
 	s := clientIDText(p.ClientID)
 	if p.Pinned {
 		s += fmt.Sprintf(", partition %d only", p.Partition)
+	}
+	if p.Keyless() && p.Partitioner == Rotate {
+		s += ", rotating partitions"
+	}
+	if p.Timestamps != nil {
+		s += ", timestamps " + p.Timestamps.String()
 	}
 	return s
 }
@@ -111,6 +117,12 @@ func (c *flowChecker) producerSettings(p *Produce) {
 	if n := p.Topic.Partitions; p.Pinned && (p.Partition < 0 || n > 0 && p.Partition >= n) {
 		c.add(p.Pos, "partition", fmt.Sprintf("partition = %d, but topic %q has %s, numbered from 0", p.Partition, p.Topic.Name,
 			text.Plural(n, "partition")), "partition = 0")
+	}
+	if p.Partitioner != "" && !p.UsesPartitioner() {
+		c.add(p.Pos, "partitioner", "the partitioner places only records without a key or a partition: remove it", "")
+	}
+	if p.Timestamps != nil && p.Timestamps.Problem() != "" {
+		c.add(p.Pos, "timestamp", p.Timestamps.Problem(), `timestamp = "-5m"`)
 	}
 }
 

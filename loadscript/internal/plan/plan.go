@@ -65,15 +65,14 @@ type Scenario struct {
 	Verify      []Invariant `json:"verify"`        // "auto" is already resolved
 	Thresholds  []Threshold `json:"thresholds,omitempty"`
 	Seed        uint64      `json:"seed"`
+	// SeedGiven says that the user chose the seed. Otherwise each run draws a RunSeed, which replaces Seed for the records.
+	SeedGiven bool   `json:"seed_given,omitempty"`
+	RunSeed   uint64 `json:"run_seed,omitempty"`
 	// Stream tells the records of a script's scenarios apart: see RecordSeed.
 	Stream int `json:"stream,omitempty"`
 	// CorrectnessOnly makes missed latency and throughput a warning, and any rejected record a failure.
 	CorrectnessOnly bool `json:"correctness_only,omitempty"`
 }
-
-// RecordSeed returns the seed of the scenario's keys, values and headers. Scenarios with one Seed get different random
-// IDs, unless they also have one Stream.
-func (s *Scenario) RecordSeed() uint64 { return s.Seed + uint64(s.Stream)*0xd1342543de82ef95 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.
 type Topic struct {
@@ -121,6 +120,16 @@ type Produce struct {
 
 	// NoProbes keeps the flow from sending probe records, so that the topic gets exactly the load.
 	NoProbes bool `json:"no_probes,omitempty"`
+	// NoStamps leaves the records as they were generated, so the run can neither verify nor recognize them.
+	NoStamps bool `json:"no_stamps,omitempty"`
+
+	// Partitioner is Sticky or Rotate. If it is empty, the run chooses: see WithPartitioners.
+	Partitioner string `json:"partitioner,omitempty"`
+	// JavaBatch says that BatchBytes is the Java client's batch.size, which counts compressed bytes, and also sets how long
+	// Sticky stays on a partition.
+	JavaBatch bool `json:"java_batch,omitempty"`
+	// Timestamps is nil if a record's timestamp is its send time.
+	Timestamps *Timestamps `json:"timestamps,omitempty"`
 }
 
 // Header is one record header.

@@ -97,7 +97,7 @@ func (r *Replay) Due(ms int64) time.Duration {
 
 // SetsTimestamps reports whether the flow's records have other timestamps than their send time.
 func (p *Produce) SetsTimestamps() bool {
-	return p.Replay != nil && (p.Replay.Timestamps != "now" || p.Replay.Shift != 0)
+	return p.Timestamps != nil || (p.Replay != nil && (p.Replay.Timestamps != "now" || p.Replay.Shift != 0))
 }
 
 // Streams reports whether the flow reads a file during the run.

@@ -55,6 +55,9 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 	if failed := FailedPreflight(r); failed != "" {
 		t.wrap("machine  ", failed)
 	}
+	if advice := r.SeedAdvice(); advice != "" {
+		t.wrap("seed     ", advice)
+	}
 	for _, f := range files {
 		t.b.WriteString(f + "\n") // not wrapped, so that the path can be copied
 	}
@@ -64,6 +67,16 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 		t.wrap("", t.paint.bold(r.supportedSize()))
 	}
 	return t.b.String()
+}
+
+// SeedAdvice says how to send the run's records again, or returns "" if the run drew no seed.
+func (r *Results) SeedAdvice() string {
+	for i := range r.Scenarios {
+		if s := &r.Scenarios[i].Config; s.RunSeed != 0 && !s.SeedGiven && len(s.Produce) > 0 {
+			return fmt.Sprintf("--seed %d repeats this run's records", s.RunSeed)
+		}
+	}
+	return ""
 }
 
 // FailedPreflight describes the failed preflight checks, or returns "" if all passed.
@@ -431,6 +444,9 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	}
 	for _, bottleneck := range r.Bottlenecks() {
 		fmt.Fprintf(&b, "\n  %s", bottleneck)
+	}
+	if advice := r.SeedAdvice(); advice != "" {
+		fmt.Fprintf(&b, "\n  %s", advice)
 	}
 	b.WriteByte('\n')
 	_, err := io.WriteString(w, mark+"  "+dir+WrapLines(b.String(), columns.Of(w)))

@@ -113,6 +113,7 @@ func (c *call) completeProducer(p *plan.Produce) {
 func buildProduce(c *call) (any, error) {
 	p := c.producer()
 	p.Pinned, p.Partition = c.has("partition"), arg[int](c, "partition")
+	p.Partitioner, p.Timestamps = arg[string](c, "partitioner"), arg[*plan.Timestamps](c, "timestamp")
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
 	}

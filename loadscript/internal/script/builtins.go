@@ -58,8 +58,9 @@ var scenarioTables = []*Builtin{
 				Doc: `invariants to verify; "auto": no_loss() with acks = "all", no_duplicates() and in_order() with idempotent producers, exactly_once() with process(…), all_finished() and no_redelivery_after_ack() with share_consume(…), in_key_order() with its order = "key", read_committed() with transactions and a read_committed consumer, and always no_corruption(); []: none`},
 			{Name: "thresholds", Type: typeLimits, SkipBadItems: true, Default: starlark.NewList(nil),
 				Doc: "pass/fail criteria: strings, threshold(…), trend(…); see `loadscript doc thresholds`"},
-			{Name: "seed", Type: typeCount, Default: starlark.MakeInt(1),
-				Doc: "seed for keys, values and Poisson arrivals; each scenario gets its own random values, unless two name the same seed; --seed overrides it"},
+			{Name: "seed", Type: optional(typeCount), Default: starlark.None, Example: "7",
+				Doc: "seed for keys, values and Poisson arrivals; each scenario gets its own random values, unless two name the same seed; --seed overrides it; " +
+					"None: new keys and values in each run, and the arrivals and faults of seed 1"},
 			{Name: "max_in_flight", Type: typeFlight, Default: starlark.String("auto"), Unit: "records",
 				Doc: "limit on unacknowledged records in the scenario; records that it delays count as late and are eventually dropped; " +
 					"auto allows 50,000 records and 256 MiB, or 32 MiB with a streamed file"},
@@ -117,8 +118,13 @@ var scenarioTables = []*Builtin{
 			{Name: "batch", Type: typeSize, Default: starlark.String("1MiB"), Doc: "maximum batch size", Example: `"4MiB"`},
 			{Name: "transaction", Type: optional(typeTxn), Default: starlark.None, Doc: "produce transactionally: txn(…)"},
 			{Name: "partition", Type: optional(intRange(0, plan.MaxPartitions-1)), Default: starlark.None,
-				Doc: "send all records to this partition; None: by key, or to each in turn", Example: "0"},
+				Doc: "send all records to this partition; None: by key, or by the partitioner", Example: "0"},
 			clientIDParam,
+			{Name: "partitioner", Type: optional(choice("partitioner", []string{plan.Sticky, plan.Rotate})), Default: starlark.None,
+				Doc: "for records without a key: change the partition after 16KiB, as the Java client does, or after each batch; " +
+					`None: "sticky", unless the test needs every partition, as with faults, watch(…) or replies(…)`},
+			{Name: "timestamp", Type: optional(typeTimestamps), Default: starlark.None,
+				Doc: `event time, relative to the send time: a duration such as "-5m", or timestamps.…; gen.now() follows it; None: the send time`},
 		},
 	},
 	{
@@ -310,6 +316,7 @@ var moduleDocs = []Module{
 	{"gen", "Record value generators."},
 	{"sizes", "Distributions of value sizes."},
 	{"keys", "Record key distributions."},
+	{"timestamps", "Distributions of event times, relative to the send time."},
 	{"target", "Fault targets. Roles such as leader are resolved when the fault starts."},
 	{"fault", "Fault injection."},
 }

@@ -30,10 +30,11 @@ func (c *call) producerDefaults(p *plan.Produce) {
 	fallBack(c, "client_id", &p.ClientID, d.ProducerID)
 	if d.BatchBytes > 0 { // the Java client sends a larger record in a batch of its own
 		fallBack(c, "batch", &p.BatchBytes, max(d.BatchBytes, p.SmallestBatch()))
+		p.JavaBatch = !c.has("batch")
 	}
 	p.InFlight, p.DeliveryTimeout = d.InFlight, d.DeliveryTimeout
 	if p.DeliveryTimeout > 0 && p.SetsTimestamps() {
-		c.s.note(c.pos, "delivery.timeout.ms does not apply to a replay that sets timestamps: its records wait until the drain ends")
+		c.s.note(c.pos, "delivery.timeout.ms does not apply to a flow that sets timestamps: its records wait until the drain ends")
 	}
 }
 

@@ -29,7 +29,7 @@ func buildScenario(c *call) (any, error) {
 		Cluster:     arg[*plan.Local](c, "cluster"),
 		Drain:       time.Duration(arg[units.Dur](c, "drain")),
 		MaxInFlight: arg[int](c, "max_in_flight"),
-		Seed:        uint64(arg[units.Count](c, "seed")),
+		Seed:        1,
 		Produce:     []plan.Produce{},
 		Stages:      []plan.Stage{},
 		Verify:      []plan.Invariant{},
@@ -41,6 +41,9 @@ func buildScenario(c *call) (any, error) {
 			f.topic = t
 			addFlow(&s, f)
 		}
+	}
+	if c.has("seed") {
+		s.Seed, s.SeedGiven = uint64(arg[units.Count](c, "seed")), true
 	}
 	s.Stream = c.stream(s.Seed)
 	c.s.excuseConversions(s.Name)

@@ -81,7 +81,7 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.schema", Since: since, Max: 2, Returns: forValue, build: buildSampled,
 		Doc: "Random values of an Avro, Protobuf or JSON schema, encoded with it. The schema is a file, or the latest version of a subject " +
-			"in the registry that --schema-registry names. Timestamps are the send time, and everything else depends only on the seed. " +
+			"in the registry that --schema-registry names. Timestamps are those of gen.now(), and everything else depends only on the seed. " +
 			"A required field that cannot be generated is an error, unless fields sets it.",
 		Example: `gen.schema("lib/order.avsc", fields = {"id": gen.seq()})`,
 		Params: []Param{
@@ -151,10 +151,10 @@ var valueTables = []*Builtin{
 				Doc: "each later scenario starts this much higher, so that its IDs are new, unless it names an earlier one's seed"},
 		},
 	},
-	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed. Each scenario gets other ones.", "gen.uuid()"),
+	leafTable("gen.uuid", "A random version 4 UUID. Each run and each scenario gets new ones, unless a seed is given.", "gen.uuid()"),
 	{
 		Name: "gen.now", Since: since, Max: 1, Returns: forValue, build: buildNow,
-		Doc: "The time at which the record is sent, in UTC.", Example: `gen.now("unix_ms")`,
+		Doc: "The record's time in UTC: when it is sent, or its event time with produce(timestamp = …).", Example: `gen.now("unix_ms")`,
 		Params: []Param{{Name: "format", Type: optional(typeString), Default: starlark.None, Example: `"unix_ms"`,
 			Doc: `"unix", "unix_ms", "unix_us" or "unix_ns" for a number, or strftime directives as in "%Y-%m-%d %H:%M:%S.%f", ` +
 				"where %f is microseconds and %L milliseconds; None: RFC 3339 with microseconds"}},
@@ -238,7 +238,7 @@ var valueTables = []*Builtin{
 	sizesTable("sizes.mix", "A weighted mix of sizes.", `sizes.mix({"1KiB": 0.9, "64KiB": 0.1})`, 1,
 		Param{Name: "weights", Type: typeMix, Doc: "sizes and their relative weights", Example: `{"1KiB": 0.9, "64KiB": 0.1}`}),
 
-	keysTable("keys.none", "No keys: records spread evenly over the partitions.", `produce("orders", key = keys.none())`, 0),
+	keysTable("keys.none", "No keys: the flow's partitioner spreads the records over the partitions.", `produce("orders", key = keys.none())`, 0),
 	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
 		"keys.sequential()", 1,
 		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
@@ -265,6 +265,17 @@ var valueTables = []*Builtin{
 		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
 		`produce("orders", value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer"))`, 1,
 		Param{Name: "path", Type: typeName, Doc: "field name, with dots for nested fields", Example: `"customer.id"`}),
+
+	timestampsTable("timestamps.uniform", "Event times that are out of order within a bound.", `timestamps.uniform("-30s", "0s")`, 2,
+		Param{Name: "earliest", Type: typeSigned, Doc: "relative to the send time; the past is negative"},
+		Param{Name: "latest", Type: typeSigned, Doc: "relative to the send time", Example: `"0s"`}),
+	timestampsTable("timestamps.lognormal", "Event times that are mostly recent, with a long tail. It ends at ten times p99.",
+		`timestamps.lognormal(p50 = "-1s", p99 = "-2m")`, 0,
+		Param{Name: "p50", Type: typeSigned, Doc: "half of the events are older", Example: `"-1s"`},
+		Param{Name: "p99", Type: typeSigned, Doc: "1 % of the events are older", Example: `"-2m"`}),
+	timestampsTable("timestamps.mix", "A weighted mix of event times, such as a share of late events.",
+		`timestamps.mix({"0s": 95, "-10m": 5})`, 1,
+		Param{Name: "weights", Type: typeTimeMix, Doc: "times relative to the send time, and their relative weights"}),
 }
 
 // encodedParams are shared by the schema-encoded generators.

@@ -315,6 +315,15 @@ func unpackInt64(c *conv, v starlark.Value) any {
 }
 
 func unpackSkew(c *conv, v starlark.Value) any {
+	before := len(c.problems)
+	d := signedDuration(c, v)
+	if _, isText := v.(starlark.String); isText && d == 0 && len(c.problems) == before {
+		c.reject(problem{off: -1, msg: "must not be 0s, which has no effect"})
+	}
+	return d
+}
+
+func signedDuration(c *conv, v starlark.Value) time.Duration {
 	if d, ok := v.(units.Dur); ok {
 		return time.Duration(d)
 	}
@@ -328,8 +337,6 @@ func unpackSkew(c *conv, v starlark.Value) any {
 		uerr.Text, uerr.Want = text, wantSkew
 		uerr.Off = min(uerr.Off+len(text)-len(strings.TrimLeft(text, "+-")), len(text))
 		c.err(err, wantSkew)
-	} else if d == 0 {
-		c.reject(problem{off: -1, msg: "must not be 0s, which has no effect"})
 	}
 	if strings.HasPrefix(text, "-") {
 		d = -d

@@ -65,8 +65,11 @@ func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
 		return nil
 	}
 	var names []string
+	// An unstamped flow gets no warning, because its own earlier records look foreign.
+	unstamped := map[string]bool{}
 	for i := range p.Scenarios {
 		for _, f := range p.Scenarios[i].Produce {
+			unstamped[f.Topic.Name] = f.NoStamps
 			if !slices.Contains(names, f.Topic.Name) {
 				names = append(names, f.Topic.Name)
 			}
@@ -83,7 +86,7 @@ func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
 	}
 	var occupied []string
 	for _, name := range names {
-		if origins[name] == originForeign {
+		if origins[name] == originForeign && !unstamped[name] {
 			fx.warnings[name] = fmt.Sprintf("topic %s holds records that no run wrote: this run's records will stay among them and reach the topic's consumers; "+
 				"to avoid that, give the script its own topic, such as %s (--only-new-topics refuses such a run)", name, suggestTopic(name))
 		}

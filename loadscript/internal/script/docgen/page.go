@@ -19,7 +19,7 @@ var pageParts = []struct {
 	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.",
 		language.Stages},
 	{"Executors, warm-up and clusters", "", language.Executors},
-	{"Values, sizes and keys", "All generators are seeded: the same script, parameters and seed give the same records.", language.Values},
+	{"Values, sizes and keys", "Random values are new in each run, unless a seed is given. The same script, parameters and seed give the same records on any machine.", language.Values},
 	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.",
 		language.Faults},
 	{"Invariants, thresholds and trends",

@@ -1,0 +1,73 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Timestamps is a distribution of event times, relative to the send time. Negative durations are in the past.
+type Timestamps struct {
+	Kind string `json:"kind"` // "mix", "uniform", "lognormal"
+	// Values holds the choices of a mix, the two ends of a uniform distribution, or the p50 and p99 of a log-normal one.
+	Values  []time.Duration `json:"values_ns"`
+	Weights []float64       `json:"weights,omitempty"` // mix: of the values, > 0
+}
+
+// lognormalTail is the multiple of its p99 at which a log-normal distribution is clamped.
+const lognormalTail = 10
+
+// Bounds returns the earliest and the latest event time.
+func (t *Timestamps) Bounds() (earliest, latest time.Duration) {
+	if t.Kind == "lognormal" {
+		return lognormalTail * t.Values[1], 0
+	}
+	return slices.Min(t.Values), slices.Max(t.Values)
+}
+
+// Problem returns what is wrong with the distribution, or "".
+func (t *Timestamps) Problem() string {
+	v := t.Values
+	switch {
+	case slices.ContainsFunc(v, func(d time.Duration) bool { return d.Abs() > MaxDuration }):
+		return "timestamps must be within " + FormatDuration(MaxDuration) + " of the send time"
+	case t.Kind == "mix" && len(v) == len(t.Weights):
+		return unless(len(v) > 0 && slices.Min(t.Weights) > 0 && slices.Max(t.Weights) < 1e12,
+			"a mix needs at least one time, and each weight must be a number above 0")
+	case t.Kind == "uniform" && len(v) == 2:
+		return unless(v[0] < v[1], "%s is not earlier than %s: times in the past are negative", signed(v[0]), signed(v[1]))
+	case t.Kind == "lognormal" && len(v) == 2:
+		return unless(v[1] < v[0] && v[0] < 0, "p50 and p99 must be negative, and p99 further in the past")
+	}
+	return fmt.Sprintf("invalid distribution %q", t.Kind)
+}
+
+// String describes the distribution.
+func (t *Timestamps) String() string {
+	earliest, latest := t.Bounds()
+	switch {
+	case t.Kind == "lognormal":
+		return fmt.Sprintf("p50 %s and p99 %s", signed(t.Values[0]), signed(t.Values[1]))
+	case earliest == latest:
+		return signed(earliest)
+	}
+	return fmt.Sprintf("%s to %s (%s)", signed(earliest), signed(latest), t.Kind)
+}
+
+func signed(d time.Duration) string {
+	if d < 0 {
+		return "-" + FormatDuration(-d)
+	}
+	return "+" + FormatDuration(d)
+}
+
+// EventAge returns how old the event time of a record for the topic can be when it is sent.
+func (s *Scenario) EventAge(topic string) (age time.Duration) {
+	for i := range s.Produce {
+		if p := &s.Produce[i]; p.Timestamps != nil && p.Topic.Name == topic {
+			earliest, _ := p.Timestamps.Bounds()
+			age = max(age, -earliest)
+		}
+	}
+	return age
+}
