@@ -17,6 +17,8 @@ const (
 	// laggardTimeout replaces it for a broker that timed out before. Its disk may be full, and an operator who deletes
 	// topics to free space must not wait for it each time.
 	laggardTimeout = 100 * time.Millisecond
+	// producerIDsTimeout bounds the wait for a new block of producer IDs, so that a stalled broker keeps no producer from starting.
+	producerIDsTimeout = 300 * time.Millisecond
 )
 
 // propagation tracks how much of the metadata each broker has applied.

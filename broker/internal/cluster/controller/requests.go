@@ -55,6 +55,12 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		if errors.Is(err, quorum.ErrUnknown) || errors.Is(err, quorum.ErrClosed) { // losing a block is harmless, so retry
 			err = meta.ErrNotController
 		}
+		if err == nil {
+			// A leader protects a new producer's first batch only if its own metadata has the block.
+			ctx, cancel := context.WithTimeout(ctx, producerIDsTimeout)
+			defer cancel()
+			c.Propagate(ctx)
+		}
 		return rpc.Encode(rpc.ProducerIDBlock{First: first, End: end}), remoteError(err)
 	case rpc.CallLoginSecret:
 		_, err := c.o.Store.Users().LoginSecret(ctx)
