@@ -177,7 +177,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	} else if err != nil {
 		return nil, err
 	}
-	b.recordLosses(uncanceled, store, live.View())
+	b.recordLosses(uncanceled, store)
 	if err := checkBucket(c, store.Image()); err != nil {
 		return nil, err
 	}
@@ -193,11 +193,10 @@ func (b *Broker) restored() bool {
 
 // recordLosses records which topics of a standalone broker may have lost records since its last run. A failure does not end
 // the start, because only a running broker can free a full disk.
-func (b *Broker) recordLosses(ctx context.Context, store *meta.Store, v *config.View) {
-	restored, crashed := b.restored(), !b.engine.Summary().Clean
+func (b *Broker) recordLosses(ctx context.Context, store *meta.Store) {
+	restored, unflushed := b.restored(), topics.UnflushedAtCrash(b.engine)
 	err := store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
-		v := v.With(i.BrokerSettings[int32(b.o.Config.Int("node.id"))], i.BrokerSettings[meta.EveryBroker])
-		return i.RecordLossyStart(func(t *meta.Topic) bool { return restored || (crashed && topics.Relaxed(v, t)) }), nil
+		return i.RecordLossyStart(func(t *meta.Topic) bool { return restored || unflushed[t.Name] }), nil
 	})
 	if err != nil {
 		b.o.Logger.Warn("cannot record that logs may have lost records; restart the consumers, or they may skip new records", "err", err)

@@ -49,6 +49,11 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 		return nil, p.Refusal
 	}
 	e.catalog = newCatalog(p)
+	for _, l := range p.Logs {
+		if l.State.Unlogged && !p.Clean {
+			e.unflushed = append(e.unflushed, l.State.Name)
+		}
+	}
 	e.watermarks.load()
 	if err := e.watermarks.findSuspects(p); err != nil { // first, because Apply removes the evidence
 		return nil, err
@@ -65,6 +70,9 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	e.summary = Summary{Logs: len(e.catalog.known), Frames: p.Frames, Clean: p.Clean, Torn: p.Torn}
 	return p, nil
 }
+
+// UnflushedAtCrash implements enginectl.Engine.
+func (e engineControl) UnflushedAtCrash() []string { return e.unflushed }
 
 // unmarkRunning makes the next start assume that unsynced writes may be lost.
 func (e *Engine) unmarkRunning() {

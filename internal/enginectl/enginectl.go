@@ -12,6 +12,9 @@ import (
 
 // Engine is the result of engine.Engine.Control.
 type Engine interface {
+	// UnflushedAtCrash returns the names of the logs that acknowledged without a flush when the previous run crashed.
+	UnflushedAtCrash() []string
+
 	// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
 	// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with
 	// the mark of MarkDiverged identify nothing, so no other log has its Prefix.

@@ -64,8 +64,8 @@ type Options struct {
 	OnIsolated func()                                                 // see lifecycle.Options
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
-	// Repaired says that the data directory was repaired since the last run (meta.Repaired).
-	Repaired bool
+	// LossyStart says that logs may have lost committed records since the last run (meta.LossyStart).
+	LossyStart bool
 	// Rejoin says that the empty Store replaces a damaged one, so this broker never bootstraps.
 	Rejoin     bool
 	Expiry     lifecycle.ExpiryClock     // see lifecycle.Options
@@ -116,7 +116,7 @@ func New(o Options) *Cluster {
 	c.Detector = peers.NewDetector(c.Peers, func(id int32) { c.Controller.Exited(id) })
 	c.Lifecycle = lifecycle.New(lifecycle.Options{
 		Peers: c.Peers, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
-		Cordoned: o.Cordoned, Verifies: o.Verify != nil, Repaired: o.Repaired,
+		Cordoned: o.Cordoned, Verifies: o.Verify != nil, LossyStart: o.LossyStart,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, Expiry: o.Expiry, Logger: o.Logger,
 		OnConflict: o.OnConflict, Flushes: o.Flushes,

@@ -147,6 +147,23 @@ func TestMembersRejoinAfterAPossibleLoss(t *testing.T) {
 	advance(t, b, flushed, wire.CodeUnknownMemberID)
 }
 
+// After a power cut, the operator removes the setting that relaxed the durability.
+func TestMembersRejoinAfterDurabilityIsRestored(t *testing.T) {
+	t.Parallel()
+	dir := harness.MemDir(t)
+	b := harness.Start(t, dir, append([]string{"log.flush.interval.messages=1000000"}, longSessions...)...)
+	b.CreateTopic("t")
+	harness.ProduceNumbered(t, b.Client(), "t", 0, 0, 5)
+	// The restart flushes the records, so the committed offset survives.
+	b.Stop()
+	b = harness.Start(t, dir, append([]string{"log.flush.interval.messages=1000000"}, longSessions...)...)
+	member := joinAndCommit(t, b, "t")
+	crashed := harness.DiskOf(dir).(*disk.Mem).Crash(rand.New(rand.NewPCG(1, 1)), 0)
+	b.Stop()
+	harness.MemDisks.Store(dir, crashed)
+	advance(t, harness.Start(t, dir, longSessions...), member, wire.CodeUnknownMemberID)
+}
+
 // markRepaired leaves the mark of log repair, which cannot open a disk in memory.
 func markRepaired(t *testing.T, dir string) {
 	harness.Must(t, disk.ReplaceFile(harness.DiskOf(dir), dir+"/identity", []byte("restored\n")))

@@ -14,7 +14,7 @@ func LastLoss(i *meta.Image, p meta.PartitionID, current batch.Epoch) batch.Epoc
 // canLose reports whether a broker's suspect log of a topic may lack committed records. Otherwise a power cut has made it
 // suspect by tearing a write that was never acknowledged.
 func (c *change) canLose(t *meta.Topic, broker int32) bool {
-	return c.image.Registered[broker].WasRepaired() || (c.policy.Relaxed != nil && c.policy.Relaxed(t))
+	return c.image.Registered[broker].HadLossyStart() || (c.policy.Relaxed != nil && c.policy.Relaxed(t))
 }
 
 // noteLoss records an election without a live ISR, unless the new leader is known to have kept its records (C10).

@@ -21,7 +21,7 @@ func TestElectionsRecordPossibleLosses(t *testing.T) {
 		c := comparingCluster(t)
 		c.policy.Relaxed = func(*meta.Topic) bool { return x.relaxed }
 		if x.repaired {
-			c.image.Registered[2].Features[meta.Repaired] = meta.Range{Max: 1}
+			c.image.Registered[2].Features[meta.LossyStart] = meta.Range{Max: 1}
 		}
 		c.fence(1) // A failover within the ISR loses nothing.
 		c.do(c.policy.Fence(c.image, 2, 3), nil)

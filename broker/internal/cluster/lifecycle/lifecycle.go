@@ -44,7 +44,7 @@ type Options struct {
 	Partitions Partitions
 	Rack       string
 	Verifies   bool          // this broker has the capability meta.ReplicaVerification
-	Repaired   bool          // see meta.Repaired
+	LossyStart bool          // see meta.LossyStart
 	Cordoned   bool          // by the static configuration
 	Capacity   meta.Capacity // may be zero
 	Endpoints  []meta.Endpoint

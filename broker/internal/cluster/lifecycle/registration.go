@@ -37,8 +37,8 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
 	b.Features[meta.LogElections] = meta.Range{Max: 1}
 	b.Features[meta.RetryChecks] = meta.Range{Max: 1}
-	if l.o.Repaired {
-		b.Features[meta.Repaired] = meta.Range{Max: 1}
+	if l.o.LossyStart {
+		b.Features[meta.LossyStart] = meta.Range{Max: 1}
 	}
 	if l.o.Verifies {
 		b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}

@@ -20,11 +20,12 @@ const (
 	lossNodes           = 1024
 )
 
-// Repaired is registered like a capability, by a broker whose data directory was repaired or restored before this start.
-const Repaired = "streambus.repaired"
+// LossyStart is registered like a capability, by a broker whose data directory was repaired or restored before this start,
+// or that crashed with unflushed logs. The controller cannot tell the latter from its own settings.
+const LossyStart = "streambus.lossy.start"
 
-// WasRepaired reports whether this incarnation has registered Repaired.
-func (b *Broker) WasRepaired() bool { return b.Has(Repaired) }
+// HadLossyStart reports whether this incarnation has registered LossyStart.
+func (b *Broker) HadLossyStart() bool { return b.Has(LossyStart) }
 
 // Loss is a leader epoch at whose start a log may have lacked records that consumers had read, without an unclean election.
 type Loss struct {

@@ -54,3 +54,14 @@ func matching(names []string, match func(topic string, partition int) bool) []st
 		return !ok || !match(topic, n)
 	})
 }
+
+// UnflushedAtCrash returns the topics that had relaxed durability when the broker crashed. Their settings may differ now.
+func UnflushedAtCrash(e *engine.Engine) map[string]bool {
+	found := map[string]bool{}
+	for _, name := range e.Control().UnflushedAtCrash() {
+		if topic, _, ok := parseLogName(name); ok {
+			found[topic] = true
+		}
+	}
+	return found
+}

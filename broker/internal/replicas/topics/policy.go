@@ -12,7 +12,7 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 	return decisions.Policy{
 		MinISR:  func(t *meta.Topic) int { return MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return AllowsUncleanElection(live.View(), t) },
-		Relaxed: func(t *meta.Topic) bool { return Relaxed(live.View(), t) },
+		Relaxed: func(t *meta.Topic) bool { return relaxed(live.View(), t) },
 		Autopilot: func() decisions.AutopilotSettings {
 			v := live.View()
 			return decisions.AutopilotSettings{
@@ -23,8 +23,8 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 	}
 }
 
-// Relaxed reports whether consumers can read a topic's records before they are flushed.
-func Relaxed(v *config.View, t *meta.Topic) bool {
+// relaxed reports whether consumers can read a topic's records before they are flushed.
+func relaxed(v *config.View, t *meta.Topic) bool {
 	d, _ := durability(v.Topic(t.Settings, "flush.messages").Num, v.Topic(t.Settings, "flush.ms").Num)
 	return d != engine.Fsync
 }
