@@ -165,6 +165,10 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 		}
 		return foreign
 	})
+	// JSON names its own fields, so another schema cannot misplace them.
+	flow.Replay.MasksByAssumedSchema = flow.Masks() && slices.ContainsFunc(m.Schemas, func(s capture.Schema) bool {
+		return s.Definition.Type != "JSON" && (s.Part == capture.Value || len(flow.Replay.Mask) > 0)
+	})
 	if len(m.Schemas) > 0 {
 		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
 	}

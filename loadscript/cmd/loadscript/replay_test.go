@@ -162,6 +162,29 @@ func TestMaskedTrafficReachesAnotherRegistry(t *testing.T) {
 	}
 }
 
+func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	production := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ada@real.test", "Lyon")))
+	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	swapped := listRegistry(t, avroRecord("t-value", "U", "city", "email"))
+	production.expect(d.capture(), plan.ExitPass, "")
+	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": "x"}`} {
+		staging.expect(d.run(`replay("c", `+change+`)`)+swapped, plan.ExitConfig, `(?s)wrong\s+fields.*--skip-topic-check`)
+	}
+	if n := len(staging.records()); n != 0 {
+		t.Fatalf("%d records were sent", n)
+	}
+	for change, want := range map[string]string{`mask = ["value.email"]`: "replaced fields", ``: "schema IDs"} {
+		staging.expect(d.run(`replay("c", speed = "max", `+change+`)`)+swapped+fmt.Sprint(" --skip-topic-check=", change != ""), plan.ExitPass, "")
+		var results struct{ Verdict struct{ Warnings []string } }
+		data, _ := os.ReadFile(d.path + "/out/results.json")
+		if err := json.Unmarshal(data, &results); err != nil || !strings.Contains(fmt.Sprint(results), want) {
+			t.Errorf("warnings %v, want one about the %s; %v", results, want, err)
+		}
+	}
+}
+
 func TestCaptureHasTheCodecAndSettingsButNoUnmaskableRecord(t *testing.T) {
 	t.Parallel()
 	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
@@ -189,8 +212,11 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	registry := listRegistry(t, avroRecord("a-value", "U", "email"), avroRecord("a-value", "U", "mail"))
 	many := strings.Repeat(kcatLine(0, "", []byte(`{"email":"ada@real.test"}`)), 1500)
 	for _, bad := range []struct{ last, fields, want string }{
-		{`{}`, `"phone": 1`, `no captured record has "phone"`},
+		{`{}`, `"phone?": 1`, `no captured record has "phone`},
+		{`{"contact":"Ada Real"}`, `"email": gen.name()`, `lacks "email"`},
+		{`{"contact":"Ada Real"}`, `"email": "x"`, `lacks "email"`},
 		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
+		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": "x"`, `has a copy of "email"`},
 		{`{"mail":"ada@real.test"}`, `"email": gen.email()`, `lacks "email"`},
 		{string(avroData(2, "ada@real.test")), `"email": "x"`, `lacks "email"`},
 		{`ada@real.test`, `"email": "x"`, "not a JSON.*--skip-unmaskable"},
@@ -205,7 +231,8 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	}
 	// A replacement that the schema rejects only after the tried records ends the load.
 	d.write("c", many+kcatLine(0, "", avroData(1, "ada@real.test")))
-	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": [1]})`)+registry, plan.ExitPass, `(?s)INVALID.*schema\s+1|schema\s+1.*INVALID`)
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": [1]})`)+registry+" --skip-topic-check",
+		plan.ExitPass, `(?s)INVALID.*schema\s+1|schema\s+1.*INVALID`)
 	if n := len(c.records()); n != 3000 {
 		t.Errorf("%d records", n)
 	}

@@ -58,6 +58,7 @@ type endLine struct {
 	Counts   pace.Counts         `json:"counts"`
 	Drain    report.Drain        `json:"drain"`
 	Findings []report.Finding    `json:"findings,omitempty"`
+	Warnings []report.Warning    `json:"warnings,omitempty"`
 	Notes    []string            `json:"notes,omitempty"`
 	Errors   map[string]int64    `json:"errors,omitempty"`
 	Cores    float64             `json:"cores"`

@@ -78,6 +78,11 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 			o.Findings = append(o.Findings, f)
 		}
 	}
+	for _, w := range e.Warnings {
+		if !slices.Contains(o.Warnings, w) {
+			o.Warnings = append(o.Warnings, w)
+		}
+	}
 	addNotes(o, e.Notes...)
 	g.monitor.CPU.Seconds += e.Seconds
 	g.monitor.CPU.Busy += e.Busy

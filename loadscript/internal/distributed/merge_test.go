@@ -183,3 +183,18 @@ func TestMergeRejectsMismatchedSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestTheVerdictStatesAWarningOfTheSegmentsOnce(t *testing.T) {
+	t.Parallel()
+	res, err := mergeRecorded(t, "open", func(_ int, l *line) {
+		if l.End != nil {
+			l.End.Warnings = []report.Warning{{Kind: report.NotChecked, Text: "no Read ACL"}}
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(res.Verdict.Warnings, "\n"); strings.Count(got, "no Read ACL") != 1 {
+		t.Errorf("warnings %q", got)
+	}
+}

@@ -87,7 +87,7 @@ func (w *Writer) End(scenario int, f Final) {
 		Scenario: scenario, Started: f.Started, Tallies: metrics.Counters, Series: metrics.Series, Errors: metrics.Errors,
 		Counts: o.Counts, Drain: o.Drain, Findings: o.Findings, Notes: o.Notes, Cores: o.Cores, Probes: o.ProbeRecords,
 		Seconds: f.CPU.Seconds, Busy: f.CPU.Busy, CutNs: int64(f.Schedule.StoppedAt), Watched: map[string][2]int64{},
-		Wire: metrics.Wire, Breakdown: metrics.Breakdown,
+		Wire: metrics.Wire, Breakdown: metrics.Breakdown, Warnings: o.Warnings,
 	}
 	if f.Schedule.Closed() {
 		e.LoadNs = int64(f.Schedule.Plan.Duration())

@@ -98,11 +98,16 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 	res.Cluster.Config = setup.BrokerConfig(connectCtx, admin, meta.Brokers.NodeIDs())
 	check := &topicCheck{opts: opts, clusterID: meta.Cluster, profiles: map[string]*topiccheck.Profile{}}
 	setupOpts := opts.setup(ctx)
-	setupOpts.Sampled = check.observe
+	if !opts.SkipTopicCheck {
+		setupOpts.Sampled = check.observe
+	}
 	fixtures := setup.Open(ctx, client, admin, setupOpts, res.Cluster.Nodes)
 	defer fixtures.Close(context.WithoutCancel(ctx))
 	if err := fixtures.Inspect(connectCtx, p); err != nil {
 		return err
+	}
+	if ctx.Err() != nil {
+		return nil
 	}
 	check.existing = fixtures.Existing
 	if err := check.run(p); err != nil {
@@ -131,6 +136,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		for _, i := range numbers {
 			s := newScenario(p, i, client, admin, fixtures, partial, opts)
 			s.position.round, s.checkpoints = number, saved
+			s.outcome.Warnings = check.warnings[&p.Scenarios[i]]
 			r = append(r, s)
 			done[i] = true
 		}

@@ -5,13 +5,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
 	"github.com/streambus/streambus/loadscript/internal/topiccheck"
 )
@@ -29,6 +32,21 @@ type topicCheck struct {
 	// profiles describes the records that other producers have written to each topic.
 	profiles map[string]*topiccheck.Profile
 	existing map[string]setup.Existing
+	// warnings holds what could not be checked, for the verdict of each scenario.
+	warnings map[*plan.Scenario][]report.Warning
+}
+
+func (c *topicCheck) warn(s *plan.Scenario, check, why string) {
+	w := report.Warning{Kind: report.NotChecked, Check: check, Text: "the " + check + " were not checked: " + why}
+	if !slices.Contains(c.warnings[s], w) {
+		c.warnings[s] = append(c.warnings[s], w)
+		c.opts.Note("warning: %s", w.Text)
+	}
+}
+
+// isSource reports whether the replay is known to run on the captured cluster, where its schema IDs keep their meaning.
+func (c *topicCheck) isSource(r *plan.Replay) bool {
+	return r.ClusterID != "" && r.ClusterID == c.clusterID
 }
 
 // observe adds a record that no run wrote.
@@ -67,9 +85,7 @@ func writers(s *plan.Scenario) (list []writer) {
 }
 
 func (c *topicCheck) run(p *plan.Plan) error {
-	if c.opts.SkipTopicCheck {
-		return nil
-	}
+	c.warnings = map[*plan.Scenario][]report.Warning{}
 	for i := range p.Scenarios {
 		for _, w := range writers(&p.Scenarios[i]) {
 			if err := c.check(&p.Scenarios[i], w); err != nil {
@@ -84,8 +100,20 @@ func (c *topicCheck) run(p *plan.Plan) error {
 func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	flow, held := &s.Produce[w.source], c.profiles[w.topic]
 	existing, exists := c.existing[w.topic]
-	if existing.Foreign && held == nil {
-		c.opts.Note("the records of topic %s could not be read, so their format and key placement were not checked", w.topic)
+	if r := flow.Replay; r != nil && r.MasksByAssumedSchema && !c.isSource(r) {
+		const risk = "the capture has no schemas, and if its IDs mean others in this registry, the wrong fields are replaced"
+		if !c.opts.SkipTopicCheck && !c.opts.Dedicated {
+			return errors.New(risk + ": capture with the --schema-registry of its cluster")
+		}
+		c.warn(s, "replaced fields of topic "+r.Topic, risk)
+	}
+	switch {
+	case c.opts.SkipTopicCheck:
+		return nil
+	case kclient.IsDenied(existing.Unread):
+		c.warn(s, "format and key placement of topic "+w.topic, "that needs the Read ACL")
+	case existing.Unread != nil:
+		return fmt.Errorf("its records could not be read within --prepare-limit (%w)", existing.Unread)
 	}
 	if held == nil && flow.Replay == nil && (!exists || c.opts.HasSubject == nil) {
 		return nil
@@ -103,8 +131,14 @@ func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	if flow.Replay != nil {
 		err = c.checkReplay(flow.Replay, sent, held, partitions)
 	}
-	if err != nil || !exists {
+	if err != nil {
 		return err
+	}
+	if r := flow.Replay; r != nil && !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && sent.HasSchemaIDs() {
+		c.warn(s, "schema IDs of topic "+r.Topic, "the capture has no schemas, and they may mean others on this cluster")
+	}
+	if !exists {
+		return nil
 	}
 	return cmp.Or(topiccheck.CheckFormat(sent, held), topiccheck.CheckPlacement(sent, held, max(existing.Partitions, 1)),
 		c.checkRegistry(w.topic, samples, sent, held))

@@ -20,6 +20,7 @@ type Outcome struct {
 	Drain    report.Drain
 	Verdicts []ledger.Verdict // by topic, in script order
 	Findings []report.Finding // about validity
+	Warnings []report.Warning // of the checks before the load
 	Notes    []string
 	Cores    float64 // that a generator can use
 

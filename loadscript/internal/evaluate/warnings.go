@@ -14,7 +14,7 @@ import (
 
 // warnings returns what the verdict must state besides its failures. The checks and the validity of r must be set.
 func (ev *Evaluator) warnings(r *report.Scenario) []report.Warning {
-	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), uncheckedLimits(r))
+	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), uncheckedLimits(r), ev.outcome.Warnings)
 }
 
 // allowedViolations states the violations of the invariants that the scenario does not require.

@@ -61,8 +61,7 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 		return nil, err
 	}
 	for _, f := range flow.Value.Fields {
-		rule := mask.Rule{Name: f.Name, Part: capture.Value, Lenient: true, Email: f.Value.Kind == plan.ValueEmail,
-			Deferred: !isPersonal(f.Value)}
+		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value)}
 		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
 		if !rule.Deferred {
 			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {

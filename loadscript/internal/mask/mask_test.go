@@ -78,6 +78,13 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"too many":         {value: `{"email":[` + strings.Repeat(`"$",`, 15000) + "0]}", refusal: "too many"},
 	"unknown schema":   {value: id + "\x09\x1a$", refusal: "--schema-registry"},
 	"corrupt Avro":     {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
+	"a deleted row":    {paths: "value.after.e", value: `{"before":{"e" :"$"},"after":null}`, refusal: `another field named "e"`},
+	"both rows":        {paths: "value.a.e value.b.e", value: `{"b":{"e":"$"},"a":null}`, want: `{"b":{"e":"$"},"a":null}`},
+	"unrelated names":  {paths: "value.a.e? value.a.f", value: `{"e":"f","a":null}`, want: `{"e":"f","a":null}`},
+	"copy in capitals": {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "the key has a copy"},
+	"escaped copy":     {key: `{"n":"Jos\u00e9 \/ real"}`, value: `{"email":"José / real"}`, refusal: "the key has a copy"},
+	"copy in a URL":    {value: `{"email":"$","url":"/?u=ada%40real.test"}`, refusal: "the value has a copy"},
+	"a similar name":   {paths: "value.customer=0", value: `{"customer":"Customer"}`, want: `{"customer":0}`},
 	"copy in a field":  {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
 	"copy in the key":  {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
 	"copy in a header": {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
@@ -114,6 +121,24 @@ func TestPseudonymsKeepTheirKindAndNeedTheSecret(t *testing.T) {
 	}
 	if long := p.raw(binary.BigEndian.AppendUint64(nil, 4711)); fmt.Sprint(binary.BigEndian.Uint64(long)) != string(p.raw([]byte("4711"))) {
 		t.Errorf("the binary key %x no longer equals its field", long)
+	}
+}
+
+func TestPrintableIntegerKeysKeepTheirLength(t *testing.T) {
+	// A refused key has the length 0.
+	for keys, want := range map[string]string{"ABC\x01 ABCD": "[4 4]", "ABCD ABC\x01": "[16 0]", "ABCD ABCDE ABC\x01": "[16 16 4]"} {
+		m := masker(t, "key")
+		var lengths []int
+		for key := range strings.FieldsSeq(keys) {
+			r := capture.Record{Key: []byte(key)}
+			if err := m.Apply(&r); (err != nil) != (r.Key == nil) {
+				t.Errorf("%q became %q, %v", key, r.Key, err)
+			}
+			lengths = append(lengths, len(r.Key))
+		}
+		if fmt.Sprint(lengths) != want {
+			t.Errorf("%q: lengths %v, want %s", keys, lengths, want)
+		}
 	}
 }
 

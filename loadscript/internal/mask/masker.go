@@ -2,6 +2,8 @@ package mask
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,6 +46,7 @@ type activeRule struct {
 	found, absent bool
 	// matches and misses count the records that were masked.
 	matches, misses int64
+	raw             rawKind
 }
 
 type original struct {
@@ -101,8 +104,11 @@ func (m *Masker) mask(r *capture.Record) (err error) {
 	}
 	for _, rule := range m.headers {
 		for i, h := range r.Headers {
-			if strings.EqualFold(string(h.Name), rule.Header) {
-				r.Headers[i].Value = m.replaceRaw(rule, h.Value)
+			if !strings.EqualFold(string(h.Name), rule.Header) {
+				continue
+			}
+			if r.Headers[i].Value, err = m.replaceRaw(rule, h.Value); err != nil {
+				return err
 			}
 		}
 		rule.absent = !rule.found
@@ -128,8 +134,8 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 		if whole < 0 || capture.LikelySchemaID(*data, r.SchemaHeader(p)) {
 			return nil, err
 		}
-		*data = m.replaceRaw(rules[whole], *data)
-		return nil, nil
+		*data, err = m.replaceRaw(rules[whole], *data)
+		return nil, err
 	}
 	for i, rule := range rules {
 		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte { return m.replace(rule, dst, value) }}
@@ -147,8 +153,13 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 		}
 	}
 	for _, rule := range rules {
-		if rule.absent && !rule.Optional && (!rule.Lenient || c.schema != nil || isElsewhere(rule, rules, c.document)) {
+		switch {
+		case rule.Optional:
+		case rule.absent:
 			return nil, errAbsent(rule)
+		case !rule.found && !rule.Deferred && isElsewhere(rule, rules, c.document):
+			return nil, fmt.Errorf("it has no %q, but another field named %q: mask that too, or write %q if it is unrelated",
+				rule.Name, rule.field(), rule.Name+"?")
 		}
 	}
 	return c.document, nil
@@ -159,23 +170,24 @@ func errAbsent(rule *activeRule) error {
 		rule.Name, rule.Name+"?")
 }
 
-var emailDomain = regexp.MustCompile(`\w@([\w-]+)\.`)
-
-// isElsewhere reports whether a document seems to have the data of a rule at another path.
+// isElsewhere reports whether a document has the field of a rule at a path that no rule masks. A change event for a
+// deleted row has it under "before", while "after" is null.
 func isElsewhere(rule *activeRule, all []*activeRule, document []byte) bool {
-	isReal := func(match [][]byte) bool { return string(match[1]) != "example" }
-	if rule.Email && slices.ContainsFunc(emailDomain.FindAllSubmatch(document, -1), isReal) {
-		return true
+	if slices.ContainsFunc(all, func(r *activeRule) bool { return r.found && (r.field() == rule.field() || r.field() == "*") }) {
+		return false
 	}
-	// The name is no evidence if another rule has found a field that has it.
-	return !slices.ContainsFunc(all, func(r *activeRule) bool { return r.found && strings.EqualFold(r.field(), rule.field()) }) &&
-		bytes.Contains(bytes.ToLower(bytes.ReplaceAll(document, []byte(`\`), nil)), []byte(`"`+strings.ToLower(rule.field())+`"`))
+	return slices.ContainsFunc(bytes.Split(document, []byte(`"`+rule.field()+`"`))[1:], func(rest []byte) bool {
+		return bytes.HasPrefix(bytes.TrimSpace(rest), []byte(":"))
+	})
 }
 
 // replace appends the replacement of a JSON value.
 func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
 	start, text := len(dst), Text(value)
 	switch kind := value[0]; {
+	case rule.Deferred && kind == '"' && emailSyntax.Match(text):
+		// An address is personal data whatever replaces it, so findCopies searches for it.
+		dst = append(dst, "null"...)
 	case rule.Deferred || kind == 'n':
 		return append(dst, "null"...)
 	case rule.With != nil:
@@ -196,13 +208,19 @@ func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
 }
 
 // replaceRaw returns the replacement of data that is no document.
-func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte) {
+func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err error) {
 	rule.found = true
+	if len(data) == 0 {
+		return data, nil
+	}
+	integer, consistent := rule.raw.classify(data)
 	switch {
-	case len(data) == 0:
-		return data
+	case rule.With == nil && !consistent:
+		return nil, fmt.Errorf("%q is a binary integer, but was masked as text in the first record: capture from a later one", rule.Name)
+	case rule.With == nil && integer:
+		out = m.pseudonyms.binaryInteger(data)
 	case data[0] == '"' && data[len(data)-1] == '"' && json.Valid(data):
-		return m.replace(rule, nil, data)
+		return m.replace(rule, nil, data), nil
 	case rule.With == nil:
 		out = m.pseudonyms.raw(data)
 	default:
@@ -211,7 +229,25 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte) {
 		}
 	}
 	m.remember(rule, data, out)
-	return out
+	return out, nil
+}
+
+// rawKind tells binary integers from text. The bytes of some integers are printable, and a deserializer would reject
+// their longer pseudonyms, so the first data of a rule decides for all of that length.
+type rawKind struct {
+	length  int
+	integer bool
+	// varies says that data of another length was seen.
+	varies bool
+}
+
+// classify reports whether data is an integer. consistent is false if earlier integers were taken for text.
+func (k *rawKind) classify(data []byte) (integer, consistent bool) {
+	if k.length == 0 {
+		k.length, k.integer = len(data), isBinaryInteger(data)
+	}
+	k.varies = k.varies || len(data) != k.length
+	return k.integer && len(data) == k.length, k.integer || k.varies || !isBinaryInteger(data)
 }
 
 // Short texts recur by chance. An original counts as a copy if it is a whole key or header of minWholeCopy bytes, or has
@@ -233,18 +269,52 @@ func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) 
 	if int64(len(m.originals))*int64(r.Size()) > maxSearch {
 		return errors.New("it has too many masked fields to search it for their copies: replace their array with =[]")
 	}
-	for _, o := range m.originals {
-		has := func(data []byte) bool {
-			return bytes.Equal(data, o.text) || (len(o.text) >= minCopy && bytes.Contains(data, o.text))
+	for p, data := range remaining {
+		if rule := m.copyIn(data); rule != nil {
+			return fmt.Errorf("the %s has a copy of %q: mask that too", capture.Part(p), rule.Name)
 		}
-		if p := slices.IndexFunc(remaining[:], has); p >= 0 {
-			return fmt.Errorf("the %s has a copy of %q: mask that too", capture.Part(p), o.rule.Name)
-		}
-		for i, h := range r.Headers {
-			if (has(h.Name) || has(h.Value)) && (m.opts.DropsHeader == nil || !m.opts.DropsHeader(h.Name)) {
-				return fmt.Errorf("header number %d has a copy of %q: mask that too", i+1, o.rule.Name)
-			}
+	}
+	for i, h := range r.Headers {
+		rule := cmp.Or(m.copyIn(h.Name), m.copyIn(h.Value))
+		if rule != nil && (m.opts.DropsHeader == nil || !m.opts.DropsHeader(h.Name)) {
+			return fmt.Errorf("header number %d has a copy of %q: mask that too", i+1, rule.Name)
 		}
 	}
 	return nil
+}
+
+// copyIn returns a rule whose original is in data, or nil. Only e-mail addresses match in any letter case, because other
+// text would then match field names and enums.
+func (m *Masker) copyIn(data []byte) *activeRule {
+	if len(m.originals) == 0 {
+		return nil
+	}
+	has := func(data, text []byte) bool {
+		return bytes.Equal(data, text) || (len(text) >= minCopy && bytes.Contains(data, text))
+	}
+	plain := unescape(data)
+	lower := bytes.ToLower(plain)
+	for _, o := range m.originals {
+		isAddress := bytes.IndexByte(o.text, '@') > 0 && isText(o.text)
+		if has(data, o.text) || (len(plain) < len(data) && has(plain, o.text)) || (isAddress && has(lower, bytes.ToLower(o.text))) {
+			return o.rule
+		}
+	}
+	return nil
+}
+
+var escapeSyntax = regexp.MustCompile(`(\\u[[:xdigit:]]{4})+|\\["\\/bfnrt]|%[[:xdigit:]]{2}`)
+
+// unescape decodes the escape sequences of JSON and of URLs.
+func unescape(data []byte) []byte {
+	if !bytes.ContainsAny(data, `\%`) {
+		return data
+	}
+	return escapeSyntax.ReplaceAllFunc(data, func(escape []byte) []byte {
+		if escape[0] == '%' {
+			decoded, _ := hex.AppendDecode(nil, escape[1:]) // The digits are valid.
+			return decoded
+		}
+		return Text(fmt.Appendf(nil, `"%s"`, escape))
+	})
 }

@@ -151,13 +151,25 @@ func (p *Pseudonyms) permute(n uint64) uint64 {
 // raw returns the pseudonym of a key, value or header that is no document.
 func (p *Pseudonyms) raw(original []byte) []byte {
 	switch {
-	case utf8.Valid(original) && !bytes.ContainsFunc(original, unicode.IsControl):
+	case isText(original):
 		return p.text([]byte{}, original)
-	case len(original) == 4:
-		return binary.BigEndian.AppendUint32(nil, uint32(p.integer(int64(int32(binary.BigEndian.Uint32(original))))))
-	case len(original) == 8:
-		return binary.BigEndian.AppendUint64(nil, uint64(p.integer(int64(binary.BigEndian.Uint64(original)))))
+	case isBinaryInteger(original):
+		return p.binaryInteger(original)
 	}
 	p.start(original)
 	return p.draw(nil, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", max(len(original), 16))
+}
+
+func isText(data []byte) bool {
+	return utf8.Valid(data) && !bytes.ContainsFunc(data, unicode.IsControl)
+}
+
+func isBinaryInteger(data []byte) bool { return (len(data) == 4 || len(data) == 8) && !isText(data) }
+
+// binaryInteger returns the pseudonym of a big-endian integer of 4 or 8 bytes.
+func (p *Pseudonyms) binaryInteger(original []byte) []byte {
+	if len(original) == 4 {
+		return binary.BigEndian.AppendUint32(nil, uint32(p.integer(int64(int32(binary.BigEndian.Uint32(original))))))
+	}
+	return binary.BigEndian.AppendUint64(nil, uint64(p.integer(int64(binary.BigEndian.Uint64(original)))))
 }

@@ -22,10 +22,6 @@ type Rule struct {
 
 	// Optional lets a record lack the field.
 	Optional bool
-	// Lenient lets JSON without a schema lack the field, unless the field's name occurs elsewhere in it.
-	Lenient bool
-	// Email says that the field is an e-mail address. Lenient then does not apply to JSON with a real address elsewhere.
-	Email bool
 	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
 	With func(dst, original []byte) []byte
 	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.

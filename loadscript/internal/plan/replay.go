@@ -56,6 +56,8 @@ type Replay struct {
 	SkipUnmaskable bool   `json:"skip_unmaskable,omitempty"`
 	// SchemaIDs holds the replacements of the keys' and the values' schema IDs.
 	SchemaIDs [2]map[string][]byte `json:"-"`
+	// MasksByAssumedSchema says that the capture has no schemas, so that those of the run's registry locate the fields.
+	MasksByAssumedSchema bool `json:"-"`
 	// Notes go into the report.
 	Notes []string `json:"-"`
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/pace"
@@ -173,6 +174,11 @@ func (fx *Fixtures) onlyRunRecords(ctx context.Context, topic string) bool {
 		return false
 	}
 	heads, tails := sampleOffsets(starts, ends)
-	return len(heads) == 0 ||
-		(writtenByRuns(ctx, fx.opts.Client, heads, nil)[topic] && writtenByRuns(ctx, fx.opts.Client, tails, nil)[topic])
+	for _, from := range []map[string]map[int32]kgo.Offset{heads, tails} {
+		foreign, unread := findForeign(ctx, fx.opts.Client, from, sampleTimeout, nil)
+		if foreign[topic] || unread[topic] != nil {
+			return false
+		}
+	}
+	return true
 }

@@ -30,15 +30,16 @@ type Options struct {
 	Interrupted func() bool                   // reports whether cleanup should stop waiting for other runs
 	BrokerDied  func() bool                   // reports whether cleanup is pointless
 
-	// Sampled receives the records of other producers that Inspect reads. It may be nil.
+	// Sampled receives the records of other producers that Inspect reads. Unless it is nil, Inspect retries unread
+	// topics until its context ends.
 	Sampled func(*kgo.Record)
 }
 
 // Existing describes a topic that was there before the run.
 type Existing struct {
 	Partitions int32
-	// Foreign says that it has records that no run wrote, or that cannot be read.
-	Foreign bool
+	// Unread says why a partition could not be sampled. It is nil if another one had records that no run wrote.
+	Unread error
 }
 
 // Fixtures manages the topics and groups that a run needs on the cluster. The caller calls Inspect once, then Topics

@@ -72,12 +72,12 @@ func (s *TopicSample) read(ctx context.Context, config kclient.Config, admin *ka
 		}
 	}
 	for _, from := range []map[string]map[int32]kgo.Offset{tails, heads} {
-		responded, err := readSamples(ctx, config, from, formatTimeout, s.consider)
+		unread := readSamples(ctx, config, from, formatTimeout, s.consider)
 		switch {
 		case s.Foreign:
 			return nil
-		case !responded[topic]:
-			return err
+		case s.Record == nil && unread[topic] != nil:
+			return unread[topic]
 		}
 	}
 	if s.Record == nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
@@ -34,9 +35,9 @@ const (
 
 // Limits on sampling a topic's records.
 const (
-	sampledPartitions = 16 // per topic
-	sampledTail       = 5  // more than one, because the last may be a transaction marker
-	sampleTimeout     = 3 * time.Second
+	sampledPartitions = 16              // per topic
+	sampledTail       = 5               // more than one, because the last may be a transaction marker
+	sampleTimeout     = 3 * time.Second // of the first attempt
 )
 
 // Survey describes how a run of the plan would affect a shared cluster, without changing the cluster. It returns nil if
@@ -80,9 +81,12 @@ func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
 			}
 		}
 	}
-	origins, err := fx.origins(ctx, names)
+	origins, err := fx.origins(ctx, names, sampleTimeout)
 	if err != nil {
 		return fmt.Errorf("%w: inspecting the topics: %w", kclient.ErrUnreachable, err)
+	}
+	if fx.opts.Sampled != nil {
+		fx.retryUnread(ctx, origins)
 	}
 	var occupied []string
 	for _, name := range names {
@@ -101,6 +105,26 @@ func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
+// retryUnread classifies the unread topics again, until each is read or denied, or ctx ends. Each attempt starts from the
+// metadata, because the topic or its sampled records may have been deleted.
+func (fx *Fixtures) retryUnread(ctx context.Context, origins map[string]origin) {
+	start := time.Now()
+	for pause := kclient.MinBackoff; ; pause = kclient.NextBackoff(pause) {
+		var names []string
+		for name, e := range fx.Existing {
+			if e.Unread != nil && !kclient.IsDenied(e.Unread) {
+				names = append(names, name)
+			}
+		}
+		if len(names) == 0 || pace.Sleep(ctx, pause) != nil {
+			return
+		}
+		// A failed attempt leaves the topics unread. The timeout grows, so that a slow broker can respond.
+		again, _ := fx.origins(ctx, names, 2*sampleTimeout+time.Since(start))
+		maps.Copy(origins, again)
+	}
+}
+
 // suggestTopic returns a topic name that no application is likely to use.
 func suggestTopic(name string) string {
 	if strings.HasPrefix(name, "loadscript-") {
@@ -109,8 +133,8 @@ func suggestTopic(name string) string {
 	return "loadscript-" + name
 }
 
-// origins classifies the named topics.
-func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]origin, error) {
+// origins classifies the named topics, and updates fx.Existing. limit is the timeout of each sample.
+func (fx *Fixtures) origins(ctx context.Context, names []string, limit time.Duration) (map[string]origin, error) {
 	origins := map[string]origin{}
 	if len(names) == 0 {
 		return origins, nil // an empty list would request all topics
@@ -132,13 +156,13 @@ func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]ori
 		d, ok := details[name]
 		switch {
 		case !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition):
-			continue
+			origins[name] = originMissing
+			delete(fx.Existing, name)
 		case created[name]:
-			origins[name] = originRuns
+			origins[name], fx.Existing[name] = originRuns, Existing{Partitions: int32(len(d.Partitions))}
 		default:
 			old = append(old, name)
 		}
-		fx.Existing[name] = Existing{Partitions: int32(len(d.Partitions))}
 	}
 	if len(old) == 0 {
 		return origins, nil
@@ -159,14 +183,21 @@ func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]ori
 		}
 	}
 	// The newest records come first, because they show the format that is in use.
-	for _, part := range []map[string]map[int32]kgo.Offset{tails, heads} {
-		for name, own := range writtenByRuns(ctx, fx.opts.Client, part, fx.opts.Sampled) {
-			if !own {
-				origins[name] = originForeign
-				fx.Existing[name] = Existing{Partitions: fx.Existing[name].Partitions, Foreign: true}
-				delete(heads, name)
-			}
+	foreignTail, unreadTail := findForeign(ctx, fx.opts.Client, tails, limit, fx.opts.Sampled)
+	maps.DeleteFunc(heads, func(name string, _ map[int32]kgo.Offset) bool { return foreignTail[name] || unreadTail[name] != nil })
+	foreignHead, unreadHead := findForeign(ctx, fx.opts.Client, heads, limit, fx.opts.Sampled)
+	for _, name := range old {
+		e := Existing{Partitions: int32(len(details[name].Partitions)), Unread: cmp.Or(unreadTail[name], unreadHead[name])}
+		switch {
+		case foreignTail[name] || foreignHead[name]:
+			origins[name], e.Unread = originForeign, nil
+		case e.Unread != nil:
+			origins[name] = originForeign
+		default:
+			// A partition without offsets was not sampled, and need not be empty.
+			e.Unread = cmp.Or(kadm.ListedOffsets{name: starts[name]}.Error(), kadm.ListedOffsets{name: ends[name]}.Error())
 		}
+		fx.Existing[name] = e
 	}
 	return origins, nil
 }
@@ -196,12 +227,12 @@ func sampleOffsets(starts, ends kadm.ListedOffsets) (heads, tails map[string]map
 	return heads, tails
 }
 
-// writtenByRuns reports for each topic whether runs wrote the records at the given offsets. A topic that returns no
-// records counts as foreign. sampled is as in Options.
-func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset,
-	sampled func(*kgo.Record)) map[string]bool {
-	own, foreign := map[string]bool{}, map[string]bool{}
-	responded, _ := readSamples(ctx, config, from, sampleTimeout, func(r *kgo.Record) {
+// findForeign returns the topics that have records at the given offsets that no run wrote. sampled is as in Options, and
+// unread as in readSamples.
+func findForeign(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset, limit time.Duration,
+	sampled func(*kgo.Record)) (foreign map[string]bool, unread map[string]error) {
+	foreign = map[string]bool{}
+	unread = readSamples(ctx, config, from, limit, func(r *kgo.Record) {
 		if !isForeign(r) {
 			return
 		}
@@ -210,10 +241,7 @@ func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]m
 			sampled(r)
 		}
 	})
-	for topic := range from {
-		own[topic] = responded[topic] && !foreign[topic]
-	}
-	return own
+	return foreign, unread
 }
 
 // isForeign reports whether no run wrote the record.
@@ -222,10 +250,10 @@ func isForeign(r *kgo.Record) bool {
 	return condition == stamps.Unknown
 }
 
-// readSamples visits the records of one fetch from each of the offsets. It returns the topics that returned anything,
-// and the first error.
+// readSamples visits the records of one fetch from each of the offsets. It returns an error for each topic with a
+// partition that returned nothing.
 func readSamples(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset, limit time.Duration,
-	visit func(*kgo.Record)) (responded map[string]bool, err error) {
+	visit func(*kgo.Record)) (unread map[string]error) {
 	type partition struct {
 		topic  string
 		number int32
@@ -237,34 +265,43 @@ func readSamples(ctx context.Context, config kclient.Config, from map[string]map
 		}
 	}
 	if len(pending) == 0 {
-		return nil, nil
+		return nil
 	}
+	unread = map[string]error{}
 	client, err := kgo.NewClient(append(config.Opts("look"), kgo.ConsumePartitions(from), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxBytes(4<<20), kgo.KeepControlRecords())...)
 	if err != nil {
-		return nil, err
+		for topic := range from {
+			unread[topic] = err
+		}
+		return unread
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	responded = map[string]bool{}
+	failures := map[partition]error{}
 	for len(pending) > 0 && ctx.Err() == nil {
 		fetches := client.PollFetches(ctx)
-		err = cmp.Or(err, fetches.Err())
 		kclient.BackOff(client, fetches) // another run may have deleted the topic
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			at := partition{p.Topic, p.Partition}
+			failures[at] = p.Err
 			if !pending[at] || (len(p.Records) == 0 && !kclient.IsDenied(p.Err)) {
 				return
 			}
 			delete(pending, at)
+			if len(p.Records) == 0 {
+				unread[p.Topic] = p.Err
+			}
 			for _, r := range p.Records {
-				responded[p.Topic] = true
 				if !r.Attrs.IsControl() {
 					visit(r)
 				}
 			}
 		})
 	}
-	return responded, cmp.Or(err, ctx.Err())
+	for at := range pending {
+		unread[at.topic] = cmp.Or(unread[at.topic], failures[at], ctx.Err())
+	}
+	return unread
 }

@@ -31,9 +31,9 @@ func TestSamplingBacksOff(t *testing.T) {
 			Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.UnknownTopicID, Count: int(2 * most),
 			When: func(kmsg.Request) bool { return fetches.Add(1) > 0 },
 		})
-		own := writtenByRuns(t.Context(), config, map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}}, nil)
-		if n := fetches.Load(); own["orders"] || n == 0 || n > most {
-			t.Errorf("%d fetches, want at most %d; written by runs: %t", n, most, own["orders"])
+		_, unread := findForeign(t.Context(), config, map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}}, sampleTimeout, nil)
+		if n := fetches.Load(); unread["orders"] == nil || n == 0 || n > most {
+			t.Errorf("%d fetches, want at most %d; unread: %v", n, most, unread)
 		}
 	})
 }

@@ -81,6 +81,13 @@ func (p *Profile) Format(part capture.Part) (f Format, ok bool) {
 	return Format(slices.Index(p.counts[part][:], most)), most > 0
 }
 
+// HasSchemaIDs reports whether most keys or most values have a schema ID.
+func (p *Profile) HasSchemaIDs() bool {
+	keys, _ := p.Format(capture.Key)
+	values, _ := p.Format(capture.Value)
+	return keys == Registered || values == Registered
+}
+
 // CheckFormat compares the most frequent formats, so that a flow can send some malformed records on purpose.
 func CheckFormat(flow, topic *Profile) error {
 	for _, part := range []capture.Part{capture.Value, capture.Key} {
