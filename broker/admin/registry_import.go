@@ -93,6 +93,9 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	if len(m.source.warnings) > 0 {
 		verified += ", except for the settings that the source does not reveal (see the warnings)"
 	}
+	if n := m.source.skippedIDs; n > 0 {
+		verified += fmt.Sprintf("; only its listings show that %d IDs in long gaps are unused", n)
+	}
 	o.Progress(verified)
 	return result, nil
 }

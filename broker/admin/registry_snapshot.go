@@ -27,6 +27,8 @@ type snapshot struct {
 	noModes  bool           // the registry has no modes of subjects
 	latest   []versionKey   // according to the listing of schemas, if the registry has one
 	warnings []string       // name what the registry does not reveal
+
+	skippedIDs int // how many unlisted IDs checkComplete has not looked up
 }
 
 // scopeSettings is a scope's own configuration and mode.
@@ -153,13 +155,15 @@ func (s *snapshot) readVersions(ctx context.Context, r *Registry, subjects []str
 		}
 		if hasCode(err, subjectNotFound) { // it has only settings
 			return nil
+		} else if err != nil {
+			return fmt.Errorf("read the versions of %s: %w", scopeName(subject), err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, v := range found {
 			s.versions[v.key()] = v
 		}
-		return err
+		return nil
 	})
 	s.all = slices.SortedFunc(maps.Values(s.versions), func(a, b SchemaVersion) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))

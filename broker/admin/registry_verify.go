@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,18 +13,25 @@ import (
 )
 
 // A snapshot is built from the listings of subjects and versions, so reading those again cannot show that they omit something.
-// checkComplete takes two other routes: the listing of schemas, and lookups by ID, as a consumer makes them.
+// checkComplete takes other routes: the listing of schemas, or else each subject's latest version, and lookups by ID, as a
+// consumer makes them.
 
-// idMargin is how many IDs are looked up on each side of a known one. Registries assign IDs consecutively, so an omitted
-// schema lies near a listed one, the first ID or the highest. The whole range can span millions of unused IDs.
-const idMargin = 50
+const (
+	// maxIDGap is the longest run of unlisted IDs that is looked up in full. A healthy registry can have longer ones: a
+	// failover skips a million IDs.
+	maxIDGap = 10_000
+	// idMargin is how many IDs are looked up at each end of a longer run. Registries assign IDs consecutively.
+	idMargin = 50
+	// idsBeyond is how many IDs are looked up after the last listed one, if the registry does not reveal its highest.
+	idsBeyond = 1000
+	// firstCloudID is where Confluent Cloud starts.
+	firstCloudID = 100_001
+)
 
 // checkComplete returns an error if the registry has a version that the snapshot lacks.
 func (s *snapshot) checkComplete(ctx context.Context, r *Registry) error {
-	for _, k := range s.latest {
-		if _, ok := s.versions[k]; !ok {
-			return unlisted(SchemaVersion{Subject: k.subject, Version: k.version}.name())
-		}
+	if err := s.checkLatest(ctx, r); err != nil {
+		return err
 	}
 	contexts, err := list[string](ctx, r, "/contexts")
 	if inconclusive(err) {
@@ -49,12 +55,43 @@ func (s *snapshot) checkComplete(ctx context.Context, r *Registry) error {
 	return nil
 }
 
+// checkLatest finds a truncated listing of versions. Lookups by ID may not, because versions can share an ID.
+func (s *snapshot) checkLatest(ctx context.Context, r *Registry) error {
+	unconfirmed := map[string]bool{}
+	for _, v := range s.all {
+		if s.scopes[v.Subject].config["alias"] == nil {
+			unconfirmed[v.Subject] = true
+		}
+	}
+	check := func(k versionKey) error {
+		if _, ok := s.versions[k]; !ok {
+			return unlisted(SchemaVersion{Subject: k.subject, Version: k.version}.name())
+		}
+		return nil
+	}
+	for _, k := range s.latest {
+		if err := check(k); err != nil {
+			return err
+		}
+		delete(unconfirmed, k.subject)
+	}
+	return concurrently(ctx, slices.Sorted(maps.Keys(unconfirmed)), func(ctx context.Context, subject string) error {
+		v, err := r.Version(ctx, subject, LatestVersion)
+		if isNotFound(err) { // all its versions are soft-deleted
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read the latest version of %s in the source: %w", scopeName(subject), err)
+		}
+		return check(versionKey{subject, v.Version})
+	})
+}
+
 func unlisted(what string) error {
 	return fmt.Errorf("the source has %s, which its listings omit; check that its user may read all subjects, and raise "+
 		"its limit on the length of a listing", what)
 }
 
-// checkIDs looks up the sorted IDs that the snapshot has in one context, and their neighbours.
+// checkIDs looks up the sorted IDs that the snapshot has in one context, and those around them.
 func (s *snapshot) checkIDs(ctx context.Context, r *Registry, scope string, known []int) error {
 	get := func(ctx context.Context, id int, suffix string, out any) error {
 		path := fmt.Sprintf("/schemas/ids/%d%s?deleted=true", id, suffix)
@@ -68,7 +105,9 @@ func (s *snapshot) checkIDs(ctx context.Context, r *Registry, scope string, know
 	if inconclusive(unused) {
 		return fmt.Errorf("look up an ID in the source: %w", unused)
 	}
-	return concurrently(ctx, idsAround(known, s.highest[scope]), func(ctx context.Context, id int) error {
+	ids, skipped := idsToLookUp(known, s.highest[scope])
+	s.skippedIDs += skipped
+	return concurrently(ctx, ids, func(ctx context.Context, id int) error {
 		var uses []SchemaVersion
 		err := get(ctx, id, "/versions", &uses)
 		for _, v := range uses {
@@ -91,13 +130,29 @@ func (s *snapshot) checkIDs(ctx context.Context, r *Registry, scope string, know
 	})
 }
 
-// idsAround returns the IDs within idMargin of 0, of the sorted known ones and of the highest, which is 0 if unknown.
-func idsAround(known []int, highest int) (ids []int) {
+// idsToLookUp returns the sorted known IDs and the unlisted ones that are looked up, and counts those that it skips below
+// the last ID. highest is 0 if unknown.
+func idsToLookUp(known []int, highest int) (ids []int, skipped int) {
+	last := slices.Max(append([]int{highest}, known...))
+	anchors, end := slices.Concat(known, []int{highest, firstCloudID}), last
+	if highest == 0 {
+		anchors, end = append(anchors, last+idsBeyond), math.MaxInt32
+	}
+	slices.Sort(anchors)
 	next := 1
-	for _, id := range slices.Concat([]int{0}, known, []int{highest}) {
-		for next = max(next, id-idMargin); next <= min(id+idMargin, cmp.Or(highest, math.MaxInt32), math.MaxInt32); next++ {
+	through := func(id int) {
+		for ; next <= min(id, end); next++ {
 			ids = append(ids, next)
 		}
 	}
-	return ids
+	for _, id := range anchors {
+		if id-next > maxIDGap {
+			through(next + idMargin - 1)
+			skipped += max(min(id-idMargin, last)-next, 0)
+			next = id - idMargin
+		}
+		through(id)
+	}
+	through(next + idMargin - 1)
+	return ids, skipped
 }

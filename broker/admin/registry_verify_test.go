@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/brokertest"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Each source lists at most two of its three subjects at once. An import either copies all, or fails and deletes nothing.
@@ -36,6 +37,7 @@ func TestImportTrustsNoListing(t *testing.T) {
 		{false, map[string]int{"/schemas": 404, "/schemas/ids/*/versions": 404}, "the ID 100003"},
 		{false, map[string]int{"/schemas": 404, "/schemas/ids/100003/versions": 403, "/schemas/ids/100003": 403}, "the ID 100003"},
 		{true, map[string]int{"/schemas": 429}, "429"},
+		{true, map[string]int{"/subjects/b/versions/1": 400}, "read the versions of b"},
 		{true, map[string]int{"/mode": 503}, "503"},
 		{true, map[string]int{"/contexts": 429}, "429"},
 		{true, map[string]int{"/schemas/ids/*/versions": 429}, "429"},
@@ -70,5 +72,51 @@ func TestImportTrustsNoListing(t *testing.T) {
 				t.Fatalf("%+v, %+v: the target has %q, %v", c, o, got, err)
 			}
 		}
+	}
+}
+
+// The source has no listing of schemas or of an ID's versions, and one other listing is short.
+func TestImportFindsOmittedVersions(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, c := range map[string]struct {
+		ids                 [3]int // of a, b and c
+		noHighest           bool
+		path, listing, want string
+	}{
+		"in a gap":             {[3]int{1, 100, 200}, false, "/subjects", `["a","c"]`, "the ID 100,"},
+		"after the last ID":    {[3]int{1, 100, 2}, true, "/subjects", `["a","c"]`, "the ID 100,"},
+		"all subjects":         {[3]int{100_001, 100_002, 100_003}, true, "/subjects", `[]`, "the ID 10000"},
+		"with a listed ID":     {[3]int{1, 2, 3}, false, "/subjects/a/versions", `[1]`, "version 2 of a"},
+		"none, after failover": {[3]int{1, 2, 1_000_003}, false, "", "", "999799 IDs in long gaps"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source, patient := startForeign(t), admin.Options{Timeout: 2 * time.Minute}
+			source.schema("a", 1, c.ids[0], `"int"`, "")
+			source.schema("a", 2, c.ids[2], `"float"`, "")
+			source.schema("b", 1, c.ids[1], `"long"`, "")
+			source.schema("c", 1, c.ids[2], `"float"`, "")
+			behind, _ := url.Parse(source.WebURL())
+			proxy := httputil.NewSingleHostReverseProxy(behind)
+			proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				uses, _ := path.Match("/schemas/ids/*/versions", r.URL.Path)
+				switch {
+				case uses, r.URL.Path == "/schemas", c.noHighest && r.URL.Query().Has("fetchMaxId"):
+					http.Error(w, `{"error_code":404}`, http.StatusNotFound)
+				case r.URL.Path == c.path:
+					fmt.Fprint(w, c.listing)
+				default:
+					proxy.ServeHTTP(w, r)
+				}
+			}))
+			t.Cleanup(front.Close)
+			var last string
+			_, err := openRegistry(t, brokertest.Start(t).WebURL(), patient).Import(t.Context(), openRegistry(t, front.URL, patient),
+				admin.ImportOptions{Progress: func(line string) { last = line }})
+			if (err == nil) != (c.path == "") || !strings.Contains(fmt.Sprint(last, err), c.want) {
+				t.Errorf("%s: %v", last, err)
+			}
+		})
 	}
 }
