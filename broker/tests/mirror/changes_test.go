@@ -120,7 +120,7 @@ const stateTopic = "__streambus_mirror_state"
 func (s *site) backdate(topic string, reported time.Duration) {
 	const at = `"2020-01-01T00:00:00Z"`
 	key := fmt.Sprintf(`{"kind":"topic","name":%q}`, topic)
-	value := regexp.MustCompile(`"at":[^}]*`).ReplaceAllString(string(s.stateOf(key)), `"at":`+at+`,"kept_until":"2020-01-08T00:00:00Z"`)
+	value := regexp.MustCompile(`"at":"[^"]*","kept_until":"[^"]*"`).ReplaceAllString(string(s.stateOf(key)), `"at":`+at+`,"kept_until":"2020-01-08T00:00:00Z"`)
 	s.must(s.client(kgo.DefaultProduceTopic(stateTopic)).ProduceSync(s.ctx, kgo.KeyStringRecord(key, value),
 		kgo.KeyStringRecord(fmt.Sprintf(`{"kind":"reported","name":%s,"topic":%q}`, at, topic), fmt.Sprint(int64(reported)))).FirstErr())
 }

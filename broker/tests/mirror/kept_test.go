@@ -78,6 +78,28 @@ func TestOpenedCopyLosesNothing(t *testing.T) {
 	b.wantResumes("t")
 }
 
+func TestCopyOpenedBySettingLosesNothing(t *testing.T) {
+	a, b := startUnfinishedWork(t)
+	a.delete("t")
+	a.delete("other")
+	b.must(harness.AlterTopic(t, b.adm, "t", "retention.ms=1", "retention.bytes=1"))
+	a.create(nil, "live")
+	b.catchUp(a)
+	b.must(harness.AlterTopic(t, b.adm, "t", "mirror.enable=false"))
+	b.wantSetting("t", "retention.ms", "-1")
+	b.wantSetting("t", "retention.bytes", "-1")
+	b.wantSetting("live", "retention.ms", "604800000")
+	b.wantResumes("t")
+
+	// A later process still knows the limit that the mirror has removed.
+	var table string
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Force: true, Topics: []string{"other"},
+		Report: func(checks []admin.MirrorCheck) { table = fmt.Sprint(checks) }})
+	if err != nil || !strings.Contains(table, "config set --topic other retention.ms=604800000`") {
+		t.Errorf("the table does not say how to restore retention: %s, %v", table, err)
+	}
+}
+
 func hasKey(request string, key kmsg.Key) bool {
 	return len(request) >= 6 && kmsg.Key(binary.BigEndian.Uint16([]byte(request[4:6]))) == key
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
@@ -18,13 +19,13 @@ import (
 
 // fakeSource starts a cluster with one record in the topic t, which group g has consumed. limits are its highest API
 // versions; -1 hides an API.
-func fakeSource(t *testing.T, limits map[kmsg.Key]int16) (*kfake.Cluster, *admin.Client) {
+func fakeSource(t *testing.T, limits map[kmsg.Key]int16, opts ...kfake.Opt) (*kfake.Cluster, *admin.Client) {
 	t.Helper()
 	versions := kversion.Tip()
 	for key, highest := range limits {
 		versions.SetMaxKeyVersion(int16(key), highest)
 	}
-	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.MaxVersions(versions))
+	source, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.MaxVersions(versions)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +140,7 @@ func TestMirrorCutoverNeedsEvidence(t *testing.T) {
 func TestUnsupportedApplicationsAreNamed(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	// The source does not report log end offsets either, which needs no waiver while its replicas are in sync.
+	// The source does not report log end offsets either, which needs no waiver without followers.
 	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.OffsetForLeaderEpoch: -1})
 	source.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		source.KeepControl()
@@ -167,5 +168,75 @@ func TestUnsupportedApplicationsAreNamed(t *testing.T) {
 	_, err = b.Cutover(b.ctx, from, admin.MirrorOptions{Topics: []string{"t"}, Waive: []string{"group:g/group.protocol"}})
 	if err != nil || b.offset("g", "t") != 1 {
 		t.Errorf("the group is at %d: %v", b.offset("g", "t"), err)
+	}
+}
+
+func TestReplicatedSourceWithoutLogEndOffsets(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	_, from := fakeSource(t, map[kmsg.Key]int16{kmsg.OffsetForLeaderEpoch: -1}, kfake.NumBrokers(3))
+	// The target has fewer replicas.
+	b, waive := startSite(t), []string{"setting"}
+	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true, Waive: waive}))
+	for _, rehearse := range []bool{true, false} {
+		_, err := b.Cutover(b.ctx, from, admin.MirrorOptions{Rehearse: rehearse, Waive: waive})
+		wantError(t, err, "--waive 'partition:*/log-end'")
+	}
+	b.wantFenced("t")
+	_, err := b.Cutover(b.ctx, from, admin.MirrorOptions{Waive: append(waive, "partition:*/log-end")})
+	b.must(err)
+}
+
+func TestSourceWithoutTransactionStates(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.DescribeTransactions: -1})
+	a, b := newSite(t, source.ListenAddrs()...), startSite(t)
+	producer := a.client(kgo.TransactionalID("billing"), kgo.TransactionTimeout(harness.Forever), kgo.MaxVersions(kversion.V2_8_0()))
+	a.must(producer.BeginTransaction())
+	a.send(producer, "t", "paid")
+	_, err := b.Cutover(b.ctx, from, admin.MirrorOptions{Rehearse: true})
+	b.must(err)
+	_, err = b.Cutover(b.ctx, from, admin.MirrorOptions{})
+	wantError(t, err, "t-0/markers: the source does not report")
+	_, err = b.VerifyMirror(b.ctx, from, admin.MirrorOptions{Waive: []string{"partition:t-0/markers"}})
+	b.must(err)
+	a.must(producer.EndTransaction(a.ctx, kgo.TryCommit))
+	b.takeOver(a)
+	b.want("t", "old paid")
+}
+
+// The transaction's records have their markers, so only its coordinator shows that the group's offsets are outdated.
+func TestCommittedOffsetsWithoutTheirMarker(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	source, from := fakeSource(t, nil)
+	b := startSite(t)
+	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true}))
+	source.ControlKey(int16(kmsg.ListTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+		resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{{TransactionalID: "billing"}, {TransactionalID: "unrelated"}}
+		return resp, nil, true
+	})
+	source.ControlKey(int16(kmsg.DescribeTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp, pending := req.ResponseKind().(*kmsg.DescribeTransactionsResponse), map[string]string{"billing": "__consumer_offsets", "unrelated": "u"}
+		for _, id := range req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs {
+			resp.TransactionStates = append(resp.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{
+				TransactionalID: id, State: "PrepareCommit",
+				Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: pending[id], Partitions: []int32{0}}}})
+		}
+		return resp, nil, true
+	})
+	impatient, err := admin.Connect(admin.Options{Brokers: source.ListenAddrs(), Timeout: 2 * time.Second})
+	b.must(err)
+	defer impatient.Close()
+	testenv.Eventually(t, "verification names the transaction", func() bool {
+		_, err = b.VerifyMirror(b.ctx, impatient, admin.MirrorOptions{})
+		return strings.Contains(fmt.Sprint(err), "__consumer_offsets/markers: the source has committed a transaction of billing")
+	})
+	if strings.Contains(err.Error(), "unrelated") {
+		t.Errorf("a transaction in another topic is named: %v", err)
 	}
 }

@@ -66,10 +66,12 @@ type checkRow struct {
 var checkTable = []checkRow{
 	{"topic partition", "A topic is missing or has stopped, or its offsets or last batches differ",
 		severities{fails, fails, lasting, fails, fails, skips, fails, skips}, needsSource, (*inspection).checkLogs},
-	{"partition", "The source has committed a transaction, but has not written its marker",
+	{"partition", "The source has or may have committed a transaction, but has not written its marker",
 		severities{fails, fails, skips, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkMarkers},
 	{"partition", "The source has records above a high watermark",
 		severities{fails, fails, skips, fails, fails, skips, fails, skips}, needsSource, (*inspection).checkCommitted},
+	{"partition", "The source does not report the log end offset of a replicated partition",
+		severities{notes, fails, skips, fails, fails, skips, notes, skips}, needsSource, (*inspection).checkLogEnds},
 	{"setting", "A topic differs in what it keeps, accepts or uploads, or has fewer replicas",
 		severities{fails, fails, lasting, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkSettings},
 	{"override", "A topic manager would delete a retention setting",
@@ -159,6 +161,7 @@ type inspection struct {
 	// These read, at most once, what several checks share.
 	ofSource, ofTarget func() installation
 	hidden             func() ([]string, error)
+	logEnds            func() (map[string]*side, map[partitionID]error)
 }
 
 // inspect runs the checks of a purpose, and returns their rows with the severities and the waivers applied.
@@ -168,6 +171,7 @@ func (m *mirror) inspect(ctx context.Context, p purpose, s *snapshot, at stage) 
 		ofTarget: sync.OnceValue(func() installation { return m.target.installation(ctx, nil) }),
 		hidden:   sync.OnceValues(func() ([]string, error) { return m.source.hiddenTopics(ctx, m.selection) }),
 	}
+	in.logEnds = sync.OnceValues(func() (map[string]*side, map[partitionID]error) { return in.readLogEnds(ctx) })
 	for _, row := range checkTable {
 		if row.severity[p] == lasting {
 			row.needs |= needsRound

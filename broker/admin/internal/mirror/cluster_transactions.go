@@ -85,21 +85,32 @@ func (c *Cluster) transactionsOn(ctx context.Context, leader int32, routes []rou
 	return all, err
 }
 
-var errMarkersPending = errors.New("a committed transaction lacks a marker")
+var (
+	errMarkersPending      = errors.New("a committed transaction lacks a marker")
+	errNoTransactionStates = errors.New("the source does not report the state of a transaction without a marker")
+)
 
-// awaitMarkers waits for the transactions that the cluster is committing in the partitions of some open ones, and returns
-// those that do not complete. Kafka before 3.0 does not reveal them.
+const offsetsTopic = "__consumer_offsets"
+
+// commitsOffsets reports whether a transaction has offsets of a group. OffsetFetch returns the previous ones until its marker
+// is written.
+func commitsOffsets(txn kadm.DescribedTransaction) bool { return len(txn.Topics[offsetsTopic]) > 0 }
+
+// awaitMarkers waits for the transactions that the cluster is committing in offsetsTopic or in the partitions of some open
+// ones, and returns those that do not complete. For Kafka before 3.0, it returns errNoTransactionStates.
 func (c *Cluster) awaitMarkers(ctx context.Context, open []transaction) (stuck kadm.DescribedTransactions, _ error) {
 	const committing, what, needs = "PrepareCommit", "look for committed transactions", "DESCRIBE on the transactional IDs"
 	ctx, cancel := context.WithTimeout(ctx, 3*c.Timeout)
 	defer cancel()
 	adm := kadm.NewClient(c.Client)
-	if err := c.checkCoordinators(ctx, "__transaction_state", adm.FindTxnCoordinators); err != nil {
-		return nil, err
+	if len(open) > 0 {
+		if err := c.checkCoordinators(ctx, "__transaction_state", adm.FindTxnCoordinators); err != nil {
+			return nil, err
+		}
 	}
 	listed, err := adm.ListTransactions(ctx, nil, []string{committing})
 	if client.Unsupported(err) {
-		return nil, nil
+		return nil, errNoTransactionStates
 	} else if err != nil || len(listed) == 0 {
 		return nil, c.wrap(err, what, needs)
 	}
@@ -115,8 +126,8 @@ func (c *Cluster) awaitMarkers(ctx context.Context, open []transaction) (stuck k
 		maps.DeleteFunc(now, func(id string, txn kadm.DescribedTransaction) bool {
 			// A running producer may already be committing its next transaction.
 			next := stuck != nil && stuck[id].StartTimestamp != txn.StartTimestamp
-			return next || txn.State != committing ||
-				!slices.ContainsFunc(open, func(x transaction) bool { return txn.Topics.Lookup(x.topic, x.index) })
+			matters := commitsOffsets(txn) || slices.ContainsFunc(open, func(x transaction) bool { return txn.Topics.Lookup(x.topic, x.index) })
+			return next || txn.State != committing || !matters
 		})
 		stuck, ids = now, now.TransactionalIDs()
 		if len(stuck) > 0 {

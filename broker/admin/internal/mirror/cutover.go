@@ -135,10 +135,7 @@ func refusals(prefix string, failures map[string]error) (checks []Check) {
 
 // openingPlan returns the plan that opens a topic, and whether the built-in schema registry adopts it.
 func (m *mirror) openingPlan(ctx context.Context, t *topic, schemasVerified bool) (p settingsPlan, adopts bool) {
-	p = mirrorPlan(false)
-	for _, key := range t.suspendedRetention() {
-		p = p.withState(key, "-1")
-	}
+	p = t.withoutRetention(mirrorPlan(false))
 	if t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name) { // an older release skips no IDs
 		return p, false
 	}

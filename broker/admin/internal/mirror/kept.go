@@ -148,10 +148,55 @@ func (t *topic) suspendedRetention() (keys []string) {
 	})
 }
 
+// formerRetention returns the limits that a topic has lost, or loses when it is opened.
+func (t *topic) formerRetention() map[string]string {
+	limits := map[string]string{}
+	if t.record != nil {
+		maps.Copy(limits, t.record.Deleted.Retention)
+	}
+	for _, key := range t.suspendedRetention() {
+		limits[key] = t.target.settings[key].value
+	}
+	return limits
+}
+
+// withoutRetention returns a plan that also removes the limits of suspendedRetention.
+func (t *topic) withoutRetention(p settingsPlan) settingsPlan {
+	for _, key := range t.suspendedRetention() {
+		p = p.withState(key, "-1")
+	}
+	return p
+}
+
+// suspendRetention records and removes the limits of the copies of deleted topics. It does not leave that to a cutover,
+// because any tool can open a copy by setting mirror.enable.
+func (m *mirror) suspendRetention(ctx context.Context, s *snapshot) error {
+	var entries []entry
+	plans := map[string]settingsPlan{}
+	for _, t := range s.deleted() {
+		if m.cutsOver() || len(t.suspendedRetention()) == 0 {
+			continue
+		}
+		plans[t.name] = t.withoutRetention(settingsPlan{})
+		if limits := t.formerRetention(); !maps.Equal(limits, t.record.Deleted.Retention) {
+			t.record.Deleted.Retention = limits
+			entries = append(entries, entry{topicKey(t.name), *t.record})
+		}
+		for _, key := range t.suspendedRetention() {
+			m.progress.noteTopic(t.name, "removing "+key+"="+t.target.settings[key].value+" from the kept copy")
+		}
+	}
+	if err := m.store.write(ctx, entries); err != nil {
+		return err
+	}
+	return joined(m.target.alterState(ctx, plans, false))
+}
+
 func (in *inspection) checkSuspendedRetention(context.Context) (checks []Check) {
 	for _, t := range in.s.openable() {
-		for _, key := range t.suspendedRetention() {
-			was := t.target.settings[key].value
+		limits := t.formerRetention()
+		for _, key := range slices.Sorted(maps.Keys(limits)) {
+			was := limits[key]
 			checks = append(checks, newCheck("setting", t.name+"/"+key, was, "-1", Note, fmt.Sprintf("the kept copy opens without "+
 				"this limit; once its consumers have caught up, run `streambus config set --topic %s %s=%s`", t.name, key, was)))
 		}

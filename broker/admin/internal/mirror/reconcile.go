@@ -39,6 +39,9 @@ func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
 	if err := m.syncDeletions(ctx, s); err != nil {
 		return nil, err
 	}
+	if err := m.suspendRetention(ctx, s); err != nil {
+		m.progress.note("open kept copies only with a cutover, because they still have their retention: " + err.Error())
+	}
 	if err := m.renewOffsets(ctx, s); err != nil {
 		m.progress.note("the offsets in kept copies may expire: " + err.Error())
 	}

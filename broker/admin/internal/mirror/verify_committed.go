@@ -34,25 +34,42 @@ func sourcesOf(topics []*topic) map[string]*side {
 	return sides
 }
 
-// checkCommitted compares the source's log end offsets with the snapshot's high watermarks, and puts them into the snapshot.
-// A busy log always has some records in between, so those count as lag if the source goes on to commit them.
-func (in *inspection) checkCommitted(ctx context.Context) (checks []Check) {
+// readLogEnds puts the source's log end offsets into the snapshot. It returns the topics that it has asked about, and the failures.
+func (in *inspection) readLogEnds(ctx context.Context) (map[string]*side, map[partitionID]error) {
 	if in.Force {
-		// A forced cutover has no time to wait, and reports these records in checkAbandoned.
-		return nil
+		// A forced cutover has no time to wait, and reports uncommitted records in checkAbandoned.
+		return nil, nil
 	}
 	cutOver := slices.DeleteFunc(in.s.with(actionNone), func(t *topic) bool { return t.source == nil || t.source.settings.mirrored() })
 	sides := sourcesOf(slices.Concat(in.s.with(actionFollow), cutOver))
+	return sides, in.source.listLogEnds(ctx, logsOf(sides))
+}
+
+// checkLogEnds fails if a leader with followers does not report its log end offset. A full ISR proves nothing, because a
+// follower that has stalled stays in it for replica.lag.time.max.ms.
+func (in *inspection) checkLogEnds(context.Context) []Check {
+	sides, failures := in.logEnds()
+	for _, l := range logsOf(sides) {
+		if l.replicas > 1 && errors.Is(failures[l.partitionID], errNoLogEnd) {
+			return []Check{unknown("partition", "*/log-end", permanentf("%w, so records written with acks=1 may still wait for "+
+				"a follower; stop such producers a minute before the cutover, and pass --waive 'partition:*/log-end'", errNoLogEnd))}
+		}
+	}
+	return nil
+}
+
+// checkCommitted compares the source's log end offsets with the snapshot's high watermarks.
+// A busy log always has some records in between, so those count as lag if the source goes on to commit them.
+func (in *inspection) checkCommitted(ctx context.Context) (checks []Check) {
+	sides, failures := in.logEnds()
 	logs := slices.DeleteFunc(logsOf(sides), func(l *partitionLog) bool { return l.err != nil })
-	failures := in.source.listLogEnds(ctx, logs)
 
 	var ahead []*partitionLog
 	wait := belowMinISRWait
 	for _, l := range logs {
 		switch err := failures[l.partitionID]; {
 		case errors.Is(err, errNoLogEnd) && l.inSync >= l.replicas:
-			checks = append(checks, newCheck("partition", "*", "?", "", Note,
-				err.Error()+", so a partition counts as committed if all its replicas are in sync"))
+			// checkLogEnds reports this under another name, so that its waiver does not cover the next case.
 		case errors.Is(err, errNoLogEnd):
 			checks = append(checks, unknown("partition", uncommittedName(l),
 				permanentf("%w, and a replica is out of sync, so records may wait for it; restore it, or waive this check", err)))
@@ -133,18 +150,31 @@ func (in *inspection) checkAbandoned(context.Context) (checks []Check) {
 }
 
 // checkMarkers finds transactions that the source has committed, and that a cutover would abort for lack of their markers.
-// It precedes checkCommitted, which notices a marker that arrives meanwhile.
+// It precedes checkCommitted and checkGroups, which notice a marker that arrives meanwhile.
 func (in *inspection) checkMarkers(ctx context.Context) (checks []Check) {
 	if in.Force {
 		// A forced cutover names every transaction that it aborts.
 		return nil
 	}
 	open, err := in.target.orphans(ctx, namesOf(in.s.with(actionFollow)))
-	if len(open) == 0 {
+	if len(open) == 0 && err != nil {
 		return unlessDenied("partition", "*/markers", err)
 	}
 	stuck, err := in.source.awaitMarkers(ctx, open)
+	if errors.Is(err, errNoTransactionStates) {
+		for _, x := range open {
+			// A running producer usually has a transaction open, so a rehearsal accepts one.
+			checks = append(checks, newCheck("partition", x.String()+"/markers", "?", "open", Differs, err.Error()+", so a cutover might abort "+
+				"a committed one; stop its producer, and wait until the source has ended it (transaction.timeout.ms)").lagging())
+		}
+		return slices.CompactFunc(checks, sameRow)
+	}
 	for _, txn := range stuck.Sorted() {
+		if commitsOffsets(txn) {
+			checks = append(checks, newCheck("partition", offsetsTopic+"/markers", txn.State, "-", Differs,
+				"the source has committed a transaction of "+txn.TxnID+" but has not applied its offsets, so its group would "+
+					"process records twice; restore the source's replicas, and run the command again"))
+		}
 		for _, x := range open {
 			if txn.Topics.Lookup(x.topic, x.index) {
 				checks = append(checks, newCheck("partition", x.String()+"/markers", txn.State, "open", Differs,
