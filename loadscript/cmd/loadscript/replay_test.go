@@ -217,6 +217,7 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 		{`{"contact":"Ada Real"}`, `"email": "x"`, `lacks "email"`},
 		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
 		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": "x"`, `has a copy of "email"`},
+		{`{"after":{"email":"ada@real.test"}}`, `"email": gen.uuid()`, `lacks "email"`},
 		{`{"mail":"ada@real.test"}`, `"email": gen.email()`, `lacks "email"`},
 		{string(avroData(2, "ada@real.test")), `"email": "x"`, `lacks "email"`},
 		{`ada@real.test`, `"email": "x"`, "not a JSON.*--skip-unmaskable"},
@@ -235,6 +236,16 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 		plan.ExitPass, `(?s)INVALID.*schema\s+1|schema\s+1.*INVALID`)
 	if n := len(c.records()); n != 3000 {
 		t.Errorf("%d records", n)
+	}
+}
+
+func TestAFieldThatVariesTheLoadMayBeAbsent(t *testing.T) {
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	d.write("c", kcatLine(0, "", []byte(`{"sku":1000}`))+kcatLine(0, "", []byte(`{"ping":1}`)))
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"sku": gen.int(1, 9)})`), plan.ExitPass, "")
+	if got := c.records(); len(got) != 2 || len(got[0].Value) != len(`{"sku":1}`) || string(got[1].Value) != `{"ping":1}` {
+		t.Errorf("the topic has %v", got)
 	}
 }
 

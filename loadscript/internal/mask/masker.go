@@ -155,6 +155,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 	for _, rule := range rules {
 		switch {
 		case rule.Optional:
+		case rule.Varies && c.schema == nil && !isElsewhere(rule, rules, c.document):
 		case rule.absent:
 			return nil, errAbsent(rule)
 		case !rule.found && !rule.Deferred && isElsewhere(rule, rules, c.document):
