@@ -2,6 +2,7 @@ package drive
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
@@ -57,4 +58,36 @@ func TestAnUnreadTopicDoesNotPassItsCheck(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The topic has an offset, but compaction has left only an empty batch there.
+func TestAnEmptiedTopicPassesItsCheck(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		b := fake(t, kfake.SeedTopics(1, "t"))
+		if err := b.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("{}")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		const checkedFrom, lengthFrom = 21, 12
+		empty := kmsg.RecordBatch{Magic: 2, ProducerID: -1}
+		empty.Length = int32(len(empty.AppendTo(nil)) - lengthFrom)
+		empty.CRC = int32(crc32.Checksum(empty.AppendTo(nil)[checkedFrom:], crc32.MakeTable(crc32.Castagnoli)))
+		b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			b.KeepControl()
+			req := r.(*kmsg.FetchRequest)
+			if len(req.Topics) == 0 || req.Topics[0].Partitions[0].FetchOffset > 0 {
+				return nil, nil, false
+			}
+			p, resp := kmsg.NewFetchResponseTopicPartition(), req.ResponseKind().(*kmsg.FetchResponse)
+			p.HighWatermark, p.RecordBatches = 1, empty.AppendTo(nil)
+			resp.Topics = []kmsg.FetchResponseTopic{{Topic: "t", TopicID: req.Topics[0].TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}
+			return resp, nil, true
+		})
+		const source = `scenario("s", produce("t"), executor = records(3), verify = [])`
+		s, err := script.Load(t.Context(), script.Options{Path: "s.star", Source: []byte(source)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, Run(t.Context(), s.Plan, options(b, Options{Prepare: 30 * time.Second})), plan.ExitPass)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -184,14 +185,16 @@ func (fx *Fixtures) origins(ctx context.Context, names []string, limit time.Dura
 	}
 	// The newest records come first, because they show the format that is in use.
 	foreignTail, unreadTail := findForeign(ctx, fx.opts.Client, tails, limit, fx.opts.Sampled)
-	maps.DeleteFunc(heads, func(name string, _ map[int32]kgo.Offset) bool { return foreignTail[name] || unreadTail[name] != nil })
+	maps.DeleteFunc(heads, func(name string, _ map[int32]kgo.Offset) bool {
+		return foreignTail[name] || failure(unreadTail[name]) != nil
+	})
 	foreignHead, unreadHead := findForeign(ctx, fx.opts.Client, heads, limit, fx.opts.Sampled)
 	for _, name := range old {
-		e := Existing{Partitions: int32(len(details[name].Partitions)), Unread: cmp.Or(unreadTail[name], unreadHead[name])}
+		e := Existing{Partitions: int32(len(details[name].Partitions)), Unread: cmp.Or(failure(unreadTail[name]), failure(unreadHead[name]))}
 		switch {
 		case foreignTail[name] || foreignHead[name]:
 			origins[name], e.Unread = originForeign, nil
-		case e.Unread != nil:
+		case unreadTail[name] != nil || unreadHead[name] != nil:
 			origins[name] = originForeign
 		default:
 			// A partition without offsets was not sampled, and need not be empty.
@@ -250,14 +253,33 @@ func isForeign(r *kgo.Record) bool {
 	return condition == stamps.Unknown
 }
 
+type partition struct {
+	topic  string
+	number int32
+}
+
+var errCompacted = errors.New("compaction has removed the records at the sampled offsets")
+
+// failure returns an error of readSamples, unless there was nothing to read.
+func failure(err error) error {
+	if errors.Is(err, errCompacted) {
+		return nil
+	}
+	return err
+}
+
+// fetchedBatches is the set of partitions that have returned a batch. A poll omits those that compaction has emptied.
+type fetchedBatches struct{ sync.Map }
+
+// OnFetchBatchRead implements kgo.HookFetchBatchRead.
+func (f *fetchedBatches) OnFetchBatchRead(_ kgo.BrokerMetadata, topic string, number int32, _ kgo.FetchBatchMetrics) {
+	f.Store(partition{topic, number}, nil)
+}
+
 // readSamples visits the records of one fetch from each of the offsets. It returns an error for each topic with a
 // partition that returned nothing.
 func readSamples(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset, limit time.Duration,
 	visit func(*kgo.Record)) (unread map[string]error) {
-	type partition struct {
-		topic  string
-		number int32
-	}
 	pending := map[partition]bool{}
 	for topic, partitions := range from {
 		for number := range partitions {
@@ -268,8 +290,9 @@ func readSamples(ctx context.Context, config kclient.Config, from map[string]map
 		return nil
 	}
 	unread = map[string]error{}
+	var fetched fetchedBatches
 	client, err := kgo.NewClient(append(config.Opts("look"), kgo.ConsumePartitions(from), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxBytes(4<<20), kgo.KeepControlRecords())...)
+		kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxBytes(4<<20), kgo.KeepControlRecords(), kgo.WithHooks(&fetched))...)
 	if err != nil {
 		for topic := range from {
 			unread[topic] = err
@@ -301,7 +324,11 @@ func readSamples(ctx context.Context, config kclient.Config, from map[string]map
 		})
 	}
 	for at := range pending {
-		unread[at.topic] = cmp.Or(unread[at.topic], failures[at], ctx.Err())
+		why := ctx.Err()
+		if _, ok := fetched.Load(at); ok {
+			why = errCompacted
+		}
+		unread[at.topic] = cmp.Or(failure(unread[at.topic]), failures[at], why)
 	}
 	return unread
 }
