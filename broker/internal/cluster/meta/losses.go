@@ -16,8 +16,8 @@ import (
 //
 // Recording it in the leader epoch, as for an unclean election, was rejected. That lets followers truncate committed records.
 const (
-	firstLossNode int32 = -1000
-	lossNodes           = 1024
+	firstLossNode = -1000
+	lossNodes     = 1024
 )
 
 // LossyStart is registered like a capability, by a broker whose data directory was repaired or restored before this start,
