@@ -62,18 +62,27 @@ type Result struct {
 func (t Test) Compare(m Metric, base, next []float64) Result {
 	// The estimate is the median ratio: of each pair, or of all combinations of independent samples (Hodges-Lehmann).
 	var ratios []float64
+	unknown := 0
 	for i, a := range base {
 		partners := next
 		if t.Paired {
 			partners = next[i : i+1]
 		}
 		for _, b := range partners {
-			ratios = append(ratios, m.ratio(a, b))
+			if m.failed(a) && m.failed(b) {
+				unknown++
+			} else {
+				ratios = append(ratios, m.ratio(a, b))
+			}
 		}
+	}
+	if len(ratios) == 0 {
+		return Result{Ratio: 1, Hi: math.Inf(1), Verdict: Undecided}
 	}
 	slices.Sort(ratios)
 	interval := func(alpha float64) (lo, hi float64) {
-		k := t.critical(len(base), len(next), alpha)
+		// Where both sides failed, the ratio could lie beyond either end.
+		k := t.critical(len(base), len(next), alpha) - unknown
 		if k < 0 {
 			return 0, math.Inf(1)
 		}
@@ -99,7 +108,10 @@ func (t Test) Compare(m Metric, base, next []float64) Result {
 // Enough reports whether n and m samples can give every verdict.
 func (t Test) Enough(n, m int) bool { return t.critical(n, m, t.Alpha/float64(t.Metrics)) >= 0 }
 
-// ratio returns b/a. Two zeros or two infinities tie.
+// failed reports whether a value only says that the run was too slow to measure, as for an overloaded broker.
+func (m Metric) failed(v float64) bool { return !m.Higher && math.IsInf(v, 1) }
+
+// ratio returns b/a. Two zeros tie.
 func (m Metric) ratio(a, b float64) float64 {
 	if a == b || math.Abs(b-a) <= m.Resolution {
 		return 1

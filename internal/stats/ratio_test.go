@@ -61,7 +61,7 @@ func TestVerdicts(t *testing.T) {
 		{cost, 100, []float64{80, 104}, Within}, {rate, 100, []float64{80, 104}, Undecided},
 		{cost, 100, []float64{104, 120}, Undecided}, {rate, 100, []float64{104, 120}, Within},
 		{cost, 0, []float64{0, 0}, Within}, {cost, 0, []float64{1, 1}, Worse}, {rate, 1, []float64{0, 0}, Worse},
-		{cost, inf, []float64{inf, inf}, Within}, {cost, 1, []float64{inf, inf}, Worse}, {cost, inf, []float64{1, 1}, Better},
+		{cost, inf, []float64{inf, inf}, Undecided}, {cost, 1, []float64{inf, inf}, Worse}, {cost, inf, []float64{1, 1}, Better},
 		{Metric{Resolution: 8}, 0, []float64{3, 8}, Within},
 	} {
 		for _, paired := range []bool{false, true} {
@@ -72,6 +72,16 @@ func TestVerdicts(t *testing.T) {
 			if got := test.Compare(c.m, []float64{c.base, c.base}, c.next); got.Verdict != Undecided {
 				t.Errorf("%+v, paired %v: two samples gave %+v", c, paired, got)
 			}
+		}
+	}
+}
+
+func TestRoundsInWhichBothSidesFailedWidenTheInterval(t *testing.T) {
+	test := Test{Alpha: .05, Metrics: 1, Paired: true}
+	for failed, want := range map[int]Verdict{1: Within, 10: Undecided} {
+		rounds := append(slices.Repeat([]float64{100}, 20-failed), slices.Repeat([]float64{math.Inf(1)}, failed)...)
+		if got := test.Compare(Metric{Margin: .05}, rounds, rounds); got.Verdict != want {
+			t.Errorf("%d of 20 rounds failed: got %+v, want %s", failed, got, want)
 		}
 	}
 }
