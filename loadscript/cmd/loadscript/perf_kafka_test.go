@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"flag"
 	"fmt"
 	"math"
 	"os"
@@ -30,6 +31,8 @@ type perfLoad struct {
 	codec              string
 }
 
+var perfOnly = flag.String("perf.only", "", "run only the loads whose description has this text, such as codec:zstd")
+
 // perfGrid has every pair of a rate, a size and a codec, with the lingers in turn.
 func perfGrid() (grid []perfLoad) {
 	for i, rate := range []int{500, 2000, 20_000, -1} {
@@ -39,7 +42,9 @@ func perfGrid() (grid []perfLoad) {
 				// A shorter linger would compare the speed of the tools, and not their batching.
 				l.linger = 50
 			}
-			grid = append(grid, l)
+			if strings.Contains(fmt.Sprintf("%+v", l), *perfOnly) {
+				grid = append(grid, l)
+			}
 		}
 	}
 	return grid
@@ -53,9 +58,10 @@ func (l perfLoad) records() int {
 }
 
 // partitions is 1 for a load that fills well-compressed batches. With more, two runs of Kafka's own tool can differ by a
-// factor above 2, because its estimate of the compression ratio does not settle.
+// factor above 2, because its estimate of the compression ratio does not settle. It is also 1 without a rate: a change of
+// partition leaves a partial batch, and the speed of the tool decides whether it returns in time to fill that.
 func (l perfLoad) partitions() int32 {
-	if (l.rate < 0 || l.rate > 2000) && (l.codec == "gzip" || l.codec == "zstd") {
+	if l.rate < 0 || (l.rate > 2000 && (l.codec == "gzip" || l.codec == "zstd")) {
 		return 1
 	}
 	return 24
@@ -65,6 +71,9 @@ func (l perfLoad) partitions() int32 {
 // not parallel, and needs two idle cores.
 func TestPerfTestBatchesLikeKafka(t *testing.T) {
 	testenv.RealTime(t)
+	if len(perfGrid()) == 0 {
+		t.Fatal("-perf.only matches no load")
+	}
 	const jars = "../../../bin/clients/kafka-4"
 	if _, err := os.Stat(jars); err != nil {
 		t.Skipf("%v: `make test-clients` fetches it", err)
@@ -115,13 +124,8 @@ func TestPerfTestBatchesLikeKafka(t *testing.T) {
 		batches, size := got.batches/want.batches, got.bytes/want.bytes
 		t.Logf("%+v: %.2f times the batches and %.2f times the bytes of Kafka's tool, whose batches have %.1f records",
 			l, batches, size, 1/want.batches)
-		factor := 1.5
-		if l.rate < 0 {
-			// The tools then reach different rates, and only one that outruns its client fills all its batches.
-			factor = 2
-		}
-		if max(batches, 1/batches) > factor || math.Abs(size-1) > 0.1 {
-			t.Errorf("%+v: want the batches within a factor of %v, and the bytes within 10 %%", l, factor)
+		if max(batches, 1/batches) > 1.5 || math.Abs(size-1) > 0.1 {
+			t.Errorf("%+v: want the batches within a factor of 1.5, and the bytes within 10 %%", l)
 		}
 	}
 }
@@ -151,7 +155,7 @@ func steadyLog(t *testing.T, client *kgo.Client, topic kadm.TopicID, l perfLoad)
 	all, measured := 0, 0.0
 	for _, b := range batches {
 		if all < records/2 {
-			sum.batches, sum.bytes, measured = sum.batches+1, sum.bytes+float64(batchPrefix+b.Length), measured+float64(b.NumRecords)
+			sum.batches, sum.bytes, measured = sum.batches+1, sum.bytes+float64(comparableSize(t, b)), measured+float64(b.NumRecords)
 		}
 		all += int(b.NumRecords)
 	}
@@ -160,6 +164,19 @@ func steadyLog(t *testing.T, client *kgo.Client, topic kadm.TopicID, l perfLoad)
 	}
 	return logCost{sum.batches / measured, sum.bytes / measured}
 }
+
+// comparableSize returns the size of a batch, less what compression has added to it. The Java client sends such a batch
+// compressed. franz-go discards a compressor's result unless it is shorter, and has no option to keep it.
+func comparableSize(t *testing.T, b kmsg.RecordBatch) int {
+	const codecBits = 7
+	plain, err := batchDecompressor.Decompress(b.Records, kgo.CompressionCodecType(b.Attributes&codecBits))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return batchPrefix + int(b.Length) - max(len(b.Records)-len(plain), 0)
+}
+
+var batchDecompressor = kgo.DefaultDecompressor()
 
 // batchPrefix is the size of a batch's offset and length, which the length does not include.
 const batchPrefix = 12
