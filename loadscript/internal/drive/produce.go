@@ -70,7 +70,8 @@ type producer struct {
 	txn         *txnProducer     // nil without transactions
 	streams     []*ledger.Stream // by partition
 	partitioner *partitioner
-	failed      []bool // by partition: the last record was rejected; used only in the client's promises
+	delivery    *deliveryTimer // nil if the client applies the delivery timeout
+	failed      []bool         // by partition: the last record was rejected; used only in the client's promises
 
 	resend resendQueue
 }
@@ -193,6 +194,13 @@ func (sh *shard) open(p *producer, n, batch int) (err error) {
 		return err
 	}
 	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire, &p.partitioner.sent}))
+	// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
+	timeout := cmp.Or(sh.flow.DeliveryTimeout, sh.run.deliveryTimeout()+sh.flow.Linger)
+	if sh.flow.SetsTimestamps() {
+		p.delivery = &deliveryTimer{timeout: timeout}
+	} else {
+		opts = append(opts, kgo.RecordDeliveryTimeout(timeout))
+	}
 	if batch > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(batch)))
 	}
@@ -206,7 +214,7 @@ func (sh *shard) open(p *producer, n, batch int) (err error) {
 	return err
 }
 
-// clientOpts overrides every franz-go default that a plan can set, apart from the compressor and the batch size.
+// clientOpts overrides every franz-go default that a plan can set, apart from those that open sets.
 func (sh *shard) clientOpts(n int) []kgo.Opt {
 	run, flow := sh.run, sh.flow
 	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
@@ -214,15 +222,9 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		kgo.ProducerLinger(flow.Linger),
 		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}, produceBytesHook{&run.metrics.Wire}),
 		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
-		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
-		kgo.RecordDeliveryTimeout(cmp.Or(flow.DeliveryTimeout, run.deliveryTimeout()+flow.Linger)),
-		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
+		kgo.UnknownTopicRetries(-1),                          // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
 	opts = append(opts, clientID(flow.ClientID)...)
-	if flow.SetsTimestamps() {
-		// franz-go counts the timeout from a record's timestamp, so old records would fail at once. They wait for the drain.
-		opts = append(opts, kgo.RecordDeliveryTimeout(0))
-	}
 	switch flow.Acks {
 	case "0":
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()))
@@ -350,6 +352,9 @@ func (rec *record) markSent(now time.Duration) {
 	sh := rec.shard
 	sh.run.sampler.Advance(now)
 	rec.sent = now
+	if timer := rec.from.delivery; timer != nil {
+		rec.kafka.Context = timer.start()
+	}
 	late := now - rec.intended
 	sh.delay.Record(rec.slot, late)
 	slot := sh.slot(rec.slot)
@@ -458,13 +463,13 @@ func (rec *record) finish(r *kgo.Record, err error) {
 	case isRecreated(err) && !rec.shard.closed.Load():
 		rec.from.resend.hold(rec, true)
 	default:
-		rec.unknown(err)
+		rec.unknown(rec.deliveryError(err))
 	}
 }
 
 // produced is the promise of a transactional record, whose outcome is decided when the transaction ends.
 func (rec *record) produced(r *kgo.Record, err error) {
-	switch rec.err, rec.offset = err, r.Offset; {
+	switch rec.err, rec.offset = rec.deliveryError(err), r.Offset; {
 	case err == nil:
 		rec.responded = rec.shard.run.clocks.Load.Now()
 		rec.noteResponse(r.Partition, rec.responded)

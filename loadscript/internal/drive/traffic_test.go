@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -176,6 +179,28 @@ func TestEventTime(t *testing.T) {
 	p.Scenarios[0].Produce[0].Topic.Config = []plan.Config{{Name: "message.timestamp.type", Value: "LogAppendTime"}}
 	if s, _ := traffic(t, p); !strings.Contains(fmt.Sprint(s.Notes), "the broker replaced the timestamps") {
 		t.Errorf("notes with LogAppendTime: %q", s.Notes)
+	}
+}
+
+func TestDeliveryTimeoutCountsFromTheSendTime(t *testing.T) {
+	t.Parallel()
+	for _, args := range []string{``, `timestamp = "-1h"`, `timestamp = "30m"`, `timestamp = "-1h", idempotent = False`} {
+		for timeout, want := range map[time.Duration]int64{2 * time.Second: 0, time.Minute: 10} {
+			p := scripted(t, `produce(t, `+args+`), rate = 10, duration = "1s", drain = "2m"`, plan.Defaults{DeliveryTimeout: timeout})
+			p.Scenarios[0].Produce[0].NoProbes = true
+			bubble(t, func(t *testing.T) {
+				c, begun := fake(t), time.Now()
+				c.Fault(kfake.Fault{
+					Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: 1 << 20,
+					When: func(kmsg.Request) bool { return time.Since(begun) < 20*time.Second },
+				})
+				s := run(t, c, p).Scenarios[0]
+				timedOut := strings.Contains(fmt.Sprint(s.Notes), kgo.ErrRecordTimeout.Error())
+				if s.Totals.Acked != want || s.Totals.Unknown != 10-want || timedOut != (want == 0) {
+					t.Errorf("%s with a timeout of %v: totals %+v, notes %q", args, timeout, s.Totals, s.Notes)
+				}
+			})
+		}
 	}
 }
 

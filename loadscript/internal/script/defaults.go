@@ -33,9 +33,6 @@ func (c *call) producerDefaults(p *plan.Produce) {
 		p.JavaBatch = !c.has("batch")
 	}
 	p.InFlight, p.DeliveryTimeout = d.InFlight, d.DeliveryTimeout
-	if p.DeliveryTimeout > 0 && p.SetsTimestamps() {
-		c.s.note(c.pos, "delivery.timeout.ms does not apply to a flow that sets timestamps: its records wait until the drain ends")
-	}
 }
 
 // consumerDefaults completes a flow from Options.Defaults.
