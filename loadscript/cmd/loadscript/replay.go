@@ -98,7 +98,7 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
 
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
 func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
-	audit := &mask.Audit{Skip: c.flags.skip}
+	audit, renames := &mask.Audit{Skip: c.flags.skip}, mask.NewRenames()
 	for _, flow := range flows {
 		flow.Replay.Secret, flow.Replay.SkipUnmaskable = c.flags.secret, c.flags.skip
 		source, err := datafile.Decode(flow.Value.File.Source[0])
@@ -106,7 +106,7 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 			err = c.assumeSchemas(ctx, flow, source)
 		}
 		if err == nil && flow.Masks() {
-			err = c.tryMasks(ctx, s, flow, source, audit)
+			err = c.tryMasks(ctx, s, flow, source, audit, renames)
 		}
 		if err != nil {
 			return err
@@ -118,7 +118,7 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	for _, note := range audit.Notes() {
 		c.note(flows[0], note)
 	}
-	return audit.Unmatched()
+	return cmp.Or(audit.Unmatched(), renames.Err())
 }
 
 // note adds a note for the terminal and for the report.
@@ -177,13 +177,16 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 }
 
 // tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
-func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
+func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source,
+	audit *mask.Audit, renames *mask.Renames,
+) error {
 	const triedRecords = 1000
 	masker, err := gen.NewMasker(flow, source.Selection.Metadata.Schemas)
 	if err != nil {
 		return err
 	}
 	audit.Maskers = append(audit.Maskers, masker)
+	renames.Watch(masker)
 	var kept int64
 	err = c.each(ctx, flow, source, func(r *capture.Record) error {
 		keep, err := audit.Apply(masker, r)
@@ -199,12 +202,22 @@ func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan
 		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Notes()[0])
 	}
 	s.ShortenReplay(flow, kept)
+	flow.Replay.Lacking = masker.Lacking()
+	flow.Replay.SchemaDeclared = declaresSchemas(flow.Replay, source.Selection.Metadata.Schemas) && !renames.Misplaced()
 	records, err := gen.NewRecords(flow, gen.SampleSeed, 0, 0, 1)
 	for n := min(kept, triedRecords); n > 0 && err == nil; n-- {
 		records.Sample(gen.SampleTime)
 		err = records.Values.Err()
 	}
 	return err
+}
+
+// declaresSchemas reports whether a replay edits only fields of values, and names the subject of all their schemas. A registry
+// need not list the subjects of a schema.
+func declaresSchemas(r *plan.Replay, schemas []capture.Schema) bool {
+	return r.Subject != "" && len(r.Mask) == 0 && !slices.ContainsFunc(schemas, func(s capture.Schema) bool {
+		return s.Part == capture.Value && len(s.Subjects) > 0 && s.Subjects[r.Subject] == 0
+	})
 }
 
 // resolveSchemas gives the plan's generated and captured records the schema IDs of the run's registry.

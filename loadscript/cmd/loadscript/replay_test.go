@@ -162,6 +162,21 @@ func TestMaskedTrafficReachesAnotherRegistry(t *testing.T) {
 	}
 }
 
+const declared = `schema = gen.schema(subject = "t-value"), `
+
+func TestADeclaredSchemaLocatesTheFieldsOfACaptureWithoutSchemas(t *testing.T) {
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	registry := listRegistry(t, avroRecord("t-value", "U", "city"), avroRecord("t-value", "U", "email", "city"))
+	d.write("c", kcatLine(0, "", avroData(1, "Lyon"))+kcatLine(0, "", avroData(2, "ada@real.test", "Lyon")))
+	c.expect(d.run(`replay("c", to = "t", speed = "max", `+declared+`fields = {"email": gen.email()})`)+registry, plan.ExitPass, "")
+	got := c.records()
+	if len(got) != 2 || !bytes.Equal(got[0].Value, avroData(1, "Lyon")) ||
+		!bytes.Contains(got[1].Value, []byte("@example.")) || bytes.Contains(got[1].Value, []byte("real.test")) {
+		t.Errorf("the topic has %v", got)
+	}
+}
+
 func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -169,7 +184,8 @@ func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) 
 	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
 	swapped := listRegistry(t, avroRecord("t-value", "U", "city", "email"))
 	production.expect(d.capture(), plan.ExitPass, "")
-	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": "x"}`} {
+	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": "x"}`, declared + `mask = ["value.email"]`,
+		declared + `fields = {"email": gen.email()}`} {
 		staging.expect(d.run(`replay("c", `+change+`)`)+swapped, plan.ExitConfig, `(?s)wrong\s+fields.*--skip-topic-check`)
 	}
 	if n := len(staging.records()); n != 0 {
@@ -210,11 +226,11 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	t.Parallel()
 	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
 	registry := listRegistry(t, avroRecord("a-value", "U", "email"), avroRecord("a-value", "U", "mail"))
-	many := strings.Repeat(kcatLine(0, "", []byte(`{"email":"ada@real.test"}`)), 1500)
+	many := strings.Repeat(kcatLine(0, "", []byte(`{"email":"ada@real.test","name":"Ada Real"}`)), 1500)
 	for _, bad := range []struct{ last, fields, want string }{
 		{`{}`, `"phone?": 1`, `no captured record has "phone`},
-		{`{"contact":"Ada Real"}`, `"email": gen.name()`, `lacks "email"`},
-		{`{"contact":"Ada Real"}`, `"email": "x"`, `lacks "email"`},
+		{`{"contact":"Ada Real"}`, `"name": gen.name()`, `lacks "name"`},
+		{`{"contact":"Ada Real"}`, `"name": "x"`, `lacks "name"`},
 		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
 		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": "x"`, `has a copy of "email"`},
 		{`{"after":{"email":"ada@real.test"}}`, `"email": gen.uuid()`, `lacks "email"`},
@@ -239,13 +255,38 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	}
 }
 
-func TestAFieldThatVariesTheLoadMayBeAbsent(t *testing.T) {
+func TestAFieldMayBeAbsentButNotRenamed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
-	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
-	d.write("c", kcatLine(0, "", []byte(`{"sku":1000}`))+kcatLine(0, "", []byte(`{"ping":1}`)))
-	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"sku": gen.int(1, 9)})`), plan.ExitPass, "")
-	if got := c.records(); len(got) != 2 || len(got[0].Value) != len(`{"sku":1}`) || string(got[1].Value) != `{"ping":1}` {
-		t.Errorf("the topic has %v", got)
+	const click, renamed = `{"page":"/home"}`, `{"mail":"bob@real.test"}`
+	for _, c := range []struct {
+		first, fields  string
+		refused, warns bool
+	}{
+		{first: click, fields: `"email": gen.email()`, warns: true},
+		{first: click, fields: `"email": "x"`, warns: true},
+		{first: click, fields: `"email": gen.int(1, 9)`, warns: true},
+		{first: click, fields: `"email?": gen.email()`},
+		{first: renamed, fields: `"email": gen.email(), "mail": gen.email()`, warns: true},
+		{first: renamed, fields: `"email": gen.uuid()`, refused: true},
+	} {
+		cluster, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+		d.write("c", kcatLine(0, "", []byte(c.first))+kcatLine(0, "", []byte(`{"email":"ada@real.test"}`)))
+		command := d.run(`replay("c", to = "t", speed = "max", fields = {` + c.fields + `})`)
+		if c.refused {
+			cluster.expect(command, plan.ExitScript, `lacks "email"`)
+			continue
+		}
+		cluster.expect(command, plan.ExitPass, "")
+		got := cluster.records()
+		if len(got) != 2 || (c.first == click && string(got[0].Value) != click) ||
+			bytes.Contains(slices.Concat(got[0].Value, got[1].Value), []byte("real.test")) {
+			t.Errorf("%+v: the topic has %v", c, got)
+		}
+		results, err := os.ReadFile(d.path + "/out/results.json")
+		if err != nil || bytes.Contains(results, []byte("under another name")) != c.warns {
+			t.Errorf("%+v: the warning is wrong; %v", c, err)
+		}
 	}
 }
 

@@ -102,10 +102,16 @@ func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	existing, exists := c.existing[w.topic]
 	if r := flow.Replay; r != nil && r.MasksByAssumedSchema && !c.isSource(r) {
 		const risk = "the capture has no schemas, and if its IDs mean others in this registry, the wrong fields are replaced"
-		if !c.opts.SkipTopicCheck && !c.opts.Dedicated {
+		if !r.SchemaDeclared && !c.opts.SkipTopicCheck && !c.opts.Dedicated {
 			return errors.New(risk + ": capture with the --schema-registry of its cluster")
 		}
 		c.warn(s, "replaced fields of topic "+r.Topic, risk)
+	}
+	if r := flow.Replay; r != nil {
+		for _, path := range r.Lacking {
+			c.warn(s, fmt.Sprintf("records of topic %s without %q", r.Topic, path),
+				fmt.Sprintf("they may have that data under another name; write %q if the field is optional", path+"?"))
+		}
 	}
 	switch {
 	case c.opts.SkipTopicCheck:

@@ -61,7 +61,7 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 		return nil, err
 	}
 	for _, f := range flow.Value.Fields {
-		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Varies: variesLoad(f.Value)}
+		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Sparse: true}
 		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
 		if !rule.Deferred {
 			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {
@@ -80,12 +80,6 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 // generators give each record a new value, which a capture that starts again needs for its IDs.
 func isPersonal(v plan.Value) bool {
 	return v.Shared == 0 && slices.Contains([]string{plan.ValueEmail, plan.ValueName}, v.Kind)
-}
-
-// variesLoad reports whether a field's generator makes numbers, IDs or times. Constants and text usually hide the original.
-func variesLoad(v plan.Value) bool {
-	return slices.Contains([]string{plan.ValueSeq, plan.ValueUUID, plan.ValueNow, plan.ValuePick, plan.ValueInt, plan.ValueFloat,
-		plan.ValueBool}, v.Kind)
 }
 
 // pseudonymous returns a generator of JSON whose value depends only on the secret and the original.

@@ -38,6 +38,8 @@ type Masker struct {
 	rules   []activeRule
 	// originals holds what was replaced in the current record.
 	originals []original
+	// renames can be nil.
+	renames *Renames
 }
 
 type activeRule struct {
@@ -46,7 +48,9 @@ type activeRule struct {
 	found, absent bool
 	// matches and misses count the records that were masked.
 	matches, misses int64
-	raw             rawKind
+	// lacked says that one of them lacked the field, if only in one element of an array.
+	lacked bool
+	raw    rawKind
 }
 
 type original struct {
@@ -78,6 +82,9 @@ func New(o Options) *Masker {
 // Apply masks a record, which is then valid until the next call. After an error, the record has no content.
 func (m *Masker) Apply(r *capture.Record) error {
 	m.originals = m.originals[:0]
+	if m.renames != nil {
+		m.renames.written = m.renames.written[:0]
+	}
 	for i := range m.rules {
 		m.rules[i].found, m.rules[i].absent = false, false
 	}
@@ -86,13 +93,28 @@ func (m *Masker) Apply(r *capture.Record) error {
 		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
 	}
 	for i := range m.rules {
-		if rule := &m.rules[i]; rule.found {
+		rule := &m.rules[i]
+		rule.lacked = rule.lacked || rule.absent
+		if rule.found {
 			rule.matches++
 		} else if rule.absent {
 			rule.misses++
 		}
 	}
+	if m.renames != nil {
+		m.renames.addRecord(m)
+	}
 	return nil
+}
+
+// Lacking returns the rules whose field some record lacked, although they are not Optional.
+func (m *Masker) Lacking() (names []string) {
+	for _, rule := range m.rules {
+		if rule.lacked && !rule.Optional {
+			names = append(names, rule.Name)
+		}
+	}
+	return names
 }
 
 func (m *Masker) mask(r *capture.Record) (err error) {
@@ -138,7 +160,13 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 		return nil, err
 	}
 	for i, rule := range rules {
-		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte { return m.replace(rule, dst, value) }}
+		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte {
+			out := m.replace(rule, dst, value)
+			if m.renames != nil {
+				m.renames.addReplacement(rule, value, out[len(dst):])
+			}
+			return out
+		}}
 		c.edit(&e, rule.Path)
 		if e.err != nil {
 			return nil, fmt.Errorf("%q %w", rule.Name, e.err)
@@ -155,7 +183,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 	for _, rule := range rules {
 		switch {
 		case rule.Optional:
-		case rule.Varies && c.schema == nil && !isElsewhere(rule, rules, c.document):
+		case rule.Sparse && !isElsewhere(rule, rules, c.document):
 		case rule.absent:
 			return nil, errAbsent(rule)
 		case !rule.found && !rule.Deferred && isElsewhere(rule, rules, c.document):

@@ -22,9 +22,9 @@ type Rule struct {
 
 	// Optional lets a record lack the field.
 	Optional bool
-	// Varies says that the rule varies the load instead of hiding data. JSON without a schema may then lack the field,
-	// unless it has the field's name elsewhere.
-	Varies bool
+	// Sparse lets a value lack the field, unless it has the field's name elsewhere. The caller must check with Renames that
+	// the data has no other name either.
+	Sparse bool
 	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
 	With func(dst, original []byte) []byte
 	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.

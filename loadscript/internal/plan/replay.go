@@ -58,6 +58,10 @@ type Replay struct {
 	SchemaIDs [2]map[string][]byte `json:"-"`
 	// MasksByAssumedSchema says that the capture has no schemas, so that those of the run's registry locate the fields.
 	MasksByAssumedSchema bool `json:"-"`
+	// SchemaDeclared says that the script names the subject of those schemas, and that the records do not contradict it.
+	SchemaDeclared bool `json:"-"`
+	// Lacking holds the paths of fields that some records lack, although they are not marked as optional.
+	Lacking []string `json:"-"`
 	// Notes go into the report.
 	Notes []string `json:"-"`
 }

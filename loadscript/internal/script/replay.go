@@ -43,7 +43,7 @@ var replayTables = []*Builtin{{
 			Default: starlark.None, Example: "None",
 			Doc: `personal data to replace by pseudonyms, such as ["value.customer.email", "key", "header.user"]`},
 		{Name: "schema", Type: optional(typeValue), Default: starlark.None, Example: "None",
-			Doc: `gen.schema(subject = "…"), if the run's registry has the values' schemas under a subject of another name`},
+			Doc: `gen.schema(subject = "…"), the subject of the values' schemas, if it has another name or the capture lacks them`},
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
 			Doc: "replaces the keys; a random generator gives equal captured keys the same new key; None: the captured keys"},
 		{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "headers to add, which replace captured ones of the same name"},
