@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
@@ -20,12 +21,28 @@ func (b *Broker) limitState(store *meta.Store) {
 	b.retainedIDs.Budget = s
 	store.SetAdmission(meta.Admission{
 		Own: b.capacity, Overflow: b.control.overflowOf, Essential: essentialTopic,
-		// Clients do not retry this refusal, so IDs that can make room must not cause it.
-		OtherState: func() int64 { return s.UsedWithout(memory.Metadata, memory.TransactionalIDs) + b.retainedIDs.Bytes() },
+		OtherState: b.retainedState(),
 		OnRefused:  func(err error) { b.refusals.Add("new topics or other metadata", err.Error()) },
 	})
 	b.health.Add(s)
 	b.health.Add(&b.refusals)
+}
+
+// retainedState returns a meta.Admission.OtherState that omits what reclaimState can expire. Clients do not retry a refusal
+// of metadata, so such state must not cause one.
+func (b *Broker) retainedState() func() int64 {
+	var mu sync.Mutex
+	var counted time.Time
+	var producers int64
+	return func() int64 {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(counted) >= time.Second { // One request may ask thousands of times.
+			producers, counted = b.engine.Control().RecentProducers(), time.Now()
+		}
+		return b.state.UsedWithout(memory.Metadata, memory.TransactionalIDs, memory.Producers) +
+			b.retainedIDs.Bytes() + producers*api.ProducerBytes
+	}
 }
 
 const (
@@ -72,12 +89,18 @@ func (b *Broker) followState() {
 	})
 }
 
-// reclaimState expires idle producers and transactional IDs early, and returns the bytes of the latter. Producers keep a
-// sixteenth of the budget, since less is not worth their state. A failover adds none, because followers track them too.
+// reclaimState expires idle producers and transactional IDs early, and returns the bytes of the latter.
 func (b *Broker) reclaimState(ctx context.Context, bytes int64) int64 {
+	b.reclaimProducers()
+	return txn.Reclaim(ctx, b.coordinators.Txns.Loaded(), bytes)
+}
+
+// reclaimProducers leaves idle producers a sixteenth of the budget, but at most half of what other state has left. A failover
+// adds none, because followers track them too.
+func (b *Broker) reclaimProducers() {
 	producers := b.state.UsedBy(memory.Producers)
-	if keep := max(producers-b.state.Excess(), b.state.Limit/16); keep < producers {
+	spared := min(b.state.Limit/16, (b.state.Limit-b.state.UsedWithout(memory.Producers))/2)
+	if keep := max(producers-b.state.Excess(), spared, api.ProducerBytes); keep < producers {
 		b.engine.Control().ReclaimProducers(keep / api.ProducerBytes)
 	}
-	return txn.Reclaim(ctx, b.coordinators.Txns.Loaded(), bytes)
 }

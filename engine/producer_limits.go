@@ -45,6 +45,17 @@ func (e engineControl) ProducerPool() enginectl.ProducerPool {
 	return enginectl.ProducerPool{Of: "this broker", Used: e.producers.known.Load(), Limit: int64(e.o.MaxProducers)}
 }
 
+// RecentProducers implements enginectl.Engine.
+func (e engineControl) RecentProducers() (n int64) {
+	for _, l := range e.catalog.open() {
+		l.mu.Lock()
+		l.state.Producers.SetTime(e.producers.now())
+		n += int64(l.state.RecentProducers(MinProducerExpiration, 1))
+		l.mu.Unlock()
+	}
+	return n
+}
+
 // ReclaimProducers implements enginectl.Engine.
 func (e engineControl) ReclaimProducers(keep int64) {
 	e.producers.target.Store(keep)

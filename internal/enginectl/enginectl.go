@@ -63,6 +63,9 @@ type Engine interface {
 	// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
 	ProducerPool() ProducerPool
 
+	// RecentProducers counts the producers that ReclaimProducers would spare. It visits all of them.
+	RecentProducers() int64
+
 	// ReclaimProducers expires the longest idle producers in the background, until at most keep remain, which must be
 	// positive. It spares those that may still retry or have an open transaction.
 	ReclaimProducers(keep int64)
