@@ -87,6 +87,7 @@ func (d *draft) apply(r record) error {
 		}
 		d.NextProducerID, d.producerDates = int64(r.next), nil
 	case brokerSettings:
+		d.raiseFloorsOfLosses(&r)
 		d.setBrokerSettings(r.node, r.settings)
 	case groupSettings:
 		d.GroupSettings = withValues(d.GroupSettings, r.name, r.settings)

@@ -61,11 +61,7 @@ func (i *Image) RecordLosses(all []Loss) (changes []Change) {
 		node := l.lossNode()
 		if byNode[node] == nil {
 			byNode[node] = cloneSettings(i.BrokerSettings[node])
-			maps.DeleteFunc(byNode[node], func(key, _ string) bool {
-				var id UUID
-				text, _, _ := strings.Cut(key, ":")
-				return id.UnmarshalText([]byte(text)) != nil || i.ByID.Get(id) == nil
-			})
+			maps.DeleteFunc(byNode[node], func(key, _ string) bool { return i.topicOfLoss(key) == nil })
 		}
 		byNode[node][l.lossKey()] = strconv.Itoa(int(l.Epoch))
 	}
@@ -73,6 +69,28 @@ func (i *Image) RecordLosses(all []Loss) (changes []Change) {
 		changes = append(changes, SetBrokerSettings(node, byNode[node]))
 	}
 	return changes
+}
+
+// topicOfLoss returns the topic of a lossKey, or nil.
+func (i *Image) topicOfLoss(key string) *Topic {
+	var id UUID
+	text, _, _ := strings.Cut(key, ":")
+	if id.UnmarshalText([]byte(text)) != nil {
+		return nil
+	}
+	return i.ByID.Get(id)
+}
+
+// raiseFloorsOfLosses precedes a record of broker settings. A new loss may have taken all batches of a producer.
+func (d *draft) raiseFloorsOfLosses(r *record) {
+	if !r.holdsLosses() {
+		return
+	}
+	for key, epoch := range r.settings {
+		if t := d.topicOfLoss(key); t != nil && epoch != d.BrokerSettings[r.node][key] {
+			d.raiseFloor(t.Name)
+		}
+	}
 }
 
 // mergeLosses keeps the results of several calls of RecordLosses on one Image from overwriting each other.

@@ -16,8 +16,8 @@ import (
 // kept that producer's batches and state. The metadata supplies two facts for that:
 //
 //   - A floor is the first ID that was allocated after the last event that may have parted producers from their batches. For a topic,
-//     that is its deletion, an unclean election, and the start or end of its mirroring. For the cluster, it is an allocation without
-//     a date, as by a restore or an earlier release, which discards all floors and dates.
+//     that is its deletion, an unclean election, a Loss, and the start or end of its mirroring. For the cluster, it is an allocation
+//     without a date, as by a restore or an earlier release, which discards all floors and dates.
 //   - The latest blocks have dates. No log can have expired or evicted a producer whose ID is only minutes old.
 //
 // A highest forgotten ID in each log was rejected. Brokers assign from different blocks at once, so it would soon exceed the IDs of

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"context"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,6 +86,8 @@ func TestWhichProducersAreNew(t *testing.T) {
 		"a cutover":             {SetTopicSettings(topic.ID, nil), false},
 		"a topic's deletion":    {RemoveTopic(topic.ID), false},
 		"another's deletion":    {RemoveTopic(other.ID), true},
+		"a loss":                {i.RecordLosses([]Loss{{PartitionID{topic.ID, 0}, 1}})[0], false},
+		"another's loss":        {i.RecordLosses([]Loss{{PartitionID{other.ID, 0}, 1}})[0], true},
 		"a restore":             {AllocateProducerIDs(i.NextProducerID + LostProducerIDs), false},
 	} {
 		after, err := i.applyAll(recordsOf([]Change{c.change}))
@@ -98,6 +101,10 @@ func TestWhichProducersAreNew(t *testing.T) {
 		after, err = after.applyAll([]record{{kind: producerIDs, next: uint64(next + 1)}, after.dateBlock(next, now.AddDate(1, 0, 0))})
 		if err != nil || after.KeepsBatchesOf("t", id) != c.want || !after.KeepsBatchesOf("t", next) {
 			t.Errorf("a year after %s, the floor has moved: %v", name, err)
+		}
+		snapshot := &memJournal{}
+		if err := Install(snapshot, after); err != nil || !maps.Equal(open(t, snapshot).Image().producerDates, after.producerDates) {
+			t.Errorf("after %s, a snapshot moves the floors: %v", name, err)
 		}
 	}
 }

@@ -58,11 +58,12 @@ func (i *Image) records() []record {
 	if len(i.claimed) > 0 {
 		out = append(out, record{kind: brokerSettings, node: claimsNode, settings: i.claimed})
 	}
-	if len(i.producerDates) > 0 {
-		out = append(out, record{kind: brokerSettings, node: datesNode, settings: i.producerDates})
-	}
 	for _, node := range sortedKeys(i.BrokerSettings) {
 		out = append(out, record{kind: brokerSettings, node: node, settings: i.BrokerSettings[node]})
+	}
+	// The floors follow the elections and losses, which would raise them again.
+	if len(i.producerDates) > 0 {
+		out = append(out, record{kind: brokerSettings, node: datesNode, settings: i.producerDates})
 	}
 	for _, g := range slices.Sorted(i.GroupSettings.Keys()) {
 		out = append(out, record{kind: groupSettings, name: g, settings: i.GroupSettings.Get(g)})
