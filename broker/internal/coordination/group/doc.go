@@ -98,7 +98,8 @@
 //
 // An offset is unbound, and never rewound, if it was committed beyond the log's end, or by an older release.
 // Coordinator.VerifyOffsets binds it when it finds it within the log. If the leader does not respond, a loss may follow, so
-// it binds all but those that are known to be beyond the end.
+// it binds all but those that are known to be beyond the end. An older release's offset, or a member's first, that a
+// recorded loss has left beyond the end is bound to the epoch before it.
 //
 // The epoch that a client commits cannot be the binding: many send none, or an outdated one. Nor can the leader
 // notify the coordinators before it accepts writes: it may not know of the loss, and they may be down.

@@ -50,6 +50,12 @@ func (e EpochEnd) below(o batch.Offset) bool { return e.Status == LeaderResponde
 // the loss.
 func (e EpochEnd) lostSince(o Committed) bool { return !e.Mirror && o.bound.before(e.Loss) }
 
+// lossExplains reports whether an offset is beyond a log whose current epoch has begun with a possible loss. That dates a
+// position that has no epoch of its own.
+func (e EpochEnd) lossExplains(position batch.Offset) bool {
+	return e.below(position) && !e.Mirror && e.Loss > 0 && e.Loss == e.Current
+}
+
 // Retriable reports whether the partition has a leader that has not responded.
 func (e EpochEnd) Retriable() bool { return e.Status == LeaderUnreachable || e.Status == LeaderFenced }
 
@@ -145,6 +151,8 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		// The member read those records before the log lost them. For a first commit, only the client knows their epoch.
 		if read := cmp.Or(old.bound, bindTo(o.Epoch)); read.before(end.Current) {
 			o.bound = read
+		} else if read == 0 && end.lossExplains(o.Offset) {
+			o.bound = bindTo(end.Loss - 1)
 		}
 	}
 	return nil
@@ -255,6 +263,8 @@ func (x correction) rewinds() bool { return x.rewind }
 func correct(o Committed, end EpochEnd) (fix correction, due bool) {
 	to, rewind := o, false
 	switch {
+	case o.bound == 0 && end.lossExplains(o.Offset):
+		to.bound = bindTo(end.Loss - 1) // The next verification rewinds it.
 	case o.bound == 0, o.bound == beyondLog && end.Status == LeaderResponded:
 		to.bound = end.bindingOf(o.Offset)
 	case end.Mirror:

@@ -225,6 +225,20 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.elect(10, 200)
 			x.want(10)
 		},
+		"an offset of an older release, loaded after a recorded loss": func(x *rewindTest) {
+			commitOffset(x.T, x.c, "g", "t", 100)
+			x.electLossy(10, 50)
+			x.restart()
+			x.c.VerifyOffsets(x.Context())
+			x.want(10)
+		},
+		"a member's first commit has no epoch, and follows a recorded loss": func(x *rewindTest) {
+			x.join()
+			x.electLossy(10, 50)
+			x.commit(100)
+			x.want(10)
+			x.is(x.heartbeat(), ErrUnknownMember)
+		},
 		"the log has reached an offset that was beyond its end": func(x *rewindTest) {
 			x.commit(150)
 			x.elect(100, 200)
@@ -393,6 +407,19 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 
 func TestIntactOffsetsAreNotRewound(t *testing.T) {
 	runRewindTests(t, map[string]func(x *rewindTest){
+		"a reset beyond the end after a recorded loss": func(x *rewindTest) {
+			x.electLossy(10, 50)
+			x.commit(100)
+			x.restart()
+			x.c.VerifyOffsets(x.Context())
+			x.want(100)
+		},
+		"an offset of an older release within a log that has had a loss": func(x *rewindTest) {
+			x.electLossy(10, 50)
+			commitOffset(x.T, x.c, "g", "t", 50)
+			x.c.VerifyOffsets(x.Context())
+			x.want(50)
+		},
 		"a clean failover, and a client with an outdated epoch": func(x *rewindTest) {
 			x.join()
 			x.commit(100)
