@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
@@ -63,29 +64,45 @@ func TestProducerWindowGrows(t *testing.T) {
 // stallMemory is the broker's memory limit in the tests of a disk stall. Only the full size brings it near its cgroup's limit.
 func stallMemory() int { return testenv.Size(cgroupLimit/4, cgroupLimit) }
 
-// A flooding producer sends up to 5.4 MB. With this much of the memory limit for each, their sockets overflow, or never do.
-const (
-	scarceMemory = 5 << 19
-	ampleMemory  = 16 << 20
-)
-
 // Producers fill the socket buffers while the disk stalls. Afterwards the log must have exactly the records that were
-// acknowledged, since a client retries the others. With acks=0 it must have all, as long as they fit in memory.
+// acknowledged, since a client retries the others. With acks=0 it must have all.
 func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
 	t.Run("acks=-1", func(t *testing.T) {
-		s := floodStalledBroker(t, -1, stallMemory()/scarceMemory)
+		s := newStalledBroker(t, -1)
+		for range stallMemory() / (5 << 19) {
+			s.records.Add(produceUntilWindow(t, s.addProducer(t).conn, 500_000))
+		}
+		s.flood(t)
 		s.awaitShedding(t)
 		s.peak.check(t, cgroupLimit/8*3)
 		s.checkRecords(t)
 	})
 	t.Run("acks=0", func(t *testing.T) {
-		floodStalledBroker(t, 0, stallMemory()/ampleMemory, "queued.max.request.bytes=4194304").checkRecords(t)
+		s := newStalledBroker(t, 0, "queued.max.request.bytes=4194304")
+		if !sockets.CanPauseAutotuning(s.admin.Conn.(*net.TCPConn)) {
+			t.Skip("the kernel lacks SO_BUF_LOCK")
+		}
+		for range stallMemory() / (4 << 20) {
+			p := s.addProducer(t)
+			for range 5 { // This makes the kernel enlarge the receive buffer.
+				p.conn.SendBytes(p.frame)
+				s.records.Add(1)
+			}
+			harness.Must(t, harness.SendAPIVersions(p.conn))
+		}
+		s.flood(t)
+		s.peak.check(t, float64(stallMemory()/2))
+		s.checkRecords(t)
 	})
 }
 
-// The broker sheds even producers with acks=0 before the kernel kills it.
+// If even the initial buffers do not fit, the broker sheds producers with acks=0 before the kernel kills it.
 func TestDiskStallHoldsBoundedSocketMemory(t *testing.T) {
-	s := floodStalledBroker(t, 0, stallMemory()/scarceMemory)
+	s := newStalledBroker(t, 0, "socket.receive.buffer.bytes=200000")
+	for range stallMemory() / (512 << 10) {
+		harness.Must(t, s.addProducer(t).conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
+	}
+	s.flood(t)
 	s.awaitShedding(t)
 	s.peak.check(t, cgroupLimit/2)
 	harness.Must(t, harness.SendAPIVersions(s.admin))
@@ -97,51 +114,63 @@ type stalledBroker struct {
 	*harness.Process
 	faults    *harness.FaultInjector
 	admin     *harness.RawConn
+	cgroup    cgroup
+	metrics   net.Addr
 	acks      int16
+	frame     []byte
 	producers []floodingProducer
 	records   atomic.Int64 // that no client would send again
 	peak      socketPeak
 }
 
-func floodStalledBroker(t *testing.T, acks int16, producers int, set ...string) *stalledBroker {
+func newStalledBroker(t *testing.T, acks int16, set ...string) *stalledBroker {
 	g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
-	s := &stalledBroker{acks: acks}
+	s := &stalledBroker{acks: acks, cgroup: g, metrics: metrics}
 	s.Process, s.faults = spawnWithFailpoints(t, g, append(set, "http.listeners=http://"+metrics.String())...)
 	s.admin = harness.Dial(t, s.Endpoint)
 	s.admin.CreateTopic("t", 1)
 	request := largeProduceRequest()
 	request.Acks = acks
-	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
-	for range producers {
-		c := harness.Dial(t, s.Endpoint)
-		s.records.Add(produceUntilWindow(t, c, 500_000))
-		if acks == 0 { // The broker learns of acks=0 only from a request.
-			c.SendBytes(frame)
-			harness.Must(t, harness.SendAPIVersions(c))
-			s.records.Add(1)
-		}
-		s.producers = append(s.producers, floodingProducer{conn: c, frame: frame})
-	}
-
-	s.faults.Send("delay=1h full=false skew=0s")
-	s.faults.Recv()
-	for range 5 {
-		for i := range s.producers {
-			s.producers[i].offer(t)
-			if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
-				s.peak.measure(t, g, metrics)
-			}
-		}
-	}
-	testenv.Eventually(t, "the broker has measured its sockets", func() bool {
-		s.peak.measure(t, g, metrics)
-		return s.peak.counted > 0
-	})
+	s.frame = wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
 	return s
 }
 
+func (s *stalledBroker) addProducer(t *testing.T) floodingProducer {
+	p := floodingProducer{conn: harness.Dial(t, s.Endpoint), frame: s.frame}
+	s.producers = append(s.producers, p)
+	return p
+}
+
+// flood stalls the disk, and has each producer send up to 4.5 MB.
+func (s *stalledBroker) flood(t *testing.T) {
+	s.faults.Send("delay=1h full=false skew=0s")
+	s.faults.Recv()
+	for range 5 {
+		s.offer(t)
+	}
+	testenv.Eventually(t, "the broker has measured its sockets", func() bool {
+		s.peak.measure(t, s.cgroup, s.metrics)
+		return s.peak.counted > 0
+	})
+}
+
+func (s *stalledBroker) offer(t *testing.T) {
+	for i := range s.producers {
+		s.producers[i].offer(t)
+		if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
+			s.peak.measure(t, s.cgroup, s.metrics)
+		}
+	}
+}
+
 func (s *stalledBroker) awaitShedding(t *testing.T) {
-	testenv.Eventually(t, "the broker sheds a producer", func() bool { return strings.Contains(s.Log.String(), "unread requests discarded") })
+	testenv.Eventually(t, "the broker sheds a producer", func() bool {
+		shed := strings.Contains(s.Log.String(), "unread requests discarded")
+		if !shed {
+			s.offer(t)
+		}
+		return shed
+	})
 }
 
 // checkRecords ends the stall, and compares the log with what the producers know.

@@ -42,6 +42,27 @@ func LimitUnsent(c *net.TCPConn, bytes int64) {
 	control(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(bytes)) })
 }
 
+// CanPauseAutotuning reports whether the kernel is sizing the receive buffer, and supports PauseAutotuning (Linux 5.15).
+func CanPauseAutotuning(c *net.TCPConn) (can bool) {
+	control(c, func(fd int) {
+		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+		can = err == nil && locks&unix.SOCK_RCVBUF_LOCK == 0
+	})
+	return can
+}
+
+// PauseAutotuning keeps the receive buffer at its current size, or lets it grow again.
+func PauseAutotuning(c *net.TCPConn, paused bool) {
+	control(c, func(fd int) {
+		locks, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK) // If this fails, so does the next call.
+		locks &^= unix.SOCK_RCVBUF_LOCK
+		if paused {
+			locks |= unix.SOCK_RCVBUF_LOCK
+		}
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks)
+	})
+}
+
 // DiscardReceived empties the receive buffer without copying it. It does not wait, and ignores the read deadline.
 func DiscardReceived(c *net.TCPConn) {
 	control(c, func(fd int) {

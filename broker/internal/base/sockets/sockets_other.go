@@ -13,6 +13,12 @@ func InfoOf(*net.TCPConn) Info { return Info{} }
 // LimitUnsent does nothing.
 func LimitUnsent(*net.TCPConn, int64) {}
 
+// CanPauseAutotuning returns false.
+func CanPauseAutotuning(*net.TCPConn) bool { return false }
+
+// PauseAutotuning does nothing.
+func PauseAutotuning(*net.TCPConn, bool) {}
+
 // DiscardReceived does nothing.
 func DiscardReceived(*net.TCPConn) {}
 

@@ -43,6 +43,9 @@ type conn struct {
 	shedding  atomic.Bool // stopped, and its input is discarded
 	closing   bool        // a final response was sent, so close gracefully; owned by the reader
 
+	growthLimited bool // see autotuning; owned by the reader
+	unmeasured    int  // bytes read since the receive buffer was measured; owned by the reader
+
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
 	inline    Inliner    // the only pending response, unless the writer has it
 	inlineOut Out
@@ -204,9 +207,10 @@ func (c *conn) report(what string, err error) {
 // read serves requests until the client disconnects, violates the protocol, or the connection drains.
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
-	in.tlsSocket, in.work = c.tlsSocket, &c.work
+	in.tlsSocket, in.work, in.onRead = c.tlsSocket, &c.work, c.noteRead
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
 	for dispatched := false; ; dispatched = true {
+		c.limitAutotuning()
 		if err := c.applyRestrictions(&fr); err != nil {
 			return err
 		}

@@ -203,6 +203,7 @@ func (s *Server) register(c *conn) error {
 }
 
 func (s *Server) unregister(c *conn) {
+	s.autotuning.remove(&c.socket)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(c)

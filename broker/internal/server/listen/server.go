@@ -102,6 +102,7 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	inline    atomic.Int32 // connections that wait for an inline response
 
+	autotuning         autotuning
 	socketBytes        atomic.Int64 // in the kernel's buffers, at the last sample
 	socketsMayOverflow atomic.Bool  // full receive buffers would make the server shed connections
 
@@ -132,6 +133,7 @@ func Serve(listeners []Listener, o Options) *Server {
 	o.defaults()
 	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
 	s.warnings.log, s.scratch.size = o.Logger, o.BudgetBytes/16
+	s.autotuning.left, s.autotuning.buffers = maxGrowth*o.SocketBytes, map[*socketState]*tunedBuffer{}
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})
 	s.accepting, s.drained = context.WithCancel(context.Background())
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())

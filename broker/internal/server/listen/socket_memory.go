@@ -16,7 +16,8 @@ import (
 // The kernel sizes socket buffers, but cgroup v2 charges them to the process, and kills it if they exceed its limit. Small
 // fixed buffers would slow distant clients down, and most buffers are empty. So the server limits only the unsent bytes of
 // each connection, which leaves its windows alone. It samples what the buffers hold, and intervenes when that exceeds
-// the budget of Options.SocketBytes (L10, planRelief).
+// the budget of Options.SocketBytes (L10, planRelief). That would lose requests with acks=0, so autotuning keeps those within
+// the budget in advance.
 //
 // Reducing a receive buffer instead was rejected. The kernel then drops packets for which it has advertised room, and the
 // client's retransmission timeout doubles throughout a stall, until it exceeds Options.BodyTimeout.
@@ -24,7 +25,8 @@ import (
 const (
 	// These are multiples of the budget.
 	shedAbove    = 2 // The server sheds the producers that retry.
-	shedAllAbove = 3 // The kernel is about to kill the process, so the server sheds any connection.
+	maxGrowth    = 2 // The receive buffers of all other connections grow by this much in total.
+	shedAllAbove = 3 // Their initial buffers have taken the rest, so the server sheds them before the kernel kills it.
 
 	shortSampleInterval = 10 * time.Millisecond
 	longSampleInterval  = 200 * time.Millisecond
@@ -51,6 +53,8 @@ type socketState struct {
 	rtt   time.Duration // of the handshake
 	share int64
 
+	initialBuffer int64 // the size of the receive buffer at the handshake
+
 	memory     sockets.Memory // at the last sample
 	active     int64          // conn.active at the last sample
 	kind       RequestKind    // of conn.traffic at the last sample
@@ -62,7 +66,7 @@ func (k *socketState) held() int64 { return k.memory.Received + k.memory.Sent }
 // initSocket gives a new connection its share.
 func (s *Server) initSocket(k *socketState) {
 	if k.tcp != nil && s.o.SocketBytes > 0 {
-		k.rtt = sockets.InfoOf(k.tcp).RTT
+		k.rtt, k.initialBuffer = sockets.InfoOf(k.tcp).RTT, sockets.MemoryOf(k.tcp).ReceiveBuffer
 		k.setShare(socketShare(s.o.SocketBytes, s.Conns()+1))
 	}
 }
@@ -119,6 +123,7 @@ func (s *Server) sampleSockets(now time.Time) []*conn {
 		k := &c.socket
 		k.setShare(socketShare(s.o.SocketBytes, len(conns)))
 		k.observe(now, sockets.MemoryOf(k.tcp), c.active.Load())
+		s.autotuning.observe(k, k.memory.ReceiveBuffer)
 		k.kind = c.traffic.kind()
 		used += k.held()
 		possible += k.memory.ReceiveBuffer + k.memory.Sent
@@ -147,13 +152,14 @@ func planRelief(budget int64, conns []*conn, now time.Time) (r relief) {
 	share := budget / int64(len(conns))
 	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(b.socket.held(), a.socket.held()) })
 
-	// Only a reset frees the responses that a client does not read. Those of a producer must not be lost.
+	// Only a reset frees the responses that a client does not read. Those of a producer must not be lost, nor
+	// the first requests of a new one, for the sake of a small response in flight.
 	var open []*conn
 	for _, c := range conns {
 		k := &c.socket
 		stall := now.Sub(k.progressed)
 		stalled := (used > budget && stall >= memory.StallTime) || (used > shedAbove*budget && stall >= briefStall)
-		if stalled && k.kind < AckedProduce && k.memory.Sent > 0 && k.held() > share {
+		if stalled && k.kind < AckedProduce && k.memory.Sent > share/4 && k.held() > share {
 			r.reset = append(r.reset, c)
 			used, unread = used-k.held(), unread-k.memory.Received
 		} else {
@@ -172,6 +178,14 @@ func planRelief(budget int64, conns []*conn, now time.Time) (r relief) {
 		}
 	}
 	shed(AckedProduce, shedAbove)
+
+	// What the other connections hold is bounded by now, and must not cost a producer its records.
+	used = 0
+	for _, c := range open {
+		if c.socket.kind != AckedProduce {
+			used += c.socket.memory.Received
+		}
+	}
 	for _, kind := range []RequestKind{Handshake, ordinary, UnackedProduce} {
 		shed(kind, shedAllAbove)
 	}

@@ -88,3 +88,12 @@ func TestReliefOfUnreadRequests(t *testing.T) {
 		}
 	}
 }
+
+// Neither other connections' bytes nor its own response in flight cost a new producer its requests, which may have acks=0.
+func TestReliefSparesUnknownProducers(t *testing.T) {
+	unknown := &conn{socket: socketState{kind: ordinary, memory: sockets.Memory{Received: 290, Sent: 1}}}
+	acked := &conn{socket: socketState{kind: AckedProduce, memory: sockets.Memory{Received: 50}}}
+	if r := planRelief(100, []*conn{unknown, acked}, time.Now()); len(r.reset)+len(r.shed) > 0 {
+		t.Errorf("got %+v", r)
+	}
+}
