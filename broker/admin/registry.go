@@ -160,13 +160,22 @@ func hasCode(err error, code int) bool {
 }
 
 // noEndpointError is a lasting response that is not a registry's, such as a web server sends for a path that it lacks.
-type noEndpointError struct{ error }
+type noEndpointError struct {
+	error
+	status int // of HTTP; 0 if it reports no error
+}
 
 func (e noEndpointError) Unwrap() error { return e.error }
 
 // inconclusive reports whether a request has failed without showing that the registry lacks or refuses what it asked for.
 func inconclusive(err error) bool {
 	return errors.Is(err, ErrRegistryUnavailable) && !errors.As(err, new(noEndpointError)) && !hasStatus(err, http.StatusNotImplemented)
+}
+
+// isDenied reports whether the registry, or a proxy in front of it, has forbidden a request.
+func isDenied(err error) bool {
+	e, _ := errors.AsType[noEndpointError](err)
+	return e.status == http.StatusForbidden || hasStatus(err, http.StatusForbidden)
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
@@ -188,7 +197,7 @@ func (r *Registry) explain(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, registryclient.ErrNotRegistry):
-		err = noEndpointError{err}
+		err = noEndpointError{error: err}
 	case !responded:
 	case e.Status == http.StatusUnauthorized:
 		message := "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
@@ -199,7 +208,7 @@ func (r *Registry) explain(err error) error {
 	case e.Code == 0:
 		err = fmt.Errorf("HTTP status %d, without a schema registry's error code", e.Status)
 		if !e.Transient() {
-			err = noEndpointError{err}
+			err = noEndpointError{err, e.Status}
 		}
 	default:
 		err = &RegistryError{e.Status, e.Code, printable(e.Message)}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/internal/registryclient"
 )
@@ -23,6 +24,10 @@ type ImportOptions struct {
 	Prune bool // delete them permanently
 	Merge bool // keep them
 	Exact bool // fail, and change nothing
+
+	// Waive accepts a verification that cannot finish: "id:denied" if the source forbids lookups by ID, "id:unchecked" if no
+	// route covers some IDs, or "id" for both. A schema that is known to be missing always fails.
+	Waive []string
 
 	adopting bool // the target holds a copy of the source's topic
 }
@@ -51,6 +56,11 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	if o.Prune && o.Merge || o.Exact && (o.Prune || o.Merge) {
 		return Imported{}, fmt.Errorf("%w: --prune, --merge and --exact exclude each other", ErrOptions)
 	}
+	for _, name := range o.Waive {
+		if name != waiveIDs && name != waiveDenied && name != waiveUnchecked {
+			return Imported{}, fmt.Errorf("%w: cannot waive %q: give %s, %s or %s", ErrOptions, name, waiveIDs, waiveDenied, waiveUnchecked)
+		}
+	}
 	if o.Progress == nil {
 		o.Progress = func(string) {}
 	}
@@ -58,7 +68,7 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	err := m.compare(ctx, o)
 	// A dry run has no verification, and for a deletion or an adoption it would come too late.
 	if err == nil && (o.DryRun || o.Prune || o.adopting) {
-		err = m.source.checkComplete(ctx, from)
+		err = m.checkSource(ctx)
 	}
 	if err == nil && !o.adopting && len(m.steps()) > 0 {
 		err = m.checkWritable(ctx)
@@ -93,8 +103,8 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	if len(m.source.warnings) > 0 {
 		verified += ", except for the settings that the source does not reveal (see the warnings)"
 	}
-	if n := m.source.skippedIDs; n > 0 {
-		verified += fmt.Sprintf("; only its listings show that %d IDs in long gaps are unused", n)
+	if reasons := slices.Sorted(maps.Values(m.source.unverified)); len(reasons) > 0 {
+		verified = "waived: the target has what the source lists, but " + strings.Join(reasons, ", and ")
 	}
 	o.Progress(verified)
 	return result, nil
@@ -175,7 +185,7 @@ func (m *importer) verify(ctx context.Context) error {
 	if steps := m.steps(); len(steps) > 0 {
 		return fmt.Errorf("%d steps remain, such as: %s", len(steps), steps[0])
 	}
-	return m.source.checkComplete(ctx, m.from)
+	return m.checkSource(ctx)
 }
 
 // apply makes all changes but those of modes.

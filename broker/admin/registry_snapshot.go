@@ -28,7 +28,7 @@ type snapshot struct {
 	latest   []versionKey   // according to the listing of schemas, if the registry has one
 	warnings []string       // name what the registry does not reveal
 
-	skippedIDs int // how many unlisted IDs checkComplete has not looked up
+	unverified map[string]string // what checkComplete could not rule out, by the name of its waiver
 }
 
 // scopeSettings is a scope's own configuration and mode.

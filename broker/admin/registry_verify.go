@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/internal/registryclient"
 )
@@ -28,8 +30,33 @@ const (
 	firstCloudID = 100_001
 )
 
-// checkComplete returns an error if the registry has a version that the snapshot lacks.
+// These are the values of ImportOptions.Waive.
+const waiveIDs, waiveUnchecked, waiveDenied = "id", "id:unchecked", "id:denied"
+
+// checkSource returns an error unless the source's snapshot is known to be complete, or the operator accepts the doubt.
+func (m *importer) checkSource(ctx context.Context) error {
+	if err := m.source.checkComplete(ctx, m.from); err != nil {
+		return err
+	}
+	if m.o.adopting && !m.o.Prune {
+		// The target has the source's topic, and keeps whatever the listings omit.
+		clear(m.source.unverified)
+	}
+	var reasons []string
+	for _, name := range slices.Sorted(maps.Keys(m.source.unverified)) {
+		if !slices.Contains(m.o.Waive, name) && !slices.Contains(m.o.Waive, waiveIDs) {
+			reasons = append(reasons, fmt.Sprintf("%s (--waive %s accepts that)", m.source.unverified[name], name))
+		}
+	}
+	if len(reasons) > 0 {
+		return fmt.Errorf("the source's listings may omit schemas: %s", strings.Join(reasons, ", and "))
+	}
+	return nil
+}
+
+// checkComplete returns an error if the registry has a version that the snapshot lacks. It sets s.unverified.
 func (s *snapshot) checkComplete(ctx context.Context, r *Registry) error {
+	s.unverified = map[string]string{}
 	if err := s.checkLatest(ctx, r); err != nil {
 		return err
 	}
@@ -106,8 +133,9 @@ func (s *snapshot) checkIDs(ctx context.Context, r *Registry, scope string, know
 		return fmt.Errorf("look up an ID in the source: %w", unused)
 	}
 	ids, skipped := idsToLookUp(known, s.highest[scope])
-	s.skippedIDs += skipped
-	return concurrently(ctx, ids, func(ctx context.Context, id int) error {
+	var denied, unanswered atomic.Int64
+	var served atomic.Bool // a registry that finds no listed ID says nothing about the others
+	err := concurrently(ctx, ids, func(ctx context.Context, id int) error {
 		var uses []SchemaVersion
 		err := get(ctx, id, "/versions", &uses)
 		for _, v := range uses {
@@ -116,18 +144,74 @@ func (s *snapshot) checkIDs(ctx context.Context, r *Registry, scope string, know
 			}
 		}
 		_, listed := slices.BinarySearch(known, id)
-		if err != nil && !inconclusive(err) && !listed && !hasCode(err, schemaNotFound) {
+		if listed && isDenied(err) { // an unlisted subject may share the ID
+			denied.Add(1)
+			return nil
+		}
+		if err != nil && !inconclusive(err) && (listed && !served.Load() || !listed && !hasCode(err, schemaNotFound)) {
 			// The registry does not tell which versions have an ID, but every registry serves its schema.
 			err = get(ctx, id, "", nil)
-			if err == nil || (hasStatus(err, http.StatusForbidden) && !hasStatus(unused, http.StatusForbidden)) {
+			if !listed && (err == nil || isDenied(err) && !isDenied(unused)) {
 				return unlisted(fmt.Sprintf("a schema with the ID %d", id))
 			}
 		}
-		if inconclusive(err) {
+		switch {
+		case inconclusive(err):
 			return fmt.Errorf("look up the ID %d in the source: %w", id, err)
+		case isDenied(err):
+			denied.Add(1)
+		case listed && err == nil:
+			served.Store(true)
+		case !listed && err != nil && !isNotFound(err):
+			unanswered.Add(1)
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	if n := denied.Load(); n > 0 {
+		// No listing helps here, because the same permissions filter them all.
+		s.unverified[waiveDenied] = fmt.Sprintf("its user may not look up %d IDs of %s, and so may lack access to some subjects", n, scopeName(scope))
+	} else if len(known) > 0 && !served.Load() {
+		unanswered.Store(int64(len(ids)))
+	}
+	if skipped += int(unanswered.Load()); skipped == 0 {
+		return nil
+	}
+	confirmed, err := s.checkSchemaListing(ctx, r, scope, len(known))
+	if !confirmed {
+		s.unverified[waiveUnchecked] = fmt.Sprintf("neither lookups nor GET /schemas can check %d IDs of %s", skipped, scopeName(scope))
+	}
+	return err
+}
+
+// checkSchemaListing reports whether the listing of all schemas confirms that a context has only the snapshot's n versions.
+func (s *snapshot) checkSchemaListing(ctx context.Context, r *Registry, scope string, n int) (confirmed bool, _ error) {
+	query := "deleted=true"
+	if scope != "" {
+		query += "&subjectPrefix=" + url.QueryEscape(scope)
+	}
+	all, err := r.listSchemas(ctx, query)
+	subjects := map[string]bool{}
+	for _, v := range all {
+		if _, ok := s.versions[v.key()]; !ok {
+			return false, unlisted(v.name())
+		}
+		subjects[v.Subject] = true
+		if registryclient.ContextOf(v.Subject) == scope {
+			n--
+		}
+	}
+	// One limit may have truncated both listings if they are equally long. A registry that pages has nothing after the end.
+	var beyond []listedSchema
+	if err == nil && len(all) == len(subjects) {
+		err = r.call(ctx, http.MethodGet, fmt.Sprintf("/schemas?%s&offset=%d&limit=1", query, len(all)), nil, &beyond)
+	}
+	if inconclusive(err) {
+		return false, fmt.Errorf("list the source's schemas: %w", err)
+	}
+	return err == nil && n == 0 && len(beyond) == 0, nil
 }
 
 // idsToLookUp returns the sorted known IDs and the unlisted ones that are looked up, and counts those that it skips below

@@ -31,7 +31,8 @@ func TestImportTrustsNoListing(t *testing.T) {
 		want     string
 	}{
 		{true, nil, ""},
-		{true, map[string]int{"/schemas": 404, "/contexts": 404, "/schemas/ids/*/versions": 404}, ""},
+		{true, map[string]int{"/contexts": 404, "/schemas/ids/*/versions": 404}, ""},
+		{true, map[string]int{"/schemas": 404}, "--waive id:unchecked"},
 		{false, nil, "has version 1 of c, which its listings omit"},
 		{false, map[string]int{"/schemas": 404}, "has version 1 of c"},
 		{false, map[string]int{"/schemas": 404, "/schemas/ids/*/versions": 404}, "the ID 100003"},
@@ -84,11 +85,11 @@ func TestImportFindsOmittedVersions(t *testing.T) {
 		noHighest           bool
 		path, listing, want string
 	}{
-		"in a gap":             {[3]int{1, 100, 200}, false, "/subjects", `["a","c"]`, "the ID 100,"},
-		"after the last ID":    {[3]int{1, 100, 2}, true, "/subjects", `["a","c"]`, "the ID 100,"},
-		"all subjects":         {[3]int{100_001, 100_002, 100_003}, true, "/subjects", `[]`, "the ID 10000"},
-		"with a listed ID":     {[3]int{1, 2, 3}, false, "/subjects/a/versions", `[1]`, "version 2 of a"},
-		"none, after failover": {[3]int{1, 2, 1_000_003}, false, "", "", "999799 IDs in long gaps"},
+		"in a gap":          {[3]int{1, 100, 200}, false, "/subjects", `["a","c"]`, "the ID 100,"},
+		"after the last ID": {[3]int{1, 100, 2}, true, "/subjects", `["a","c"]`, "the ID 100,"},
+		"all subjects":      {[3]int{100_001, 100_002, 100_003}, true, "/subjects", `[]`, "the ID 10000"},
+		"with a listed ID":  {[3]int{1, 2, 3}, false, "/subjects/a/versions", `[1]`, "version 2 of a"},
+		"none":              {[3]int{1, 2, 300}, false, "", "", "verified"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source, patient := startForeign(t), admin.Options{Timeout: 2 * time.Minute}
@@ -118,5 +119,56 @@ func TestImportFindsOmittedVersions(t *testing.T) {
 				t.Errorf("%s: %v", last, err)
 			}
 		})
+	}
+}
+
+func TestImportNeedsAWaiverIfItCannotVerify(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	source, patient := startForeign(t), admin.Options{Timeout: 2 * time.Minute}
+	source.schema("a", 1, 1, `"int"`, "")
+	source.schema("b", 1, 1_000_002, `"long"`, "")
+	source.schema("c", 1, 500_000, `"float"`, "")
+	behind, _ := url.Parse(source.WebURL())
+	proxy := httputil.NewSingleHostReverseProxy(behind)
+	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	to := openRegistry(t, brokertest.Start(t).WebURL(), patient)
+	for name, c := range map[string]struct {
+		denial        string // the body of the response to a lookup
+		truncated     bool   // both listings end before c
+		waiver, other string
+	}{
+		"healthy, with long gaps": {},
+		"denied by the registry":  {`{"error_code":40301}`, false, "id:denied", "id:unchecked"},
+		"denied by a proxy":       {"Forbidden", false, "id:denied", "id:unchecked"},
+		"one limit on listings":   {"", true, "id:unchecked", "id:denied"},
+	} {
+		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if c.denial != "" && strings.HasPrefix(r.URL.Path, "/schemas/ids/") && !r.URL.Query().Has("fetchMaxId") {
+				http.Error(w, c.denial, http.StatusForbidden)
+				return
+			}
+			if c.truncated && (r.URL.Path == "/subjects" || r.URL.Path == "/schemas") {
+				r.URL.RawQuery = "limit=2"
+			}
+			proxy.ServeHTTP(w, r)
+		}))
+		t.Cleanup(front.Close)
+		run := func(waive string) (last string, err error) {
+			_, err = to.Import(t.Context(), openRegistry(t, front.URL, patient),
+				admin.ImportOptions{Waive: strings.Fields(waive), Progress: func(line string) { last = line }})
+			return last, err
+		}
+		if last, err := run(c.waiver); err != nil || strings.Contains(last, "verified") != (c.waiver == "") {
+			t.Errorf("%s: %s, %v", name, last, err)
+		}
+		if c.waiver == "" {
+			continue
+		}
+		for waive, want := range map[string]string{c.other: "--waive " + c.waiver, "ids": "cannot waive"} {
+			if _, err := run(waive); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s, with --waive %s: %v", name, waive, err)
+			}
+		}
 	}
 }

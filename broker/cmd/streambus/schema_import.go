@@ -27,6 +27,8 @@ func (m *migration) flags(c *cobra.Command, r *remote) {
 	f.BoolVar(&m.o.DryRun, "dry-run", false, "only print the plan and the warnings, and fail if there is a conflict")
 	f.BoolVar(&m.o.Prune, "prune", false, "permanently delete the versions and settings that the source lacks")
 	f.BoolVar(&m.o.Merge, "merge", false, "keep the versions and settings that the source lacks")
+	f.StringArrayVar(&m.o.Waive, "waive", nil,
+		"accept that one `KIND[:NAME]` of verification cannot finish: id:denied, id:unchecked, or id for both; repeatable")
 	c.MarkFlagsMutuallyExclusive("prune", "merge")
 	r.yesFlag(c)
 }
