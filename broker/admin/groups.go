@@ -54,44 +54,20 @@ type Lag struct {
 	Host      string `json:"host"`
 }
 
-// measure sets the end offset and the lag. Without a committed offset, the lag is the whole partition.
-func (l *Lag) measure(start, end int64) {
-	l.End, l.Lag = end, lag.Position{Committed: l.Committed, Reset: start, End: end}.Offsets()
-}
-
-// Lags returns a row for each partition that a group has a committed offset for or is assigned.
-func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	all, err := c.kadm.Lag(ctx, groups...)
-	if err != nil {
-		return nil, c.explain("describe groups", err)
+// describeGroups describes the named groups, or all. Each group has its own error, unless a request has failed and none is described.
+func (c *Client) describeGroups(ctx context.Context, names []string) (map[string]groups.Group, error) {
+	if len(names) == 0 {
+		listed, err := groups.List(ctx, c.kgo)
+		if err != nil {
+			return nil, c.explain("list groups", err)
+		}
+		names = slices.Collect(maps.Keys(listed))
 	}
-	rows, errs := []Lag{}, []error{}
-	for _, g := range all.Sorted() {
-		// kadm knows only classic groups.
-		if g.State == "Dead" || errors.Is(g.DescribeErr, kerr.GroupIDNotFound) {
-			of, err := c.groupLags(ctx, g.Group)
-			rows, errs = append(rows, of...), append(errs, c.explain("group "+g.Group, err))
-			continue
-		}
-		if err := g.Error(); err != nil {
-			errs = append(errs, c.explain("group "+g.Group, err))
-			continue
-		}
-		for _, l := range g.Lag.Sorted() {
-			row := Lag{Group: g.Group, State: g.State, Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At,
-				End: l.End.Offset, Lag: -1}
-			if l.Err == nil {
-				row.measure(max(l.Start.Offset, 0), l.End.Offset)
-			}
-			if l.Member != nil {
-				row.Member, row.Client, row.Host = l.Member.MemberID, l.Member.ClientID, l.Member.ClientHost
-			}
-			rows = append(rows, row)
-		}
+	all, err := groups.Describe(ctx, c.kgo, names...)
+	if slices.ContainsFunc(names, func(name string) bool { return all[name].Err == nil }) {
+		return all, nil
 	}
-	return rows, errors.Join(errs...)
+	return all, c.explain("describe groups", err)
 }
 
 // Member is one member of a group.
@@ -111,16 +87,9 @@ type Member struct {
 func (c *Client) Members(ctx context.Context, names ...string) ([]Member, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	if len(names) == 0 {
-		listed, err := groups.List(ctx, c.kgo)
-		if err != nil {
-			return nil, c.explain("list groups", err)
-		}
-		names = slices.Collect(maps.Keys(listed))
-	}
-	all, err := groups.Describe(ctx, c.kgo, names...)
+	all, err := c.describeGroups(ctx, names)
 	if err != nil {
-		return nil, c.explain("describe groups", err)
+		return nil, err
 	}
 	rows, errs := []Member{}, []error{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -45,24 +45,6 @@ func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffs
 	}
 }
 
-// shareLags returns the Lags rows of a share group. They name no member, because many may consume a partition.
-func (c *Client) shareLags(ctx context.Context, g groups.Group) (rows []Lag, err error) {
-	offsets, err := c.shareOffsets(ctx, g.Name)
-	if err != nil {
-		return nil, err
-	}
-	sorted := offsets.Sorted()
-	for _, o := range sorted {
-		rows = append(rows, Lag{Group: g.Name, State: g.State, Topic: o.Topic, Partition: o.Partition,
-			Committed: o.StartOffset, End: -1})
-	}
-	err = c.fillLag(ctx, rows)
-	for i, o := range sorted {
-		rows[i].Lag = o.Lag // only the coordinator knows the finished records above the start offset
-	}
-	return rows, err
-}
-
 // ShareLag is a Lag with the details of a share group, which only StreamBus reports. They are -1 if unknown.
 type ShareLag struct {
 	Group     string `json:"group"`

@@ -20,7 +20,7 @@ func describeClassic(ctx context.Context, cl *kgo.Client, names []string) (map[s
 	described, err := kadm.NewClient(cl).DescribeGroups(ctx, names...)
 	all := map[string]Group{}
 	for name, d := range described {
-		g := Group{Type: Classic, State: d.State, Assignor: d.Protocol, Err: d.Err}
+		g := Group{Type: Classic, State: d.State, Assignor: d.Protocol, Subscribed: d.JoinTopics(), Err: d.Err}
 		for _, m := range d.Members {
 			var assigned kadm.TopicsSet
 			if a, ok := m.Assigned.AsConsumer(); ok {

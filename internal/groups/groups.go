@@ -79,12 +79,13 @@ func (e BrokerError) Unwrap() error { return e.Err }
 
 // Group is a group as its coordinator describes it.
 type Group struct {
-	Name     string
-	Type     Type
-	State    string
-	Assignor string
-	Members  []Member
-	Err      error // kerr.GroupIDNotFound if there is no such group of any type
+	Name       string
+	Type       Type
+	State      string
+	Assignor   string
+	Members    []Member
+	Subscribed []string // in a classic group, the topics that its members subscribe to
+	Err        error    // kerr.GroupIDNotFound if there is no such group of any type
 }
 
 // Member is a member of a group.
