@@ -129,3 +129,38 @@ func TestDeletionDuringARoundKeepsOffsets(t *testing.T) {
 		t.Errorf("the copy's offset is %d; renewed: %t", got, renewed.Load())
 	}
 }
+
+func TestStoppedCopyHasNoRetention(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	a, b := startSite(t, openACLs...), startSite(t)
+	topics := []string{"listed", "named", "resumed"}
+	a.create(map[string]string{"retention.bytes": "1000000"}, append(topics, "live")...)
+	b.catchUp(a)
+	stop := func(topic string, selection ...string) admin.ACL {
+		acl := a.hide("TOPIC", topic)
+		wantError(t, b.Mirror(b.ctx, a.Client, admin.MirrorOptions{Until: true, Topics: selection}), topic)
+		b.wantSetting(topic, "retention.ms", "-1")
+		b.wantSetting(topic, "retention.bytes", "-1")
+		return acl
+	}
+	_, err := a.DeleteACLs(a.ctx, stop("resumed"))
+	a.must(err)
+	b.catchUp(a)
+	b.wantSetting("resumed", "retention.ms", "604800000")
+	b.wantSetting("resumed", "retention.bytes", "1000000")
+
+	stop("named", "named")
+	stop("listed")
+	b.must(harness.AlterTopic(t, b.adm, "listed", "mirror.enable=false"))
+	b.wantSetting("listed", "retention.ms", "-1")
+	b.wantSetting("live", "retention.ms", "604800000")
+}
+
+func TestCopyThatACutoverLeavesClosedHasNoRetention(t *testing.T) {
+	a, b := startUnfinishedWork(t)
+	a.delete("t")
+	_, err := b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Rehearse: true})
+	b.must(err)
+	b.wantSetting("t", "retention.ms", "-1")
+}

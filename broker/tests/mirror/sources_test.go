@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -187,6 +189,34 @@ func TestReplicatedSourceWithoutLogEndOffsets(t *testing.T) {
 	b.must(err)
 }
 
+// Kafka before 2.1 reports no leader epochs.
+func TestReplicatedSourceWithoutLeaderEpochs(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	source, from := fakeSource(t, map[kmsg.Key]int16{kmsg.Metadata: 6}, kfake.NumBrokers(3))
+	var logEnd atomic.Int64
+	source.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: logEnd.Load()}}}}
+		return resp, nil, req.(*kmsg.ListOffsetsRequest).ReplicaID == -2
+	})
+	// The target has fewer replicas.
+	b, o := startSite(t), admin.MirrorOptions{Rehearse: true, Waive: []string{"setting"}}
+	logEnd.Store(1)
+	_, err := b.Cutover(b.ctx, from, o)
+	b.must(err)
+
+	logEnd.Store(2)
+	impatient, err := admin.Connect(admin.Options{Brokers: source.ListenAddrs(), Timeout: 2 * time.Second})
+	b.must(err)
+	defer impatient.Close()
+	testenv.Eventually(t, "verification names the record", func() bool {
+		_, err := b.VerifyMirror(b.ctx, impatient, admin.MirrorOptions{})
+		return strings.Contains(fmt.Sprint(err), "t-0/uncommitted: offsets 1 to 1")
+	})
+}
+
 func TestSourceWithoutTransactionStates(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -206,37 +236,74 @@ func TestSourceWithoutTransactionStates(t *testing.T) {
 	b.want("t", "old paid")
 }
 
-// The transaction's records have their markers, so only its coordinator shows that the group's offsets are outdated.
-func TestCommittedOffsetsWithoutTheirMarker(t *testing.T) {
+// The transaction has no records, so only the coordinators show that the group's offsets may be outdated.
+func TestOffsetsWithoutTheirMarker(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	source, from := fakeSource(t, nil)
-	b := startSite(t)
-	b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true}))
-	source.ControlKey(int16(kmsg.ListTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		source.KeepControl()
-		resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-		resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{{TransactionalID: "billing"}, {TransactionalID: "unrelated"}}
-		return resp, nil, true
-	})
-	source.ControlKey(int16(kmsg.DescribeTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		source.KeepControl()
-		resp, pending := req.ResponseKind().(*kmsg.DescribeTransactionsResponse), map[string]string{"billing": "__consumer_offsets", "unrelated": "u"}
-		for _, id := range req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs {
-			resp.TransactionStates = append(resp.TransactionStates, kmsg.DescribeTransactionsResponseTransactionState{
-				TransactionalID: id, State: "PrepareCommit",
-				Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: pending[id], Partitions: []int32{0}}}})
-		}
-		return resp, nil, true
-	})
-	impatient, err := admin.Connect(admin.Options{Brokers: source.ListenAddrs(), Timeout: 2 * time.Second})
-	b.must(err)
-	defer impatient.Close()
-	testenv.Eventually(t, "verification names the transaction", func() bool {
-		_, err = b.VerifyMirror(b.ctx, impatient, admin.MirrorOptions{})
-		return strings.Contains(fmt.Sprint(err), "__consumer_offsets/markers: the source has committed a transaction of billing")
-	})
-	if strings.Contains(err.Error(), "unrelated") {
-		t.Errorf("a transaction in another topic is named: %v", err)
+	for name, c := range map[string]struct {
+		limits  map[kmsg.Key]int16
+		pending bool
+		state   string // of a transaction whose partitions are hidden
+		listing int16  // the error code of ListTransactions
+		want    string // the row's result
+	}{
+		"committed":               {pending: true, state: "PrepareCommit", want: "differs"},
+		"open":                    {pending: true, state: "Ongoing"},
+		"unrelated":               {state: "PrepareCommit"},
+		"failed coordinator":      {pending: true, listing: kerr.UnknownServerError.Code, want: "differs"},
+		"Kafka 2.5":               {limits: map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.OffsetFetch: 7}, pending: true, want: "differs"},
+		"Kafka 2.5, none pending": {limits: map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.OffsetFetch: 7}},
+		"Kafka 2.4":               {limits: map[kmsg.Key]int16{kmsg.ListTransactions: -1, kmsg.OffsetFetch: 6}, pending: true, want: "note"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, from := fakeSource(t, c.limits)
+			b := startSite(t)
+			b.must(b.Mirror(b.ctx, from, admin.MirrorOptions{Until: true}))
+			if c.pending {
+				newSite(t, source.ListenAddrs()...).beginCommit("g", "t")
+			}
+			source.ControlKey(int16(kmsg.ListTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				source.KeepControl()
+				resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+				resp.ErrorCode, resp.TransactionStates = c.listing, []kmsg.ListTransactionsResponseTransactionState{{TransactionalID: "billing"}}
+				return resp, nil, len(req.(*kmsg.ListTransactionsRequest).StateFilters) > 0
+			})
+			source.ControlKey(int16(kmsg.DescribeTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				source.KeepControl()
+				resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+				resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "billing", State: c.state}}
+				return resp, nil, req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0] == "billing"
+			})
+			if c.want == "differs" { // the check waits for the whole timeout
+				impatient, err := admin.Connect(admin.Options{Brokers: source.ListenAddrs(), Timeout: 2 * time.Second})
+				b.must(err)
+				defer impatient.Close()
+				testenv.Eventually(t, "verification names the group", func() bool {
+					_, err := b.VerifyMirror(b.ctx, impatient, admin.MirrorOptions{})
+					return strings.Contains(fmt.Sprint(err), "g/markers: its offsets wait for a marker")
+				})
+				return
+			}
+			checks, err := b.VerifyMirror(b.ctx, from, admin.MirrorOptions{})
+			if err != nil || strings.Contains(fmt.Sprint(checks), "note not verified") != (c.want == "note") {
+				t.Errorf("%v, %v", checks, err)
+			}
+		})
 	}
+}
+
+// beginCommit commits a group's offset in a transaction, and leaves that open.
+func (s *site) beginCommit(group, topic string) {
+	c := s.client(kgo.TransactionalID("billing"), kgo.TransactionTimeout(harness.Forever), kgo.MaxVersions(kversion.V2_8_0()))
+	id, epoch, err := c.ProducerID(s.ctx)
+	s.must(err)
+	added, err := (&kmsg.AddOffsetsToTxnRequest{TransactionalID: "billing", ProducerID: id, ProducerEpoch: epoch, Group: group}).RequestWith(s.ctx, c)
+	s.must(err)
+	s.must(kerr.ErrorForCode(added.ErrorCode))
+	req := kmsg.TxnOffsetCommitRequest{TransactionalID: "billing", ProducerID: id, ProducerEpoch: epoch, Group: group, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}}
+	resp, err := req.RequestWith(s.ctx, c)
+	s.must(err)
+	s.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }

@@ -68,6 +68,8 @@ var checkTable = []checkRow{
 		severities{fails, fails, lasting, fails, fails, skips, fails, skips}, needsSource, (*inspection).checkLogs},
 	{"partition", "The source has or may have committed a transaction, but has not written its marker",
 		severities{fails, fails, skips, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkMarkers},
+	{"group", "A group's offsets wait for such a marker",
+		severities{fails, fails, skips, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkPendingOffsets},
 	{"partition", "The source has records above a high watermark",
 		severities{fails, fails, skips, fails, fails, skips, fails, skips}, needsSource, (*inspection).checkCommitted},
 	{"partition", "The source does not report the log end offset of a replicated partition",

@@ -105,6 +105,43 @@ func (c *Cluster) fetchOffsets(ctx context.Context, groups []string) map[string]
 	return all
 }
 
+var errNoStableOffsets = errors.New("the source does not report offsets that wait for a transaction marker")
+
+// hasPendingOffsets reports whether a transaction without a marker has a group's offsets in some topics. It names each
+// partition, because Kafka otherwise omits one without an earlier commit. For Kafka before 2.5, it returns errNoStableOffsets.
+func (c *Cluster) hasPendingOffsets(ctx context.Context, group string, topics map[string]*side) (bool, error) {
+	const firstWithRequireStable = 7
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = group
+	for name, s := range topics {
+		t := kmsg.OffsetFetchRequestGroupTopic{Topic: name, TopicID: s.id}
+		for _, l := range s.logs {
+			t.Partitions = append(t.Partitions, l.index)
+		}
+		asked.Topics = append(asked.Topics, t)
+	}
+	req := kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{asked}}
+	resp, err := req.RequestWith(ctx, c)
+	switch {
+	case err != nil:
+	case resp.Version < firstWithRequireStable:
+		return false, errNoStableOffsets
+	case len(resp.Groups) != 1:
+		err = kafka.ErrOmitted
+	case resp.Groups[0].ErrorCode != kerr.GroupIDNotFound.Code:
+		err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+		for _, t := range resp.Groups[0].Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == kerr.UnstableOffsetCommit.Code {
+					return true, nil
+				}
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return false, c.wrap(err, "look for pending offsets of group "+group, "DESCRIBE on group "+group)
+}
+
 // routedCommit is a commit for a partition.
 type routedCommit struct {
 	route

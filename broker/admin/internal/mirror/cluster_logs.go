@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,9 +28,14 @@ const (
 // mirrorID is the transactional ID that marks a produce request as a mirror's (api.MirrorID in the broker).
 const mirrorID = "__streambus_mirror"
 
+// These are the special timestamps and replica IDs of ListOffsets.
+const (
+	earliest, latest                  = -2, -1
+	consumerReplica, debuggingReplica = -1, -2
+)
+
 // listOffsets fills in the start and end offsets of logs, or their errors.
 func (c *Cluster) listOffsets(ctx context.Context, logs []*partitionLog) {
-	const earliest, latest = -2, -1
 	var led []*partitionLog
 	for _, l := range logs {
 		if l.err == nil {
@@ -37,10 +43,10 @@ func (c *Cluster) listOffsets(ctx context.Context, logs []*partitionLog) {
 		}
 	}
 	perLeader(led, listBatch, func(leader int32, logs []*partitionLog) {
-		starts, err := c.listAt(ctx, leader, logs, earliest) // first, so that start <= end
+		starts, err := c.listAt(ctx, leader, logs, consumerReplica, earliest) // first, so that start <= end
 		var ends map[partitionID]kmsg.ListOffsetsResponseTopicPartition
 		if err == nil {
-			ends, err = c.listAt(ctx, leader, logs, latest)
+			ends, err = c.listAt(ctx, leader, logs, consumerReplica, latest)
 		}
 		err = c.wrap(err, fmt.Sprintf("list offsets on broker %d", leader), "")
 		for _, l := range logs {
@@ -58,9 +64,10 @@ func (c *Cluster) listOffsets(ctx context.Context, logs []*partitionLog) {
 	})
 }
 
-func (c *Cluster) listAt(ctx context.Context, leader int32, logs []*partitionLog, timestamp int64) (
+func (c *Cluster) listAt(ctx context.Context, leader int32, logs []*partitionLog, replica int32, timestamp int64) (
 	map[partitionID]kmsg.ListOffsetsResponseTopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = replica
 	req.TimeoutMillis = kafka.Millis(c.Timeout)
 	for name, logs := range byTopic(logs) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name}
@@ -93,20 +100,32 @@ func (c *Cluster) listLogEnds(ctx context.Context, logs []*partitionLog) map[par
 	failures := map[partitionID]error{}
 	var led []*partitionLog
 	for _, l := range logs {
-		if l.err != nil || l.epoch < 0 {
-			failures[l.partitionID] = cmp.Or(l.err, errNoLogEnd)
+		if l.err != nil {
+			failures[l.partitionID] = l.err
 		} else {
 			led = append(led, l)
 		}
 	}
 	perLeader(led, listBatch, func(leader int32, logs []*partitionLog) {
 		ends, err := c.epochEnds(ctx, leader, logs)
+		// Kafka before 2.1 reports no leader epochs, and later releases at first served that request only to brokers. They give
+		// the log end offset to a debugging replica. Other sources are not asked that way: one that ignores the replica ID would
+		// respond with its high watermark.
+		if err == nil && slices.ContainsFunc(logs, func(l *partitionLog) bool {
+			return l.epoch < 0 || ends[l.partitionID].ErrorCode == kerr.ClusterAuthorizationFailed.Code
+		}) {
+			var listed map[partitionID]kmsg.ListOffsetsResponseTopicPartition
+			listed, err = c.listAt(ctx, leader, logs, debuggingReplica, latest)
+			clear(ends)
+			for id, p := range listed {
+				ends[id] = kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: p.ErrorCode, EndOffset: p.Offset}
+			}
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, l := range logs {
 			p, ok := ends[l.partitionID]
 			switch err := cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); {
-			// Old releases of Kafka serve the request only to brokers.
 			case client.Unsupported(err), errors.Is(err, kerr.ClusterAuthorizationFailed), err == nil && p.EndOffset < 0:
 				failures[l.partitionID] = errNoLogEnd
 			case err != nil || !ok:
@@ -122,7 +141,7 @@ func (c *Cluster) listLogEnds(ctx context.Context, logs []*partitionLog) map[par
 func (c *Cluster) epochEnds(ctx context.Context, leader int32, logs []*partitionLog) (
 	map[partitionID]kmsg.OffsetForLeaderEpochResponseTopicPartition, error) {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.ReplicaID = -1
+	req.ReplicaID = consumerReplica
 	for name, logs := range byTopic(logs) {
 		t := kmsg.OffsetForLeaderEpochRequestTopic{Topic: name}
 		for _, l := range logs {

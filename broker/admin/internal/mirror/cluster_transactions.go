@@ -90,23 +90,30 @@ var (
 	errNoTransactionStates = errors.New("the source does not report the state of a transaction without a marker")
 )
 
-const offsetsTopic = "__consumer_offsets"
+const transactionsTopic, committing = "__transaction_state", "PrepareCommit"
 
-// commitsOffsets reports whether a transaction has offsets of a group. OffsetFetch returns the previous ones until its marker
-// is written.
-func commitsOffsets(txn kadm.DescribedTransaction) bool { return len(txn.Topics[offsetsTopic]) > 0 }
+// nothingCommitting reports whether every transaction coordinator is known to have written all its commit markers.
+func (c *Cluster) nothingCommitting(ctx context.Context) bool {
+	m, err := c.metadata(ctx, transactionsTopic)
+	t := cmp.Or(m.topics[transactionsTopic], &side{})
+	if err != nil || denied(t.err) || slices.ContainsFunc(t.logs, func(l partitionLog) bool { return l.err != nil }) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listed, err := kadm.NewClient(c.Client).ListTransactions(ctx, nil, []string{committing})
+	return err == nil && len(listed) == 0
+}
 
-// awaitMarkers waits for the transactions that the cluster is committing in offsetsTopic or in the partitions of some open
-// ones, and returns those that do not complete. For Kafka before 3.0, it returns errNoTransactionStates.
-func (c *Cluster) awaitMarkers(ctx context.Context, open []transaction) (stuck kadm.DescribedTransactions, _ error) {
-	const committing, what, needs = "PrepareCommit", "look for committed transactions", "DESCRIBE on the transactional IDs"
+// awaitMarkers waits for the transactions that the cluster is committing and that matter, and returns those that do not
+// complete. For Kafka before 3.0, it returns errNoTransactionStates.
+func (c *Cluster) awaitMarkers(ctx context.Context, matters func(kadm.DescribedTransaction) bool) (stuck kadm.DescribedTransactions, _ error) {
+	const what, needs = "look for committed transactions", "DESCRIBE on the transactional IDs"
 	ctx, cancel := context.WithTimeout(ctx, 3*c.Timeout)
 	defer cancel()
 	adm := kadm.NewClient(c.Client)
-	if len(open) > 0 {
-		if err := c.checkCoordinators(ctx, "__transaction_state", adm.FindTxnCoordinators); err != nil {
-			return nil, err
-		}
+	if err := c.checkCoordinators(ctx, transactionsTopic, adm.FindTxnCoordinators); err != nil {
+		return nil, err
 	}
 	listed, err := adm.ListTransactions(ctx, nil, []string{committing})
 	if client.Unsupported(err) {
@@ -126,8 +133,7 @@ func (c *Cluster) awaitMarkers(ctx context.Context, open []transaction) (stuck k
 		maps.DeleteFunc(now, func(id string, txn kadm.DescribedTransaction) bool {
 			// A running producer may already be committing its next transaction.
 			next := stuck != nil && stuck[id].StartTimestamp != txn.StartTimestamp
-			matters := commitsOffsets(txn) || slices.ContainsFunc(open, func(x transaction) bool { return txn.Topics.Lookup(x.topic, x.index) })
-			return next || txn.State != committing || !matters
+			return next || txn.State != committing || !matters(txn)
 		})
 		stuck, ids = now, now.TransactionalIDs()
 		if len(stuck) > 0 {

@@ -181,7 +181,7 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		}
 		r := *cmp.Or(t.record, &topicRecord{TargetID: t.target.id.String(), Inherited: true})
 		r.SourceCluster = cmp.Or(t.sourceCluster, r.SourceCluster)
-		r.CutoverEnds, r.Unfinished, r.Deleted = endsOf(t.target), !m.Force, deletion{}
+		r.CutoverEnds, r.Unfinished, r.Deleted, r.Retention = endsOf(t.target), !m.Force, deletion{}, nil
 		names, records = append(names, t.name), append(records, entry{topicKey(t.name), r})
 		plan, adopts := m.openingPlan(ctx, t, schemasVerified)
 		plans[t.name], o.adopted = plan, o.adopted || adopts

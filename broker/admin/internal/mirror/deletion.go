@@ -27,9 +27,6 @@ type deletion struct {
 
 	// Indefinite is set if the deletion has only one witness. The copy then stays until an operator deletes it.
 	Indefinite bool `json:"indefinite,omitempty"`
-
-	// Retention has the limits that the mirror has removed from the copy.
-	Retention map[string]string `json:"retention,omitempty"`
 }
 
 func (d deletion) recorded() bool { return !d.At.IsZero() }

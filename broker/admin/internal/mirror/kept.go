@@ -140,7 +140,8 @@ func (m *mirror) renewOffsets(ctx context.Context, s *snapshot) error {
 // suspendedRetention returns the limits that a topic loses when it is opened. A copy that has stopped following may be the
 // only one, and has aged since, so they could delete all its records at once.
 func (t *topic) suspendedRetention() (keys []string) {
-	if t.phase != phaseDeleted && t.phase != phaseRecreated && t.phase != phaseStopped {
+	hidden := t.phase == phaseUnknown && denied(t.err) && t.target != nil && t.target.settings.mirrored()
+	if t.phase != phaseDeleted && t.phase != phaseRecreated && t.phase != phaseStopped && !hidden {
 		return nil
 	}
 	return slices.DeleteFunc([]string{"retention.bytes", "retention.ms"}, func(key string) bool {
@@ -152,11 +153,21 @@ func (t *topic) suspendedRetention() (keys []string) {
 func (t *topic) formerRetention() map[string]string {
 	limits := map[string]string{}
 	if t.record != nil {
-		maps.Copy(limits, t.record.Deleted.Retention)
+		maps.Copy(limits, t.record.Retention)
 	}
 	for _, key := range t.suspendedRetention() {
 		limits[key] = t.target.settings[key].value
 	}
+	return limits
+}
+
+// removedRetention returns the limits that a topic still lacks although it follows again, and that the source does not describe.
+func (t *topic) removedRetention() map[string]string {
+	limits := t.formerRetention()
+	maps.DeleteFunc(limits, func(key, _ string) bool {
+		_, described := t.source.settings[key]
+		return described || t.target.settings[key] != setting{value: "-1"}
+	})
 	return limits
 }
 
@@ -168,18 +179,19 @@ func (t *topic) withoutRetention(p settingsPlan) settingsPlan {
 	return p
 }
 
-// suspendRetention records and removes the limits of the copies of deleted topics. It does not leave that to a cutover,
-// because any tool can open a copy by setting mirror.enable.
+// suspendRetention records and removes the limits of the copies of deleted and stopped topics. It does not leave that to a
+// cutover, because any tool can open a copy by setting mirror.enable.
 func (m *mirror) suspendRetention(ctx context.Context, s *snapshot) error {
 	var entries []entry
 	plans := map[string]settingsPlan{}
-	for _, t := range s.deleted() {
-		if m.cutsOver() || len(t.suspendedRetention()) == 0 {
+	for _, t := range s.topics {
+		// The copy of another cluster's topic belongs to that cluster's mirror.
+		if len(t.suspendedRetention()) == 0 || t.record != nil && t.record.SourceCluster != s.sourceCluster {
 			continue
 		}
 		plans[t.name] = t.withoutRetention(settingsPlan{})
-		if limits := t.formerRetention(); !maps.Equal(limits, t.record.Deleted.Retention) {
-			t.record.Deleted.Retention = limits
+		if limits := t.formerRetention(); t.record != nil && !maps.Equal(limits, t.record.Retention) {
+			t.record.Retention = limits
 			entries = append(entries, entry{topicKey(t.name), *t.record})
 		}
 		for _, key := range t.suspendedRetention() {

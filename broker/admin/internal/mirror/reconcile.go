@@ -185,6 +185,9 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 					"cleanup.policy and retention.ms")
 			}
 			p := planSettings(t.source.settings, t.target.settings, r.Overrides)
+			for key, was := range t.removedRetention() {
+				p.set[defaultPrefix+key] = was
+			}
 			if p.setsDefaults() && keepsDefaults == nil {
 				keepsDefaults = new(m.target.keepsDefaults(ctx, t.name))
 			}
@@ -241,6 +244,9 @@ func (m *mirror) recordOf(t *topic, sourceCluster string) topicRecord {
 		r.SourceID = t.source.id.String()
 	}
 	r.Diverged, r.Deleted = m.diverged[t.name], deletion{}
+	if len(t.removedRetention()) == 0 {
+		r.Retention = nil
+	}
 	delete(m.diverged, t.name)
 	return r
 }

@@ -55,7 +55,9 @@ func (m *mirror) recordDeletions(ctx context.Context, s *snapshot) error {
 	for _, t := range s.deleted() {
 		if d, recreated := &t.record.Deleted, t.phase == phaseRecreated; extend(d) || !d.recorded() || d.Recreated != recreated {
 			if !d.recorded() {
-				*d = newDeletion(time.Now(), keep, len(s.sourceBrokers), t.target.settings)
+				// The topic may have stopped, and lost its retention, before every broker confirmed the deletion.
+				former := settings{"cleanup.policy": t.target.settings["cleanup.policy"], "retention.ms": {value: t.formerRetention()["retention.ms"]}}
+				*d = newDeletion(time.Now(), keep, len(s.sourceBrokers), former)
 			}
 			d.Recreated = recreated
 			entries = append(entries, entry{topicKey(t.name), *t.record})

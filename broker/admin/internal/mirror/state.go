@@ -85,6 +85,9 @@ type topicRecord struct {
 	// Deleted is set once the source has deleted its topic.
 	Deleted deletion `json:"deleted,omitzero"`
 
+	// Retention has the limits that the mirror has removed from a copy that does not follow its source.
+	Retention map[string]string `json:"retention,omitempty"`
+
 	// Compared has the end offsets at which Reverse found the topic to be a prefix of its source.
 	Compared []int64 `json:"compared,omitempty"`
 

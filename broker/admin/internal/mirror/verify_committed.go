@@ -6,7 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
 )
 
 // A mirror reads as a consumer does, up to the high watermark. A log can still grow after its producers have stopped:
@@ -157,10 +161,12 @@ func (in *inspection) checkMarkers(ctx context.Context) (checks []Check) {
 		return nil
 	}
 	open, err := in.target.orphans(ctx, namesOf(in.s.with(actionFollow)))
-	if len(open) == 0 && err != nil {
+	if len(open) == 0 {
 		return unlessDenied("partition", "*/markers", err)
 	}
-	stuck, err := in.source.awaitMarkers(ctx, open)
+	stuck, err := in.source.awaitMarkers(ctx, func(txn kadm.DescribedTransaction) bool {
+		return slices.ContainsFunc(open, func(x transaction) bool { return txn.Topics.Lookup(x.topic, x.index) })
+	})
 	if errors.Is(err, errNoTransactionStates) {
 		for _, x := range open {
 			// A running producer usually has a transaction open, so a rehearsal accepts one.
@@ -170,11 +176,6 @@ func (in *inspection) checkMarkers(ctx context.Context) (checks []Check) {
 		return slices.CompactFunc(checks, sameRow)
 	}
 	for _, txn := range stuck.Sorted() {
-		if commitsOffsets(txn) {
-			checks = append(checks, newCheck("partition", offsetsTopic+"/markers", txn.State, "-", Differs,
-				"the source has committed a transaction of "+txn.TxnID+" but has not applied its offsets, so its group would "+
-					"process records twice; restore the source's replicas, and run the command again"))
-		}
 		for _, x := range open {
 			if txn.Topics.Lookup(x.topic, x.index) {
 				checks = append(checks, newCheck("partition", x.String()+"/markers", txn.State, "open", Differs,
@@ -184,4 +185,73 @@ func (in *inspection) checkMarkers(ctx context.Context) (checks []Check) {
 		}
 	}
 	return union(checks, unlessDenied("partition", "*/markers", err))
+}
+
+// checkPendingOffsets finds groups whose offsets the source may have committed in a transaction that lacks its marker. Until
+// then, OffsetFetch returns the previous ones. Like checkMarkers, it precedes checkGroups.
+func (in *inspection) checkPendingOffsets(ctx context.Context) (checks []Check) {
+	topics := sourcesOf(in.s.with(actionFollow))
+	if in.Force || len(topics) == 0 || in.source.nothingCommitting(ctx) {
+		return nil
+	}
+	pending, err := in.source.groupsWithPendingOffsets(ctx, topics)
+	if errors.Is(err, errNoStableOffsets) {
+		return []Check{newCheck("group", "*/markers", "?", "-", Note, "not verified: "+err.Error()+"; if applications commit offsets "+
+			"in transactions, cut over only while all of the source's brokers run, or they may process records twice")}
+	} else if err != nil || len(pending) == 0 {
+		return unlessDenied("group", "*/markers", err)
+	}
+	// The offsets of a transaction that is still open do not count. Any other may be theirs, because its description omits
+	// __consumer_offsets unless the principal may describe that topic.
+	stuck, err := in.source.awaitMarkers(ctx, func(kadm.DescribedTransaction) bool { return true })
+	for _, group := range pending {
+		c := newCheck("group", group+"/markers", "pending", "-", Differs, "its offsets wait for a marker, so it might process records twice: ")
+		switch {
+		case errors.Is(err, errNoTransactionStates):
+			c.Detail += err.Error() + "; stop its producer, and wait until the source has ended the transaction (transaction.timeout.ms)"
+			c = c.lagging()
+		case err != nil:
+			c = unknown(c.Kind, c.Name, fmt.Errorf("%s%w", c.Detail, err))
+		case len(stuck) > 0:
+			c.Detail += "the source has committed a transaction of " + stuck.Sorted()[0].TxnID + " but has not completed it; restore " +
+				"the source's replicas, and run the command again"
+		default:
+			continue
+		}
+		checks = append(checks, c)
+	}
+	return checks
+}
+
+// groupsWithPendingOffsets returns the sorted groups for which hasPendingOffsets holds.
+func (c *Cluster) groupsWithPendingOffsets(ctx context.Context, topics map[string]*side) ([]string, error) {
+	const concurrentRequests = 8
+	listed, err := c.listGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	var pending []string
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(concurrentRequests)
+	for name, group := range listed {
+		if group.IsShare() {
+			continue
+		}
+		g.Go(func() error {
+			found, err := c.hasPendingOffsets(ctx, name, topics)
+			mu.Lock()
+			defer mu.Unlock()
+			if found {
+				pending = append(pending, name)
+			}
+			if denied(err) { // checkGroups reports that
+				return nil
+			}
+			return err
+		})
+	}
+	err = g.Wait()
+	slices.Sort(pending)
+	return pending, err
 }

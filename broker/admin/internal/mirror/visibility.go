@@ -147,7 +147,7 @@ func (in *inspection) checkOfflineGroups(ctx context.Context) []Check {
 }
 
 func (c *Cluster) checkGroupCoordinators(ctx context.Context) error {
-	return c.checkCoordinators(ctx, offsetsTopic, kadm.NewClient(c.Client).FindGroupCoordinators)
+	return c.checkCoordinators(ctx, "__consumer_offsets", kadm.NewClient(c.Client).FindGroupCoordinators)
 }
 
 // coordinatorProbes is up to how many partitions of a hidden topic checkCoordinators covers. Kafka's default is 50.
