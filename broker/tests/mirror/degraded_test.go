@@ -120,3 +120,27 @@ func TestOfflineCoordinatorHidesGroups(t *testing.T) {
 		a.hide("TOPIC", "__consumer_offsets")
 	}
 }
+
+// No broker lists the transactions of an offline coordinator, so pending offsets may be committed ones.
+func TestOfflineCoordinatorHidesCommits(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.MemDir, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+		"transaction.state.log.num.partitions=3").StartAll()
+	a, b := newSite(t, c.Brokers[0].Endpoint, c.Brokers[1].Endpoint), startSite(t)
+	a.create(nil, "t")
+	a.commit("g", "t", 0)
+	a.commit("idle", "t", 0)
+	b.catchUp(a)
+	a.beginCommit("g", "t")
+	c.Brokers[2].Stop()
+	var table string
+	testenv.Eventually(t, "verification names the group", func() bool {
+		checks, _ := b.VerifyMirror(b.ctx, a.Client, only("t"))
+		table = fmt.Sprint(checks)
+		return strings.Contains(table, "g/markers ? ? differs its offsets wait for a marker, so it might process records twice: a coordinator is offline")
+	})
+	if strings.Contains(table, "idle/markers") {
+		t.Errorf("a group without pending offsets is named: %s", table)
+	}
+}

@@ -128,7 +128,7 @@ func TestStateFormat(t *testing.T) {
 	}
 	got := fmt.Sprint(s.topics[topicKey("t")], s.claimed(offsetsKey("c", "g", "t"), topicID{1}, 0), s.moved[movedKey("c", "g")],
 		s.aclsOf("c"), s.aclsOf("other"))
-	if want := "{a c b true [segment.ms] why false [] false " + fmt.Sprint(deletion{}) + " [] []} [5 7] true map[ALLOW User:alice READ on TOPIC orders:revoked] map[]"; got != want {
+	if want := "{a c b true [segment.ms] why false [] false " + fmt.Sprint(deletion{}) + " map[] [] []} [5 7] true map[ALLOW User:alice READ on TOPIC orders:revoked] map[]"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }
