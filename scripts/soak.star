@@ -58,7 +58,6 @@ scenario(
         "produce.latency.p99 < 100ms",
         threshold("produce.latency.p99 < 200ms", window = max(dur("1s"), min(dur("1m"), duration / 4)), of_windows = 0.999, outside_faults = True),
         trend("produce.latency.p99", slope = "< 2%/h"),
-        trend("generator.memory.rss", slope = "< 1MiB/h"),
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
     ] + ([] if brokers else leaks),  # a remote cluster's processes cannot be inspected

@@ -53,3 +53,21 @@ func TestGoldenPlans(t *testing.T) {
 		}
 	}
 }
+
+// The generator's time series grows by several MiB an hour until it reaches its bound. A trend cannot tell that from a
+// leak, and would fail a healthy cluster.
+func TestSoakLimitsOnlyTheClustersGrowth(t *testing.T) {
+	for _, duration := range []string{"1h", "24h"} {
+		s, err := Load(t.Context(), Options{Path: "../../../scripts/soak.star", Settings: []Setting{{Name: "duration", Value: duration}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, trend := range s.Plan.Scenarios[0].Trends {
+			got = append(got, trend.Metric)
+		}
+		if diff := cmp.Diff([]string{"produce.latency", "broker.memory.rss", "broker.fds", "broker.goroutines"}, got); diff != "" {
+			t.Errorf("trends of %s (-want +got):\n%s", duration, diff)
+		}
+	}
+}
