@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -28,7 +29,7 @@ rate and the recovery time. They often need long runs, or a margin of their own 
 
 func newCompare(stdout io.Writer) *cobra.Command {
 	var asJSON, gate bool
-	var page string
+	var page, markdown string
 	var margin, tail float64
 	cmd := &cobra.Command{
 		Use: "compare A B [C…]", Short: "Compare runs for significant differences", Long: compareLong,
@@ -55,10 +56,9 @@ func newCompare(stdout io.Writer) *cobra.Command {
 				return usagef("%s", strings.TrimPrefix(strings.TrimPrefix(err.Error(), "compare: "), "report: "))
 			}
 			c := compare.Compare(groups, compare.Margins{Margin: margin / 100, Tail: tail / 100})
-			if page != "" {
-				if err := writeComparePage(page, c, groups); err != nil {
-					return &exit{code: plan.ExitInternal, msg: err.Error()}
-				}
+			err = errors.Join(saveComparison(page, compare.WritePage, c, groups), saveComparison(markdown, compare.WriteMarkdown, c, groups))
+			if err != nil {
+				return &exit{code: plan.ExitInternal, msg: err.Error()}
 			}
 			write := compare.WriteText
 			if asJSON {
@@ -75,18 +75,24 @@ func newCompare(stdout io.Writer) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().StringVar(&page, "html", "", "write an HTML comparison to this `file`")
+	cmd.Flags().StringVar(&markdown, "markdown", "", "write a Markdown comparison for a pull request to this `file`")
 	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargins.Margin, "tolerate a regression of up to this `percent`")
 	cmd.Flags().Float64Var(&tail, "tail-margin", 0, "tolerate this `percent` in the tails (default: --margin)")
 	cmd.Flags().BoolVar(&gate, "gate", false, "fail on a regression beyond the margin, or if the runs could not have shown one")
 	return cmd
 }
 
-func writeComparePage(path string, c *compare.Comparison, groups []compare.Group) error {
-	var page bytes.Buffer
-	if err := compare.WritePage(&page, c, groups); err != nil {
+// saveComparison writes the comparison to a file, unless path is empty.
+func saveComparison(path string, render func(io.Writer, *compare.Comparison, []compare.Group) error, c *compare.Comparison,
+	groups []compare.Group) error {
+	if path == "" {
+		return nil
+	}
+	var text bytes.Buffer
+	if err := render(&text, c, groups); err != nil {
 		return fmt.Errorf("write comparison page: %w", err)
 	}
-	if err := os.WriteFile(path, page.Bytes(), 0o666); err != nil {
+	if err := os.WriteFile(path, text.Bytes(), 0o666); err != nil {
 		return fmt.Errorf("write comparison page: %s", describeFileError(err))
 	}
 	return nil

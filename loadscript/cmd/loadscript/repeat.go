@@ -168,7 +168,7 @@ func summarize(opts runOptions, root string, dirs []string) error {
 		return compare.WriteGroup(opts.Stdout, groups[0])
 	}
 	c := compare.Compare(groups, compare.DefaultMargins)
-	if err := writeComparePage(filepath.Join(root, comparePage), c, groups); err != nil {
+	if err := saveComparison(filepath.Join(root, comparePage), compare.WritePage, c, groups); err != nil {
 		return err
 	}
 	if opts.Format == "json" {

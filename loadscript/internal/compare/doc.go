@@ -2,7 +2,7 @@
 // plan, and the first group is the baseline.
 //
 //	out/base/1 … out/base/10  --> Group A --\
-//	out/cand/1 … out/cand/10  --> Group B ---> Compare --> Comparison --> WriteText, WriteJSON, WritePage
+//	out/cand/1 … out/cand/10  --> Group B ---> Compare --> Comparison --> WriteText, WriteJSON, WritePage, WriteMarkdown
 //
 // Each run is one sample, because the records within a run are not independent. Medians have confidence intervals from
 // order statistics. [stats.Test] gives each metric an interval of its ratio and a verdict, as in the benchmark tools. A

@@ -58,13 +58,18 @@ func writePair(b *strings.Builder, c *Comparison, i, width int) {
 		rest = rest[n:]
 	}
 	b.WriteByte('\n')
-	wrap("", fmt.Sprintf("The margin is %.6g%% (tails: %.6g%%). An undecided metric may have regressed by more.", 100*c.Margin, 100*c.Tail))
+	wrap("", c.Margins.note())
 	for _, line := range p.Warnings {
 		wrap("note: ", line)
 	}
 	if i+1 < len(c.Pairs) {
 		b.WriteByte('\n')
 	}
+}
+
+// note explains the margins below a table.
+func (m Margins) note() string {
+	return fmt.Sprintf("The margin is %.6g%% (tails: %.6g%%). An undecided metric may have regressed by more.", 100*m.Margin, 100*m.Tail)
 }
 
 // conclusion sums up the pair. Failed runs come first, because their metrics may look fine.
@@ -103,11 +108,7 @@ func writeRows(b *strings.Builder, rows []Row, width int) {
 			case r.Outcome == Same:
 				same = append(same, r.Metric+" "+r.median(&r.A))
 			default:
-				change := r.result.Interval()
-				if r.RatioHi == nil && r.result.Lo == 0 {
-					change = r.change() + " (no CI)"
-				}
-				table.Add(unitInName(r.Metric, r.median(&r.A), r.median(&r.B), change, string(v))...)
+				table.Add(unitInName(r.Metric, r.median(&r.A), r.median(&r.B), r.estimate(), string(v))...)
 				if caveat := r.caveat(); caveat != "" {
 					notes = append(notes, r.Metric+": "+caveat)
 				}
@@ -161,6 +162,14 @@ func (r *Row) change() string {
 		return "-"
 	}
 	return fmt.Sprintf("%+.1f%%", 100**r.Effect)
+}
+
+// estimate returns the change with its confidence interval, if it has one.
+func (r *Row) estimate() string {
+	if r.RatioHi == nil && r.result.Lo == 0 {
+		return r.change() + " (no CI)"
+	}
+	return r.result.Interval()
 }
 
 // pValue formats a p-value without ever rounding it to 0.
