@@ -66,7 +66,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
       - run: sudo .ci/install micromamba
-      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients stores kubernetes
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients stores kubernetes pyright
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
   # Every case of the package and the image, with static programs as in a release.

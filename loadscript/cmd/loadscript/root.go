@@ -147,7 +147,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout),
 		newSweep(stdout, stderr), newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
 		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout),
-		newCapture(stdout, stderr), newProducerPerf(stdout, stderr), newConsumerPerf(stdout, stderr), which)
+		newStubs(stdout), newCapture(stdout, stderr), newProducerPerf(stdout, stderr), newConsumerPerf(stdout, stderr), which)
 	root.InitDefaultCompletionCmd("completion") // the argument is irrelevant: the subcommands already exist
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {

@@ -1,5 +1,5 @@
 // Package docgen renders the language reference from the built-in tables of package script: as text for
-// `loadscript doc`, and as Markdown for docs/reference/loadscript.md.
+// `loadscript doc`, as Markdown for docs/reference/loadscript.md, and as stubs for editors.
 package docgen
 
 import (
