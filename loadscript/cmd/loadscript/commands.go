@@ -172,6 +172,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.BoolVarP(&opts.Quiet, "quiet", "q", false, "hide progress; print only the summary")
 	flags.StringVar(&opts.Format, "format", "text",
 		"summary format: `text|json|kafka-perf`; kafka-perf matches the final line of kafka-producer-perf-test")
+	flags.String("live-report", "", "serve the report during the run at http://127.0.0.1:`port`; 0 takes a free port")
 	flags.StringVar(&opts.Live.Prometheus, "prometheus", "", "serve live metrics at http://`host:port`/metrics")
 	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
@@ -232,6 +233,12 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 		opts.Out = filepath.Join("loadscript-results", base+"-"+time.Now().Format("20060102-150405"))
 	}
 	opts.Sources = sources(path)
+	if port := cmd.Flags().Lookup("live-report"); port.Changed {
+		if opts.LiveReport, err = serveReport(port.Value.String(), l.plan, opts.Stderr); err != nil {
+			return err
+		}
+		defer opts.LiveReport.Close()
+	}
 	start := runPlan
 	if repeats.enabled() {
 		start = repeats.run

@@ -9,8 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -21,6 +23,20 @@ import (
 type liveOptions struct {
 	Prometheus  string // host:port to serve on
 	RemoteWrite string // URL to send to
+}
+
+// serveReport starts the server of --live-report, which all runs of --repeat share.
+func serveReport(port string, p *plan.Plan, stderr io.Writer) (*live.Report, error) {
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return nil, usagef("--live-report %s: want a port, such as 5665; the report is served only on 127.0.0.1", port)
+	}
+	server, err := live.ServeReport(uint16(number), &report.Results{Script: p.Script, Started: time.Now(), Partial: true})
+	if err != nil {
+		return nil, usagef("--live-report %s: %v: choose another port, or 0 for a free one", port, err)
+	}
+	report.Printf(stderr, "live report at %s\n", server.URL())
+	return server, nil
 }
 
 // outputs are the files and exporters that are written during a run.

@@ -111,6 +111,16 @@ func TestBadOutputsFailBeforeTheRun(t *testing.T) {
 	}
 }
 
+func TestLiveReportNeedsAFreePort(t *testing.T) {
+	t.Parallel()
+	_, taken, _ := net.SplitHostPort(fakeCluster(t)[0])
+	for port, want := range map[string]string{taken: "choose another port", "65536": "want a port", ":5665": "only on 127.0.0.1"} {
+		if _, err := serveReport(port, tinyPlan(), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--live-report %s: %v, want %q", port, err, want)
+		}
+	}
+}
+
 func TestSourcesAreTheScriptAndItsModules(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

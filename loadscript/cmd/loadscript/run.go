@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
@@ -32,6 +33,7 @@ type runOptions struct {
 	Format     string   // summary format: "text", "json" or "kafka-perf"
 	Brief      bool     // print a brief summary, for repeated runs
 	Live       liveOptions
+	LiveReport *live.Report    // nil without --live-report
 	Sources    []report.Source // of the plan
 	Security   client.Security
 	Properties []report.ClientProperty // of --command-config and --omb-driver
@@ -63,7 +65,9 @@ func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	if res == nil {
 		return code
 	}
-	return plan.Worse(code, deliver(res, opts))
+	code = plan.Worse(code, deliver(res, opts))
+	opts.LiveReport.Publish(res) // deliver may have changed the verdict
+	return code
 }
 
 // measure runs the plan. If the results are nil, the run did not start and the code gives the reason. Otherwise the
@@ -145,7 +149,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		options.Checkpoint = func(res *report.Results) {
 			describe(res)
 			out.checkpoints.Save(res)
+			opts.LiveReport.Publish(res)
 		}
+		options.FrequentCheckpoints = opts.LiveReport != nil
 	}
 	noted := make(chan struct{})
 	stopNote := context.AfterFunc(ctx, func() {

@@ -48,12 +48,13 @@ type checkpointer struct {
 	started    time.Time // of the load
 	last       time.Time // zero before the first
 	violations int64     // at the last checkpoint
+	frequent   bool      // always use the shortest interval
 }
 
 // due reports whether to take a checkpoint now. The first violation, and the end of the load, get one at once.
 func (c *checkpointer) due(now time.Time, violations int64, final bool) bool {
 	interval := min(max(now.Sub(c.started)/10, minCheckpointInterval), maxCheckpointInterval)
-	if violations > c.violations {
+	if c.frequent || violations > c.violations {
 		interval = minCheckpointInterval
 	}
 	if !final && now.Sub(c.last) < interval && (violations == 0 || c.violations > 0) {

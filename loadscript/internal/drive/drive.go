@@ -136,6 +136,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		for _, i := range numbers {
 			s := newScenario(p, i, client, admin, fixtures, partial, opts)
 			s.position.round, s.checkpoints = number, saved
+			s.checkpointer.frequent = opts.FrequentCheckpoints
 			s.outcome.Warnings = check.warnings[&p.Scenarios[i]]
 			r = append(r, s)
 			done[i] = true

@@ -32,9 +32,11 @@ type Options struct {
 	Progress   func(report.Snapshot) // called about once a second, from one goroutine at a time
 	// Checkpoint receives partial results during the run, from one goroutine at a time. It must not block, and may be nil.
 	Checkpoint func(*report.Results)
-	Note       func(format string, a ...any)
-	RunID      uint64        // identifies the run's records; 0 picks a random ID
-	Prepare    time.Duration // how long preparation may make no progress; default 30 s
+	// FrequentCheckpoints keeps the interval between checkpoints from growing, for a live report.
+	FrequentCheckpoints bool
+	Note                func(format string, a ...any)
+	RunID               uint64        // identifies the run's records; 0 picks a random ID
+	Prepare             time.Duration // how long preparation may make no progress; default 30 s
 	// Grace limits the drain after an interrupt, and how long verification may then make no progress. It raises the
 	// cleanup timeout if it is longer. The default is 5 s.
 	Grace       time.Duration

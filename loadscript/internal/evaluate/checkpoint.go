@@ -53,7 +53,7 @@ func Checkpoint(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome, vi
 	}
 	r.Series = append([]report.Second{}, measure.Downsample(r.Series, checkpointRows)...)
 	r.Notes = ev.errorNotes()
-	setExitCode(&r, append(failures(&r, false), failure{plan.ExitKilled, fmt.Sprintf("the results end after %s of load",
+	setExitCode(&r, append(failures(&r, false), failure{plan.ExitKilled, fmt.Sprintf(report.PartialReason+"%s of load",
 		plan.FormatDuration(now.Round(time.Second)))}))
 	return r
 }

@@ -1,8 +1,8 @@
-// Package live exports a running test to Prometheus: a collector that implements report.Sink, a server for scrapes, and
-// a remote-write client. It persists nothing.
+// Package live exports a running test to Prometheus and to browsers. It persists nothing.
 //
 //	drive --> Sink --> Metrics --> Serve      GET /metrics
 //	                           --> NewPusher  POST, snappy-compressed protobuf, every 5 s and at the end
+//	      --> checkpoints --> Report          GET /, GET /events
 //
 // All series have the prefix streambus_benchmark_ and the label scenario:
 //

@@ -1,5 +1,8 @@
 package report
 
+// PartialReason begins the reason for which every checkpoint of a running scenario fails.
+const PartialReason = "the results end after "
+
 // Checkpointer writes partial results in the background, so that a slow disk does not delay the measurement.
 type Checkpointer struct {
 	latest chan *Results // not yet written

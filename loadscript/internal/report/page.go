@@ -39,6 +39,9 @@ type page struct {
 	Facts    [][2]string
 	More     [][2]string
 	Shared   string
+	Reasons  []string
+	Live     bool   // a server sends updates
+	Running  string // for a live page before the verdict: how far the run is
 }
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n": formatCount}).Parse(pageHTML))
@@ -47,14 +50,29 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n"
 const pagePoints = 3600
 
 // WritePage writes report.html (R2, R3, R4).
-func WritePage(w io.Writer, r *Results) error {
+func WritePage(w io.Writer, r *Results) error { return writePage(w, r, false) }
+
+// WriteLivePage writes a page that updates itself from its server. It shows partial results as a run in progress.
+func WriteLivePage(w io.Writer, r *Results) error { return writePage(w, r, true) }
+
+func writePage(w io.Writer, r *Results, live bool) error {
 	style, library, code := uplot.CSS+reportstyle.CSS, uplot.JS, pageJS
 	p := page{
 		Results: r, Style: template.CSS(style), Library: template.JS(library), Code: template.JS(code), License: uplot.License,
 		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
 		CSP: fmt.Sprintf("default-src 'none'; script-src %s %s; style-src %s; img-src data:; base-uri 'none'; form-action 'none'",
 			SourceHash(library), SourceHash(code), SourceHash(style)),
-		Word: r.word(), Facts: facts(r), More: environment(r),
+		Word: r.word(), Facts: facts(r), More: environment(r), Reasons: r.Verdict.Reasons, Live: live,
+	}
+	if live {
+		p.CSP += "; connect-src 'self'"
+	}
+	if live && r.Partial {
+		p.Word, p.Running = "RUNNING", "Waiting for the first results"
+		if len(r.Scenarios) > 0 {
+			p.Running = "Results after " + clock(time.Duration(r.ElapsedNs))
+		}
+		p.Reasons = slices.DeleteFunc(slices.Clone(p.Reasons), func(reason string) bool { return strings.Contains(reason, PartialReason) })
 	}
 	if r.Cluster.Shared {
 		p.Shared = fmt.Sprintf("The broker and the load generator compete for this machine's %d cores. Compare these results only with other runs on this machine.", r.Host.Cores)

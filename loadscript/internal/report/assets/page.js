@@ -477,17 +477,66 @@
     root.dataset.plots = String(plots.size);
   };
   // The data is JSON, gzipped, in base64 of the URL alphabet.
-  /** @type {() => Promise<PlotData[]>} */
-  const unpack = async () => {
-    const packed = atob(document.getElementById("data").dataset.packed.replace(/-/g, "+").replace(/_/g, "/"));
+  /** @type {(page: Document) => Promise<PlotData[]>} */
+  const unpack = async page => {
+    const packed = atob(page.getElementById("data").dataset.packed.replace(/-/g, "+").replace(/_/g, "/"));
     const raw = new Blob([Uint8Array.from(packed, c => c.charCodeAt(0))]).stream().pipeThrough(new DecompressionStream("gzip"));
     return JSON.parse(await new Response(raw).text()) || [];
   };
-  const start = async () => {
-    data = await unpack();
+  const mount = () => {
     drawAll(false);
     document.querySelectorAll(".plot").forEach(el => el.addEventListener("keydown", keys));
     document.querySelectorAll(".scenario").forEach(sec => sec.addEventListener("toggle", () => drawAll(false)));
+  };
+  // Identifies a plot or a collapsible section across updates.
+  /** @type {(el: HTMLElement) => string} */
+  const identity = el => [el.closest(".scenario")?.id, el.dataset.plot, el.dataset.metric, el.dataset.map, el.querySelector("h2, h3")?.textContent].join();
+  // Shows a newer page, and keeps the reader's open sections, zoom, hidden lines, focused plot and scroll position.
+  /** @type {(html: string) => Promise<void>} */
+  const update = async html => {
+    const next = new DOMParser().parseFromString(html, "text/html");
+    data = await unpack(next);
+    const top = scrollY, focused = document.activeElement.closest(".plot");
+    const open = new Map([...document.querySelectorAll("details")].map(el => [identity(el), el.hasAttribute("open")]));
+    const before = new Map([...plots].map(([el, u]) => [identity(el), u]));
+    plots.forEach(u => u.destroy());
+    plots.clear();
+    next.querySelectorAll("details").forEach(el => el.toggleAttribute("open", open.get(identity(el)) ?? el.hasAttribute("open")));
+    document.title = next.title;
+    for (const part of ["header", "main"]) document.querySelector(part).replaceWith(next.querySelector(part));
+    mount();
+    await null; // uPlot sizes new plots in a microtask
+    plots.forEach((u, el) => {
+      const old = before.get(identity(el));
+      if (!old) return;
+      const {min, max} = old.scales.x, t = old.data[0];
+      if (min > t[0] || max < t[t.length - 1]) u.setScale("x", {min, max});
+      old.series.forEach((s, i) => { if (!s.show && u.series[i]?.label == s.label) u.setSeries(i, {show: false}); });
+      if (focused && identity(focused) == identity(el)) el.focus({preventScroll: true});
+    });
+    scrollTo(scrollX, top);
+  };
+  const disconnected = () => {
+    const pill = document.querySelector("header .running");
+    if (!pill) return; // the verdict has arrived
+    Object.assign(pill, {className: "pill warn", textContent: "! DISCONNECTED"});
+    document.title = document.title.replace("RUNNING", "DISCONNECTED");
+    document.querySelector(".meaning").textContent = "loadscript has exited or is unreachable, and these results are partial. See its output.";
+  };
+  // Applies the events of a live report in order. After an error, the browser reconnects by itself.
+  const follow = () => {
+    const events = new EventSource("events");
+    let queue = Promise.resolve();
+    /** @type {(step: () => void | Promise<void>) => void} */
+    const enqueue = step => { queue = queue.then(step).catch(reportError); };
+    events.addEventListener("message", e => enqueue(() => update(JSON.parse(e.data))));
+    events.addEventListener("error", () => enqueue(disconnected));
+    events.addEventListener("end", () => { events.close(); enqueue(disconnected); });
+  };
+  const start = async () => {
+    data = await unpack(document);
+    mount();
+    if (root.dataset.live) follow();
     dark.addEventListener("change", () => drawAll(true));
     addEventListener("resize", () => plots.forEach((u, el) => u.setSize({width: el.clientWidth, height: u.height})));
     root.dataset.ready = "yes";
