@@ -45,6 +45,7 @@ type outputs struct {
 	files       *report.Recorder
 	checkpoints *report.Checkpointer
 	partial     *partialWriter // only with --segment
+	metrics     *live.Metrics
 	server      *live.Server
 	pusher      *live.Pusher
 	code        plan.ExitCode
@@ -75,7 +76,7 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 	}
 	if opts.Live != (liveOptions{}) {
 		metrics := live.NewMetrics(p, programVersion())
-		tee = append(tee, metrics)
+		tee, o.metrics = append(tee, metrics), metrics
 		if opts.Live.Prometheus != "" {
 			if o.server, err = live.Serve(opts.Live.Prometheus, metrics); err != nil {
 				return nil, fmt.Errorf("--prometheus %s: %w: want a free local host:port, for example :9100", opts.Live.Prometheus, err)

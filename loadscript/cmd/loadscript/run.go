@@ -147,6 +147,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	if out.checkpoints != nil {
 		options.Checkpoint = func(res *report.Results) {
+			out.metrics.SetResults(res)
 			describe(res)
 			out.checkpoints.Save(res)
 			opts.LiveReport.Publish(res)
@@ -177,6 +178,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	describe(res)
 	res.WarnOfBusyMachine()
+	out.metrics.SetResults(res)
 	if code := out.close(opts.Stderr); code != plan.ExitPass {
 		res.Verdict.Fail(code, "the files written during the run are incomplete")
 		return res, code

@@ -73,6 +73,7 @@ type Row struct {
 	result     stats.Result
 	show       func(float64) string
 	tail       bool
+	resolution float64
 }
 
 // Margins are the tolerated regressions, as fractions.
@@ -121,14 +122,10 @@ func comparePair(a, b *Group, ia, ib GroupInfo, margins Margins) Pair {
 	p.VerdictP = fisher(ia.Passed, len(a.Runs), ib.Passed, len(b.Runs))
 	p.Verdict = verdict(ia, ib, p.VerdictP)
 	for _, name := range scenarios(a, b) {
-		for i := range metrics {
-			if row, ok := newRow(a, b, name, &metrics[i]); ok {
-				p.Rows = append(p.Rows, row)
-			}
-		}
+		p.Rows = append(p.Rows, newRows(a, b, name)...)
 	}
 	testRows(p.Rows, margins)
-	p.Warnings = warnings(a, b, ia, ib, p.Rows)
+	p.Warnings = slices.Concat(unpassedChecks(a), unpassedChecks(b), warnings(a, b, ia, ib, p.Rows))
 	return p
 }
 
@@ -166,30 +163,34 @@ func find(r *report.Results, name string) *report.Scenario {
 	return nil
 }
 
-// newRow gathers a metric of all runs; false if no run has it.
-func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
-	row := Row{Scenario: scenario, Metric: m.name, Higher: m.higher, show: m.show, tail: m.tail()}
-	values := map[string][]float64{}
+// newRows gathers each metric that any run of a scenario has.
+func newRows(a, b *Group, scenario string) (rows []Row) {
+	values := map[[2]string][]float64{} // by side and metric
 	eachRun(a, b, scenario, func(side string, s *report.Scenario) {
-		if v, ok := m.of(s); ok {
-			values[side] = append(values[side], v)
+		for _, m := range metricsOf(s) {
+			if !slices.ContainsFunc(rows, func(r Row) bool { return r.Metric == m.name }) {
+				rows = append(rows, Row{Scenario: scenario, Metric: m.name, Higher: m.higher, show: m.show, tail: m.tail(),
+					resolution: m.resolution})
+			}
+			key := [2]string{side, m.name}
+			values[key] = append(values[key], m.value)
 		}
 	})
-	x, y := values["a"], values["b"]
-	if len(x) == 0 && len(y) == 0 {
-		return row, false
+	for i := range rows {
+		row := &rows[i]
+		x, y := values[[2]string{"a", row.Metric}], values[[2]string{"b", row.Metric}]
+		if len(x) > 0 {
+			row.A = Summarize(x)
+		}
+		if len(y) > 0 {
+			row.B = Summarize(y)
+			row.Effect = finite(row.B.Median/row.A.Median - 1)
+		}
+		if len(x) < len(a.Runs) || len(y) < len(b.Runs) {
+			row.Outcome = NotInAll
+		}
 	}
-	if len(x) > 0 {
-		row.A = Summarize(x)
-	}
-	if len(y) > 0 {
-		row.B = Summarize(y)
-		row.Effect = finite(row.B.Median/row.A.Median - 1)
-	}
-	if len(x) < len(a.Runs) || len(y) < len(b.Runs) {
-		row.Outcome = NotInAll
-	}
-	return row, true
+	return rows
 }
 
 // testRows tests a pair's rows jointly.
@@ -218,7 +219,7 @@ func testRows(rows []Row, margins Margins) {
 	test := stats.Test{Alpha: alpha, Metrics: max(1, len(tested))}
 	for i := range rows {
 		if r := &rows[i]; r.P != nil || r.Outcome == Same {
-			r.result = test.Compare(stats.Metric{Higher: r.Higher, Margin: margins.of(r)}, r.A.Values, r.B.Values)
+			r.result = test.Compare(stats.Metric{Higher: r.Higher, Margin: margins.of(r), Resolution: r.resolution}, r.A.Values, r.B.Values)
 			r.Verdict, r.Ratio, r.RatioLo, r.RatioHi = r.result.Verdict, finite(r.result.Ratio), finite(r.result.Lo), finite(r.result.Hi)
 		}
 	}

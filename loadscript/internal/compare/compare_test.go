@@ -132,7 +132,7 @@ func TestASlightChangeIsNoRegression(t *testing.T) {
 }
 
 func TestTheSameMedianAndEverySecondRunSlow(t *testing.T) {
-	rows := []Row{{show: showLatency}}
+	rows := []Row{{show: report.Figure{Unit: plan.UnitDuration}.Format}}
 	for i := range 20 {
 		quick, slow := 9.9e6+float64(i)*1e4, 7e6+float64(i)*2e4
 		if i%2 == 1 {

@@ -81,3 +81,25 @@ func TestGateWithUndecidedMetrics(t *testing.T) {
 		}
 	}
 }
+
+func TestGateSeesAWatchedGroup(t *testing.T) {
+	for name, c := range map[string]struct {
+		lagNs, drainNs int64
+		want           plan.ExitCode
+	}{
+		"within the resolution": {2e8, 1e9, plan.ExitPass},
+		"more lag":              {24e8, 1e8, plan.ExitThreshold},
+		"a longer drain":        {1e8, 5e9, plan.ExitThreshold},
+	} {
+		sides := groups(6, 0, 1, 1)
+		for i, times := range [][2]int64{{1e8, 1e8}, {c.lagNs, c.drainNs}} {
+			for _, r := range sides[i].Runs {
+				r.Scenarios[0].Watched = []report.Consumer{{Group: "sink", ResolutionNs: 1e9, Rate: 100, MaxLagNs: times[0],
+					WatchedDrain: report.WatchedDrain{Awaited: true, Drained: true, DrainNs: times[1]}}}
+			}
+		}
+		if code, reasons := Gate(Compare(sides, DefaultMargins), sides); code != c.want {
+			t.Errorf("%s: exit code %d, %q", name, code, reasons)
+		}
+	}
+}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/watch"
 )
 
 // metric is a per-scenario result of a run.
@@ -16,66 +16,98 @@ type metric struct {
 	name   string
 	higher bool // higher is better
 	show   func(float64) string
-	of     func(*report.Scenario) (float64, bool) // false: the run does not have it
+	value  float64
+	// resolution is the difference that the measurement cannot tell from none.
+	resolution float64
 }
 
 // tail reports whether a few rare events decide the metric, which makes it vary widely between healthy runs.
 func (m *metric) tail() bool {
-	return strings.Contains(m.name, ".p99") || strings.HasSuffix(m.name, ".max") || m.name == "errors.rate"
+	name, _, _ := strings.Cut(m.name, "{")
+	return strings.Contains(name, ".p99") || strings.HasSuffix(name, ".max") || name == "errors.rate"
 }
 
-// metrics lists the compared metrics. The list is short, because each one makes a regression harder to confirm.
-var metrics = []metric{
-	{"produce.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
-		return s.Totals.AckedRate, len(s.Config.Produce) > 0
-	}},
-	{"max_rate", true, showRate, func(s *report.Scenario) (float64, bool) { return s.MaxRate, s.MaxRate > 0 }},
-	{"produce.latency.p50", false, showLatency, latency("produce.latency", .5, func(l *report.Latency) int64 { return l.P50Ns })},
-	{"produce.latency.p99", false, showLatency, latency("produce.latency", .99, func(l *report.Latency) int64 { return l.P99Ns })},
-	{"produce.latency.p99.9", false, showLatency, latency("produce.latency", .999, func(l *report.Latency) int64 { return l.P999Ns })},
-	{"consume.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
-		return s.Totals.ConsumeRate, len(s.Config.Consume) > 0
-	}},
-	{"reply.latency.p50", false, showLatency, latency("reply.latency", .5, func(l *report.Latency) int64 { return l.P50Ns })},
-	{"reply.latency.p99", false, showLatency, latency("reply.latency", .99, func(l *report.Latency) int64 { return l.P99Ns })},
-	{"e2e.latency.p50", false, showLatency, latency("e2e.latency", .5, func(l *report.Latency) int64 { return l.P50Ns })},
-	{"e2e.latency.p99", false, showLatency, latency("e2e.latency", .99, func(l *report.Latency) int64 { return l.P99Ns })},
-	{"errors.rate", false, plan.FormatPercent, func(s *report.Scenario) (float64, bool) { return s.Totals.ErrorsRate, true }},
-	{"recovery.time.max", false, showLatency, recovery},
-	{"broker.cpu", false, func(v float64) string { return fmt.Sprintf("%.2f s/M records", v) }, brokerCPU},
+// compared reports whether a figure is tested. Each test makes a regression harder to confirm and to exclude, so it
+// leaves out the figures that another one covers, and those that the script's random choices decide.
+func compared(f report.Figure) bool {
+	switch f.Metric {
+	case "produce.service_time", "produce.delay", "produce.unavailable", "dropped": // See produce.latency and produce.rate.
+		return false
+	case "consume.lag": // See e2e.latency and consume.lag_time.
+		return false
+	case "share.redeliveries", "share.exhausted":
+		return false
+	case "consume.rate": // The total covers the scenario's own groups.
+		return f.Group == "" || f.Polled
+	case "consume.catch_up": // That of a watched group jumps from 0 at the first late commit.
+		return !f.Polled
+	}
+	if m, _ := plan.LookupMetric(f.Metric); m.HasStat("p50") {
+		return f.Stat == "p50" || f.Stat == "p99" || f.Name() == "produce.latency.p99.9"
+	}
+	return true
 }
 
-func showRate(v float64) string { return report.FormatRate(v) }
+// metricsOf returns the compared figures of a scenario, the rates first, and two that only a comparison needs.
+func metricsOf(s *report.Scenario) []metric {
+	var rates, others []metric
+	for _, f := range s.Figures() {
+		m := metric{f.Name(), f.Unit == plan.UnitRate, f.Format, f.Value, resolution(s, f)}
+		switch {
+		case !compared(f):
+		case m.higher:
+			rates = append(rates, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	if s.MaxRate > 0 {
+		rates = append(rates, metric{name: "max_rate", higher: true, show: report.FormatRate, value: s.MaxRate})
+	}
+	if v, ok := brokerCPU(s); ok {
+		show := func(v float64) string { return fmt.Sprintf("%.2f s/M records", v) }
+		others = append(others, metric{name: "broker.cpu", show: show, value: v})
+	}
+	return append(rates, others...)
+}
 
-func showLatency(v float64) string { return report.FormatLatency(int64(v)) }
+// resolution returns the precision of a watched group's time, in nanoseconds. Each of its ends is known to within a poll,
+// and the load ends at any point of a commit interval.
+func resolution(s *report.Scenario, f report.Figure) float64 {
+	if !f.Polled || f.Unit != plan.UnitDuration {
+		return 0
+	}
+	ns := int64(2 * watch.PollInterval)
+	for _, c := range s.Watched {
+		if c.Group == f.Group && f.Metric == "consume.drain_time" {
+			ns += c.ResolutionNs
+		}
+	}
+	return float64(ns)
+}
 
-// latency picks a quantile of a metric, if it had enough samples (C3).
-func latency(name string, q float64, of func(*report.Latency) int64) func(*report.Scenario) (float64, bool) {
-	return func(s *report.Scenario) (float64, bool) {
-		for i := range s.Metrics {
-			if l := &s.Metrics[i].Whole; s.Metrics[i].Name == name && l.Count > 0 && hist.Enough(l.Count, q) {
-				return float64(of(l)), true
+// unpassedChecks says in how many of a group's runs each check did not pass.
+func unpassedChecks(g *Group) (list []string) {
+	verbs := map[report.Status]string{report.Failed: "failed", report.Warned: "had a warning", report.Skipped: "was skipped"}
+	runs := map[string]map[*report.Results]bool{}
+	for _, r := range g.Runs {
+		for i := range r.Scenarios {
+			for _, c := range r.Scenarios[i].Checks() {
+				if c.Status == report.Passed {
+					continue
+				}
+				what := fmt.Sprintf("%s: %s: %q %s", g.Label, r.Scenarios[i].Name, c.Name, verbs[c.Status])
+				if runs[what] == nil {
+					list, runs[what] = append(list, what), map[*report.Results]bool{}
+				}
+				runs[what][r] = true
 			}
 		}
-		return 0, false
 	}
-}
-
-// recovery returns the slowest recovery time in nanoseconds. It is undefined if the run never recovered, which its
-// verdict reports, or if the next fault interrupted the slowest recovery.
-func recovery(s *report.Scenario) (float64, bool) {
-	worst, least := int64(0), int64(0)
-	for i := range s.Recoveries {
-		switch took, known := s.Recoveries[i].Took(); {
-		case !known:
-			least = max(least, took)
-		case took < 0:
-			return 0, false
-		default:
-			worst = max(worst, took)
-		}
+	for i, what := range list {
+		list[i] += fmt.Sprintf(" in %d of %d runs", len(runs[what]), len(g.Runs))
 	}
-	return float64(worst), len(s.Recoveries) > 0 && least <= worst
+	return list
 }
 
 // brokerCPU is CPU seconds of all brokers per million acknowledged records.

@@ -199,11 +199,7 @@ func (r *Row) caveat() string {
 // groupRows are the medians of one group, by scenario.
 func groupRows(g *Group) (rows []Row) {
 	for i := range g.Runs[0].Scenarios {
-		for j := range metrics {
-			if r, ok := newRow(g, g, g.Runs[0].Scenarios[i].Name, &metrics[j]); ok {
-				rows = append(rows, r)
-			}
-		}
+		rows = append(rows, newRows(g, g, g.Runs[0].Scenarios[i].Name)...)
 	}
 	return rows
 }

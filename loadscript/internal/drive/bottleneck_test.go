@@ -158,7 +158,7 @@ func TestBottlenecks(t *testing.T) {
 	// Each of these has a suspect that did not cause the failure.
 	try("skewed keys and one slow member", planted{"slow_consumer", "", hotKey, `think_time = "8ms"`, limitE2E}, 1, nil)
 	try("skewed keys and three slow brokers", planted{"cluster", "", hotKey, "", limitProduce}, 1, slow(""))
-	try("a consumer quota and a long linger", planted{"unclear", "", `linger = "5ms"`, "",
+	try("a consumer quota and a long linger", planted{"generator", "with a linger of 5ms", `linger = "5ms"`, "",
 		steadyLoad + `thresholds = ["produce.latency.p99 < 1ms"]`}, 1, throttleOnce)
 	try("a short rebalance and slow members", planted{"slow_consumer", "", "", `members = 2, think_time = "25ms"`,
 		limitE2E + `faults = [fault.rebalance("billing", join = 1, at = "1s")]`}, 1, nil)

@@ -44,6 +44,7 @@ func newMeter(s *scenario) *meter {
 		s.metrics.SamplePartitions(sample.Second)
 		if s.replies != nil {
 			s.replies.sample(&sample.Second)
+			m.monitor.CheckReplies(s.collectApplication)
 		}
 	}
 	m.phase.Store("running")

@@ -200,6 +200,9 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 		return err
 	}
 	s.outcome.Notes = append(s.outcome.Notes, s.fixtures.Claim(ctx, s.plan)...)
+	for _, w := range s.watched {
+		w.warnIfAbsent(ctx)
+	}
 	notes, err := s.links.open()
 	if s.outcome.Notes = append(s.outcome.Notes, notes...); err != nil {
 		return err

@@ -27,7 +27,7 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 	}
 	counts := s.metrics.Sum(0, s.metrics.SlotCount(), "")
 	snap.Errors, snap.Dropped = counts.Failed+counts.Unknown, counts.Dropped
-	snap.Fault = s.timeline.ActiveFaults()
+	snap.Fault, snap.Figures = s.timeline.ActiveFaults(), s.meter.monitor.Figures()
 	_, snap.Violations = s.meter.violations.violations()
 	if last := s.meter.monitor.Last(); last.WidthNs > 0 {
 		width := time.Duration(last.WidthNs).Seconds()

@@ -30,12 +30,16 @@ type watchedGroup struct {
 	plan plan.Watch
 	// inputs are the topics in one of which the group must have an offset. If there are none, any topic will do.
 	inputs []string
-	// polling is a semaphore that keeps polls in order.
-	polling chan struct{}
+	// polling is a semaphore that keeps polls in order. It guards described, the last request for the members.
+	polling   chan struct{}
+	described time.Time
 
 	mu       sync.Mutex // Guards the fields below.
 	group    *watch.Group
+	reads    *watch.Topics
+	members  int       // The most so far.
 	topics   []string  // Those of the last poll.
+	former   []string  // Those that it left out.
 	measured time.Time // The last poll that found an offset in an input, or zero.
 	drain    report.WatchedDrain
 }
@@ -49,7 +53,8 @@ func newWatchedGroups(run *execution) (groups watchedGroups) {
 		if w.Topic != "" {
 			inputs = []string{w.Topic}
 		}
-		groups = append(groups, &watchedGroup{run: run, plan: w, inputs: inputs, polling: make(chan struct{}, 1), group: watch.NewGroup(w.Group)})
+		groups = append(groups, &watchedGroup{run: run, plan: w, inputs: inputs, polling: make(chan struct{}, 1),
+			group: watch.NewGroup(w.Group), reads: watch.NewTopics(inputs)})
 	}
 	return groups
 }
@@ -103,6 +108,7 @@ func (w *watchedGroup) pollAt(ctx context.Context, now func() time.Duration) boo
 	defer func() { <-w.polling }()
 	ctx, cancel := context.WithTimeout(ctx, maxLagAge)
 	defer cancel()
+	w.refreshMembers(ctx)
 	topics, offsets, err := w.fetch(ctx)
 	if err != nil {
 		if kclient.IsDenied(err) {
@@ -142,6 +148,19 @@ func (w *watchedGroup) committed(ctx context.Context) (kadm.OffsetResponses, err
 	return offsets, cmp.Or(err, starts[name].Err)
 }
 
+// selectTopics returns the topics whose lag counts.
+func (w *watchedGroup) selectTopics(committed kadm.OffsetResponses) (topics []string) {
+	if w.plan.Topic != "" {
+		return w.inputs
+	}
+	offsets := map[watch.Key]int64{}
+	committed.Each(func(o kadm.OffsetResponse) { offsets[watch.Key{Topic: o.Topic, Partition: o.Partition}] = o.At })
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	topics, w.former = w.reads.Select(offsets)
+	return topics
+}
+
 // fetch returns the offsets of the group's topics, and of the inputs in which it may yet commit.
 func (w *watchedGroup) fetch(ctx context.Context) (topics []string, offsets map[watch.Key]watch.Offsets, err error) {
 	admin := w.run.admin
@@ -149,12 +168,7 @@ func (w *watchedGroup) fetch(ctx context.Context) (topics []string, offsets map[
 	if err = cmp.Or(err, committed.Error()); err != nil && !kclient.IsGroupNotFound(err) {
 		return nil, nil, err
 	}
-	topics = slices.Clone(w.inputs)
-	for topic := range committed {
-		if w.plan.Topic == "" && !slices.Contains(topics, topic) {
-			topics = append(topics, topic)
-		}
-	}
+	topics = w.selectTopics(committed)
 	if len(topics) == 0 {
 		return nil, nil, nil
 	}
@@ -204,19 +218,21 @@ func (w *watchedGroup) sample(topics map[string]*topicState) (lag int64, second 
 	if time.Since(w.measured) > maxLagAge {
 		return 0, second, false
 	}
-	lag, second = w.group.Sample(func(key watch.Key, lag int64) {
+	lag, second = w.group.Sample(func(key watch.Key, lag int64, age time.Duration) {
 		if t := topics[key.Topic]; t != nil && key.Partition < t.partitions {
 			t.recordLag(key.Partition, lag)
+			p := &t.counters[key.Partition]
+			p.LagTime = max(p.LagTime, age)
 		}
 	})
 	return lag, second, true
 }
 
 // state returns the group's figures so far. ok is false if it has no offset in any input.
-func (w *watchedGroup) state() (_ report.WatchedGroup, ok bool) {
+func (w *watchedGroup) state() (_ report.Consumer, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.group.Result().WatchedGroup, !w.measured.IsZero()
+	return w.group.Result().Consumer, !w.measured.IsZero()
 }
 
 // results returns the result of each group that could be measured.
@@ -227,6 +243,8 @@ func (ws watchedGroups) results() map[string]watch.Result {
 		if !w.measured.IsZero() {
 			r := w.group.Result()
 			r.Progress, r.WatchedDrain = slices.Clone(r.Progress), w.drain
+			r.Members, r.FormerTopics = w.members, w.former
+			r.Topics = slices.DeleteFunc(slices.Clone(w.topics), func(topic string) bool { return !w.group.Reads(topic) })
 			results[w.plan.Group] = r
 		}
 		w.mu.Unlock()

@@ -1,6 +1,7 @@
 package evaluate
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -14,23 +15,24 @@ import (
 
 // causes lists the possible bottlenecks. The first with evidence is reported, so each precedes those that it can mimic:
 // a quota looks like a slow broker, and a rebalance like a slow consumer. A function returns the bottleneck's name and
-// the evidence, or "".
+// the evidence, or "". A cause without a place lies on the side on which the records waited.
 var causes = []struct {
 	name     string
+	where    report.Place
 	evidence func(*diagnosis) string
 }{
-	{"generator", (*diagnosis).saturatedGenerator},
-	{"quota", (*diagnosis).quota},
-	{"outage", (*diagnosis).outage},
-	{"rejected", (*diagnosis).rejectedRecords},
-	{"application", (*diagnosis).faultyApplication},
-	{"rebalance", (*diagnosis).rebalance},
-	{"hot_partition", (*diagnosis).hotPartition},
-	{"slow_broker", (*diagnosis).slowBroker},
-	{"slow_consumer", (*diagnosis).slowConsumer},
-	{"slow_consumer", (*diagnosis).slowApplication},
-	{"generator", (*diagnosis).inFlightLimit},
-	{"cluster", (*diagnosis).saturatedCluster},
+	{"generator", report.InGenerator, (*diagnosis).saturatedGenerator},
+	{"quota", report.InBroker, (*diagnosis).quota},
+	{"outage", report.InBroker, (*diagnosis).outage},
+	{"rejected", report.InBroker, (*diagnosis).rejectedRecords},
+	{"application", report.InConsumer, (*diagnosis).faultyApplication},
+	{"rebalance", report.InConsumer, (*diagnosis).rebalance},
+	{"hot_partition", "", (*diagnosis).hotPartition},
+	{"slow_broker", report.InBroker, (*diagnosis).slowBroker},
+	{"slow_consumer", report.InConsumer, (*diagnosis).slowConsumer},
+	{"slow_consumer", report.InConsumer, (*diagnosis).slowApplication},
+	{"generator", report.InGenerator, (*diagnosis).inFlightLimit},
+	{"cluster", report.InBroker, (*diagnosis).saturatedCluster},
 }
 
 // side says where records waited.
@@ -48,45 +50,87 @@ type diagnosis struct {
 	ev     *Evaluator
 	result *report.Scenario
 
-	// symptom is the first of the script's thresholds that failed. It is zero if only a default check failed.
+	// symptom is one of the script's thresholds that failed, or zero for the default checks.
 	symptom plan.Threshold
 	side    side
 	// delay is how long the slow records waited. A cause must be large enough to explain it.
 	delay time.Duration
+
+	// groups holds the own and watched consumers that count in the symptom, and flows the own ones' flows.
+	groups []report.Consumer
+	flows  Consumers
 
 	window              workload.Window
 	rows                []report.Second
 	brokers, partitions []measure.Total
 }
 
-// bottleneck explains a failed threshold, a load that was not sustained, or a generator that invalidated the run. It
-// returns nil if there was none of these.
+// bottleneck explains the first failed threshold that it can, or else the default checks. It returns nil only if the run
+// was not slow.
 func (ev *Evaluator) bottleneck(r *report.Scenario) *report.Bottleneck {
-	// A threshold without a value states its own reason, and shows no bottleneck.
-	failed := slices.IndexFunc(r.Thresholds, func(t report.Threshold) bool { return t.Failed() && t.Shown != notMeasured })
-	if failed < 0 && !r.Warns(report.NotSustained) && !generatorFailed(r.Validity) {
+	slow, failed := ev.fellBehind(r), false
+	for i, t := range r.Thresholds {
+		// A threshold without a value states its own reason, and shows no bottleneck.
+		if !t.Failed() || t.Shown == notMeasured {
+			continue
+		}
+		if i >= len(ev.plan.Thresholds) {
+			failed = true
+			continue
+		}
+		d := &diagnosis{ev: ev, result: r, symptom: ev.plan.Thresholds[i]}
+		if unitOf(d.symptom.Metric) == plan.UnitDuration {
+			d.delay = time.Duration(t.Value)
+		}
+		if b := d.explain(slow || plan.MeasuresSpeed(d.symptom.Metric)); b != nil {
+			return b
+		}
+	}
+	if !slow && !failed {
 		return nil
 	}
-	d := &diagnosis{ev: ev, result: r}
-	if failed >= 0 && failed < len(ev.plan.Thresholds) {
-		d.symptom = ev.plan.Thresholds[failed]
-		if unitOf(d.symptom.Metric) == plan.UnitDuration {
-			d.delay = time.Duration(r.Thresholds[failed].Value)
-		}
-	}
-	d.selectPeriod()
-	d.locate()
-	for _, c := range causes {
-		if evidence := c.evidence(d); evidence != "" {
-			return blame(c.name, evidence)
-		}
-	}
-	return &report.Bottleneck{Cause: "unclear",
-		Text: "The evidence is unclear: no partition, broker, consumer, quota, rebalance or limit of loadscript explains the result."}
+	return (&diagnosis{ev: ev, result: r}).explain(slow)
 }
 
-func blame(cause, evidence string) *report.Bottleneck {
-	return &report.Bottleneck{Cause: cause, Text: "The bottleneck is " + evidence + "."}
+// fellBehind reports whether anything but a threshold on speed shows that the run was slow.
+func (ev *Evaluator) fellBehind(r *report.Scenario) bool {
+	for i, t := range r.Trends {
+		if metric := ev.plan.Trends[i].Metric; t.Failed() && (isLatency(metric) || isThroughput(metric) || metric == "consume.lag") {
+			return true
+		}
+	}
+	timedOut := r.Fails("errors.rate") && r.Totals.Unknown > 0
+	lateReplies := r.Fails("reply.missing") && r.Replies != nil && r.Replies.Unmatched > 0
+	// The prefixes are those of the implied thresholds on drops, the drain and watched groups, and of an unread backlog.
+	unfinished := slices.ContainsFunc([]string{"dropped", "converged", "group ", "consume.catch_up"}, r.Fails)
+	return r.Warns(report.NotSustained) || generatorFailed(r.Validity) || timedOut || lateReplies || unfinished
+}
+
+// explain returns the first cause that has evidence. For a slow run it also says where the time went, with or without one.
+func (d *diagnosis) explain(slow bool) (b *report.Bottleneck) {
+	d.selectPeriod()
+	d.locate()
+	place := report.InBroker
+	if d.side == consumerSide {
+		place = report.InConsumer
+	}
+	for _, c := range causes {
+		if evidence := c.evidence(d); evidence != "" {
+			b = blame(c.name, cmp.Or(c.where, place), evidence)
+			break
+		}
+	}
+	if slow && b == nil && d.side != neitherSide {
+		b = d.longestWait()
+	}
+	if slow && b != nil {
+		d.account(b)
+	}
+	return b
+}
+
+func blame(cause string, where report.Place, evidence string) *report.Bottleneck {
+	return &report.Bottleneck{Cause: cause, Where: where, Text: "The bottleneck is " + evidence + "."}
 }
 
 // selectPeriod selects the measurements of the symptom's stage and topic. The last stage includes the drain.
@@ -101,10 +145,20 @@ func (d *diagnosis) selectPeriod() {
 			d.rows = append(d.rows, row)
 		}
 	}
+	d.flows = d.consumers()
+	d.groups = slices.DeleteFunc(d.result.Consumers(), func(c report.Consumer) bool { return !d.counts(c) })
 	d.brokers = b.Totals(b.Brokers, d.window)
 	d.partitions = slices.DeleteFunc(b.Totals(b.Partitions, d.window), func(p measure.Total) bool {
 		return d.symptom.Topic != "" && p.Topic != d.symptom.Topic
 	})
+}
+
+// counts reports whether a consumer can have caused the symptom.
+func (d *diagnosis) counts(c report.Consumer) bool {
+	if c.Watched {
+		return d.aboutApplication() && (d.symptom.Group == "" || d.symptom.Group == c.Group)
+	}
+	return slices.ContainsFunc(d.flows, func(f Consumer) bool { return cmp.Or(f.Plan.Group, f.Plan.Topic.Name) == c.Group })
 }
 
 func (d *diagnosis) overlaps(fromNs, toNs int64) bool {
@@ -116,10 +170,10 @@ func (d *diagnosis) locate() {
 	metric := d.symptom.Metric
 	produce, endToEnd := d.latency("produce.latency"), d.latency("e2e.latency")
 	if d.aboutApplication() {
-		endToEnd = max(endToEnd, d.applicationDelay())
+		endToEnd = max(endToEnd, d.applicationDelay(0))
 	}
 	switch {
-	case aboutProducers(metric):
+	case aboutProducers(metric) || metric == "generator.lag":
 		d.side, endToEnd = producerSide, 0
 	case slices.Contains([]string{"consume.lag", "consume.catch_up", "consume.throttle_time", "rebalance.duration", "process.latency"}, metric):
 		d.side = consumerSide
@@ -141,22 +195,26 @@ func (d *diagnosis) locate() {
 	}
 }
 
-// latency returns a latency metric in the symptom's period, by the statistic that is comparable with the symptom.
-func (d *diagnosis) latency(metric string) time.Duration {
-	stat := "p99"
+// stat returns the statistic of a latency that is comparable with the symptom.
+func (d *diagnosis) stat() string {
 	switch t := d.symptom; {
 	case t.Window > 0 || (!isLatency(t.Metric) && (t.Stat == "max" || t.Stat == "min")):
-		stat = "max"
+		return "max"
 	case isLatency(t.Metric):
-		stat = t.Stat
+		return t.Stat
 	}
+	return "p99"
+}
+
+// latency returns that statistic of a latency metric in the symptom's period.
+func (d *diagnosis) latency(metric string) time.Duration {
 	of := plan.Threshold{Metric: metric, During: d.symptom.During}
 	if metric != "generator.lag" {
 		of.Topic = d.symptom.Topic
 	}
 	var out report.Threshold
 	lo, hi := d.ev.slots(of)
-	latencyStat(&out, d.ev.distribution(of, lo, hi), stat)
+	latencyStat(&out, d.ev.distribution(of, lo, hi), d.stat())
 	return time.Duration(out.Value)
 }
 

@@ -116,7 +116,7 @@ func (d *diagnosis) rebalance() string {
 	var longest Rebalance
 	var group string
 	slowest := slices.MaxFunc(d.rows, func(a, b report.Second) int { return cmp.Compare(a.E2E.MaxNs, b.E2E.MaxNs) })
-	for _, f := range d.consumers() {
+	for _, f := range d.flows {
 		behind := d.rows[d.peakLag(f.Plan.Group)]
 		for _, r := range f.Rebalances {
 			if r.Took < 0 {
@@ -147,17 +147,36 @@ func (d *diagnosis) peakLag(name string) (peak int) {
 	return peak
 }
 
-// wait returns the mean latency of a cell on the symptom's side.
+// wait returns how long a cell's records waited on the symptom's side.
 func (d *diagnosis) wait(c measure.Cell) time.Duration {
 	if d.side == producerSide {
 		return c.ServiceTime()
 	}
+	if interval, watched := d.commitInterval(); watched {
+		return max(time.Duration(c.LagNs)-interval, 0)
+	}
 	return c.EndToEnd()
+}
+
+// commitInterval returns the longest commit interval of the symptom's watched groups. watched reports whether they, and
+// not the scenario's own consumers, were furthest behind.
+func (d *diagnosis) commitInterval() (interval time.Duration, watched bool) {
+	most := int64(-1)
+	for _, c := range d.groups {
+		interval = max(interval, time.Duration(c.ResolutionNs))
+		if c.MaxLag > most {
+			most, watched = c.MaxLag, c.Watched
+		}
+	}
+	return interval, watched
 }
 
 func (d *diagnosis) waitName() string {
 	if d.side == producerSide {
 		return "mean service time"
+	}
+	if _, watched := d.commitInterval(); watched {
+		return "lag time beyond the commit interval"
 	}
 	return "mean end-to-end latency"
 }
@@ -219,8 +238,12 @@ func (d *diagnosis) hotPartition() string {
 // spreadingHelps reports whether a busy partition loaded one consumer or broker while others had less to do.
 func (d *diagnosis) spreadingHelps(hot measure.Total, others measure.Cell) bool {
 	if d.side == consumerSide {
-		return hot.Lag >= minRecords && hot.EndToEndNs >= others.EndToEndNs && slices.ContainsFunc(d.consumers(), func(f Consumer) bool {
-			return f.Plan.Topic.Name == hot.Topic && f.Plan.Members > 1
+		mostWaiting := hot.EndToEndNs >= others.EndToEndNs
+		if _, watched := d.commitInterval(); watched {
+			mostWaiting = hot.Lag >= others.Lag
+		}
+		return hot.Lag >= minRecords && mostWaiting && slices.ContainsFunc(d.groups, func(c report.Consumer) bool {
+			return c.Members > 1 && slices.Contains(c.Topics, hot.Topic)
 		})
 	}
 	// During a fault, the leader may have been slow whatever its load.
@@ -229,9 +252,9 @@ func (d *diagnosis) spreadingHelps(hot measure.Total, others measure.Cell) bool 
 
 func (d *diagnosis) slowBroker() string {
 	// A member that takes its time slows the partitions that it owns, which may be those of one broker.
-	flows := d.consumers()
+	_, watched := d.commitInterval()
 	takesTime := func(f Consumer) bool { return f.Plan.ThinkTime > 0 || f.Plan.Rate > 0 }
-	if d.side == consumerSide && (len(flows) == 0 || slices.ContainsFunc(flows, takesTime)) {
+	if d.side == consumerSide && (watched || len(d.flows) == 0 || slices.ContainsFunc(d.flows, takesTime)) {
 		return ""
 	}
 	list := slices.DeleteFunc(slices.Clone(d.brokers), func(b measure.Total) bool { return b.Written < minRecords || d.wait(b.Cell) < 0 })
@@ -270,7 +293,7 @@ func (d *diagnosis) slowConsumer() (evidence string) {
 				report.FormatRate(float64(written)/took.Seconds()))
 		}
 	}
-	for _, f := range d.consumers() {
+	for _, f := range d.flows {
 		if !f.Plan.Late {
 			consider(cmp.Or(f.Plan.Group, f.Plan.Topic.Name), workload.ConsumerName(f.Plan))
 		}

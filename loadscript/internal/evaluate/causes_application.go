@@ -17,12 +17,13 @@ func (d *diagnosis) aboutApplication() bool {
 	return t.Metric == "" || t.Metric == "recovery.time" || strings.HasPrefix(t.Metric, "reply.") || d.ev.plan.Watches(t.Group)
 }
 
-// applicationDelay returns how long records waited for the user's application, apart from its commit interval.
-func (d *diagnosis) applicationDelay() (delay time.Duration) {
+// applicationDelay returns how long records waited for the user's application, apart from its commit interval. It
+// subtracts produce from a reply's latency.
+func (d *diagnosis) applicationDelay(produce time.Duration) (delay time.Duration) {
 	if d.ev.plan.Replies != nil {
-		delay = d.latency("reply.latency")
+		delay = d.latency("reply.latency") - produce
 	}
-	for _, g := range d.result.Watched {
+	for _, g := range d.groups {
 		delay = max(delay, time.Duration(g.MaxLagNs-g.ResolutionNs))
 	}
 	return delay
@@ -64,9 +65,7 @@ func (d *diagnosis) slowApplication() string {
 		return ""
 	}
 	r := *d.result
-	r.Watched = slices.DeleteFunc(slices.Clone(r.Watched), func(g report.WatchedGroup) bool {
-		return d.symptom.Group != "" && g.Group != d.symptom.Group
-	})
+	r.Watched = slices.DeleteFunc(slices.Clone(d.groups), func(c report.Consumer) bool { return !c.Watched })
 	signs := maxrate.ApplicationOverload(&r, d.ev.plan.Duration())
 	for _, g := range r.Watched {
 		if len(signs) == 0 && g.CatchUpNs > int64(minLagGrowth)+g.ResolutionNs {

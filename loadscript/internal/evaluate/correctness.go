@@ -20,7 +20,7 @@ func (ev *Evaluator) judgeCorrectnessOnly(r *report.Scenario) {
 		speed := t.Expr == impliedNoDrops || i < len(ev.plan.Thresholds) && plan.MeasuresSpeed(ev.plan.Thresholds[i].Metric)
 		if speed && t.Failed() {
 			t.Warn = true
-			warn(r.ThresholdName(i), fmt.Sprintf("missed %s: %s", label(*t), t.Shown))
+			warn(r.ThresholdName(i), fmt.Sprintf("missed %s: %s", t.Label(), t.Shown))
 		}
 	}
 	for i := range r.Trends {
@@ -43,9 +43,6 @@ func (ev *Evaluator) judgeCorrectnessOnly(r *report.Scenario) {
 	d := diagnosis{ev: ev, result: r, symptom: plan.Threshold{Metric: "errors.rate"}}
 	if evidence := d.rejectedRecords(); evidence != "" {
 		// Explain what fails the run, instead of a threshold that now only warns.
-		r.Bottleneck = blame("rejected", evidence)
-	} else if r.Bottleneck != nil && r.Bottleneck.Cause == "unclear" {
-		// It would contradict the warnings that name the generator or the busy machine.
-		r.Bottleneck = nil
+		r.Bottleneck = blame("rejected", report.InBroker, evidence)
 	}
 }

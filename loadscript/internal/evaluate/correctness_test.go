@@ -59,7 +59,7 @@ func TestCorrectnessOnlyExplainsTheFailure(t *testing.T) {
 		{Metric: "produce.latency", Stat: "p50", Op: "<", Value: 1},
 		{Metric: "errors.rate", Op: "<", Value: 0.5},
 	}}
-	if r := run.evaluate(); r.Bottleneck != nil || !r.Warns(report.Slow) {
+	if r := run.evaluate(); r.Bottleneck == nil || r.Bottleneck.Where != report.InBroker || !r.Warns(report.Slow) {
 		t.Errorf("a missed latency: %+v, %v", r.Bottleneck, r.Warnings)
 	}
 	for i := range run.seconds {

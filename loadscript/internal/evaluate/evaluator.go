@@ -3,7 +3,6 @@ package evaluate
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -108,6 +107,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	if ev.plan.CorrectnessOnly {
 		ev.judgeCorrectnessOnly(r)
 	}
+	r.Warnings = append(r.Warnings, inconclusiveChecks(r)...)
 	setExitCode(r, failures(r, ev.outcome.Interrupted))
 }
 
@@ -159,48 +159,18 @@ type failure struct {
 
 // failures lists the reasons why the scenario fails, the most severe first.
 func failures(r *report.Scenario, interrupted bool) (list []failure) {
-	for _, v := range r.Invariants {
-		if v.Judged && !v.Pass && v.Count > 0 {
-			list = append(list, failure{plan.ExitInvariant, fmt.Sprintf("invariant violated: %s: %s", v.Name, v.Detail)})
-		}
-	}
-	var unverified []string
-	why := ""
-	for _, v := range r.Invariants {
-		if v.Judged && !v.Pass && v.Count == 0 { // all share one reason
-			unverified, why = append(unverified, v.Name), v.Detail
-		}
-	}
-	if len(unverified) > 0 {
-		list = append(list, failure{plan.ExitUnreachable, fmt.Sprintf("not verified: %s: %s", strings.Join(unverified, ", "), why)})
-	}
-	for _, f := range r.Validity.Findings {
-		if !f.Pass {
-			list = append(list, failure{plan.ExitInvalid,
-				fmt.Sprintf("measurement invalid: %s: required %s, measured %s", f.Name, f.Required, f.Measured)})
-		}
-	}
-	for _, t := range r.Thresholds {
-		if t.Failed() {
-			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("threshold failed: %s: %s", label(t), t.Shown)})
-		}
-	}
-	for _, t := range r.Trends {
-		if t.Failed() {
-			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("trend failed: %s: %s", t.Expr, t.Shown)})
+	checks := r.Checks()
+	for _, code := range []plan.ExitCode{plan.ExitInvariant, plan.ExitUnreachable, plan.ExitInvalid, plan.ExitThreshold} {
+		for _, c := range checks {
+			if f := (failure{code, c.Message}); c.ExitCode == code && !slices.Contains(list, f) {
+				list = append(list, f)
+			}
 		}
 	}
 	if interrupted {
 		list = append(list, failure{plan.ExitSignal, "stopped by a signal before the end of the plan"})
 	}
 	return list
-}
-
-func label(t report.Threshold) string {
-	if t.During != "" {
-		return t.Expr + " during " + t.During
-	}
-	return t.Expr
 }
 
 // Finish sets the verdict of the whole run from its scenarios and from code, the exit code of any error outside them.

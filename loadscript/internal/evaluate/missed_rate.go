@@ -22,7 +22,7 @@ func (ev *Evaluator) missedRates(r *report.Scenario) (list []report.Finding) {
 			continue
 		}
 		if part := ev.sentOnTime(r, t); part < sentFraction && got.Value >= part*t.Value {
-			list = append(list, report.Finding{Name: "records sent on time", Required: "enough for " + label(got),
+			list = append(list, report.Finding{Name: "records sent on time", Required: "enough for " + got.Label(),
 				Measured: fmt.Sprintf("%.0f %% of the plan, without backpressure", 100*part)})
 		}
 	}

@@ -14,7 +14,8 @@ import (
 )
 
 // Monitor consumes each sample as it is taken and keeps only what the verdict needs, in bounded memory. One goroutine
-// at a time may use it; Aborted, IsAborted, Series, Last, Recovering, EarliestEnd and EndAt are safe for concurrent use.
+// at a time may use it; Aborted, IsAborted, Series, Last, Figures, Recovering, EarliestEnd and EndAt are safe for
+// concurrent use.
 type Monitor struct {
 	Observations
 
@@ -29,7 +30,7 @@ type Monitor struct {
 	recovering atomic.Bool
 	end        atomic.Int64 // from EndAt, until the next sample applies it
 
-	mu   sync.Mutex // guards rows and last
+	mu   sync.Mutex // guards rows, live and last
 	last report.Second
 }
 
@@ -41,6 +42,7 @@ type Observations struct {
 	trends   []*trend
 	heat     measure.Heatmap
 	rows     measure.TimeSeries
+	live     report.Live
 	totals   measure.BoundaryTotals
 }
 
@@ -143,6 +145,7 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rows.Add(t.Second)
+	m.live.Add(t.Second)
 	m.last = t.Second
 }
 
@@ -197,6 +200,29 @@ func (m *Monitor) Last() report.Second {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.last
+}
+
+// Figures returns the metrics' current values.
+func (m *Monitor) Figures() []report.Figure {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.live.Figures(m.schedule.Plan)
+}
+
+// CheckReplies aborts the run if a count of replies has exceeded a threshold with abort = True. It takes the counts from
+// collect, as the verdict does, because a sample does not say in which stage a failed request was due.
+func (m *Monitor) CheckReplies(collect func(*Outcome)) {
+	for _, t := range m.schedule.Plan.Thresholds {
+		if metric, _ := plan.LookupMetric(t.Metric); !t.Abort || !metric.CountsReplies() || !isUpper(t.Op) {
+			continue
+		}
+		ev := New(m, nil, &Outcome{})
+		collect(ev.outcome)
+		lo, hi := ev.slots(t)
+		if n := ev.replyStat(t.Metric, lo, hi); !compare(n, t.Op, t.Value) {
+			m.abort(t.Expr + ": already " + plan.FormatCount(int64(n)))
+		}
+	}
 }
 
 func (m *Monitor) abort(why string) {

@@ -70,37 +70,6 @@ func stabilityOf(samples []point, over time.Duration) stability {
 	return l
 }
 
-// rowValue returns a metric's value in one row. ok is false if rows do not hold the metric or it had no samples.
-func rowValue(row report.Second, metric, stat string) (v float64, ok bool) {
-	width := time.Duration(row.WidthNs).Seconds()
-	var q report.Quantiles
-	switch metric {
-	case "produce.rate":
-		return float64(row.Acked) / width, width > 0
-	case "consume.rate":
-		return float64(row.Delivered) / width, width > 0
-	case "process.rate":
-		return float64(row.Processed) / width, width > 0
-	case "consume.lag":
-		return float64(row.Lag), true
-	case "produce.latency":
-		q = row.Produce
-	case "produce.service_time":
-		q = row.Service
-	case "produce.delay":
-		q = row.Delay
-	case "e2e.latency":
-		q = row.E2E
-	case "process.latency":
-		q = row.Process
-	case "reply.latency":
-		q = row.Reply
-	}
-	by := map[string]int64{"p50": q.P50Ns, "p90": q.P90Ns, "p99": q.P99Ns, "p99.9": q.P999Ns, "max": q.MaxNs}
-	ns, known := by[stat]
-	return float64(ns), known && q.N > 0
-}
-
 // SteadyDetector watches a metric during the warm-up and detects when it is steady.
 type SteadyDetector struct {
 	steady *plan.Steady
@@ -122,7 +91,7 @@ func (w *SteadyDetector) Done() <-chan struct{} { return w.done }
 
 // Observe consumes a row of the warm-up.
 func (w *SteadyDetector) Observe(row report.Second) {
-	v, ok := rowValue(row, w.steady.Metric, w.steady.Stat)
+	v, ok := row.Value(w.steady.Metric, w.steady.Stat, "")
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !ok || w.over || row.WidthNs < int64(time.Second)/2 { // the warm-up's last row is partial

@@ -38,6 +38,9 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 				out.Delivered, out.ReadBytes = out.Delivered+f.Delivered, out.ReadBytes+f.Bytes
 			}
 		}
+		if exact, ok := ev.monitor.totals.Between(w, i+1); ok && length > 0 {
+			out.ConsumeRate = float64(exact.Delivered) / length
+		}
 		for _, row := range r.Series {
 			out.Lag = max(out.Lag, row.Lags[p.Group])
 		}

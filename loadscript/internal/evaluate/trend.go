@@ -53,7 +53,7 @@ func (tr *trend) observe(t measure.Sample, w workload.Window) {
 	}
 	if strings.HasPrefix(tr.plan.Metric, "broker.") {
 		for _, b := range t.Brokers {
-			y := measure.BrokerGauge(b, tr.plan.Metric)
+			y := b.Value(tr.plan.Metric)
 			tr.lifetime(b.ID, []int{b.PID}, at).add(at, y, measured && y >= 0)
 		}
 		return

@@ -1,7 +1,6 @@
 package evaluate
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ import (
 
 // warnings returns what the verdict must state besides its failures. The checks and the validity of r must be set.
 func (ev *Evaluator) warnings(r *report.Scenario) []report.Warning {
-	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), uncheckedLimits(r), ev.outcome.Warnings)
+	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), ev.outcome.Warnings)
 }
 
 // allowedViolations states the violations of the invariants that the scenario does not require.
@@ -89,19 +88,15 @@ func (ev *Evaluator) uncheckedRecords(r *report.Scenario) []report.Warning {
 	return []report.Warning{{Kind: report.NotChecked, Check: "records verified", Text: found}}
 }
 
-// uncheckedLimits states the thresholds and trends that neither passed nor failed.
-func uncheckedLimits(r *report.Scenario) (list []report.Warning) {
-	add := func(check, why string) {
-		list = append(list, report.Warning{Kind: report.NotChecked, Check: check, Text: check + " was not checked: " + why})
-	}
-	for i, t := range r.Thresholds {
-		if t.Skipped {
-			add(r.ThresholdName(i), t.Detail)
-		}
-	}
-	for _, t := range r.Trends {
-		if t.Weak {
-			add(t.Expr, cmp.Or(t.Detail, "it had too few samples"))
+// inconclusiveChecks states each check that neither passed nor failed, and has no warning yet.
+func inconclusiveChecks(r *report.Scenario) (list []report.Warning) {
+	for _, c := range r.Checks() {
+		switch {
+		case !c.Unexplained():
+		case c.Status == report.Skipped || c.Kind == "trend":
+			list = append(list, report.Warning{Kind: report.NotChecked, Check: c.Name, Text: c.Name + " was not checked: " + c.Detail})
+		default:
+			list = append(list, report.Warning{Kind: report.Imprecise, Check: c.Name, Text: fmt.Sprintf("%s: %s (%s)", c.Name, c.Measured, c.Detail)})
 		}
 	}
 	return list

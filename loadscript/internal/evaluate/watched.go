@@ -3,6 +3,7 @@ package evaluate
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -30,7 +31,7 @@ func (ev *Evaluator) watchedTotals(r *report.Scenario) {
 				*peak = int64(got.Value)
 			}
 		}
-		r.Watched = append(r.Watched, g.WatchedGroup)
+		r.Watched = append(r.Watched, g.Consumer)
 		for i := range r.Series {
 			row := &r.Series[i]
 			if second, ok := row.Watched[w.Group]; ok {
@@ -102,6 +103,10 @@ func (ev *Evaluator) watchedGroups(r *report.Scenario) (notes []string, findings
 			note += fmt.Sprintf("; it commits about every %s, so its lag and times can be that much too high", report.FormatPolled(g.ResolutionNs))
 		}
 		notes = append(notes, note)
+		if len(g.FormerTopics) > 0 {
+			notes = append(notes, fmt.Sprintf("the offsets of group %s in %s do not count as lag: it had no assignment and made no progress there",
+				g.Group, strings.Join(g.FormerTopics, ", ")))
+		}
 		if need := minCommitsPerTrial * g.ResolutionNs; r.MaxRate > 0 && int64(ev.plan.Executor.Hold) < need {
 			findings = append(findings, report.Finding{Name: "hold of find_max_rate", Measured: plan.FormatDuration(ev.plan.Executor.Hold),
 				Required: fmt.Sprintf(">= %s, which is %d commits of group %s", report.FormatPolled(need), minCommitsPerTrial, g.Group)})

@@ -19,5 +19,9 @@
 //	cpu_cores{process}            generator, brokers
 //	stage{stage}                  1 for the current stage
 //	fault{fault,target}           1 for each active fault
+//	value{metric,group}           each metric of report.Live in the last second
+//	count_total{metric}           its counts, such as reply.missing
+//	result{metric,group}          the figures of the latest checkpoint or the final results
+//	check{kind,check,status}      1 for each of their checks
 //	info{script,version}          1, without scenario
 package live

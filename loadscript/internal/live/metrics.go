@@ -50,7 +50,8 @@ type Metrics struct {
 	version string
 
 	mu        sync.Mutex
-	scenarios []*scenario // started scenarios; mu guards them and their fields
+	scenarios []*scenario         // started scenarios; mu guards them and their fields
+	results   []prometheus.Metric // from SetResults; guarded by mu
 }
 
 type scenario struct {
@@ -59,6 +60,7 @@ type scenario struct {
 	latency map[string]*buckets
 	last    report.Second
 	total   report.Second // cumulative counts
+	live    report.Live
 	ended   bool
 	faults  []report.Event
 }
@@ -89,6 +91,7 @@ func (m *Metrics) Second(name string, row report.Second, latencies map[string]*h
 		return
 	}
 	s.last = row
+	s.live.Add(row)
 	s.total.Offered += row.Offered
 	s.total.Handed += row.Handed
 	s.total.Acked += row.Acked
@@ -153,8 +156,12 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, kind, v, labels...)
 	}
 	send(infoDesc, prometheus.GaugeValue, 1, m.plan.Script, m.version)
+	for _, metric := range m.results {
+		out <- metric
+	}
 	for _, s := range m.scenarios {
 		s.counters(out, send)
+		s.figures(out)
 		if !s.ended {
 			s.gauges(send)
 		}

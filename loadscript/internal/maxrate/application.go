@@ -32,7 +32,7 @@ func ApplicationOverload(r *report.Scenario, hold time.Duration) (signs []string
 }
 
 // groupOverload returns a sign that a watched group did not keep up, or "".
-func groupOverload(r *report.Scenario, g report.WatchedGroup, hold time.Duration) string {
+func groupOverload(r *report.Scenario, g report.Consumer, hold time.Duration) string {
 	by, over := growth(r, hold, func(row *report.Second) (int64, bool) {
 		second := row.Watched[g.Group]
 		return second.Backlog, second.Committed > 0

@@ -18,11 +18,13 @@ type Cell struct {
 	Delivered  float32 `json:"d,omitempty"`
 	EndToEndNs float32 `json:"e,omitempty"`
 	Lag        float32 `json:"l,omitempty"`
+	LagNs      float32 `json:"t,omitempty"` // the highest lag time of a watched group
 }
 
 // Plus returns the sum of two cells of the same interval.
 func (c Cell) Plus(o Cell) Cell {
-	return Cell{c.Written + o.Written, c.ServiceNs + o.ServiceNs, c.Delivered + o.Delivered, c.EndToEndNs + o.EndToEndNs, c.Lag + o.Lag}
+	return Cell{c.Written + o.Written, c.ServiceNs + o.ServiceNs, c.Delivered + o.Delivered, c.EndToEndNs + o.EndToEndNs,
+		c.Lag + o.Lag, max(c.LagNs, o.LagNs)}
 }
 
 // then returns the cell of two consecutive intervals, which keeps the higher lag.
@@ -85,7 +87,7 @@ type Breakdown struct {
 	Brokers []Row
 }
 
-// A breakdown has as many columns, within these bounds, as keep it below maxCells, which take 12 MB.
+// A breakdown has as many columns, within these bounds, as keep it below maxCells, which take 14 MB.
 const (
 	minColumns = 16
 	maxColumns = 120

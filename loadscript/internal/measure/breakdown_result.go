@@ -68,6 +68,7 @@ func highest(members []Total) report.BreakdownRow {
 	empty := out.Whole
 	raise := func(to *report.BreakdownCell, c Cell) {
 		to.Records, to.Lag = max(to.Records, int64(c.Written)), max(to.Lag, int64(c.Lag))
+		to.LagNs = max(to.LagNs, int64(c.LagNs))
 		to.ServiceNs, to.E2ENs = max(to.ServiceNs, int64(c.ServiceTime())), max(to.E2ENs, int64(c.EndToEnd()))
 	}
 	for _, m := range members {

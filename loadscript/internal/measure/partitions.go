@@ -12,8 +12,9 @@ import (
 type Partition struct {
 	// Leader is the last known leader, or -1.
 	Leader int32
-	// Lag is the highest lag of any consumer.
-	Lag int64
+	// Lag is the highest lag of any consumer, and LagTime that of any watched group.
+	Lag     int64
+	LagTime time.Duration
 
 	written, serviceNs, delivered, endToEndNs atomic.Int64
 }
@@ -33,8 +34,9 @@ func (p *Partition) Delivered(latency time.Duration) {
 // take ends the current second.
 func (p *Partition) take() Cell {
 	c := Cell{Written: float32(p.written.Swap(0)), ServiceNs: float32(p.serviceNs.Swap(0)),
-		Delivered: float32(p.delivered.Swap(0)), EndToEndNs: float32(p.endToEndNs.Swap(0)), Lag: float32(p.Lag)}
-	p.Lag = 0
+		Delivered: float32(p.delivered.Swap(0)), EndToEndNs: float32(p.endToEndNs.Swap(0)), Lag: float32(p.Lag),
+		LagNs: float32(p.LagTime)}
+	p.Lag, p.LagTime = 0, 0
 	return c
 }
 

@@ -112,53 +112,5 @@ func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 	if n, ok := t.Traffic(topic, group).Count(metric); ok {
 		return float64(n) / time.Duration(row.WidthNs).Seconds(), true
 	}
-	switch metric {
-	case "consume.lag":
-		if group == "" {
-			return float64(row.Lag), row.Lag > 0 || len(row.Lags) > 0
-		}
-		lag, ok := row.Lags[group]
-		return float64(lag), ok
-	case "consume.lag_time":
-		watched, ok := row.Watched[group]
-		return float64(watched.LagNs), ok
-	case "produce.throttle_time":
-		return float64(row.ProduceThrottleNs), true
-	case "consume.throttle_time":
-		return float64(row.ConsumeThrottleNs), true
-	case "generator.cpu":
-		return row.GenCPU, row.GenCPU >= 0
-	case "generator.memory.rss":
-		return float64(row.GenRSS), row.GenRSS > 0
-	case "generator.gc_pause":
-		return float64(row.GCPauseNs), true
-	}
-	most := -1.0
-	for _, b := range row.Brokers {
-		most = max(most, BrokerGauge(b, metric))
-	}
-	return most, most >= 0
-}
-
-// BrokerGauge returns one broker's value of a broker metric, or -1 if it is unknown.
-func BrokerGauge(b report.Broker, metric string) float64 {
-	switch metric {
-	case "broker.cpu":
-		return b.CPU
-	case "broker.memory.rss":
-		return float64(b.RSS)
-	case "broker.disk.read":
-		return b.DiskRead
-	case "broker.disk.write":
-		return b.DiskWrite
-	case "broker.net.in":
-		return b.NetIn
-	case "broker.net.out":
-		return b.NetOut
-	case "broker.fds":
-		return float64(b.FDs)
-	case "broker.goroutines":
-		return float64(b.Goroutines)
-	}
-	return -1
+	return row.Value(metric, "", group)
 }

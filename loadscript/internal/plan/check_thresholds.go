@@ -79,7 +79,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	if t.Topic != "" {
 		c.topicLabel(t, m)
 	}
-	c.replyMetric(t.Pos, m, t.Window > 0 || t.OutsideFaults || t.Abort)
+	c.replyMetric(t.Pos, m, t.Window > 0 || t.OutsideFaults || (t.Abort && !m.CountsReplies()))
 	c.shareMetric(t, m)
 	c.measurable(t, m)
 	c.windows(t)

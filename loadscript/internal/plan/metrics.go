@@ -143,6 +143,15 @@ func (m Metric) Labels() (list []string) {
 	return list
 }
 
+// HasFlowsFor reports whether the scenario has the flows that the metric needs without a label.
+func (s *Scenario) HasFlowsFor(m Metric) bool {
+	return (!m.Reads || len(s.Consume) > 0) && (!m.Writes || len(s.Processes()) > 0) && (!m.Replies || s.Replies != nil) &&
+		(!m.Shares || len(s.ShareConsumers()) > 0)
+}
+
+// CountsReplies reports whether the metric is a count of failed replies, which only grows during a run.
+func (m Metric) CountsReplies() bool { return m.Replies && m.Unit == UnitCount }
+
 // MeasuresSpeed reports whether the named metric is a latency, a throughput, or a count of delayed records.
 func MeasuresSpeed(name string) bool {
 	switch m, _ := LookupMetric(name); m.Unit {

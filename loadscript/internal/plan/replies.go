@@ -144,7 +144,7 @@ func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
 	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.Replies.ChecksContent():
 		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["field:status == 'OK'"])`)
 	case sampled && !m.PerSecond:
-		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window, outside_faults or abort",
+		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window or outside_faults, and only a count can abort",
 			fmt.Sprintf(`threshold("%s <= 0", during = "peak")`, m.Name))
 	}
 }

@@ -37,6 +37,7 @@ type BreakdownCell struct {
 	ServiceNs int64 `json:"service_ns"`
 	E2ENs     int64 `json:"e2e_ns"`
 	Lag       int64 `json:"lag"`
+	LagNs     int64 `json:"lag_ns,omitempty"` // the highest lag time of a watched group
 }
 
 // heatMap is one metric of a breakdown, as page.js draws it.
@@ -123,7 +124,7 @@ func (t *textWriter) breakdown(s *Scenario) {
 		return
 	}
 	mean := func(ns int64) string { return latency(time.Duration(max(ns, 0))) }
-	waited := func(c BreakdownCell) float64 { return float64(c.Records) * float64(max(c.ServiceNs, c.E2ENs)) }
+	waited := func(c BreakdownCell) float64 { return float64(c.Records) * float64(max(c.ServiceNs, c.E2ENs, c.LagNs)) }
 	table := func(noun string, all []BreakdownRow) {
 		list := slices.DeleteFunc(slices.Clone(all), func(r BreakdownRow) bool { return r.Members > 1 })
 		if len(list) < 2 {
@@ -137,7 +138,7 @@ func (t *textWriter) breakdown(s *Scenario) {
 			c := r.Whole
 			rows = append(rows, []string{r.Name + r.note(noun), formatCount(c.Records), mean(c.ServiceNs), mean(c.E2ENs), formatCount(c.Lag)})
 		}
-		if len(s.Config.Consume) == len(s.Config.ShareConsumers()) {
+		if len(s.Config.Consume)+len(s.Watched) == len(s.Config.ShareConsumers()) {
 			rows = withoutColumn(rows, "peak lag")
 		}
 		t.table(rows)

@@ -1,5 +1,5 @@
 // Package report defines the results of a run and renders them: results.json, the files streamed during the run, the
-// terminal summary, live progress and report.html. It measures and evaluates nothing; the engine fills in Results.
+// terminal summary, live progress and report.html. It measures nothing; the engine fills in Results.
 //
 //	drive --> Sink (once a second) --> series.csv, latency.hlog, events.jsonl (Recorder)
 //	      --> Snapshot (once a second) --> Progress (stderr)
@@ -17,4 +17,7 @@
 //	R3  A percentile with fewer than 10/(1-p) samples is omitted or marked as unreliable.
 //	R4  report.html needs no network and runs only its own code (Content-Security-Policy).
 //	R5  A results directory never shows the verdict of an earlier run, and partial results never pass.
+//	R6  Scenario.Checks, Figures and Consumers are the tables that the exit code and all outputs read. They derive from
+//	    the stored fields, so they also serve the results of earlier releases. TestOutputsAgree in package drive
+//	    compares each output with them.
 package report

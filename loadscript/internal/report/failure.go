@@ -8,10 +8,32 @@ import (
 // Bottleneck explains why a scenario missed a threshold or did not sustain its load.
 type Bottleneck struct {
 	// Cause is "generator", "quota", "outage", "rejected", "application", "rebalance", "hot_partition", "slow_broker",
-	// "slow_consumer", "cluster" or "unclear".
+	// "slow_consumer" or "cluster". Earlier releases also wrote "unclear".
 	Cause string `json:"cause"`
-	// Text is one sentence that names the bottleneck and gives the evidence.
-	Text string `json:"text"`
+	// Text names the bottleneck and gives the evidence.
+	Text  string `json:"text"`
+	Where Place  `json:"where,omitempty"`
+	Waits Waits  `json:"waits,omitzero"`
+	// Faults names the faults and incidents in the period of the failure.
+	Faults []string `json:"faults,omitempty"`
+}
+
+// Place is a part of a record's path.
+type Place string
+
+// The places. InBroker includes the network, which a client cannot tell from the broker.
+const (
+	InGenerator Place = "generator"
+	InBroker    Place = "broker"
+	InConsumer  Place = "consumer"
+)
+
+// Waits is the time that records spent in each Place, by the statistic Stat.
+type Waits struct {
+	Stat        string `json:"stat"`
+	GeneratorNs int64  `json:"generator_ns"`
+	BrokerNs    int64  `json:"broker_ns"`
+	ConsumerNs  int64  `json:"consumer_ns,omitempty"`
 }
 
 // Bottlenecks returns the sentence of each scenario that has a bottleneck.
@@ -36,13 +58,13 @@ func failureCards(s *Scenario) (list []card) {
 	if slices.ContainsFunc(s.Invariants, func(v Invariant) bool { return v.Count > 0 }) {
 		list = append(list, violationsCard(s))
 	}
-	for i, t := range s.Thresholds {
-		if !t.Failed() {
+	for _, t := range s.Checks() {
+		if t.Kind != "threshold" || t.Status != Failed {
 			continue
 		}
-		c := card{s.ThresholdName(i), t.Shown, "threshold failed", "bad"}
-		if len(t.Shown) > len("at least 1.00 s") {
-			c.Value, c.Note = "failed", t.Shown
+		c := card{t.Name, t.Measured, "threshold failed", "bad"}
+		if len(t.Measured) > len("at least 1.00 s") {
+			c.Value, c.Note = "failed", t.Measured
 		}
 		list = append(list, c)
 	}

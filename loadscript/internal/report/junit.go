@@ -1,10 +1,10 @@
 package report
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 )
@@ -21,14 +21,20 @@ type junitSuites struct {
 }
 
 type junitSuite struct {
-	Name     string      `xml:"name,attr"`
-	Tests    int         `xml:"tests,attr"`
-	Failures int         `xml:"failures,attr"`
-	Errors   int         `xml:"errors,attr"`
-	Skipped  int         `xml:"skipped,attr,omitempty"`
-	Started  string      `xml:"timestamp,attr"`
-	Cases    []junitCase `xml:"testcase"`
-	Out      string      `xml:"system-out,omitempty"`
+	Name     string          `xml:"name,attr"`
+	Tests    int             `xml:"tests,attr"`
+	Failures int             `xml:"failures,attr"`
+	Errors   int             `xml:"errors,attr"`
+	Skipped  int             `xml:"skipped,attr,omitempty"`
+	Started  string          `xml:"timestamp,attr"`
+	Figures  []junitProperty `xml:"properties>property"`
+	Cases    []junitCase     `xml:"testcase"`
+	Out      string          `xml:"system-out,omitempty"`
+}
+
+type junitProperty struct {
+	Name  string `xml:"name,attr"`
+	Value string `xml:"value,attr"`
 }
 
 type junitCase struct {
@@ -87,22 +93,21 @@ func junitScenario(s *Scenario) junitSuite {
 	if s.Bottleneck != nil {
 		suite.Out = s.Bottleneck.Text
 	}
-	for _, c := range checks(s) {
+	for _, f := range s.Figures() {
+		suite.Figures = append(suite.Figures, junitProperty{f.Name(), f.Shown()})
+	}
+	for _, c := range s.Checks() {
 		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
-		warning := slices.IndexFunc(s.Warnings, func(w Warning) bool { return w.Check == c.Name })
-		switch {
-		case c.Class == "bad":
+		switch c.Status {
+		case Failed:
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}
 			if c.Kind == "threshold" {
 				jc.Failure.Text = strings.TrimSpace(jc.Failure.Text + "\n" + suite.Out)
 			}
 			suite.Failures++
-		case c.Class != "ok" && (c.Kind != "validity" || warning >= 0): // JUnit has no status for a warning.
-			jc.Skipped = &junitText{c.Measured, c.Detail}
-			if warning >= 0 {
-				jc.Skipped.Message = s.Warnings[warning].Text
-			}
+		case Warned, Skipped: // JUnit has no status for a warning.
+			jc.Skipped = &junitText{cmp.Or(c.Message, c.Measured), c.Detail}
 			suite.Skipped++
 		}
 		suite.Cases = append(suite.Cases, jc)

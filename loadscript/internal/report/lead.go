@@ -144,27 +144,15 @@ func lagCard(s *Scenario) card {
 			named[t.Group], all = true, all || t.Group == ""
 		}
 	}
-	worst, most, last := "", int64(-1), map[string]int64{}
-	for i := range s.Series {
-		row := &s.Series[i]
-		// as for thresholds
-		measured := row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
-		for group, lag := range row.Lags {
-			last[group] = lag
-			if measured && (all || len(named) == 0 || named[group]) && (lag > most || lag == most && group < worst) {
-				worst, most = group, lag
-			}
+	worst := Consumer{MaxLag: unknown}
+	for _, c := range s.Consumers() {
+		if (all || len(named) == 0 || named[c.Group]) && c.MaxLag > worst.MaxLag {
+			worst = c
 		}
 	}
-	for _, g := range s.Watched { // Their rows hold the peak of each second.
-		last[g.Group] = g.LastLag
-		if g.MaxLag > most {
-			worst, most = g.Group, g.MaxLag
-		}
-	}
-	if most < 0 {
+	if worst.MaxLag < 0 {
 		return card{"Peak lag", "–", "not measured", s.classOf("consume.lag", "weak")}
 	}
-	return card{"Peak lag", formatCount(most), "records, in " + worst + "; " + formatCount(last[worst]) + " at the end",
+	return card{"Peak lag", formatCount(worst.MaxLag), "records, in " + worst.Group + "; " + formatCount(worst.LastLag) + " at the end",
 		s.classOf("consume.lag.", "")}
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"encoding/json"
 	"maps"
 	"time"
 
@@ -136,7 +137,7 @@ type Scenario struct {
 	Error       string                `json:"error,omitempty"`
 	Totals      Totals                `json:"totals"`
 	Replies     *Replies              `json:"replies,omitempty"`   // with replies(…)
-	Watched     []WatchedGroup        `json:"watched,omitempty"`   // with watch(…)
+	Watched     []Consumer            `json:"watched,omitempty"`   // with watch(…); see Consumers
 	CatchUps    []CatchUp             `json:"catch_ups,omitempty"` // consumers that began with a backlog
 	Metrics     []Metric              `json:"metrics"`
 	Drain       Drain                 `json:"drain"`
@@ -166,6 +167,17 @@ type Scenario struct {
 	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
 	// find_max_rate: why the cluster may sustain more than MaxRate; empty if the search found the cluster's limit
 	MaxRateCaveat string `json:"max_rate_caveat,omitempty"`
+}
+
+// MarshalJSON adds the scenario's tables to its stored fields (R6).
+func (s *Scenario) MarshalJSON() ([]byte, error) {
+	type stored Scenario
+	return json.Marshal(struct {
+		*stored
+		Checks    []Check    `json:"checks,omitempty"`
+		Figures   []Figure   `json:"figures,omitempty"`
+		Consumers []Consumer `json:"consumers,omitempty"`
+	}{(*stored)(s), s.Checks(), s.Figures(), s.Consumers()})
 }
 
 // Stage holds the results of one stage. All numbers exclude the warm-up.
@@ -227,6 +239,7 @@ type Part struct {
 	BytesRate   float64  `json:"bytes_rate,omitempty"`
 	ErrorsRate  float64  `json:"errors_rate,omitempty"` // fraction of the records sent to the client
 	Delivered   int64    `json:"delivered,omitempty"`
+	ConsumeRate float64  `json:"consume_rate,omitempty"`
 	ReadBytes   int64    `json:"read_bytes,omitempty"`
 	Lag         int64    `json:"lag,omitempty"`     // the group's maximum
 	Produce     *Latency `json:"produce,omitempty"` // produce.latency
@@ -557,7 +570,8 @@ type Snapshot struct {
 	Alone    bool   // the scenario has consumers only
 	Fault    string // the active fault
 
-	Violations int64 // of invariants, found so far
+	Violations int64    // of invariants, found so far
+	Figures    []Figure // from Live
 
 	Detail string        // progress of the setup or the verification; may be empty
 	Since  time.Duration // time since that phase started

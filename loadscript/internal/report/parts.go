@@ -19,7 +19,7 @@ type partRow struct {
 	Cells []cell
 }
 
-// topicTable and groupTable return empty tables if the scenario has no breakdown.
+// topicTable returns an empty table if the scenario has no breakdown.
 func topicTable(s *Scenario) partTable {
 	t := partTable{Heads: []string{"Topic", "Offered", "Achieved", "Bytes", "p50", "p99", "max", "Errors", "Dropped"}}
 	for i := range s.Parts {
@@ -40,21 +40,63 @@ func topicTable(s *Scenario) partTable {
 	return t
 }
 
-func groupTable(s *Scenario) partTable {
-	t := partTable{Heads: []string{"Group", "Delivered", "Bytes", "Lag", "e2e p50", "p99", "max"}}
-	for i := range s.Parts {
-		p := &s.Parts[i]
-		if p.Group == "" {
+// groupPart returns the results of one of the scenario's own groups, or nil if it was not measured separately.
+func (s *Scenario) groupPart(group string) *Part {
+	if i := slices.IndexFunc(s.Parts, func(p Part) bool { return p.Group == group }); i >= 0 {
+		return &s.Parts[i]
+	}
+	return nil
+}
+
+var consumerHeads = []string{"Delivered", "Bytes", "Rate", "Peak lag", "Lag time", "Catch-up", "Drain", "Resolution", "e2e p50", "p99", "max"}
+
+// consumerCells returns the cells that a consumer has, by their heading.
+func (s *Scenario) consumerCells(c *Consumer) map[string]cell {
+	cells := map[string]cell{}
+	if c.CatchUpNs < 0 {
+		cells["Catch-up"] = cell{Text: c.catchUpTime()}
+	}
+	if c.Watched {
+		cells["Drain"], cells["Resolution"] = cell{Text: c.drainTime()}, cell{Text: "no commit"}
+	}
+	if c.ResolutionNs > 0 {
+		cells["Resolution"] = cell{Text: FormatPolled(c.ResolutionNs)}
+	}
+	for head, metric := range map[string]string{
+		"Rate": "consume.rate", "Peak lag": "consume.lag", "Lag time": "consume.lag_time", "Catch-up": "consume.catch_up",
+	} {
+		if f := c.figure(metric); f.Value >= 0 {
+			cells[head] = cell{Text: f.Shown(), Title: f.Name()}
+		}
+	}
+	if p := s.groupPart(c.Group); p != nil {
+		cells["Delivered"], cells["Bytes"] = cell{Text: formatCount(p.Delivered)}, cell{Text: formatBytes(p.ReadBytes)}
+		if p.E2E != nil {
+			q := keyPercentiles(p.E2E)
+			cells["e2e p50"], cells["p99"], cells["max"] = q[0], q[1], q[2]
+		}
+	}
+	return cells
+}
+
+// consumerTable has a row for each own or watched consumer, and the columns in which any has a value.
+func consumerTable(s *Scenario) partTable {
+	t := partTable{Heads: []string{"Group"}}
+	if len(s.Config.Consume) == 0 {
+		t.Heads[0] = "Watched group"
+	}
+	var all []map[string]cell
+	for _, c := range s.tabulatedConsumers() {
+		t.Rows, all = append(t.Rows, partRow{Name: c.Group, Bad: c.FailedToDrain()}), append(all, s.consumerCells(&c))
+	}
+	for _, head := range consumerHeads {
+		if !slices.ContainsFunc(all, func(cells map[string]cell) bool { return cells[head].Text != "" }) {
 			continue
 		}
-		e2e := p.E2E
-		if e2e == nil {
-			e2e = &Latency{}
+		t.Heads = append(t.Heads, head)
+		for i, cells := range all {
+			t.Rows[i].Cells = append(t.Rows[i].Cells, cmp.Or(cells[head], cell{Text: "–", Title: "not measured", Weak: true}))
 		}
-		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)},
-			{Text: formatCount(p.Lag), Title: "maximum"}}}
-		row.Cells = append(row.Cells, keyPercentiles(e2e)...)
-		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
@@ -65,29 +107,27 @@ func keyPercentiles(l *Latency) []cell {
 	return []cell{c[columnP50], c[columnP99], c[columnMax]}
 }
 
-// parts prints both tables in a terminal.
-func (t *textWriter) parts(s *Scenario) {
-	for _, table := range []partTable{topicTable(s), groupTable(s)} {
-		if len(table.Rows) == 0 {
-			continue
-		}
-		heads := slices.Clone(table.Heads)
-		for i := range heads {
-			heads[i] = strings.ToLower(heads[i])
-		}
-		rows := [][]string{heads}
-		for _, r := range table.Rows[:min(len(table.Rows), shownFlows)] {
-			row := []string{r.Name}
-			for _, c := range r.Cells {
-				if c.Weak {
-					c.Text = "-"
-				}
-				row = append(row, c.Text)
-			}
-			rows = append(rows, row)
-		}
-		t.table(rows, "max", "bytes", "p50")
+// parts prints a table in a terminal.
+func (t *textWriter) parts(table partTable) {
+	if len(table.Rows) == 0 {
+		return
 	}
+	heads := slices.Clone(table.Heads)
+	for i := range heads {
+		heads[i] = strings.ToLower(heads[i])
+	}
+	rows := [][]string{heads}
+	for _, r := range table.Rows[:min(len(table.Rows), shownFlows)] {
+		row := []string{r.Name}
+		for _, c := range r.Cells {
+			if c.Weak {
+				c.Text = "-"
+			}
+			row = append(row, c.Text)
+		}
+		rows = append(rows, row)
+	}
+	t.table(rows, "max", "bytes", "p50", "delivered", "resolution")
 }
 
 // partData is the time series of a topic or group.

@@ -47,8 +47,12 @@ func TestSlowRunNamesABusyMachine(t *testing.T) {
 		"fast and busy": {nil, busy, false},
 		"slow and idle": {slow, preflight.Result{Condition: "swap", Current: "on"}, false},
 	} {
-		r := Results{Scenarios: []Scenario{{Warnings: c.warnings}}, Preflight: []preflight.Result{c.failed}}
+		r := Results{Scenarios: []Scenario{{Warnings: c.warnings, Bottleneck: &Bottleneck{Waits: Waits{BrokerNs: 1}}}},
+			Preflight: []preflight.Result{c.failed}}
 		r.WarnOfBusyMachine()
+		if text := r.Scenarios[0].Bottleneck.Text; strings.Contains(text, "99 %") != (c.failed.Condition == busy.Condition) {
+			t.Errorf("%s: the bottleneck is %q", name, text)
+		}
 		got := strings.Join(r.Verdict.Warnings, "")
 		if (got != "") != c.named || c.named && !strings.Contains(got, "CPU used by others 99 %") {
 			t.Errorf("%s: %q", name, got)
@@ -61,7 +65,7 @@ func TestJUnitSkipsTheChecksOfASlowRun(t *testing.T) {
 		Trends:   []Trend{{Expr: "latency", Warn: true}},
 		Validity: Validity{Findings: []Finding{{Name: "lag", Pass: true, Warn: true}, {Name: "harmless", Pass: true, Warn: true}}},
 		Warnings: []Warning{{Kind: Slow, Check: "latency"}, {Kind: Slow, Check: "lag"}}}
-	if got := junitScenario(&s); got.Tests != 3 || got.Skipped != 2 || got.Failures != 0 {
+	if got := junitScenario(&s); got.Tests != 3 || got.Skipped != 3 || got.Failures != 0 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -111,9 +111,13 @@ func (p *Progress) showPlain(s Snapshot) {
 		p.write(s.Scenario + ": " + s.Phase + detail(s) + "\n")
 		return
 	}
+	figures := ""
+	for _, f := range s.downstream() {
+		figures += ", " + f.Name() + " " + f.Shown()
+	}
 	if s.Alone {
-		p.write(fmt.Sprintf("%s: %s %s, consumed %s, lag %s\n", s.Scenario, where(s), loadTime(s),
-			FormatRate(s.Consumed), formatCount(s.Lag)))
+		p.write(fmt.Sprintf("%s: %s %s, consumed %s, lag %s%s\n", s.Scenario, where(s), loadTime(s),
+			FormatRate(s.Consumed), formatCount(s.Lag), figures))
 		return
 	}
 	text := fmt.Sprintf("%s: %s %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
@@ -122,7 +126,7 @@ func (p *Progress) showPlain(s Snapshot) {
 	if s.Reads {
 		text += ", lag " + formatCount(s.Lag)
 	}
-	text += fmt.Sprintf(", errors %s, dropped %s", formatCount(s.Errors), formatCount(s.Dropped))
+	text += fmt.Sprintf(", errors %s, dropped %s", formatCount(s.Errors), formatCount(s.Dropped)) + figures
 	if s.Violations > 0 {
 		text += ", INVARIANT VIOLATIONS " + formatCount(s.Violations)
 	}
@@ -166,11 +170,11 @@ func (p *Progress) lines(s Snapshot) []string {
 		return []string{head + detail(s)}
 	}
 	if s.Alone {
-		return []string{
+		return append([]string{
 			head,
 			p.bar(s),
 			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
-		}
+		}, p.figureLines(s)...)
 	}
 	lines := []string{
 		head,
@@ -189,9 +193,34 @@ func (p *Progress) lines(s Snapshot) []string {
 	if s.Violations > 0 {
 		errors += p.paint.bad("  invariant violations " + formatCount(s.Violations))
 	}
-	lines = append(lines, errors)
+	lines = append(append(lines, errors), p.figureLines(s)...)
 	if s.Fault != "" {
 		lines = append(lines, "  "+p.paint.warn("active fault: "+s.Fault))
+	}
+	return lines
+}
+
+// downstream returns the live figures that follow the fixed ones: those of the replies and the watched groups.
+func (s Snapshot) downstream() []Figure {
+	return slices.DeleteFunc(slices.Clone(s.Figures), func(f Figure) bool {
+		m, _ := plan.LookupMetric(f.Metric)
+		return !m.Replies && !(f.Polled && f.Unit == plan.UnitDuration)
+	})
+}
+
+// figureLines fits the downstream figures to the terminal, with the counts of failures in red.
+func (p *Progress) figureLines(s Snapshot) (lines []string) {
+	used := p.columns
+	for _, f := range s.downstream() {
+		text := "  " + f.Name() + " " + f.Shown()
+		if used+columns.Width(text) >= p.columns {
+			lines, used = append(lines, ""), 0
+		}
+		used += columns.Width(text)
+		if f.Cumulative && f.Value > 0 {
+			text = p.paint.bad(text)
+		}
+		lines[len(lines)-1] += text
 	}
 	return lines
 }

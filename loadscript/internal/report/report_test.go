@@ -156,9 +156,7 @@ func TestResultsRoundTrip(t *testing.T) { // R1
 		t.Fatal(err)
 	}
 	var back Results
-	dec := json.NewDecoder(&b)
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(&back); err != nil {
+	if err := json.Unmarshal(b.Bytes(), &back); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(r, &back); diff != "" {
@@ -214,13 +212,13 @@ func TestStageWithoutRates(t *testing.T) {
 
 // The reason why verification failed is shown once.
 func TestUnverifiedReasonShownOnce(t *testing.T) {
-	list := dedupeUnverified([]Invariant{
+	s := Scenario{Invariants: []Invariant{
 		{Name: "no_loss", Judged: true, Detail: "no broker"}, {Name: "in_order", Judged: true, Count: 2, Detail: "2 out of order"},
 		{Name: "no_duplicates", Judged: true, Detail: "no broker"}, {Name: "no_phantoms", Judged: true, Pass: true, Detail: "0 phantoms"},
-	})
+	}}
 	var got []string
-	for _, v := range list {
-		got = append(got, v.Detail)
+	for _, c := range s.Checks() {
+		got = append(got, c.Measured)
 	}
 	if diff := cmp.Diff([]string{"no broker", "2 out of order", "not verified, as above", "0 phantoms"}, got); diff != "" {
 		t.Error(diff)

@@ -25,7 +25,7 @@ type section struct {
 	LagFirst   bool   // the lag plot is among the first
 	Far        string // short name of the latency in the stage table's last column; empty if there is none
 	Cards      []card
-	Checks     []check
+	Checks     []Check
 	Heads      []string
 	Metrics    []latencyRow
 	Rows       []stageRow
@@ -53,17 +53,19 @@ type card struct{ Name, Value, Note, Class string }
 // UnbrokenNote returns the note with a no-break space between each figure and its unit.
 func (c card) UnbrokenNote() string { return joinQuantities(c.Note, "\u00a0") }
 
-type check struct {
-	Kind, Name, Measured, Detail string
-	Class                        string // "ok", "bad", "warn", "info"
-	Examples                     []string
+// Class returns the CSS class of the check's status.
+func (c Check) Class() string {
+	return map[Status]string{Passed: "ok", Warned: "warn", Skipped: "info", Failed: "bad"}[c.Status]
 }
 
 // shownExamples is the number of violation examples shown before the rest are collapsed.
 const shownExamples = 3
 
-func (c check) Shown() []string  { return c.Examples[:min(len(c.Examples), shownExamples)] }
-func (c check) Folded() []string { return c.Examples[min(len(c.Examples), shownExamples):] }
+// Shown returns the examples that the page shows at once.
+func (c Check) Shown() []string { return c.Examples[:min(len(c.Examples), shownExamples)] }
+
+// Folded returns the other examples.
+func (c Check) Folded() []string { return c.Examples[min(len(c.Examples), shownExamples):] }
 
 type latencyRow struct {
 	Name  string
@@ -102,13 +104,13 @@ func newSection(i int, s *Scenario, n int) section {
 	for _, c := range quantileColumns {
 		sec.Heads = append(sec.Heads, c.name)
 	}
-	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), failedFirst(checks(s), func(c check) bool { return c.Class == "bad" })
+	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), failedFirst(s.Checks(), func(c Check) bool { return c.Status == Failed })
 	sec.Failures, sec.WireCards, sec.HeatMaps = failureCards(s), wireCards(s), s.Breakdown.heatMaps()
 	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0 || !sec.Writes
 	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
 	sec.Lagged = slices.ContainsFunc(s.Series, func(r Second) bool { return len(r.Lags) > 0 })
-	for _, t := range []partTable{topicTable(s), groupTable(s)} {
+	for _, t := range []partTable{topicTable(s), consumerTable(s)} {
 		if len(t.Rows) > 0 {
 			sec.Parts = append(sec.Parts, t)
 		}
@@ -218,64 +220,6 @@ func weakClass(weak bool) string {
 		return "weak"
 	}
 	return ""
-}
-
-func checks(s *Scenario) (list []check) {
-	class := func(pass bool) string {
-		if pass {
-			return "ok"
-		}
-		return "bad"
-	}
-	for _, v := range dedupeUnverified(s.Invariants) {
-		switch {
-		case v.Judged:
-			list = append(list, check{"invariant", v.Name, v.Detail, "", class(v.Pass), v.Examples})
-		case v.Count > 0:
-			list = append(list, check{"invariant", v.Name, v.Detail, "not requested", "warn", v.Examples})
-		}
-	}
-	for i, t := range s.Thresholds {
-		c := check{"threshold", s.ThresholdName(i), t.Shown, t.Detail, class(t.Pass), t.Examples}
-		switch {
-		case t.Skipped:
-			c.Class = "info"
-		case t.Warn:
-			c.Class = "warn"
-		}
-		list = append(list, c)
-	}
-	for _, t := range s.Trends {
-		c := check{"trend", t.Expr, t.Shown, t.detail(), class(t.Pass), nil}
-		if t.Weak || t.Warn {
-			c.Class = "warn"
-		}
-		list = append(list, c)
-	}
-	for _, f := range s.Validity.Findings {
-		c := check{"validity", f.Name, f.Measured, "required " + f.Required, class(f.Pass), nil}
-		if f.Warn {
-			c.Class, c.Detail = "warn", c.Detail+": "+f.Detail
-		}
-		list = append(list, c)
-	}
-	return withWarnings(list, s.Warnings)
-}
-
-// dedupeUnverified keeps the reason for a failed verification only on the first invariant that shares it.
-func dedupeUnverified(list []Invariant) []Invariant {
-	list = slices.Clone(list)
-	reason := ""
-	for i := range list {
-		switch v := &list[i]; {
-		case !v.Judged || v.Pass || v.Count > 0:
-		case v.Detail == reason:
-			v.Detail = "not verified, as above"
-		default:
-			reason = v.Detail
-		}
-	}
-	return list
 }
 
 // disruption returns the noun for the causes of the scenario's recoveries.
@@ -491,10 +435,7 @@ func (m *Metric) stage(i int) *Latency {
 // ThresholdName returns a threshold's expression with its evaluation scope.
 func (s *Scenario) ThresholdName(i int) string {
 	t := &s.Thresholds[i]
-	name := t.Expr
-	if t.During != "" {
-		name += " during " + t.During
-	}
+	name := t.Label()
 	if i >= len(s.Config.Thresholds) || s.Config.Thresholds[i].Expr != t.Expr {
 		return name // a default threshold, or results written by another tool
 	}

@@ -127,12 +127,12 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	t.recoveries(s)
 	t.probes(s)
 	t.totals(s)
-	t.watched(s)
 	if !s.consumerOnly() {
 		t.latencies(s)
 		t.stages(s)
-		t.parts(s)
+		t.parts(topicTable(s))
 	}
+	t.parts(consumerTable(s))
 	t.breakdown(s)
 	t.warnings(s, "")
 	t.passedChecks(s)
@@ -175,7 +175,7 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	if len(s.Config.Consume) > 0 {
 		list.Add("consumed", FormatRate(n.ConsumeRate),
-			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"]))))
+			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(s.peakLag())))
 	}
 	if s.processes() {
 		list.Add("processed", FormatRate(n.ProcessRate), formatCount(n.Processed)+" committed")

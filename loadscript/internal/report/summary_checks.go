@@ -16,7 +16,7 @@ func (t *textWriter) mark(pass bool) string {
 	return t.paint.bad("FAIL")
 }
 
-func (t *textWriter) check(mark, prefix string, c check) {
+func (t *textWriter) check(mark, prefix string, c Check) {
 	line := prefix + c.Name + ": " + c.Measured
 	if c.Detail != "" {
 		line += " (" + c.Detail + ")"
@@ -29,11 +29,11 @@ func (t *textWriter) check(mark, prefix string, c check) {
 
 // failedChecks prints the failed checks about which there is more to say than the verdict's reasons do.
 func (t *textWriter) failedChecks(s *Scenario, prefix string, reasons []string) {
-	for _, c := range checks(s) {
+	for _, c := range s.Checks() {
 		listed := slices.ContainsFunc(reasons, func(reason string) bool {
 			return strings.Contains(reason, c.Name) && strings.Contains(reason, c.Detail)
 		})
-		if c.Class == "bad" && (!listed || len(c.Examples) > 0) {
+		if c.Status == Failed && (!listed || len(c.Examples) > 0) {
 			t.check(t.mark(false), prefix, c)
 		}
 	}
@@ -42,18 +42,13 @@ func (t *textWriter) failedChecks(s *Scenario, prefix string, reasons []string) 
 // warnings prints the checks that neither failed nor clearly passed, and the notes.
 func (t *textWriter) warnings(s *Scenario, prefix string) {
 	warn := t.paint.warn("warn")
-	for i, h := range s.Thresholds {
-		if h.Pass && h.Weak {
-			t.check(warn, prefix, check{Name: s.ThresholdName(i), Measured: h.Shown, Detail: h.Detail})
-		}
-	}
-	for _, c := range checks(s) {
+	for _, c := range s.Checks() {
 		switch {
 		case c.Kind == "warning":
 			t.wrap("  "+warn+"  ", prefix+c.Measured)
-		case c.Class == "warn":
+		case c.Status == Warned:
 			t.check(warn, prefix, c)
-		case c.Class == "info":
+		case c.Status == Skipped:
 			t.check(t.paint.dim("skip"), prefix, c)
 		}
 	}
@@ -69,13 +64,13 @@ var quotedInvariants = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InO
 func (t *textWriter) passedChecks(s *Scenario) {
 	for _, f := range s.Validity.Findings {
 		if f.Pass && f.Required == "completed" { // a drill, whose outcome is what the run was for
-			t.check(t.mark(true), "", check{Name: f.Name, Measured: f.Measured})
+			t.check(t.mark(true), "", Check{Name: f.Name, Measured: f.Measured})
 		}
 	}
 	var verified, counts []string
 	passed := map[string]int{}
-	for _, c := range checks(s) {
-		if c.Class != "ok" {
+	for _, c := range s.Checks() {
+		if c.Status != Passed {
 			continue
 		}
 		passed[c.Kind]++
@@ -97,26 +92,21 @@ func (t *textWriter) passedChecks(s *Scenario) {
 
 // tally sums up the run's checks for the last line. If no check explains a failure, it returns the exit code's meaning.
 func (r *Results) tally() string {
-	count := map[string]int{}
-	weak := 0 // thresholds that passed with a warning
+	count := map[Status]int{}
 	for i := range r.Scenarios {
-		for _, c := range checks(&r.Scenarios[i]) {
-			count[c.Class]++
-		}
-		for _, h := range r.Scenarios[i].Thresholds {
-			if h.Pass && h.Weak {
-				weak++
-			}
+		for _, c := range r.Scenarios[i].Checks() {
+			count[c.Status]++
 		}
 	}
+	warnings := count[Warned] + count[Skipped]
 	switch {
-	case r.Verdict.Pass && count["warn"]+weak > 0:
-		return text.Plural(count["ok"], "check") + " passed, " + text.Plural(count["warn"]+weak, "warning")
+	case r.Verdict.Pass && warnings > 0:
+		return text.Plural(count[Passed], "check") + " passed, " + text.Plural(warnings, "warning")
 	case r.Verdict.Pass:
-		return text.Plural(count["ok"], "check") + " passed"
-	case count["bad"] == 0:
+		return text.Plural(count[Passed], "check") + " passed"
+	case count[Failed] == 0:
 		return r.Verdict.Meaning
 	}
 	meaning, _, _ := strings.Cut(r.Verdict.Meaning, ": ")
-	return fmt.Sprintf("%s (%d of %s failed)", meaning, count["bad"], text.Plural(count["ok"]+count["warn"]+count["bad"], "check"))
+	return fmt.Sprintf("%s (%d of %s failed)", meaning, count[Failed], text.Plural(count[Passed]+warnings+count[Failed], "check"))
 }

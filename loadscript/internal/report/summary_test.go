@@ -33,7 +33,8 @@ func failingRun() *Results {
 	s.Probes = []Probe{{Rate: 10_000, Pass: true, Detail: "produce.latency.p99 = 12 ms < 20 ms"},
 		{Rate: 20_000, Detail: "produce.latency.p99 = 31 ms, not < 20 ms"}}
 	s.MaxRate, s.Totals.Dropped, s.Drain = 10_000, 12, Drain{TookNs: 6e10, Detail: "group audit lags by 900"}
-	s.Bottleneck = &Bottleneck{"slow_broker", "The bottleneck is broker 1 or its network: its mean service time was 100 ms, against at most 1.00 ms."}
+	s.Bottleneck = &Bottleneck{Cause: "slow_broker",
+		Text: "The bottleneck is broker 1 or its network: its mean service time was 100 ms, against at most 1.00 ms."}
 	s.Wire = Wire{ProduceBytes: 110 << 20, FetchBytes: 220 << 20, Batches: 30_000, UncompressedBytes: 300 << 20, CompressedBytes: 100 << 20,
 		MaxBatchBytes: 1 << 20}
 	withBreakdown(r)

@@ -26,6 +26,7 @@ const (
 	NotSustained     WarningKind = "not_sustained"
 	NotChecked       WarningKind = "not_checked"
 	Slow             WarningKind = "slow"
+	Imprecise        WarningKind = "imprecise"
 )
 
 // Warns reports whether the scenario has a warning of the given kind.
@@ -33,14 +34,22 @@ func (s *Scenario) Warns(kind WarningKind) bool {
 	return slices.ContainsFunc(s.Warnings, func(w Warning) bool { return w.Kind == kind })
 }
 
-// WarnOfBusyMachine follows the warnings of missed speed with their probable cause, if the preflight checks found one.
+// WarnOfBusyMachine adds the contention that the preflight checks found to the bottlenecks and the warnings of a slow run.
 func (r *Results) WarnOfBusyMachine() {
-	if !slices.ContainsFunc(r.Scenarios, func(s Scenario) bool { return s.Warns(Slow) }) {
+	signs := preflight.Contention(r.Preflight)
+	if len(signs) == 0 {
 		return
 	}
-	if signs := preflight.Contention(r.Preflight); len(signs) > 0 {
-		r.Verdict.Warnings = append(r.Verdict.Warnings,
-			"this machine was busy before the run ("+strings.Join(signs, ", ")+"): to measure speed, repeat the run on an idle one")
+	busy := "machine was busy before the run (" + strings.Join(signs, ", ") + ")"
+	for i := range r.Scenarios {
+		if s := &r.Scenarios[i]; s.Bottleneck != nil && s.Bottleneck.Waits != (Waits{}) {
+			b := *s.Bottleneck // A checkpoint shares the original.
+			b.Text += " This " + busy + "."
+			s.Bottleneck = &b
+		}
+	}
+	if slices.ContainsFunc(r.Scenarios, func(s Scenario) bool { return s.Warns(Slow) }) {
+		r.Verdict.Warnings = append(r.Verdict.Warnings, "this "+busy+": to measure speed, repeat the run on an idle one")
 	}
 }
 
@@ -105,17 +114,4 @@ func (s section) Violations(invariant string, count int64) string {
 		return "not checked"
 	}
 	return formatCount(count)
-}
-
-// withWarnings marks the checks that have a warning, and adds a check for each other warning.
-func withWarnings(list []check, warnings []Warning) []check {
-	for _, w := range warnings {
-		switch i := slices.IndexFunc(list, func(c check) bool { return c.Name == w.Check }); {
-		case i < 0:
-			list = append(list, check{Kind: "warning", Name: w.Check, Measured: w.Text, Class: "warn"})
-		case list[i].Kind == "invariant":
-			list[i].Measured, list[i].Detail = w.Text, ""
-		}
-	}
-	return list
 }

@@ -42,7 +42,7 @@ type Offsets struct{ Start, Committed, End int64 }
 
 // Result is what a Group has measured.
 type Result struct {
-	report.WatchedGroup
+	report.Consumer
 	Progress Curve `json:"progress"`
 }
 
@@ -69,7 +69,7 @@ type Group struct {
 func NewGroup(name string) *Group {
 	return &Group{
 		partitions: map[Key]*partition{}, reads: map[string]bool{},
-		result: Result{report.WatchedGroup{Group: name}, Curve{{}}},
+		result: Result{report.Consumer{Group: name, Watched: true}, Curve{{}}},
 	}
 }
 
@@ -209,11 +209,11 @@ func (g *Group) Positions(topic string) map[int32]int64 {
 	return positions
 }
 
-// Sample returns the peaks since its last call, and passes the current lag of each partition to observe.
-func (g *Group) Sample(observe func(Key, int64)) (lag int64, s report.WatchedSecond) {
+// Sample returns the peaks since its last call, and passes the current lag and lag time of each partition to observe.
+func (g *Group) Sample(observe func(Key, int64, time.Duration)) (lag int64, s report.WatchedSecond) {
 	for key, p := range g.partitions {
 		if g.reads[key.Topic] {
-			observe(key, p.lag)
+			observe(key, p.lag, p.age(g.now))
 		}
 	}
 	lag, s = max(g.peakLag, g.result.LastLag), g.peak

@@ -20,7 +20,7 @@ func TestMembersThatCommitInTurn(t *testing.T) {
 	}
 	r := g.Result()
 	if n := r.Progress.Between(10*time.Second, 20*time.Second); n != 5000 || r.ResolutionNs != int64(5*time.Second) || r.CatchUpNs != 0 {
-		t.Errorf("%d records in 10 s: %+v", n, r.WatchedGroup)
+		t.Errorf("%d records in 10 s: %+v", n, r.Consumer)
 	}
 }
 
@@ -38,7 +38,7 @@ func TestOffsetsThatAreNotConsumption(t *testing.T) {
 		g.Observe(0, map[Key]Offsets{first: c.before})
 		g.Observe(time.Second, map[Key]Offsets{first: c.after})
 		if r := g.Result(); r.Consumed != c.consumed || r.LastLag != c.lag {
-			t.Errorf("%s: %+v", name, r.WatchedGroup)
+			t.Errorf("%s: %+v", name, r.Consumer)
 		}
 	}
 }
@@ -54,7 +54,7 @@ func TestLongStallInBoundedMemory(t *testing.T) {
 	}
 	g.BeginDrain(everyTopic)
 	var partitionLag int64
-	lag, second := g.Sample(func(_ Key, lag int64) { partitionLag = lag })
+	lag, second := g.Sample(func(_ Key, lag int64, _ time.Duration) { partitionLag = lag })
 	p := g.partitions[first]
 	if lag != n || partitionLag != n || second.LagNs != int64(n*time.Second) || len(p.gaps) > maxGaps || len(p.arrivals) > maxArrivals {
 		t.Errorf("lag %d and %d, %+v, %d gaps, %d arrivals", lag, partitionLag, second, len(p.gaps), len(p.arrivals))
@@ -63,7 +63,7 @@ func TestLongStallInBoundedMemory(t *testing.T) {
 	for i, want := range []int64{1, 0} {
 		g.Observe((n+1)*time.Second, map[Key]Offsets{first: {Committed: 2*n - 2 + int64(i), End: 2*n + 7}})
 		if r := g.Result(); r.Undrained != want || r.Consumed != n-want {
-			t.Errorf("want %d undrained: %+v", want, r.WatchedGroup)
+			t.Errorf("want %d undrained: %+v", want, r.Consumer)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func TestSlowPollIsNoBacklog(t *testing.T) {
 	g := NewGroup("billing")
 	g.Observe(0, map[Key]Offsets{first: {}})
 	g.Observe(2*time.Second, map[Key]Offsets{first: {Committed: 100, End: 200}})
-	if lag, second := g.Sample(func(Key, int64) {}); lag != 100 || second.Backlog != 0 {
+	if lag, second := g.Sample(func(Key, int64, time.Duration) {}); lag != 100 || second.Backlog != 0 {
 		t.Errorf("lag %d, %+v", lag, second)
 	}
 }

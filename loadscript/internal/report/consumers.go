@@ -1,23 +1,32 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// WatchedGroup is what the commits of another application's consumer group showed. Counts are records.
-type WatchedGroup struct {
-	Group string `json:"group"`
+// Consumer is the result of one consumer group, whether loadscript ran it or watched its commits. Counts are records.
+// Only a watched group has a resolution, Written, a lag time and a drain: e2e.latency and Drain cover the others.
+type Consumer struct {
+	// Group is the key in Second.Lags. For readers without a group, it is their topic.
+	Group   string   `json:"group"`
+	Watched bool     `json:"watched"`
+	Members int      `json:"members,omitempty"` // as planned, or the most that a watched group had
+	Topics  []string `json:"topics,omitempty"`
+	// FormerTopics have offsets of the group, which no longer reads them.
+	FormerTopics []string `json:"former_topics,omitempty"`
 	// ResolutionNs is the group's commit interval, by which its lag and its times can be too high. It is 0 if the group
 	// did not commit.
 	ResolutionNs int64 `json:"resolution_ns"`
 	// Written counts what all producers added to the group's topics.
 	Written  int64 `json:"written"`
 	Consumed int64 `json:"consumed"`
-	// Rate, MaxLag and MaxLagNs cover the load after the warm-up.
+	// Rate, MaxLag and MaxLagNs cover the load after the warm-up. Consumed, Rate and MaxLag are -1 if unknown.
 	Rate     float64 `json:"rate"`
 	MaxLag   int64   `json:"max_lag"`
 	MaxLagNs int64   `json:"max_lag_ns"`
@@ -29,6 +38,98 @@ type WatchedGroup struct {
 	// StalledNs is how long the group had not committed at the end, if a commit was overdue.
 	StalledNs int64 `json:"stalled_ns,omitempty"`
 	WatchedDrain
+}
+
+// Consumers returns the scenario's own consumers and then the watched groups, each in script order (R6).
+func (s *Scenario) Consumers() []Consumer {
+	list, index := s.ownConsumers()
+	for _, w := range s.Config.Watch {
+		// The first releases stored only the lag of a watched group.
+		hasLag := func(row Second) bool { return row.Lags[w.Group] > 0 }
+		if len(s.Watched) == 0 && slices.ContainsFunc(s.Series, hasLag) {
+			index[w.Group] = len(list)
+			list = append(list, Consumer{Group: w.Group, Consumed: unknown, Rate: unknown})
+		}
+	}
+	for i := range s.Series {
+		for name, lag := range s.Series[i].Lags {
+			if j, ok := index[name]; ok {
+				list[j].LastLag = lag
+				if s.measured(&s.Series[i]) {
+					list[j].MaxLag = max(list[j].MaxLag, lag)
+				}
+			}
+		}
+	}
+	for _, c := range s.Watched {
+		c.Watched = true // Earlier releases did not store it.
+		list = append(list, c)
+	}
+	return list
+}
+
+// ownConsumers returns the consumers that the scenario ran, without their lag, and their positions by Group.
+func (s *Scenario) ownConsumers() (list []Consumer, index map[string]int) {
+	index = map[string]int{}
+	catchUps := s.CatchUps
+	for i := range s.Config.Consume {
+		f := &s.Config.Consume[i]
+		name := cmp.Or(f.Group, f.Topic.Name)
+		if _, ok := index[name]; !ok {
+			index[name] = len(list)
+			list = append(list, Consumer{Group: name, Consumed: unknown, Rate: unknown, MaxLag: unknown})
+		}
+		c := &list[index[name]]
+		c.Members, c.Topics = c.Members+max(f.Members, 1), append(c.Topics, f.Topic.Name)
+		if len(catchUps) > 0 && s.Config.CatchesUp(f) {
+			c.addCatchUp(catchUps[0])
+			catchUps = catchUps[1:]
+		}
+	}
+	for _, p := range s.Parts {
+		if i, ok := index[p.Group]; ok {
+			list[i].Consumed, list[i].Rate = p.Delivered, when(p.ConsumeRate > 0 || p.Delivered == 0, p.ConsumeRate)
+		}
+	}
+	if len(list) == 1 {
+		list[0].Consumed, list[0].Rate = s.Totals.Delivered, s.Totals.ConsumeRate
+	}
+	return list, index
+}
+
+// addCatchUp accounts for one of the consumer's flows that began with a backlog.
+func (c *Consumer) addCatchUp(f CatchUp) {
+	switch {
+	case f.Backlog == 0 || c.CatchUpNs < 0:
+	case f.TookNs == 0:
+		c.CatchUpNs = -1
+	default:
+		c.CatchUpNs = max(c.CatchUpNs, f.TookNs)
+	}
+}
+
+// measured reports whether thresholds count the row: it overlaps the load after the warm-up.
+func (s *Scenario) measured(row *Second) bool {
+	return row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
+}
+
+// peakLag returns consume.lag.max.
+func (s *Scenario) peakLag() (most int64) {
+	for i := range s.Series {
+		if row := &s.Series[i]; s.measured(row) {
+			most = max(most, row.Lag)
+		}
+	}
+	return most
+}
+
+// tabulatedConsumers returns the consumers, or none if the totals already describe the only one.
+func (s *Scenario) tabulatedConsumers() []Consumer {
+	list := s.Consumers()
+	if len(list) == 1 && !list[0].Watched && list[0].CatchUpNs == 0 && s.groupPart(list[0].Group) == nil {
+		return nil
+	}
+	return list
 }
 
 // WatchedDrain describes the wait for a watched group after the load.
@@ -72,45 +173,28 @@ func FormatPolled(ns int64) string {
 	return plan.FormatDuration(time.Duration(ns).Round(100 * time.Millisecond))
 }
 
-func (g *WatchedGroup) resolution() string {
-	if g.ResolutionNs == 0 {
+func (c *Consumer) resolution() string {
+	if c.ResolutionNs == 0 {
 		return "it made no commit"
 	}
-	return "resolution " + FormatPolled(g.ResolutionNs) + ", its commit interval"
+	return "resolution " + FormatPolled(c.ResolutionNs) + ", its commit interval"
 }
 
-func (g *WatchedGroup) drainTime() string {
+func (c *Consumer) drainTime() string {
 	switch {
-	case !g.Awaited:
+	case !c.Awaited:
 		return "not awaited"
-	case !g.Drained:
-		return "> " + FormatPolled(g.DrainNs)
+	case !c.Drained:
+		return "> " + FormatPolled(c.DrainNs)
 	}
-	return FormatPolled(g.DrainNs)
+	return FormatPolled(c.DrainNs)
 }
 
-func (g *WatchedGroup) catchUpTime() string {
-	if g.CatchUpNs < 0 {
+func (c *Consumer) catchUpTime() string {
+	if c.CatchUpNs < 0 {
 		return "never"
 	}
-	return FormatPolled(g.CatchUpNs)
-}
-
-// watched prints the table of watched groups.
-func (t *textWriter) watched(s *Scenario) {
-	if len(s.Watched) == 0 {
-		return
-	}
-	rows := [][]string{{"watched group", "rate", "peak lag", "lag time", "catch-up", "drain", "resolution"}}
-	for _, g := range s.Watched {
-		resolution := "no commit"
-		if g.ResolutionNs > 0 {
-			resolution = FormatPolled(g.ResolutionNs)
-		}
-		rows = append(rows, []string{g.Group, FormatRate(g.Rate), formatCount(g.MaxLag), FormatPolled(g.MaxLagNs),
-			g.catchUpTime(), g.drainTime(), resolution})
-	}
-	t.table(rows)
+	return FormatPolled(c.CatchUpNs)
 }
 
 func watchedCards(s *Scenario) (list []card) {

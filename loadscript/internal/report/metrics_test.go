@@ -1,0 +1,29 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// A new metric reaches the outputs only through sources.
+func TestEveryMetricHasASource(t *testing.T) {
+	onlyInChecks := []string{"late", "generator.lag", "rebalance.duration"}
+	for _, m := range plan.Metrics() {
+		src, found := sources[m.Name]
+		switch {
+		case slices.Contains(onlyInChecks, m.Name), (Broker{}).Value(m.Name) == 0:
+		case strings.HasSuffix(m.Name, "_rate"): // The outputs show its count.
+		case !found, m.Watched && src.consumer == nil, m.CountsReplies() && (src.count == nil || src.total == nil),
+			m.PerSecond && src.gauge == nil && src.latency == nil, src.stat != "" && !m.HasStat(src.stat):
+			t.Errorf("%s lacks a source for some outputs", m.Name)
+		}
+	}
+	for name := range sources {
+		if _, ok := plan.LookupMetric(name); !ok {
+			t.Errorf("%s is not a metric", name)
+		}
+	}
+}
