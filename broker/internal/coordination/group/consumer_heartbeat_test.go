@@ -138,15 +138,12 @@ func TestConsumerHeartbeatWaitsForDurability(t *testing.T) {
 		if a := wait(t, r); a.Err != nil || a.Epoch != 1 {
 			t.Errorf("%+v", a)
 		}
-		s.mu.Lock()
-		s.appendErr = engine.ErrFull
-		s.mu.Unlock()
+		s.failAppends(engine.ErrFull)
 		if a := wait(t, c.ConsumerHeartbeat("g", full("n", 0))); !errors.Is(a.Err, ErrNotAvailable) {
 			t.Errorf("%+v", a)
 		}
-		s.mu.Lock()
-		s.appendErr, s.manual = nil, false
-		s.mu.Unlock()
+		s.failAppends(nil)
+		s.setManual(false)
 		beat(t, c, "g", full("n", 0))
 		if a := wait(t, c.ConsumerHeartbeat("none", minimal("m", 4))); !errors.Is(a.Err, ErrNotFound) {
 			t.Errorf("%+v", a)

@@ -39,11 +39,26 @@ func (s *memLog) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engi
 	s.end = b.NextOffset()
 	s.batches = append(s.batches, b)
 	s.waiting = append(s.waiting, w)
+	manual := s.manual
 	s.mu.Unlock()
-	if !s.manual {
+	if !manual {
 		s.flush(nil)
 	}
 	return engine.Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, nil
+}
+
+// failAppends makes Append return err, or succeed again if it is nil.
+func (s *memLog) failAppends(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.appendErr = err
+}
+
+// setManual sets whether appends wait for a call of flush.
+func (s *memLog) setManual(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.manual = on
 }
 
 // written returns the batches appended so far.
@@ -64,7 +79,7 @@ func (s *memLog) flush(err error) {
 }
 
 func (s *memLog) Replay(f func(batch.Batch) error) error {
-	for _, b := range s.batches {
+	for _, b := range s.written() {
 		if err := f(b); err != nil {
 			return err
 		}
@@ -259,7 +274,7 @@ func TestCommitVisibleAfterFlush(t *testing.T) {
 	if got := c.Offsets.All("g"); len(got) != 2 || got[0].Offset != 7 || got[1].Offset != 8 {
 		t.Errorf("%+v", got)
 	}
-	s.appendErr = engine.ErrFull
+	s.failAppends(engine.ErrFull)
 	if err := c.Commit("g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)},
 		partition.NewFuture()); !errors.Is(err, engine.ErrFull) {
 		t.Error(err)

@@ -56,7 +56,7 @@ func TestTimedOutResponsesAreReleased(t *testing.T) {
 		c := startOn(t, Limits{CommitTimeout: DefaultCommitTimeout}, s)
 		defer c.Close()
 		member := formGroup(t, c, "g", "t")
-		s.manual = true
+		s.setManual(true)
 		if errs := c.Leave("g", []Identity{{Member: member}}); !errors.Is(errs[0], ErrNotAvailable) {
 			t.Fatal(errs)
 		}

@@ -114,9 +114,7 @@ func TestRejectedRecordsAreRetriedFirst(t *testing.T) {
 		if err := c.Heartbeat("g", sync.Identity, 1); !errors.Is(err, ErrNotAvailable) {
 			t.Errorf("G7: got %v for a generation that is not durable", err)
 		}
-		s.mu.Lock()
-		s.appendErr = nil
-		s.mu.Unlock()
+		s.failAppends(nil)
 		if err := c.Heartbeat("g", sync.Identity, 1); err != nil || len(s.written()) != 1 {
 			t.Errorf("%v, %d batches", err, len(s.written()))
 		}
@@ -459,17 +457,12 @@ func TestDeleteWritesRejectedRecords(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer c.Close()
-		refuse := func(err error) {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.appendErr = err
-		}
 		beat(t, c, "g", full("old", 0))
-		refuse(engine.ErrFull)
+		s.failAppends(engine.ErrFull)
 		if a := wait(t, c.ConsumerHeartbeat("g", minimal("old", consumer.LeaveEpoch))); !errors.Is(a.Err, ErrNotAvailable) {
 			t.Fatalf("%+v", a)
 		}
-		refuse(nil)
+		s.failAppends(nil)
 		f := partition.NewFuture()
 		if err := errors.Join(c.Admin.Delete("g", f), f.Wait(t.Context())); err != nil {
 			t.Fatal(err)

@@ -39,7 +39,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 				x.group(t, c)
 				commitOffset(t, c, "g", "t", 1)
 				time.Sleep(2 * retention)
-				s.manual = true
+				s.setManual(true)
 				r := CommitRequest{Group: "g", Generation: NoGeneration, Offsets: []Committed{at("t", x.part, 2)}}
 				if x.txn {
 					r.Producer = &Producer{7, 0}
@@ -49,7 +49,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 					t.Fatal(err)
 				}
 				x.out(c)
-				s.manual = false
+				s.setManual(false)
 				s.flush(nil)
 				if err := done.Wait(t.Context()); err != nil {
 					t.Fatal(err)

@@ -46,10 +46,10 @@ func TestRecreatedTopic(t *testing.T) {
 			}
 		}, -1},
 		"while the disk is full": {func(_ *testing.T, s *stage) {
-			s.log.appendErr = engine.ErrFull
+			s.log.failAppends(engine.ErrFull)
 			s.topics.image.Store(topic(newer))
 			s.TopicsDeleted("t")
-			s.log.appendErr = nil
+			s.log.failAppends(nil)
 		}, -1},
 		"deletion is reported after a new commit": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
@@ -60,10 +60,10 @@ func TestRecreatedTopic(t *testing.T) {
 		}, 2},
 		"deletion is reported while a new commit is in flight": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
-			s.log.manual = true
+			s.log.setManual(true)
 			done := commit(t, s.Coordinator, newer, 2, nil)
 			s.TopicsDeleted("t")
-			s.log.manual = false
+			s.log.setManual(false)
 			s.log.flush(nil)
 			if err := done.Wait(t.Context()); err != nil {
 				t.Fatal(err)

@@ -58,7 +58,8 @@ func (m *rewindModel) commitPosition() {
 }
 
 func (m *rewindModel) rejoin() {
-	m.status, m.log.appendErr = LeaderResponded, nil
+	m.status = LeaderResponded
+	m.log.failAppends(nil)
 	m.join()
 	m.want(m.processed)
 	m.position, m.committed, m.seen, m.excused = m.processed, m.processed, m.processed, false
@@ -82,7 +83,7 @@ func (m *rewindModel) step() {
 	case 4:
 		m.status = []LeaderStatus{LeaderResponded, LeaderResponded, LeaderUnreachable}[m.random.IntN(3)]
 	case 5:
-		m.log.appendErr = []error{nil, nil, ErrNotAvailable}[m.random.IntN(3)]
+		m.log.failAppends([]error{nil, nil, ErrNotAvailable}[m.random.IntN(3)])
 	case 6:
 		m.c.VerifyOffsets(m.Context())
 	case 7:
@@ -115,7 +116,11 @@ func (m *rewindModel) step() {
 
 func TestRewindModel(t *testing.T) {
 	seeds := map[string]func(*rewindTest){}
-	for seed := range uint64(200) {
+	count := uint64(200)
+	if testing.Short() {
+		count = 10
+	}
+	for seed := range count {
 		seeds[fmt.Sprint(seed)] = func(x *rewindTest) {
 			m := rewindModel{rewindTest: x, random: rand.New(rand.NewPCG(seed, 0)),
 				position: 100, committed: 100, seen: 100, processed: 100, reset: 100}

@@ -188,7 +188,7 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 		"the rewind cannot be stored": func(x *rewindTest) {
 			x.commit(100)
 			x.elect(10, 200)
-			x.log.appendErr = ErrNotAvailable
+			x.log.failAppends(ErrNotAvailable)
 			x.want(10)
 			x.restart()
 			x.want(10)
@@ -268,9 +268,9 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.join()
 			x.commit(100)
 			x.elect(10, 200)
-			x.log.appendErr = ErrNotAvailable
+			x.log.failAppends(ErrNotAvailable)
 			x.want(10)
-			x.log.appendErr = nil
+			x.log.failAppends(nil)
 			x.want(10)
 			x.restart()
 			x.refuseMember()
@@ -298,7 +298,7 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 		},
 		"a member keeps its generation until its refusal is durable": func(x *rewindTest) {
 			x.rewindMember()
-			x.log.manual = true
+			x.log.setManual(true)
 			reply := x.c.HeartbeatAsync("g", x.request.Identity, x.request.Generation)
 			if reply.Ready() {
 				x.Fatal("the response precedes the flush")
@@ -581,7 +581,7 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 		"a commit is in flight": func(x *rewindTest) {
 			x.commit(100)
 			x.elect(10, 200)
-			x.log.manual = true
+			x.log.setManual(true)
 			x.commit(150)
 			x.want(10)
 			x.log.flush(nil)
@@ -599,7 +599,7 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 		"a deletion is in flight": func(x *rewindTest) {
 			x.commit(100)
 			x.elect(10, 200)
-			x.log.manual = true
+			x.log.setManual(true)
 			x.is(x.c.Admin.Delete("g", partition.NewFuture()), nil)
 			x.want(10)
 			x.log.flush(nil)

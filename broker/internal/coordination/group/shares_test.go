@@ -46,7 +46,7 @@ func TestShareResultsAreDurable(t *testing.T) {
 	c := startOn(t, l, log)
 	defer c.Close()
 	succeeds(t, c.Shares.Heartbeat("q", joinJobs))
-	log.manual = true
+	log.setManual(true)
 	opening := c.Shares.Open(state.Open{Key: jobsKey, Start: 3})
 	if opening.Ready() {
 		t.Error("Open returned before its record was durable")
@@ -63,11 +63,13 @@ func TestShareResultsAreDurable(t *testing.T) {
 			t.Errorf("after the write returned %v: %v", failure, err)
 		}
 	}
-	log.manual, log.appendErr, save[0].Sequence, save[0].Start = false, engine.ErrFull, 2, 6
+	log.setManual(false)
+	log.failAppends(engine.ErrFull)
+	save[0].Sequence, save[0].Start = 2, 6
 	if err := wait(t, c.Shares.Save("q", save)).Err; !errors.Is(err, ErrNotAvailable) {
 		t.Errorf("on a full disk: %v", err)
 	}
-	log.appendErr = nil
+	log.failAppends(nil)
 	succeeds(t, c.Shares.Save("q", save))
 	next := startOn(t, l, log)
 	defer next.Close()
