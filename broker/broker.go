@@ -94,6 +94,8 @@ type Broker struct {
 	coordinators coordination.Coordinators
 	schemas      *registry.Registry
 
+	unrecordedLoss func(*meta.Topic) bool // see coordination.Options
+
 	listeners   listeners
 	handlers    *api.Server
 	server      *listen.Server

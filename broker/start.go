@@ -170,19 +170,20 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	} else if err != nil {
 		return nil, err
 	}
-	// A canceled start closes the engine cleanly, so it must first record what the recovery has found.
-	uncanceled := context.WithoutCancel(ctx)
-	if store, err = meta.Open(uncanceled, b.metadataLog); errors.Is(err, meta.ErrClustered) {
+	if store, err = meta.Open(ctx, b.metadataLog); errors.Is(err, meta.ErrClustered) {
 		return nil, errStandalone(c, err)
 	} else if err != nil {
 		return nil, err
 	}
-	b.recordLosses(uncanceled, store)
 	if err := checkBucket(c, store.Image()); err != nil {
 		return nil, err
 	}
 	b.control = standalone{store, b.ownOverflow}
+	b.recordLosses(context.WithoutCancel(ctx), store)
 	b.topics, err = topics.Open(ctx, b.engine, store, live, b.o.Logger)
+	if err == nil && b.unrecordedLoss == nil {
+		b.engine.Control().ForgetUnflushed() // The logs are suspect until they are open.
+	}
 	return store, err
 }
 
@@ -192,14 +193,15 @@ func (b *Broker) restored() bool {
 }
 
 // recordLosses records which topics of a standalone broker may have lost records since its last run. A failure does not end
-// the start, because only a running broker can free a full disk.
+// the start, because only a running broker can free a full disk. The evidence then stays for the next start.
 func (b *Broker) recordLosses(ctx context.Context, store *meta.Store) {
 	restored, unflushed := b.restored(), topics.UnflushedAtCrash(b.engine)
-	err := store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
-		return i.RecordLossyStart(func(t *meta.Topic) bool { return restored || unflushed[t.Name] }), nil
-	})
+	affected := func(t *meta.Topic) bool { return restored || unflushed[t.Name] }
+	err := store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) { return i.RecordLossyStart(affected), nil })
 	if err != nil {
-		b.o.Logger.Warn("cannot record that logs may have lost records; restart the consumers, or they may skip new records", "err", err)
+		b.unrecordedLoss = affected
+		b.o.Logger.Warn("cannot record that logs may have lost records; their consumers rejoin now, and again after the next start",
+			"err", err)
 	}
 }
 
@@ -231,7 +233,7 @@ func (b *Broker) openServices(ctx context.Context) error {
 func (b *Broker) openCoordinators(ctx context.Context) error {
 	c := b.o.Config
 	b.coordinators.Options = coordination.Options{Config: c, Logger: b.o.Logger, Topics: b.topics, Clock: b.engine.Clock(),
-		Tier: b.tiering.reader(), Budget: b.state, FS: cmp.Or[disk.FS](b.o.FS, disk.OS{})}
+		Tier: b.tiering.reader(), Budget: b.state, FS: cmp.Or[disk.FS](b.o.FS, disk.OS{}), UnrecordedLoss: b.unrecordedLoss}
 	if m := b.membership; m != nil {
 		b.coordinators.Peers, b.coordinators.ClockLead = &m.calls, m.cluster.Lifecycle.ClockLead
 	}
@@ -265,7 +267,9 @@ func (b *Broker) awaitUnfenced(ctx context.Context) error {
 	if err := m.cluster.Lifecycle.Ready(ctx); err != nil {
 		return err
 	}
-	b.coordinators.UnmarkRestored() // The registration has the mark now.
+	// The registration has meta.LossyStart now.
+	b.coordinators.UnmarkRestored()
+	b.engine.Control().ForgetUnflushed()
 	b.health.AwaitISR(m.health)
 	return nil
 }

@@ -2,6 +2,9 @@ package engine
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/recovery"
@@ -49,9 +52,10 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 		return nil, p.Refusal
 	}
 	e.catalog = newCatalog(p)
+	e.unflushed.names = map[uint64]string{}
 	for _, l := range p.Logs {
-		if l.State.Unlogged && !p.Clean {
-			e.unflushed = append(e.unflushed, l.State.Name)
+		if l.State.Unflushed {
+			e.unflushed.names[l.State.ID] = l.State.Name
 		}
 	}
 	e.watermarks.load()
@@ -71,8 +75,30 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	return p, nil
 }
 
+// unflushedLogs are the logs that were unlogged at a crash. Checkpoints carry that from one run to the next.
+type unflushedLogs struct {
+	names    map[uint64]string // by log ID; read-only after recovery
+	recorded atomic.Bool       // see ForgetUnflushed
+}
+
+// staysUnflushed returns a log's commit.LogState.Unflushed for the next checkpoint.
+func (e *Engine) staysUnflushed(id uint64) bool {
+	_, found := e.unflushed.names[id]
+	return found && (!e.unflushed.recorded.Load() || e.watermarks.suspects.has(id))
+}
+
 // UnflushedAtCrash implements enginectl.Engine.
-func (e engineControl) UnflushedAtCrash() []string { return e.unflushed }
+func (e engineControl) UnflushedAtCrash() []string {
+	return slices.Sorted(maps.Values(e.unflushed.names))
+}
+
+// ForgetUnflushed implements enginectl.Engine.
+func (e engineControl) ForgetUnflushed() {
+	e.unflushed.recorded.Store(true)
+	if len(e.unflushed.names) > 0 {
+		_ = e.checkpoints.await() // The volume reports the error, and the engine retries after a shortage.
+	}
+}
 
 // unmarkRunning makes the next start assume that unsynced writes may be lost.
 func (e *Engine) unmarkRunning() {

@@ -621,3 +621,35 @@ func TestCopyOfARunningEngineCountsAsAPowerCut(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 }
+
+// Every start reports the logs that were unflushed at a crash, until the broker has recorded that and they are not suspect.
+func TestUnflushedAtCrashLastsUntilForgotten(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	mustLog(t, e, "flushed-0", LogOptions{})
+	mustLog(t, e, "local-0", LogOptions{Durability: PageCache})
+	l := committedLog(t, e)
+	must(t, e.Close())
+	e = mustOpen(t, smallOptions(mem, "/d"))
+	mustLog(t, e, "t-0", LogOptions{Durability: PageCache, Replicated: true})
+	var local *Log
+	for _, step := range []struct {
+		name string
+		do   func()
+		want []string
+	}{
+		{"a crash", func() {}, []string{"local-0", "t-0"}},
+		{"a clean shutdown", func() { must(t, e.Close()) }, []string{"local-0", "t-0"}},
+		{"an amendment", func() { must(t, e.checkpoints.awaitLog(local)) }, []string{"local-0", "t-0"}},
+		{"the record", func() { e.Control().ForgetUnflushed() }, []string{"t-0"}},
+		{"the election", func() { ReplicaOf(l).ClearSuspect(); e.Control().ForgetUnflushed() }, nil},
+	} {
+		step.do()
+		mem = crashed(mem, 0)
+		e = mustOpen(t, smallOptions(mem, "/d"))
+		if got := e.Control().UnflushedAtCrash(); !slices.Equal(got, step.want) {
+			t.Fatalf("after %s: %v, want %v", step.name, got, step.want)
+		}
+		local, l = mustLog(t, e, "local-0", LogOptions{}), mustLog(t, e, "t-0", replicated())
+	}
+}

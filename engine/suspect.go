@@ -10,12 +10,7 @@ import (
 )
 
 // Suspect implements replicalog.Log.
-func (r replicaControl) Suspect() bool {
-	s := &r.l.e.watermarks.suspects
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.logs[r.l.id]
-}
+func (r replicaControl) Suspect() bool { return r.l.e.watermarks.suspects.has(r.l.id) }
 
 // ClearSuspect implements replicalog.Log.
 func (r replicaControl) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
@@ -43,6 +38,12 @@ func (s *suspects) add(id uint64) {
 		s.logs = map[uint64]bool{}
 	}
 	s.logs[id] = true
+}
+
+func (s *suspects) has(id uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.logs[id]
 }
 
 func (s *suspects) clear(id uint64) {

@@ -12,8 +12,13 @@ import (
 
 // Engine is the result of engine.Engine.Control.
 type Engine interface {
-	// UnflushedAtCrash returns the names of the logs that acknowledged without a flush when the previous run crashed.
+	// UnflushedAtCrash returns the names of the logs that acknowledged without a flush when an earlier run crashed.
+	// Every start reports them again, until ForgetUnflushed.
 	UnflushedAtCrash() []string
+
+	// ForgetUnflushed says that the caller has durably recorded the result of UnflushedAtCrash, and waits for a checkpoint.
+	// Later starts still report a log for as long as it is suspect, because its election may be yet to come.
+	ForgetUnflushed()
 
 	// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
 	// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/clock"
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/base/periodic"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
@@ -35,6 +36,9 @@ type Options struct {
 	Budget *memory.State
 	FS     disk.FS
 	Tier   *tier.Reader // nil without tiered storage
+
+	// UnrecordedLoss is set if a standalone broker could not write the meta.Loss of this start. It selects the topics.
+	UnrecordedLoss func(*meta.Topic) bool
 
 	// These are nil on a standalone broker.
 	Peers     *transport.Pool

@@ -104,7 +104,7 @@ func (x *epochEnds) attempt(ctx context.Context, all []group.EpochQuery, out []g
 		if out[i].Current != current {
 			out[i] = group.EpochEnd{Current: current}
 		}
-		out[i].Loss = decisions.LastLoss(x.c.Topics.Store().Image(), meta.PartitionID{Topic: topic, Index: q.Partition}, current)
+		out[i].Loss = x.lastLoss(meta.PartitionID{Topic: topic, Index: q.Partition}, current)
 		key := epochKey{topic, q.Partition, current, q.Of}
 		t := x.c.Topics.ByID(topic)
 		out[i].Mirror = t != nil && t.Mirror
@@ -127,6 +127,15 @@ func (x *epochEnds) attempt(ctx context.Context, all []group.EpochQuery, out []g
 		wg.Go(func() { x.askRemote(ctx, leader, some) })
 	}
 	wg.Wait()
+}
+
+// lastLoss returns group.EpochEnd.Loss.
+func (x *epochEnds) lastLoss(p meta.PartitionID, current batch.Epoch) batch.Epoch {
+	image := x.c.Topics.Store().Image()
+	if t := image.ByID.Get(p.Topic); t != nil && x.c.UnrecordedLoss != nil && x.c.UnrecordedLoss(t) {
+		return current
+	}
+	return decisions.LastLoss(image, p, current)
 }
 
 func (x *epochEnds) knownToReach(key epochKey, offset batch.Offset) bool {

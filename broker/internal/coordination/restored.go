@@ -52,7 +52,7 @@ func MarkRestored(dir string) error {
 }
 
 // finishRestore removes a standalone broker's mark, unless it is the only durable evidence that some transactional IDs
-// are still to be dropped. It must precede the first request.
+// are still to be dropped, or of a loss. It must precede the first request.
 func (c *Coordinators) finishRestore(ctx context.Context) {
 	if c.restored.Swap(false) {
 		ctx, cancel := context.WithTimeout(ctx, dropTimeout)
@@ -68,7 +68,9 @@ func (c *Coordinators) finishRestore(ctx context.Context) {
 		}
 		c.Logger.Info("the data directory is restored: aborted its open transactions and fenced its transactional producers")
 	}
-	c.UnmarkRestored()
+	if c.UnrecordedLoss == nil {
+		c.UnmarkRestored()
+	}
 }
 
 // UnmarkRestored removes the mark of MarkRestored, if there is one.

@@ -1,15 +1,25 @@
 package durability
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/recovery/metalog"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -147,21 +157,129 @@ func TestMembersRejoinAfterAPossibleLoss(t *testing.T) {
 	advance(t, b, flushed, wire.CodeUnknownMemberID)
 }
 
-// After a power cut, the operator removes the setting that relaxed the durability.
-func TestMembersRejoinAfterDurabilityIsRestored(t *testing.T) {
-	t.Parallel()
-	dir := harness.MemDir(t)
-	b := harness.Start(t, dir, append([]string{"log.flush.interval.messages=1000000"}, longSessions...)...)
+// crashRelaxed returns the disk of a broker that has lost power, and the next commit of a member. Only the broker's
+// configuration has relaxed the durability, so later starts cannot tell that from their settings.
+func crashRelaxed(t *testing.T) (*disk.Mem, *wire.OffsetCommitRequest) {
+	t.Helper()
+	mem := disk.NewMem()
+	b := startOnDisk(t, mem)
 	b.CreateTopic("t")
 	harness.ProduceNumbered(t, b.Client(), "t", 0, 0, 5)
-	// The restart flushes the records, so the committed offset survives.
 	b.Stop()
-	b = harness.Start(t, dir, append([]string{"log.flush.interval.messages=1000000"}, longSessions...)...)
+	b = startOnDisk(t, mem, "log.flush.interval.messages=1000000")
+	defer b.Stop()
 	member := joinAndCommit(t, b, "t")
-	crashed := harness.DiskOf(dir).(*disk.Mem).Crash(rand.New(rand.NewPCG(1, 1)), 0)
-	b.Stop()
-	harness.MemDisks.Store(dir, crashed)
-	advance(t, harness.Start(t, dir, longSessions...), member, wire.CodeUnknownMemberID)
+	return flushedPart(mem), member
+}
+
+func startOnDisk(t *testing.T, fs disk.FS, set ...string) *harness.Broker {
+	t.Helper()
+	return harness.StartWith(t, broker.Options{FS: fs}, "/data", append(set, longSessions...)...)
+}
+
+func flushedPart(mem *disk.Mem) *disk.Mem { return mem.Crash(rand.New(rand.NewPCG(1, 1)), 0) }
+
+// After a power cut, the operator removes the setting that relaxed the durability. The members rejoin only once.
+func TestMembersRejoinAfterDurabilityIsRestored(t *testing.T) {
+	t.Parallel()
+	mem, member := crashRelaxed(t)
+	b := startOnDisk(t, mem)
+	advance(t, b, member, wire.CodeUnknownMemberID)
+	member = joinAndCommit(t, b, "t")
+	advance(t, startOnDisk(t, flushedPart(mem)), member, wire.CodeNone)
+}
+
+// The start after a power cut ends at any of its disk operations: by another power cut, or by a cancellation, which closes
+// the engine cleanly.
+func TestMembersRejoinAfterAnInterruptedStart(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	crashed, member := crashRelaxed(t)
+	for _, powerCut := range []bool{true, false} {
+		for at, reached := 1, true; reached; at += testenv.Size(3, 1) {
+			ctx, cancel := context.WithCancel(t.Context())
+			d := &harness.CutDisk{Inner: flushedPart(crashed), Rng: rand.New(rand.NewPCG(uint64(at), 1))}
+			fs := victim.Around(d.Inner, func(c *victim.Call, do func() error) error {
+				if d.Steps() >= at {
+					if powerCut {
+						d.Cut()
+					}
+					cancel()
+				}
+				return d.Around(c, do)
+			})
+			b, err := harness.TryStart(ctx, t, broker.Options{FS: fs}, "/data", longSessions...)
+			reached = ctx.Err() != nil
+			if err == nil {
+				b.Stop()
+			}
+			cancel()
+			d.Cut()
+			t.Logf("operation %d, power cut %t: %v", at, powerCut, err)
+			if !reached && at < 20 {
+				t.Fatal("the test covers too little")
+			}
+			b = startOnDisk(t, d.Survivor())
+			member.Topics[0].Partitions[0].CommittedOffset = 1
+			advance(t, b, member, wire.CodeUnknownMemberID)
+			b.Stop()
+		}
+	}
+}
+
+// The disk has space for the record of the start, but not for that of the loss.
+func TestMembersRejoinIfTheLossCannotBeRecorded(t *testing.T) {
+	t.Parallel()
+	for _, repaired := range []bool{false, true} {
+		mem, member := crashRelaxed(t)
+		if repaired { // The mark is then the only evidence.
+			b := startOnDisk(t, mem)
+			advance(t, b, member, wire.CodeUnknownMemberID)
+			member = joinAndCommit(t, b, "t")
+			b.Stop()
+			harness.Must(t, disk.ReplaceFile(mem, "/data/identity", []byte("restored\n")))
+		}
+		fillMetadataSegment(t, mem)
+		b := startOnDisk(t, disk.Inject(mem, func(op disk.Op, name string) error {
+			if op == "create" && strings.Contains(name, metalog.Name) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+		b.WantLog("cannot record that logs may have lost records")
+		advance(t, b, member, wire.CodeUnknownMemberID)
+		member = joinAndCommit(t, b, "t")
+		b.Stop()
+		advance(t, startOnDisk(t, mem), member, wire.CodeUnknownMemberID)
+	}
+}
+
+// fillMetadataSegment leaves space for one small batch in the segment of a stopped broker's metadata log.
+func fillMetadataSegment(t *testing.T, fs disk.FS) {
+	t.Helper()
+	e, err := engine.Open(t.Context(), engine.Options{FS: fs, Dir: "/data", CommitFileBytes: 1179648, CommitFiles: 2})
+	harness.Must(t, err)
+	defer func() { harness.Must(t, e.Close()) }()
+	log, err := partition.Open(e, metalog.Name, 0, meta.LogOptions())
+	harness.Must(t, err)
+	store, err := meta.Open(t.Context(), log)
+	harness.Must(t, err)
+	pad := func(n int) {
+		harness.Must(t, store.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
+			return []meta.Change{meta.SetBrokerSettings(999, map[string]string{"padding": strings.Repeat("x", n)})}, nil
+		}))
+	}
+	const step, spare = 15_000, 120
+	pad(step)
+	left, last := int(meta.LogOptions().SegmentBytes)-spare, 0
+	harness.Must(t, log.Replay(func(b batch.Batch) error {
+		left, last = left-len(b), len(b)
+		return nil
+	}))
+	for ; left >= 2*last; left -= last {
+		pad(step)
+	}
+	pad(step + left - last)
 }
 
 // markRepaired leaves the mark of log repair, which cannot open a disk in memory.

@@ -40,6 +40,7 @@ var errUnexpectedEOF = io.ErrUnexpectedEOF
 //	                           bit 2: compacted; offsets may have gaps
 //	                           bit 3: placing; padding and the batches of one torn frame may follow end
 //	                           bit 4: held; recovery found damage after end that no power cut explains
+//	                           bit 5: unflushed; the log was unlogged at a crash that the broker has yet to record
 //	                           bits 8 to 31: initial sync (InitialSyncTag)
 //	                           Older releases ignore bits 4 to 31, and write 0
 //	          56  8  cleaned   where the last compaction ended
@@ -71,6 +72,7 @@ type LogState struct {
 	Compacted   bool
 	Placing     bool
 	Held        bool
+	Unflushed   bool
 	Cleaned     batch.Offset
 	InitialSync uint32 // InitialSyncTag of a replica in initial sync; 0 if the log is not known to be one
 }
@@ -121,7 +123,8 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.LSN))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Truncations)
 		dst = binary.LittleEndian.AppendUint32(dst,
-			asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|asBit(l.Held)<<4|l.InitialSync<<8)
+			asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|asBit(l.Held)<<4|
+				asBit(l.Unflushed)<<5|l.InitialSync<<8)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.Cleaned))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Prefix)
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Rolled)))
@@ -205,6 +208,7 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 		Compacted:   binary.LittleEndian.Uint32(b[52:])&4 != 0,
 		Placing:     binary.LittleEndian.Uint32(b[52:])&8 != 0,
 		Held:        binary.LittleEndian.Uint32(b[52:])&16 != 0,
+		Unflushed:   binary.LittleEndian.Uint32(b[52:])&32 != 0,
 		Cleaned:     batch.Offset(binary.LittleEndian.Uint64(b[56:])),
 		Prefix:      binary.LittleEndian.Uint32(b[64:]),
 		InitialSync: binary.LittleEndian.Uint32(b[52:]) >> 8,

@@ -91,6 +91,8 @@
 // A member reads ahead of its commits, so it may be beyond a loss that its offset is not. The metadata has the latest epoch
 // that may have begun with a loss (EpochEnd.Loss), and an offset from before it is rewound even if it does not move (G12).
 // A partition without a committed offset removes no member: auto.offset.reset=latest would then skip even more.
+// Nor does its first commit, if that is within the log. Storing the epoch of the assignment would show that the member
+// preceded a possible loss, but not that it had read beyond it, and its removal would reset its other such partitions.
 //
 // A removed member may commit its position without a generation before it rejoins, which looks like an operator's reset.
 // But it drops its generation only when it is refused, so the coordinator records that refusal first (G11). Refusing all
