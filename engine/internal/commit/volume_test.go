@@ -276,7 +276,7 @@ func TestLatencyReturnsAfterCongestion(t *testing.T) {
 				before := s.run(load, time.Second)
 				congest(s, load)
 				s.run(load, 5*time.Second)
-				if cause == "slow" { // The lease has been renewed, as for a throttled disk (M3).
+				if cause == "slow" { // The estimate has been renewed, as for a throttled disk (M3).
 					s.run(load, 12*time.Second)
 				}
 				if r := s.run(load, 2*time.Second); r.planned > 0 || r.p50 > before.p50*13/10 {

@@ -11,19 +11,19 @@
 // # The feedback rule
 //
 // Configured limits say when a plan is needed. Without them there is one signal, the commit log's backlog, and one rule
-// (lease.go): a backlog that stands for a second grants a lease, under which that load, or a heavier one, gets a plan for
-// the throughput that the disk showed. When the lease expires, the load is written twice again. If the backlog returns at
-// the same throughput, the next lease is eight times as long. Otherwise the backlog is forgotten.
+// (estimate.go): a backlog that stands for a second grants an estimate, under which that load, or a heavier one, gets a plan for
+// the throughput that the disk showed. When the estimate expires, the load is written twice again. If the backlog returns at
+// the same throughput, the next estimate is eight times as long. Otherwise the backlog is forgotten.
 //
-//	backlog stands ──▶ lease of 2 s ──▶ expires ──▶ no backlog: forgotten
+//	backlog stands ──▶ estimate of 2 s ──▶ expires ──▶ no backlog: forgotten
 //	                        ▲              │
 //	                        └──── × 8 ◀────┘ the same backlog
 //
 // Three invariants follow:
 //
-//	M1  Nothing that happens under a plan extends a lease. A plan makes groups large and slow, and keeps the disk busy with
+//	M1  Nothing that happens under a plan extends an estimate. A plan makes groups large and slow, and keeps the disk busy with
 //	    syncs, so any such evidence would confirm itself.
-//	M2  A lease does not apply to a lighter load than the one that had the backlog. Latency therefore returns as soon as a
+//	M2  An estimate does not apply to a lighter load than the one that had the backlog. Latency therefore returns as soon as a
 //	    burst, or the catching up after a stall, has ended, even if the throughput was underestimated.
 //	M3  A disk that was slow for some time keeps its plan for at most about eight times as long, and never beyond longestTerm.
 //

@@ -63,7 +63,7 @@ type Model struct {
 	queued       int64         // when the window began
 	fastest      time.Duration // of all groups
 	window       usage
-	lease        lease
+	estimate     estimate
 	syncCost     syncCost
 
 	recent, lasting demand // moving averages over loadTime and shareTime
@@ -146,8 +146,8 @@ func (m *Model) breakEven(now time.Time) (bytes int64, ok bool) {
 // limits completes the configured limits with the estimated ones.
 func (m *Model) limits(now time.Time) Limits {
 	l := m.configured
-	if l.Throughput == 0 && m.lease.valid() {
-		l.Throughput = int64(m.lease.throughput)
+	if l.Throughput == 0 && m.estimate.valid() {
+		l.Throughput = int64(m.estimate.throughput)
 	}
 	if l.IOPS == 0 && l.Throughput > 0 {
 		opBytes, _ := m.syncCost.bytes(now)
@@ -166,7 +166,7 @@ func (m *Model) Observe(g Group) bool {
 		m.syncCost.observe(g)
 	}
 	if g.Began.Sub(m.ended) > noticeAfter { // the load has paused
-		m.began, m.queued, m.window, m.lease.backlog, m.limited = g.Began, 0, usage{}, usage{}, 0
+		m.began, m.queued, m.window, m.estimate.backlog, m.limited = g.Began, 0, usage{}, usage{}, 0
 		m.recent, m.lasting, m.status.Needed = demand{}, demand{}, 0
 		m.plan.end()
 	}
@@ -202,7 +202,7 @@ func (m *Model) endWindow(now time.Time) {
 	m.lasting.follow(sample, w.took, shareTime)
 
 	if m.configured.Throughput == 0 {
-		m.lease.update(w, m.plan.over)
+		m.estimate.update(w, m.plan.over)
 	}
 	l := m.limits(now)
 	m.replan(l, w)
@@ -230,12 +230,12 @@ func (m *Model) endWindow(now time.Time) {
 func (m *Model) replan(l Limits, w usage) {
 	ceiling := float64(l.Throughput)
 	m.plan.leastPortion = 0
-	if m.configured.Throughput == 0 && m.lease.valid() {
-		if m.configured.IOPS == 0 && m.lease.throughput > fastDisk {
+	if m.configured.Throughput == 0 && m.estimate.valid() {
+		if m.configured.IOPS == 0 && m.estimate.throughput > fastDisk {
 			m.plan.leastPortion = m.writeOnce
 		}
-		ceiling, l.Throughput = m.lease.demand, int64(m.lease.throughput-m.lease.margin)
-		// The lease's demand lies above the disk's limit, so a backlog would form while the average approaches it.
+		ceiling, l.Throughput = m.estimate.ceiling, int64(m.estimate.throughput-m.estimate.margin)
+		// The estimate's ceiling lies above the disk's limit, so a backlog would form while the average approaches it.
 		if !m.plan.over && w.demand().throughput() > planAbove*ceiling {
 			m.recent = w.demand()
 		}

@@ -60,13 +60,13 @@ const (
 	forgottenBatches = 0.1
 )
 
-// The limits of a disk for which none are configured (lease.go).
+// The limits of a disk for which none are configured (estimate.go).
 const (
 	// A queue is a backlog if it has backlogBytes, and takes the disk backlogTime and backlogFlushes of its fastest flushes.
 	backlogBytes   = 1 << 20
 	backlogTime    = 16 * time.Millisecond
 	backlogFlushes = 8
-	// A backlog that stands for backlogWindows starts a lease, unless it shrinks by one in shrinkDivisor of the flushed
+	// A backlog that stands for backlogWindows starts an estimate, unless it shrinks by one in shrinkDivisor of the flushed
 	// bytes, or fewer than one byte in smallDivisor is in batches that a plan could save a write.
 	backlogWindows = 8
 	shrinkDivisor  = 16
@@ -74,10 +74,10 @@ const (
 	// The throughput is at least leastShare of what the flushed bytes would take if written twice, because the syncs of large
 	// portions take time too.
 	leastShare = 0.75
-	// backoff is the least that remains of the throughput when a backlog stands in spite of the lease.
+	// backoff is the least that remains of the throughput when a backlog stands in spite of the estimate.
 	backoff = 0.85
 
-	// A lease lasts for firstTerm. If the backlog returns for confirmingWindows, with a throughput that differs by at
+	// An estimate lasts for firstTerm. If the backlog returns for confirmingWindows, with a throughput that differs by at
 	// most confirmingShare, the next lasts termGrowth times as long.
 	firstTerm         = 2 * time.Second
 	termGrowth        = 8

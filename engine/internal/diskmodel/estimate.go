@@ -35,70 +35,70 @@ func (u usage) backlogged() bool { return 3*u.behind >= 2*u.took }
 // draining reports whether the queue has shrunk by more than chance.
 func (u usage) draining() bool { return shrinkDivisor*u.growth < -u.bytes }
 
-// lease is the feedback rule of the package comment: the demand under which a backlog has stood, what the disk wrote
+// estimate is the feedback rule of the package comment: the demand under which a backlog has stood, what the disk wrote
 // meanwhile, and for how long plans may rely on that.
-type lease struct {
-	demand, throughput float64 // bytes per second; 0: no backlog is remembered
-	margin             float64 // what plans leave unused of the throughput, because the backlog has outlasted them
+type estimate struct {
+	ceiling, throughput float64 // bytes per second; 0: no backlog is remembered
+	margin              float64 // what plans leave unused of the throughput, because the backlog has outlasted them
 
 	term     time.Duration // of the latest grant
-	left     time.Duration // of the term; it runs only while a plan relies on the lease
+	left     time.Duration // of the term; it runs only while a plan relies on the estimate
 	refuting time.Duration // for how long the disk has met that demand since the term ended
 
 	backlog usage // the current run of windows with a backlog
 	stalled bool  // the previous window had one
 }
 
-func (l *lease) valid() bool { return l.left > 0 }
+func (e *estimate) valid() bool { return e.left > 0 }
 
-// update is called after each window. applied says that a plan has relied on the lease.
-func (l *lease) update(w usage, applied bool) {
+// update is called after each window. applied says that a plan has relied on the estimate.
+func (e *estimate) update(w usage, applied bool) {
 	switch {
 	case applied:
-		l.left -= w.took
-	case !l.valid() && !w.backlogged() && w.demand().throughput() > plannedShare*l.demand:
-		l.refuting += w.took
+		e.left -= w.took
+	case !e.valid() && !w.backlogged() && w.demand().throughput() > plannedShare*e.ceiling:
+		e.refuting += w.took
 	}
-	if l.refuting >= refutedAfter {
-		*l = lease{}
+	if e.refuting >= refutedAfter {
+		*e = estimate{}
 	}
 	// The first window of a run does not count, because it may hold a stall of any length.
-	if w.backlogged() && l.stalled {
-		l.backlog.add(w)
-		l.judge(applied)
+	if w.backlogged() && e.stalled {
+		e.backlog.add(w)
+		e.judge(applied)
 	} else {
-		l.backlog = usage{}
+		e.backlog = usage{}
 	}
-	if applied && !l.valid() {
-		l.backlog = usage{}
+	if applied && !e.valid() {
+		e.backlog = usage{}
 	}
-	l.stalled = w.backlogged()
+	e.stalled = w.backlogged()
 }
 
-// judge acts on a backlog that has stood for long enough. That takes less time if it confirms an expired lease.
-func (l *lease) judge(applied bool) {
-	b := l.backlog
+// judge acts on a backlog that has stood for long enough. That takes less time if it confirms an expired estimate.
+func (e *estimate) judge(applied bool) {
+	b := e.backlog
 	wrote, d := b.rate(b.written), b.demand()
 	shown := max(wrote, leastShare*b.rate(2*b.bytes-b.large))
-	confirms := math.Abs(shown-l.throughput) <= confirmingShare*l.throughput
+	confirms := math.Abs(shown-e.throughput) <= confirmingShare*e.throughput
 	needed := backlogWindows
-	if confirms && !applied && !l.valid() {
+	if confirms && !applied && !e.valid() {
 		needed = confirmingWindows
 	}
 	if b.windows < needed {
 		return
 	}
-	l.backlog = usage{}
+	e.backlog = usage{}
 	switch {
 	case b.draining() || smallDivisor*d.small < d.load:
 	case applied:
-		l.margin = l.throughput - max(wrote, backoff*(l.throughput-l.margin))
-	case confirms && l.valid():
-		l.demand = min(l.demand, d.throughput())
+		e.margin = e.throughput - max(wrote, backoff*(e.throughput-e.margin))
+	case confirms && e.valid():
+		e.ceiling = min(e.ceiling, d.throughput())
 	case confirms:
-		term := min(termGrowth*l.term, longestTerm)
-		*l = lease{demand: min(l.demand, d.throughput()), throughput: max(shown, l.throughput), term: term, left: term}
+		term := min(termGrowth*e.term, longestTerm)
+		*e = estimate{ceiling: min(e.ceiling, d.throughput()), throughput: max(shown, e.throughput), term: term, left: term}
 	default:
-		*l = lease{demand: d.throughput(), throughput: shown, term: firstTerm, left: firstTerm}
+		*e = estimate{ceiling: d.throughput(), throughput: shown, term: firstTerm, left: firstTerm}
 	}
 }

@@ -12,39 +12,39 @@ var (
 	drains  = usage{windows: 1, took: window, behind: window, bytes: 12e6, written: 24e6, growth: -2e6}
 )
 
-func TestOnlyAStandingBacklogGrantsALease(t *testing.T) {
+func TestOnlyAStandingBacklogStartsAnEstimate(t *testing.T) {
 	times := func(n int, w usage) []usage { return slices.Repeat([]usage{w}, n) }
 	stall := usage{windows: 1, took: time.Minute, behind: time.Minute, bytes: 1e6, written: 2e6, growth: 60e6}
 	large := lags
 	large.large = large.bytes
 	for name, c := range map[string]struct {
 		windows []usage
-		grants  bool
+		starts  bool
 	}{
 		"overload":      {times(10, lags), true},
 		"stall":         {append([]usage{stall}, times(30, drains)...), false},
 		"slow moments":  {slices.Repeat(slices.Concat(times(4, lags), times(4, drains), times(1, keepsUp)), 20), false},
 		"large batches": {times(30, large), false},
 	} {
-		var l lease
+		var e estimate
 		for _, w := range c.windows {
-			l.update(w, false)
+			e.update(w, false)
 		}
-		if l.valid() != c.grants {
-			t.Errorf("%s: %+v", name, l)
+		if e.valid() != c.starts {
+			t.Errorf("%s: %+v", name, e)
 		}
 	}
 }
 
 func TestTermsGrowOnlyWhileTheBacklogReturns(t *testing.T) {
-	var l lease
-	// The disk lags under the plan too, which must not extend the lease (M1).
+	var e estimate
+	// The disk lags under the plan too, which must not extend the estimate (M1).
 	term := func() (d time.Duration) {
-		for !l.valid() {
-			l.update(lags, false)
+		for !e.valid() {
+			e.update(lags, false)
 		}
-		for ; l.valid() && d < time.Hour; d += window {
-			l.update(lags, true)
+		for ; e.valid() && d < time.Hour; d += window {
+			e.update(lags, true)
 		}
 		return d
 	}
@@ -54,7 +54,7 @@ func TestTermsGrowOnlyWhileTheBacklogReturns(t *testing.T) {
 		}
 	}
 	for range refutedAfter / window {
-		l.update(keepsUp, false)
+		e.update(keepsUp, false)
 	}
 	if got := term(); got != firstTerm {
 		t.Errorf("after the disk has kept up: a term of %v", got)
