@@ -19,6 +19,7 @@ var tables = []struct {
 }{
 	{"safeguards", safeguards},
 	{"deletions", slices.Concat(retention, compaction, recovery, tiers, topics, coordinators)},
+	{"disk", diskRules},
 	{"drills", drills},
 	{"flushes", flushes},
 	{"gate", gate},

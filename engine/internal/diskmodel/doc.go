@@ -11,13 +11,13 @@
 // # The feedback rule
 //
 // Configured limits say when a plan is needed. Without them there is one signal, the commit log's backlog, and one rule
-// (estimate.go): a backlog that stands for a second grants an estimate, under which that load, or a heavier one, gets a plan for
-// the throughput that the disk showed. When the estimate expires, the load is written twice again. If the backlog returns at
-// the same throughput, the next estimate is eight times as long. Otherwise the backlog is forgotten.
+// (estimate.go): a backlog that stands for a second starts an estimate, under which that load, or a heavier one, gets a
+// plan for the throughput that the disk showed. When the estimate expires, the load is written twice again. If the backlog
+// returns at the same throughput, the next estimate lasts eight times as long. Otherwise the backlog is forgotten.
 //
-//	backlog stands ──▶ estimate of 2 s ──▶ expires ──▶ no backlog: forgotten
-//	                        ▲              │
-//	                        └──── × 8 ◀────┘ the same backlog
+//	backlog stands ──▶ valid for 2 s ──▶ expires ──▶ no backlog: forgotten
+//	                        ▲               │
+//	                        └──── × 8 ◀─────┘ the same backlog
 //
 // Three invariants follow:
 //

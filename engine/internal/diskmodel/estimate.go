@@ -35,15 +35,16 @@ func (u usage) backlogged() bool { return 3*u.behind >= 2*u.took }
 // draining reports whether the queue has shrunk by more than chance.
 func (u usage) draining() bool { return shrinkDivisor*u.growth < -u.bytes }
 
-// estimate is the feedback rule of the package comment: the demand under which a backlog has stood, what the disk wrote
-// meanwhile, and for how long plans may rely on that.
+// estimate is the feedback rule of the package comment. The zero value remembers no backlog.
 type estimate struct {
-	ceiling, throughput float64 // bytes per second; 0: no backlog is remembered
-	margin              float64 // what plans leave unused of the throughput, because the backlog has outlasted them
+	// The disk fell behind when it was asked for ceiling bytes per second, and wrote throughput meanwhile. Plans leave
+	// margin of that unused, because the backlog has outlasted them.
+	ceiling, throughput, margin float64
 
-	term     time.Duration // of the latest grant
-	left     time.Duration // of the term; it runs only while a plan relies on the estimate
-	refuting time.Duration // for how long the disk has met that demand since the term ended
+	// The estimate was valid for term, of which left remains. That time runs only while a plan relies on it.
+	term, left time.Duration
+	// refuting is for how long the disk has kept up with a demand near the ceiling since the term ended.
+	refuting time.Duration
 
 	backlog usage // the current run of windows with a backlog
 	stalled bool  // the previous window had one
@@ -53,10 +54,12 @@ func (e *estimate) valid() bool { return e.left > 0 }
 
 // update is called after each window. applied says that a plan has relied on the estimate.
 func (e *estimate) update(w usage, applied bool) {
+	// A light load proves nothing about the disk, so only a demand near the ceiling refutes an expired estimate.
+	keptUp := !w.backlogged() && w.demand().throughput() > plannedShare*e.ceiling
 	switch {
 	case applied:
 		e.left -= w.took
-	case !e.valid() && !w.backlogged() && w.demand().throughput() > plannedShare*e.ceiling:
+	case !e.valid() && keptUp:
 		e.refuting += w.took
 	}
 	if e.refuting >= refutedAfter {
@@ -69,18 +72,22 @@ func (e *estimate) update(w usage, applied bool) {
 	} else {
 		e.backlog = usage{}
 	}
+	// The term has just ended. A backlog that formed under its plan must not renew it (M1).
 	if applied && !e.valid() {
 		e.backlog = usage{}
 	}
 	e.stalled = w.backlogged()
 }
 
-// judge acts on a backlog that has stood for long enough. That takes less time if it confirms an expired estimate.
+// judge acts on a backlog that has stood for long enough.
 func (e *estimate) judge(applied bool) {
 	b := e.backlog
-	wrote, d := b.rate(b.written), b.demand()
+	wrote, asked := b.rate(b.written), b.demand()
+	// A backlog makes portions large enough to be placed. The disk then spends time on syncs, so its bytes understate it.
 	shown := max(wrote, leastShare*b.rate(2*b.bytes-b.large))
 	confirms := math.Abs(shown-e.throughput) <= confirmingShare*e.throughput
+
+	// Producers suffer the backlog each time that an expired estimate is tested, so less evidence renews one.
 	needed := backlogWindows
 	if confirms && !applied && !e.valid() {
 		needed = confirmingWindows
@@ -89,16 +96,23 @@ func (e *estimate) judge(applied bool) {
 		return
 	}
 	e.backlog = usage{}
+
+	mostlyPlaced := smallDivisor*asked.small < asked.load
 	switch {
-	case b.draining() || smallDivisor*d.small < d.load:
+	case b.draining(), mostlyPlaced:
+		// The disk is catching up by itself, or a plan would have no second writes to save.
 	case applied:
+		// The plan asks too much of the disk. It backs off in steps, but not below what the disk has just written.
 		e.margin = e.throughput - max(wrote, backoff*(e.throughput-e.margin))
 	case confirms && e.valid():
-		e.ceiling = min(e.ceiling, d.throughput())
+		// A load below the ceiling got no plan (M2), and is too heavy as well. The term has not been tested, so it stays.
+		e.ceiling = min(e.ceiling, asked.throughput())
 	case confirms:
+		// The disk is as slow as before the estimate expired.
 		term := min(termGrowth*e.term, longestTerm)
-		*e = estimate{ceiling: min(e.ceiling, d.throughput()), throughput: max(shown, e.throughput), term: term, left: term}
+		*e = estimate{ceiling: min(e.ceiling, asked.throughput()), throughput: max(shown, e.throughput), term: term, left: term}
 	default:
-		*e = estimate{ceiling: d.throughput(), throughput: shown, term: firstTerm, left: firstTerm}
+		// This is the first backlog, or the disk's speed has changed.
+		*e = estimate{ceiling: asked.throughput(), throughput: shown, term: firstTerm, left: firstTerm}
 	}
 }

@@ -23,9 +23,9 @@ type Group struct {
 
 // Status is what the model knew at the end of its last window.
 type Status struct {
-	At        time.Time
-	Limits         // configured or estimated
-	Estimated bool // Throughput is
+	At time.Time
+	Limits
+	Estimated bool // The throughput is an estimate, and not a configured limit.
 
 	Interval time.Duration // between groups; 0: there is no plan
 	Load     int64         // bytes per second that are appended

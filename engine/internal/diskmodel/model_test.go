@@ -38,3 +38,90 @@ func TestTheThresholdFollowsTheCostOfASync(t *testing.T) {
 		t.Errorf("it is %d bytes with configured limits", begin(group, now))
 	}
 }
+
+func TestWhatIsABacklog(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		bytes                int64
+		took, fastest, cycle time.Duration
+		want                 bool
+	}{
+		"producers that wait": {2 << 20, 10 * ms, ms, 0, true},
+		"few bytes":           {1 << 10, 10 * ms, ms, 0, false},
+		"a short wait":        {2 << 20, 5 * ms, ms, 0, false},
+		"a high latency":      {2 << 20, 10 * ms, 5 * ms, 0, false},
+		"the wait for a turn": {2 << 20, 10 * ms, ms, 10 * ms, false},
+	} {
+		m := Model{fastest: c.fastest, plan: plan{cycle: c.cycle}}
+		if u := m.usageOf(Group{Ended: time.Time{}.Add(c.took), Bytes: c.bytes}); u.behind > 0 != c.want {
+			t.Errorf("%s: %+v", name, u)
+		}
+	}
+}
+
+func TestAStreakLowersTheThresholdForAWhile(t *testing.T) {
+	var s Streak
+	least, now := Threshold{Begin: 100, Continued: 20}, time.Unix(0, 0)
+	got := [...]bool{s.Places(least, 100, false, now), s.Places(least, 20, true, now), s.Places(least, 20, false, now),
+		s.Places(least, 20, true, now.Add(continuedTime))}
+	if want := [...]bool{true, true, false, false}; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestHowAnEstimateIsApplied(t *testing.T) {
+	now := time.Unix(0, 0)
+	// after returns a model whose first window has asked for the given throughput, on 20 logs.
+	after := func(e estimate, asked int64) *Model {
+		m := New(256 << 10)
+		m.estimate, m.estimate.left = e, time.Minute
+		for i := range 400 {
+			m.plan.add(uint64(i%20), 100e3)
+		}
+		m.window = usage{took: window, bytes: lagsAt(asked, asked).bytes}
+		m.endWindow(now)
+		return m
+	}
+	slow := estimate{ceiling: 140e6, throughput: 125e6}
+	m := after(slow, 128e6)
+	if m.Interval() == 0 {
+		t.Error("the load that had the backlog gets no plan in its first window")
+	}
+	if after(slow, 120e6).Interval() > 0 {
+		t.Error("a lighter load gets a plan (M2)")
+	}
+	slow.margin = 25e6
+	if m.Once(15) || !after(slow, 128e6).Once(15) {
+		t.Error("a margin does not make more logs take turns")
+	}
+	if m.plan.leastPortion > 0 || after(estimate{ceiling: 1e9, throughput: 1e9}, 1e9).plan.leastPortion == 0 {
+		t.Error("only a fast disk must require large portions")
+	}
+	m.Observe(Group{Began: now.Add(time.Minute), Ended: now.Add(time.Minute)})
+	if m.Interval() > 0 {
+		t.Error("the plan outlasts a pause of the load")
+	}
+}
+
+func TestOnlyADiskThatSeeksHasItsIOPSMeasured(t *testing.T) {
+	const group, perByte = 4 << 20, 8 * time.Nanosecond
+	for perPortion, seeks := range map[time.Duration]bool{time.Millisecond: false, 8 * time.Millisecond: true} {
+		m, now := New(256<<10), time.Unix(0, 0)
+		m.Configure(Limits{Throughput: 125e6})
+		m.syncCost.observe(Group{Began: now.Add(-group * perByte), Ended: now, Bytes: group})
+		for range 10 * averaged {
+			m.syncCost.observe(Group{Began: now.Add(-group*perByte - 20*perPortion), Ended: now, Bytes: group, Portions: 20})
+		}
+		if iops := m.limits(now).IOPS; iops < 3000 != seeks {
+			t.Errorf("at %v for each portion, it assumes %d IOPS", perPortion, iops)
+		}
+	}
+}
+
+func TestWithoutAPlanSmallPortionsStayInTheFrame(t *testing.T) {
+	m := New(256 << 10)
+	m.Configure(cloud)
+	if others, _ := m.Thresholds(HeavyGroup, time.Time{}); others.Begin != 128<<10 {
+		t.Errorf("a heavy group places portions from %d bytes on", others.Begin)
+	}
+}

@@ -79,19 +79,26 @@ func (p *plan) end() {
 
 // update makes the plan for the next window. ceiling is the demand that the disk cannot meet, or 0 if none is known.
 func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took time.Duration) {
+	// A plan begins at once. It ends only after a lasting fall, because producers behind a backlog send in waves.
 	p.below += took
 	if d.throughput() > plannedShare*ceiling {
 		p.below = 0
 	}
-	p.over = d.throughput() > planAbove*ceiling || p.over && p.below < endingTime
-	if ceiling == 0 || !p.over && d.throughput() < trackAbove*ceiling {
+	begins, continues := d.throughput() > planAbove*ceiling, p.over && p.below < endingTime
+	p.over = begins || continues
+
+	// Tracking costs a map lookup for each batch, so it starts only when a plan may soon need each log's share.
+	farBelow := !p.over && d.throughput() < trackAbove*ceiling
+	if ceiling == 0 || farBelow {
 		p.end()
 		return
 	}
 	p.tracking, p.interval, p.cycle = writeOnce >= 0, 0, 0
 	total, keep := 0.0, decay(took, shareTime)
 	for id, x := range p.logs {
-		x.bytes, x.batches, x.once = keep*x.bytes, keep*x.batches, x.once && p.over
+		x.bytes *= keep
+		x.batches *= keep
+		x.once = x.once && p.over
 		if x.batches < forgottenBatches {
 			delete(p.logs, id)
 			continue
@@ -110,29 +117,48 @@ func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took
 // choose marks logs, the busiest first, until the others can be written twice or the IOPS are used up. perSecond turns a
 // log's sums into rates.
 func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
+	// Divide the IOPS. The groups get a small share, which sets their longest interval, and the turns get the rest.
 	throughput, iops := float64(l.Throughput), float64(l.IOPS)
 	longest := min(groupOps/(groupShare*iops), longestInterval.Seconds())
 	p.turns = max(opsShare*iops-groupOps/longest, leastTurnsShare*iops)
 
-	var chosen, least, wanted float64 // logs, and their portions per second at the longest and at the shortest wait
-	twice, light := d.small, d.load/float64(len(p.order))/lightDivisor
+	// The chosen logs need leastTurns per second so that none waits beyond longestCycle, and could use mostTurns.
+	var chosen, leastTurns, mostTurns float64
+	secondWrites, meanRate := d.small, d.load/float64(len(p.order))
 	for _, x := range p.order {
-		rate, batches, batch := x.bytes*perSecond, x.batches*perSecond, x.bytes/x.batches
+		rate, batchRate, batchBytes := x.bytes*perSecond, x.batches*perSecond, x.bytes/x.batches
+
+		// Is the disk still short of throughput? Switching back costs I/O, so that takes some to spare.
 		room := plannedShare * throughput
 		if x.once {
 			room -= settledShare * throughput
 		}
-		placeable := batch >= float64(LeastBatch(writeOnce)) && max(batch, rate*longest) >= float64(writeOnce/plannedDivisor)
-		// The rate alone would overstate the few logs that have had a batch since the tracking began.
-		busy := rate >= light && min(x.bytes, rate*longestCycle.Seconds()) >= float64(p.leastPortion)
-		needs := min(batches, 1/longestCycle.Seconds())
-		x.once = placeable && batch < float64(writeOnce) && busy && least+needs <= p.turns &&
-			d.load+twice+min(wanted, p.turns)*portionOverhead > room
+		short := d.load+secondWrites+min(mostTurns, p.turns)*portionOverhead > room
+
+		// Would turns save this log's second writes? Small batches and portions are never placed, and large ones always.
+		smallBatches := batchBytes < float64(LeastBatch(writeOnce))
+		smallPortions := max(batchBytes, rate*longest) < float64(writeOnce/plannedDivisor)
+		placedAnyway := batchBytes >= float64(writeOnce)
+		saves := !smallBatches && !smallPortions && !placedAnyway
+
+		// Is that worth its wait? The rate alone would overstate the few logs that have had a batch since tracking began.
+		light := rate < meanRate/lightDivisor
+		gathers := min(x.bytes, rate*longestCycle.Seconds()) >= float64(p.leastPortion)
+
+		// Are there turns left for it?
+		needs := min(batchRate, 1/longestCycle.Seconds())
+		fits := leastTurns+needs <= p.turns
+
+		x.once = short && saves && !light && gathers && fits
 		if x.once {
-			chosen, least, wanted, twice = chosen+1, least+needs, wanted+min(batches, 1/longest), twice-rate
+			chosen++
+			leastTurns += needs
+			mostTurns += min(batchRate, 1/longest)
+			secondWrites -= rate
 		}
 	}
 	if chosen > 0 {
+		// Few logs all get a turn in each group. Many would make the other logs wait too long, so they share the groups.
 		p.interval = max(time.Duration(min((chosen+groupOps)/(opsShare*iops), longest)*float64(time.Second)), 1)
 		p.cycle = max(p.interval, time.Duration(chosen/p.turns*float64(time.Second)))
 	}
