@@ -26,16 +26,16 @@ var _ commit.Target = (*publisher)(nil)
 
 // Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
 // large portions, and makes all portions sendable.
-func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
+func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
 	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
-		return nil, err
+		return commit.Placement{}, err
 	}
 	t.split(group)
 	if err := t.unpadRolled(group); err != nil {
-		return nil, err
+		return commit.Placement{}, err
 	}
 	if t.unlogged {
-		return nil, t.writeUnlogged(group)
+		return commit.Placement{}, t.writeUnlogged(group)
 	}
 	return t.writePortions(group, q)
 }

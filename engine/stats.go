@@ -42,10 +42,11 @@ type Committed struct {
 	// time to write and sync a group; for an unlogged group, to write it to the page cache
 	Flush       timing.Snapshot
 	QueuedBytes int64
+	Busy        time.Duration // time to flush and publish all groups, one at a time
 }
 
 func committed(c commit.Counts) Committed {
-	return Committed{Groups: c.Groups, Batches: c.Entries, Bytes: c.Bytes, Flush: c.Flush, QueuedBytes: c.Queued}
+	return Committed{Groups: c.Groups, Batches: c.Entries, Bytes: c.Bytes, Flush: c.Flush, QueuedBytes: c.Queued, Busy: c.Busy}
 }
 
 // Background holds the totals of one kind of background I/O since Open.
@@ -73,6 +74,8 @@ type Stats struct {
 
 	BehindBytes, BehindLimitBytes int64 // acknowledged but not yet in segments; commits wait beyond the limit
 	ReplayBytes                   int64 // commit-log bytes since the last checkpoint, which crash recovery would read
+
+	BehindBusy time.Duration // time that the one write-behind goroutine has spent writing
 
 	DirectBytes, BufferedOnceBytes int64 // of Logged.Bytes: written to segments only, by direct I/O and through the page cache
 
@@ -126,7 +129,7 @@ func (e *Engine) Stats() Stats {
 	s := Stats{
 		Logged: committed(logged), Unlogged: committed(e.unlogged.Counts()), QueueLimitBytes: e.o.QueueBytes,
 		BufferedOnceBytes: e.count.buffered.Load(), DirectBytes: e.count.direct.Load(),
-		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered,
+		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered, BehindBusy: time.Duration(e.writeBehind.busy.Load()),
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),
 		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),

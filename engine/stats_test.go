@@ -3,9 +3,11 @@ package engine
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -124,4 +126,26 @@ func TestSizeCountsABatchOnce(t *testing.T) {
 			t.Errorf("size %d with one %s batch of %d bytes", got, when, len(b))
 		}
 	}
+}
+
+func TestEachStageCountsItsOwnBusyTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const flush, segmentWrite = time.Millisecond, 5 * time.Millisecond
+		fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+			switch {
+			case op == "sync" && strings.Contains(name, "/commit/"):
+				time.Sleep(flush)
+			case op == "write" && strings.Contains(name, "/t-0/"):
+				time.Sleep(segmentWrite)
+			}
+			return nil
+		})
+		e := mustOpen(t, smallOptions(fs, "/d"))
+		w := newWatcher()
+		appendAll(t, mustLog(t, e, "t-0", LogOptions{Observer: w}), w, makeBatch("x", 1, 0))
+		time.Sleep(2 * maxWriteDelay)
+		if s := e.Stats(); s.Logged.Busy != flush || s.Unlogged.Busy != 0 || s.BehindBusy != segmentWrite {
+			t.Errorf("the committers were busy for %v and %v, and write-behind for %v", s.Logged.Busy, s.Unlogged.Busy, s.BehindBusy)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -36,6 +37,7 @@ type writeBehind struct {
 	stopped bool      // the segment goroutine has exited
 
 	wake chan struct{}
+	busy atomic.Int64 // nanoseconds that the segment goroutine has spent writing
 }
 
 // backlog is a log's entry in writeBehind, whose lock guards it.
@@ -187,7 +189,9 @@ func (q *writeBehind) run(vol *volume.Volume) {
 	var tick <-chan time.Time // nil while no log waits, so that an idle engine does not wake up
 	for late := 0; ; {
 		if l := q.next(&late); l != nil {
+			began := time.Now()
 			err := l.writeOut()
+			q.busy.Add(int64(time.Since(began)))
 			if fault.Transient(err) {
 				q.requeue(l)
 				if vol.Backoff() {

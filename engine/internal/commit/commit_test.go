@@ -47,7 +47,7 @@ func newRecorder() *recorder {
 	return r
 }
 
-func (r *recorder) Write([]Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
+func (r *recorder) Write([]Entry, disk.Queue) (Placement, error) { return Placement{}, nil }
 
 func (r *recorder) Confirm([]Entry) (bool, error) { return true, nil }
 

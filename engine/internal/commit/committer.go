@@ -20,9 +20,8 @@ var ErrClosed = errors.New("commit log is closed")
 // Target is the commit log's view of the engine. The committer's goroutines call it.
 type Target interface {
 	// Write is called before a group is flushed. It may place batches, and leave those writes in flight on the
-	// committer's queue. It returns the syncs of the writes that are not durable by themselves. For an unlogged Committer
-	// it replaces the flush, and writes all batches to their segments.
-	Write(group []Entry, q disk.Queue) ([]disk.SyncOp, error)
+	// committer's queue. For an unlogged Committer it replaces the flush, and writes all batches to their segments.
+	Write(group []Entry, q disk.Queue) (Placement, error)
 	// Confirm is called when the frame is flushed and the queue's writes have completed. If the file system has refused
 	// some, it clears Placed in their entries and returns false (C8).
 	Confirm(group []Entry) (ok bool, err error)
@@ -36,6 +35,12 @@ type Target interface {
 	// Failed returns entries that will never be flushed, with the first error (C4). Their batches are no longer
 	// borrowed.
 	Failed(err error, entries []Entry)
+}
+
+// Placement describes the writes that Target.Write has started.
+type Placement struct {
+	Portions int           // one for each log whose batches are placed
+	Syncs    []disk.SyncOp // for the writes that are not durable by themselves
 }
 
 // Options configures a Committer. All fields but InitialBytes are required, except that an unlogged Committer needs only GroupBytes,
@@ -111,7 +116,6 @@ type Committer struct {
 	unmarked  bool // no mark follows the last frame
 	groups    grouper
 	model     *diskmodel.Model // nil if unlogged
-	portions  int              // see NotePlaced
 
 	limits       atomic.Pointer[diskmodel.Limits] // see SetLimits
 	cheapFlushes atomic.Bool                      // see flushcost.go
@@ -126,6 +130,7 @@ type counters struct {
 	groups, entries, bytes atomic.Uint64
 	flush                  timing.Histogram
 	since                  atomic.Int64 // start of the group in flight, in nanoseconds after processStart; 0 if idle
+	busy                   atomic.Int64 // nanoseconds
 
 	// What the adaptive rules have decided.
 	groupLimit atomic.Int64
@@ -138,6 +143,7 @@ type Counts struct {
 	Groups, Entries uint64
 	Bytes           uint64          // of batches
 	Flush           timing.Snapshot // time to write and sync a group (if unlogged: to write it)
+	Busy            time.Duration   // time to flush and publish all groups
 	Queued          int64           // bytes admitted but not yet reported as flushed
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
 
@@ -159,7 +165,7 @@ func (c *Committer) Counts() Counts {
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
 		Flush: c.count.flush.Snapshot(), Queued: c.Queued(), GroupLimit: c.count.groupLimit.Load(), FileBytes: c.FileBytes(),
-		Delayed: c.count.delayed.Load(), LinkedSyncs: c.cheapFlushes.Load(),
+		Delayed: c.count.delayed.Load(), LinkedSyncs: c.cheapFlushes.Load(), Busy: time.Duration(c.count.busy.Load()),
 	}
 	if c.logged() {
 		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
@@ -347,6 +353,7 @@ func (c *Committer) run() {
 		c.count.since.Store(int64(begin.Sub(processStart)))
 		err := c.step(group, begin)
 		c.count.since.Store(0)
+		c.count.busy.Add(int64(time.Since(begin)))
 		if err != nil {
 			c.fail(err)
 			c.abandon(group)
@@ -368,7 +375,8 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 		c.unmarked = false
 		return c.writeMark(false)
 	}
-	if err := c.commit(group); err != nil {
+	portions, err := c.commit(group)
+	if err != nil {
 		return err
 	}
 	took := time.Since(begin)
@@ -376,7 +384,7 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	c.groups.observe(took)
 	c.observeFlush(took)
 	if c.logged() {
-		c.planDelay(group, begin, took)
+		c.planDelay(group, portions, begin, took)
 	}
 	return c.publish(group)
 }
@@ -423,13 +431,21 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	return c.spare, true
 }
 
-// commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3).
-func (c *Committer) commit(group []Entry) error {
+// commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3). It returns the number of placed
+// portions.
+func (c *Committer) commit(group []Entry) (portions int, err error) {
 	defer c.out.q.Wait() // after an error, the kernel may still be using the batches
-	syncs, err := c.o.Target.Write(group, c.out.q)
+	placed, err := c.o.Target.Write(group, c.out.q)
 	if err != nil || !c.logged() {
-		return err
+		return 0, err
 	}
+	return placed.Portions, c.commitFrame(group, placed.Syncs)
+}
+
+// commitFrame appends the frame of a group to the commit log, and syncs it together with the placed portions.
+func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) {
+	// This normally runs once. If the file system refuses a placed write, Confirm moves those batches into the frame, and
+	// the larger frame replaces the first before anything is acknowledged.
 	var size int64
 	for confirmed := false; !confirmed; syncs = nil {
 		size = frameSize(group)

@@ -71,9 +71,6 @@ func tally(m *diskmodel.Model, group []Entry, portions int, began, ended time.Ti
 // Model returns the model of the disk. Only the commit goroutine may use it.
 func (c *Committer) Model() *diskmodel.Model { return c.model }
 
-// NotePlaced tells the model how many portions of the current group are placed. Only the commit goroutine may call it.
-func (c *Committer) NotePlaced(portions int) { c.portions = portions }
-
 // SetLimits configures the model of the disk. Any goroutine may call it.
 func (c *Committer) SetLimits(l diskmodel.Limits) { c.limits.Store(&l) }
 
@@ -90,8 +87,8 @@ func (c *Committer) Disk() (s diskmodel.Status) {
 
 // planDelay updates the model, and decides the delay of the next group. It is called between a group's flush and its
 // acknowledgement.
-func (c *Committer) planDelay(group []Entry, began time.Time, took time.Duration) {
-	g := tally(c.model, group, c.portions, began, began.Add(took))
+func (c *Committer) planDelay(group []Entry, portions int, began time.Time, took time.Duration) {
+	g := tally(c.model, group, portions, began, began.Add(took))
 	c.mu.Lock()
 	g.Queued, c.delay = c.queued-g.Bytes, nextDelay(c.model, group, c.queue, g)
 	c.mu.Unlock()
