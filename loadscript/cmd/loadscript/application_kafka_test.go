@@ -21,6 +21,7 @@ import (
 
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/drill"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
@@ -29,7 +30,7 @@ import (
 var applicationRestarts = flag.Int("application.restarts", 10, "how many runs with a restart the correct applications must pass")
 
 // application is a program in testdata/applications. Its arguments are the brokers, a name, a version, and its capacity in
-// records per second. It reads NAME-in as group NAME, and writes NAME-out.
+// records per second. It reads NAME-in as group NAME, and writes NAME-out and NAME-dead.
 type application struct {
 	brokers string
 	command []string
@@ -46,7 +47,7 @@ func (a application) start(t *testing.T, version string, capacity int) applicati
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	if created, err := admin.CreateTopics(t.Context(), 3, 1, nil, a.name+"-in", a.name+"-out"); err != nil || created.Error() != nil {
+	if created, err := admin.CreateTopics(t.Context(), 3, 1, nil, a.name+"-in", a.name+"-out", a.name+"-dead"); err != nil || created.Error() != nil {
 		t.Fatal(err, created.Error())
 	}
 	args := slices.Concat(a.command[1:], []string{a.brokers, a.name, version, fmt.Sprint(capacity)})
@@ -65,7 +66,6 @@ func (a application) start(t *testing.T, version string, capacity int) applicati
 // run runs a scenario with the given arguments, and requires that it fails for the given reason alone, or for none.
 func (a application) run(t *testing.T, arguments, reason string) *report.Scenario {
 	t.Helper()
-	path := filepath.Join(a.dir, "test.star")
 	source := fmt.Sprintf(`name = %q
 crash = [fault.restart_application(at = "3s")]
 def invoices(timeout):
@@ -73,13 +73,24 @@ def invoices(timeout):
         expect = ["field:total == request.field:amount"])
 scenario("billing", produce(name + "-in", key = gen.uuid(), value = {"id": gen.uuid(), "amount": gen.int(1, 500)}, linger = "100ms"), %s)`,
 		a.name, arguments)
+	var flags []string
+	if strings.Contains(arguments, "crash") {
+		flags = []string{"--hook", fmt.Sprintf(`application=kill -KILL "$(cat '%s/0.pid')"`, a.dir)}
+	}
+	return a.runScript(t, source, reason, flags...)
+}
+
+// runScript is like run for a whole script. The result files are in a.dir/results.
+func (a application) runScript(t *testing.T, source, reason string, flags ...string) *report.Scenario {
+	t.Helper()
+	path, out := filepath.Join(a.dir, "test.star"), filepath.Join(a.dir, "results")
+	if err := os.RemoveAll(out); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"run", path, "--brokers", a.brokers, "--quiet", "--format", "json", "--out", t.TempDir()}
-	if strings.Contains(arguments, "crash") {
-		args = append(args, "--hook", fmt.Sprintf(`application=kill -KILL "$(cat '%s/0.pid')"`, a.dir))
-	}
+	args := append([]string{"run", path, "--brokers", a.brokers, "--quiet", "--format", "json", "--out", out}, flags...)
 	var stdout, stderr bytes.Buffer
 	code := execute(t.Context(), args, &stdout, &stderr)
 	var res report.Results
@@ -140,7 +151,76 @@ func (a application) testRestarts(t *testing.T) {
 	}
 }
 
-// A Kafka Streams application and a librdkafka service are tested on both kinds of broker. It takes about 12 minutes with
+// shopScript tests a service of shop.py, given its name and the checks. Transactions run one after another, so it has
+// only five, which a slow machine also commits in time.
+const shopScript = `name = %q
+order = {
+    "id": gen.uuid(), "customer": gen.pick(["ann", "bob", "eve"]), "amount": gen.int(-99, 99),
+    "items": gen.list({"sku": gen.uuid()}, min = 0, max = 4),
+}
+out, dead = name + "-out", name + "-dead"
+def outputs(topic, **more):
+    return replies(topic, match = "field:id", timeout = "10s", **more)
+def invoices(topic, **more):
+    return outputs(topic, reply_match = {out: "field:order"}, expect = {out: ["field:total == request.field:amount"]}, **more)
+scenario("shop", produce(name + "-in", key = keys.field("customer"), value = order, transaction = txn(records = 50, abort = "30%%")),
+    watch(name), %s rate = "50/s", duration = "5s")`
+
+func (a application) testShop(t *testing.T) {
+	t.Parallel()
+	const (
+		atLeastOnce = `thresholds = ["reply.repeated <= 1k"],`
+		items       = `outputs(out, count = "field:items", distinct = "field:sku", expect = ["field:sku in request.field:items[].sku"]),`
+		routes      = `invoices(out, when = ["field:amount > 0"]), outputs(dead, when = ["field:amount <= 0"]),`
+		either      = `invoices([out, dead]),`
+		hook        = "verify hook"
+	)
+	// A case without checks has the verify hook. The evidence is in the examples of the failure, or in the hook's output.
+	for i, c := range []struct{ service, version, checks, reason, evidence string }{
+		{"fan-out", "correct", items, "", ""},
+		{"fan-out", "drops", items, "reply.missing", "got 1 of"},
+		{"fan-out", "repeats-an-item", items + atLeastOnce, "reply.missing", "got 1 of"},
+		{"fan-out", "reads-uncommitted", items, "reply.wrong", "transaction was aborted"},
+		{"dead-letter", "correct", routes, "", ""},
+		{"dead-letter", "correct", either, "", ""},
+		{"dead-letter", "drops", routes, "reply.missing", "-dead\""},
+		{"dead-letter", "bills-rejects", routes, "reply.wrong", "does not meet when"},
+		{"dead-letter", "bills-rejects", either, "reply.repeated", "is a duplicate"},
+		{"dead-letter", "retries-double", either + atLeastOnce, "reply.wrong", "expected field:total"},
+		{"count", "correct", "", "", ""},
+		{"count", "counts-twice", "", hook, "the counts grew by"},
+		{"sink", "correct", "", "", ""},
+		{"sink", "drops", "", hook, "orders are not stored"},
+		{"sink", "reads-uncommitted", "", hook, "aborted orders are stored"},
+	} {
+		t.Run(fmt.Sprint(c.service, "-", c.version, "-", i), func(t *testing.T) {
+			t.Parallel()
+			database := filepath.Join(testenv.MemDir(t), "shop.db")
+			a := application{brokers: a.brokers, command: slices.Concat(a.command, []string{c.service, database})}.start(t, c.version, 0)
+			var flags []string
+			if c.checks == "" {
+				flags = []string{"--hook", fmt.Sprintf("verify=%s testdata/applications/verify.py %s '%s' %s", a.command[0], c.service, database, a.name)}
+			}
+			// The second run meets the topics, the group and the state that the first has left.
+			runs := 1
+			if c.reason == "" {
+				runs = 2
+			}
+			for range runs {
+				s := a.runScript(t, fmt.Sprintf(shopScript, a.name, c.checks), c.reason, flags...)
+				evidence, _ := os.ReadFile(filepath.Join(a.dir, "results", drill.LogFile))
+				for _, threshold := range s.Thresholds {
+					evidence = fmt.Appendf(evidence, "%q", threshold.Examples)
+				}
+				if !bytes.Contains(evidence, []byte(c.evidence)) || s.Warns(report.NotChecked) {
+					t.Errorf("want %q in %s, and everything checked: %v", c.evidence, evidence, s.Warnings)
+				}
+			}
+		})
+	}
+}
+
+// A Kafka Streams application and librdkafka services are tested on both kinds of broker. It takes about 12 minutes with
 // -parallel 8.
 func TestRealApplications(t *testing.T) {
 	const jars, python = "../../../bin/clients/kafka-4", "../../../bin/clients/python/bin/python3"
@@ -166,6 +246,7 @@ func TestRealApplications(t *testing.T) {
 			t.Cleanup(func() { c.Stop() })
 			t.Run("streams", application{brokers: c.Addrs()[0], command: java}.test)
 			t.Run("librdkafka", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/billing.py"}}.test)
+			t.Run("shop", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/shop.py"}}.testShop)
 		})
 	}
 }

@@ -34,14 +34,15 @@ type drillFlags struct {
 	restarts int         // the brokers that the command of --while must restart, as in drive.Operation
 	topics   []string    // of the plan
 
-	// application is the command of the hook that restarts the user's application, which is not among hooks.
-	application string
+	// These commands restart the user's application and check its output. They are not among hooks.
+	application, verify string
 }
 
 func (f *drillFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.args, "hook", nil,
 		"shell command that controls one of your brokers, as `name=command`: restart, or stop or kill with start; "+
-			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK; the hook application applies fault.restart_application")
+			"it finds the broker in $BROKER_ID, $BROKER_HOST, $BROKER_PORT and $BROKER_RACK; the hook application applies fault.restart_application; "+
+			"the hook verify reads the acknowledged records as JSON lines after the drain, and fails the run unless it exits with 0")
 	flags.StringVar(&f.while, "while", "", "hold the load while this shell `command` runs, such as your rolling upgrade")
 	flags.DurationVar(&f.timeout, "hook-timeout", drill.DefaultTimeout, "give up if a hook, or the return to full ISRs, takes this `time`")
 	flags.StringSliceVar(&f.waived, "waive", nil,
@@ -60,6 +61,15 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	delete(f.hooks, drill.Application)
 	if f.application != "" && !slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return s.Injects(plan.OnApplication) }) {
 		return usagef(`--hook application would never run: add faults = [fault.restart_application(at = "30s")] to the scenario`)
+	}
+	f.verify = f.hooks[drill.Verify]
+	delete(f.hooks, drill.Verify)
+	switch {
+	case f.verify == "":
+	case flags.Changed("segment"):
+		return usagef("--hook verify cannot be combined with --segment: each segment knows only its own records")
+	case !slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return len(s.Produce) > 0 }):
+		return usagef("--hook verify would never run: no scenario produces records")
 	}
 	if err := f.checkWaivers(); err != nil {
 		return err
@@ -169,11 +179,14 @@ func (f *drillFlags) describe(w io.Writer) {
 	if f.application != "" {
 		fmt.Fprintf(w, "\nthis command restarts the application\n  %s\n", f.application)
 	}
+	if f.verify != "" {
+		fmt.Fprintf(w, "\nthis command checks the application's output after each scenario\n  %s\n", f.verify)
+	}
 }
 
 // use gives the engine the commands. Their output goes to a file in dir, which done closes.
 func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (done func(), err error) {
-	if f.while == "" && len(f.hooks) == 0 && f.application == "" {
+	if f.while == "" && len(f.hooks) == 0 && f.application == "" && f.verify == "" {
 		return func() {}, nil
 	}
 	operator := &drill.Operator{
@@ -193,6 +206,14 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 	process := processOf(ctx)
 	if f.application != "" {
 		o.RestartApplication = func(group string) error { return operator.RestartApplication(f.application, group) }
+	}
+	if f.verify != "" {
+		o.Verify = func(ctx context.Context, scenario string, inputs drive.InputFiles) error {
+			return operator.Verify(ctx, f.verify, inputs.Acknowledged, []string{
+				"SCENARIO=" + scenario, "BROKERS=" + strings.Join(o.Brokers, ","),
+				"INPUTS=" + inputs.Acknowledged, "ABORTED_INPUTS=" + inputs.Aborted, "UNCERTAIN_INPUTS=" + inputs.Uncertain,
+			})
+		}
 	}
 	if o.Control == nil && (f.while != "" || len(f.hooks) > 0) { // otherwise the brokers end with the run
 		process.exitWarning.Store(new(operator.Aftermath))

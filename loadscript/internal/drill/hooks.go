@@ -9,8 +9,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Application is the name of the hook that restarts the user's application.
-const Application = "application"
+// The names of the hooks that restart the user's application, and that check its output.
+const (
+	Application = "application"
+	Verify      = "verify"
+)
 
 // Names lists the hooks for brokers.
 var Names = []string{"restart", "stop", "kill", "start"}
@@ -18,15 +21,15 @@ var Names = []string{"restart", "stop", "kill", "start"}
 // Hooks maps the name of a hook to its shell command.
 type Hooks map[string]string
 
-// ParseHooks parses arguments of the form name=command. The result may include the Application hook.
+// ParseHooks parses arguments of the form name=command. The result may include the Application and Verify hooks.
 func ParseHooks(args []string) (Hooks, error) {
 	h := Hooks{}
 	for _, arg := range args {
 		name, command, _ := strings.Cut(arg, "=")
 		switch {
-		case !slices.Contains(Names, name) && name != Application:
+		case !slices.Contains(Names, name) && name != Application && name != Verify:
 			return nil, fmt.Errorf("unknown hook %q: write restart=COMMAND, or stop=COMMAND or kill=COMMAND together with start=COMMAND, "+
-				"or application=COMMAND", name)
+				"or application=COMMAND or verify=COMMAND", name)
 		case strings.TrimSpace(command) == "":
 			return nil, fmt.Errorf("hook %s has no command: write %[1]s='COMMAND'", name)
 		case h[name] != "":

@@ -122,11 +122,11 @@ func TestApplicationVerdicts(t *testing.T) {
 	}{
 		"rare commits": {service{commitEvery: 5 * time.Second}, "", `watch("billing"), rate = "20/s", duration = "17s", thresholds = [
 			"consume.rate > 19/s", "consume.rate < 21/s", "consume.rate.min >= 18/s", "consume.lag_time.max > 4.8s",
-			"consume.lag_time.max < 5.2s", "consume.drain_time < 3.3s", "consume.catch_up <= 0s"]`, plan.ExitPass, "every threshold"},
+			"consume.lag_time.max < 5.2s", "consume.drain_time < 3.3s", "consume.catch_up <= 0s"]`, plan.ExitPass, "output was not checked"},
 		"too slow": {service{capacity: 10}, "", `watch("billing"), ` + brief + `thresholds = ["consume.rate > 9/s", "consume.rate < 11/s",
 			"consume.drain_time > 5s", "consume.drain_time < 6s", "consume.lag_time.max > 4.9s"]`, plan.ExitPass, "a slow application: group billing"},
 		"a spike": {service{capacity: 40}, "", `watch("billing"), stages = [hold("3s", "20/s"), hold("2s", "80/s"), hold("9s", "20/s")],
-			thresholds = ["consume.catch_up > 5s", "consume.catch_up < 7s"]`, plan.ExitPass, "every threshold"},
+			thresholds = ["consume.catch_up > 5s", "consume.catch_up < 7s"]`, plan.ExitPass, "output was not checked"},
 		"a burst": {service{stopsCommits: 1}, "", `watch("billing", drain = False), executor = records(300), rate = "6k/s",
 			thresholds = ["consume.lag.max < 300"]`, plan.ExitThreshold, "consume.lag.max < 300"},
 		"transactions": {service{}, `transaction = txn(records = 2, abort = "30%")`, `watch("billing"), ` + checked + brief +

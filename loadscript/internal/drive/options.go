@@ -67,6 +67,8 @@ type Options struct {
 	Decode Decode
 	// RestartApplication runs the hook of fault.restart_application. It may be nil.
 	RestartApplication func(group string) error
+	// Verify runs the verify hook after the drain of each scenario that produces. An error fails the check. It may be nil.
+	Verify func(ctx context.Context, scenario string, inputs InputFiles) error
 }
 
 // Defaults of Options.

@@ -57,9 +57,7 @@ func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 // collectApplication copies the current results of the watched groups and the replies into an outcome.
 func (s *scenario) collectApplication(o *evaluate.Outcome) {
 	o.Watched = s.watched.results()
-	if s.replies != nil {
-		o.Replies = s.replies.matcher.Result()
-	}
+	o.Replies = s.replies.totals()
 }
 
 // writePartial writes a segment's final state, after collect.
@@ -95,9 +93,6 @@ func (s *scenario) addNotes() {
 			s.outcome.Notes = append(s.outcome.Notes,
 				"the broker replaced the timestamps in topic "+f.Topic.Name+": set message.timestamp.type=CreateTime to keep them")
 		}
-	}
-	if why := s.plan.RepeatedIDs(); why != "" {
-		s.outcome.Notes = append(s.outcome.Notes, "an application that deduplicates may skip records that it knows from an earlier run, because "+why)
 	}
 	s.noteIdlePartitions()
 	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)

@@ -196,6 +196,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 				}
 				if err == nil {
 					acked.Add(1)
+					s.builder.shard.run.inputs.add(r, inputProbe)
 					return
 				}
 				select {

@@ -38,7 +38,7 @@ type shard struct {
 	stripe      pace.Stripe        // of the schedule
 	concurrency int                // closed model: limit on records in flight
 	responses   *pace.Responses    // closed model: responses of the current run
-	replies     *replyReader       // nil unless its records are requests
+	replies     replyReaders       // nil unless its records are requests
 	clients     []*producer
 	turn        int
 	generators  *gen.Records
@@ -90,9 +90,9 @@ type record struct {
 	responses *pace.Responses
 	txn       *txnProducer
 	from      *producer
-	request   reply.ID // if the shard's records are requests
-	base      int64    // offset base of the topic's incarnation
-	err       error    // in a transaction: the record's own produce error and offset
+	requests  []*reply.Tracked // one for each of the shard's reply readers
+	base      int64            // offset base of the topic's incarnation
+	err       error            // in a transaction: the record's own produce error and offset
 	offset    int64
 	buf       []byte // stamp header, key, value, header values
 	ends      []int  // end of each header value in buf
@@ -498,7 +498,9 @@ func (rec *record) acked(offset int64, now time.Duration) {
 	slot.Bytes.Add(int64(len(rec.kafka.Value)))
 	if sh.flow.Acks == "0" {
 		slot.Unconfirmed.Add(1)
+		sh.run.inputs.add(&rec.kafka, inputUncertain)
 	} else { // with acks=0, the outcome stays unknown to the ledger
+		sh.run.inputs.add(&rec.kafka, inputAcked)
 		offset = ledgerOffset(offset, rec.base)
 		rec.stream.Acked(rec.seq, offset)
 		sh.topic.ledger.Keyed(rec.kafka.Partition, rec.kafka.Key, offset, rec.kafka.Value == nil, true)
@@ -515,7 +517,7 @@ func ledgerOffset(offset, base int64) int64 {
 }
 
 func (rec *record) failed(err error) {
-	rec.cancelRequest()
+	rec.cancelRequest(false)
 	rec.shard.slot(rec.slot).Failed.Add(1)
 	// When a batch is rejected, franz-go fails all other batches of the partition. With idempotence the broker rejects
 	// those too. Without it they may have been appended, so only the first record is known to have failed.
@@ -524,12 +526,15 @@ func (rec *record) failed(err error) {
 	} else if failed := &rec.from.failed[rec.kafka.Partition]; !*failed {
 		*failed = true
 		rec.stream.Failed(rec.seq)
+	} else {
+		rec.shard.run.inputs.add(&rec.kafka, inputUncertain)
 	}
 	rec.shard.run.countError(err)
 	rec.release(false)
 }
 
 func (rec *record) unknown(err error) {
+	rec.shard.run.inputs.add(&rec.kafka, inputUncertain)
 	rec.shard.topic.stalls[rec.kafka.Partition].Abandoned(rec.sent)
 	rec.shard.slot(rec.slot).Unknown.Add(1)
 	rec.recordWait()
@@ -547,7 +552,8 @@ func (rec *record) recordWait() {
 }
 
 func (rec *record) aborted(intended bool) {
-	rec.cancelRequest()
+	rec.cancelRequest(true)
+	rec.shard.run.inputs.add(&rec.kafka, inputAborted)
 	if slot := rec.shard.slot(rec.slot); intended {
 		slot.Aborted.Add(1)
 	} else {

@@ -1,15 +1,10 @@
 package drive
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -20,209 +15,159 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
-// replyReader reads an application's replies and matches them to the scenario's requests.
-type replyReader struct {
-	run       *execution
-	plan      *plan.Replies
-	matcher   *reply.Matcher
-	client    *kgo.Client
-	reading   sync.WaitGroup
-	probes    atomic.Int64          // probe requests sent
-	denied    atomic.Pointer[error] // an authorization error, which waiting does not resolve
-	sampled   reply.Counts          // totals at the last sample; used only by the sampler
-	lastReply atomic.Int64          // when the latest record arrived, in Unix nanoseconds
-
-	expect, when, replyWhen reply.Conditions
-}
+// replyReaders holds a reader for each replies(…) flow, in script order.
+type replyReaders []*replyReader
 
 // replyPollInterval is how often a waiting phase checks the matcher.
 const replyPollInterval = 10 * time.Millisecond
 
-// openReplies starts reading the reply topic at its current end, and attaches the reader to the request topic's shards.
+// openReplies starts the readers, and attaches each to the shards of its request topic.
 func (s *scenario) openReplies(ctx context.Context) error {
-	flow := s.plan.Replies
-	if flow == nil {
-		return nil
-	}
-	if s.plan.NeedsRegistry() && s.opts.Decode == nil {
-		return fmt.Errorf("%w: replies(…) can read the fields of the requests in %s only with --schema-registry", setup.ErrMismatch, flow.To)
-	}
-	topics, err := s.admin.ListTopics(ctx, flow.Topic)
-	if err = cmp.Or(err, topics[flow.Topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("%w: the reply topic %s does not exist; check its name, or create it before the run", setup.ErrMismatch, flow.Topic)
-	}
-	var ends []int64
-	if err == nil {
-		ends, err = kclient.EndOffsets(ctx, s.admin, flow.Topic, int32(len(topics[flow.Topic].Partitions)))
-	}
-	if err != nil {
-		return fmt.Errorf("%w: looking up the reply topic %s: %w", kclient.ErrUnreachable, flow.Topic, err)
-	}
-	from := map[int32]kgo.Offset{}
-	for p, end := range ends {
-		from[int32(p)] = kgo.NewOffset().At(end)
-	}
-	isolation := kgo.ReadUncommitted()
-	if flow.Isolation == "read_committed" {
-		isolation = kgo.ReadCommitted()
-	}
-	client, err := kgo.NewClient(append(s.links.clientOpts("replies", "replies", flow.Topic),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{flow.Topic: from}),
-		kgo.FetchMaxWait(plan.DefaultFetchWait), kgo.FetchIsolationLevel(isolation),
-		kgo.WithHooks(throttleHook{&s.metrics.ConsumeThrottle}),
-	)...)
-	if err != nil {
-		return err
-	}
-	s.replies = &replyReader{
-		run: s.execution, plan: flow, client: client,
-		expect: reply.Compile(flow.Expect), when: reply.Compile(flow.When), replyWhen: reply.Compile(flow.ReplyWhen),
-		matcher: reply.NewMatcher(s.metrics.SlotCount(), flow.Timeout, reply.MaxTracked),
-	}
-	for _, sh := range s.shards {
-		if sh.flow.Topic.Name == flow.To {
-			sh.replies = s.replies
+	for _, flow := range s.plan.AllReplies() {
+		if s.plan.NeedsRegistry(flow) && s.opts.Decode == nil {
+			return fmt.Errorf("%w: replies(…) can read the fields of the requests in %s only with --schema-registry", setup.ErrMismatch, flow.To)
+		}
+		r, err := newReplyReader(ctx, s.execution, flow)
+		if err != nil {
+			return err
+		}
+		s.replies = append(s.replies, r)
+		for _, sh := range s.shards {
+			if sh.flow.Topic.Name == flow.To {
+				sh.replies = append(sh.replies, r)
+			}
 		}
 	}
-	latency := s.metrics.Recorder(s.metrics.Reply)
-	s.replies.reading.Go(func() { s.replies.read(context.WithoutCancel(ctx), latency.Record) })
 	return nil
 }
 
-// read passes replies to the matcher until the client is closed.
-func (r *replyReader) read(ctx context.Context, record func(slot int, latency time.Duration)) {
-	for {
-		fetches := r.client.PollFetches(ctx)
-		if fetches.IsClientClosed() {
-			return
+// probe tracks a probe record and returns it.
+func (rs replyReaders) probe(rec *kgo.Record) *kgo.Record {
+	for _, r := range rs {
+		request := r.rules.Request(r.run.parts(rec))
+		if request.Want > 0 {
+			r.probes.Add(1)
 		}
-		now := r.run.clocks.NowNs()
-		fetches.EachError(func(_ string, _ int32, err error) {
-			err = fmt.Errorf("reading replies from %s: %w", r.plan.Topic, err)
-			if r.run.countError(err); kclient.IsDenied(err) {
-				r.denied.Store(&err)
-			}
-		})
-		kclient.BackOff(r.client, fetches)
-		fetches.EachRecord(func(rec *kgo.Record) {
-			parts := r.parts(r.plan.Topic, rec)
-			defer r.checkDecoded(parts)
-			if !r.replyWhen.Hold(parts) {
-				return
-			}
-			r.lastReply.Store(now)
-			got := reply.Reply{ID: parts.id(r.plan.Reply, r.plan.Request), Partition: rec.Partition, Offset: rec.Offset,
-				Check: func(saved []byte) string { return r.expect.Violation(parts, saved) }}
-			if slot, latency, first := r.matcher.Reply(got, now); first {
-				record(slot, latency)
-			}
-		})
-	}
-}
-
-func (r *replyReader) parts(topic string, rec *kgo.Record) *recordParts {
-	return &recordParts{Record: rec, topic: topic, decode: r.run.opts.Decode}
-}
-
-// checkDecoded counts a record if one of its fields was needed and could not be read.
-func (r *replyReader) checkDecoded(parts *recordParts) {
-	if parts.err != nil {
-		r.matcher.Undecodable(parts.topic, parts.err)
-	}
-}
-
-// probe tracks a probe record and returns it. It does nothing on a nil reader.
-func (r *replyReader) probe(rec *kgo.Record) *kgo.Record {
-	if r == nil {
-		return rec
-	}
-	if parts := r.parts(r.plan.To, rec); r.when.Hold(parts) {
-		r.probes.Add(1)
-		r.matcher.Probe(parts.id(r.plan.Request, r.plan.Reply))
+		r.matcher.Probe(request)
 	}
 	return rec
 }
 
 // awaitProbes waits until the application has answered the probes, so that the load does not start on a cold
 // application. Unanswered probes are only noted: the application may have joined after they were sent.
-func (r *replyReader) awaitProbes(ctx context.Context) (notes []string, err error) {
-	defer r.matcher.Start()
-	for end := time.Now().Add(r.plan.Timeout); r.matcher.PendingProbes() > 0 && time.Now().Before(end); {
-		if denied := r.denied.Load(); denied != nil {
-			return nil, fmt.Errorf("%w: %w", kclient.ErrUnreachable, *denied)
-		}
-		if err := pace.Sleep(ctx, replyPollInterval); err != nil {
-			return nil, err
+func (rs replyReaders) awaitProbes(ctx context.Context) (notes []string, err error) {
+	began := time.Now()
+	for _, r := range rs {
+		for r.matcher.PendingProbes() > 0 && time.Since(began) < r.plan.Timeout {
+			if denied := r.denied.Load(); denied != nil {
+				return nil, fmt.Errorf("%w: %w", kclient.ErrUnreachable, *denied)
+			}
+			if err := pace.Sleep(ctx, replyPollInterval); err != nil {
+				return nil, err
+			}
 		}
 	}
-	if n := r.matcher.PendingProbes(); n > 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d probe requests had no reply in %s after %s: the application may not have been ready when the load began",
-			n, r.probes.Load(), r.plan.Topic, plan.FormatDuration(r.plan.Timeout)))
+	for _, r := range rs {
+		r.matcher.Start()
+		if n := r.matcher.PendingProbes(); n > 0 {
+			notes = append(notes, fmt.Sprintf("%d of %d probe requests had no reply in %s after %s: the application may not have been ready when the load began",
+				n, r.probes.Load(), r.plan.Name(), plan.FormatDuration(r.plan.Timeout)))
+		}
 	}
 	return notes, nil
 }
 
 // request tracks a record that is about to be sent.
-func (r *replyReader) request(rec *record, now time.Duration) {
-	clock := r.run.clocks.Load
-	parts := r.parts(r.plan.To, &rec.kafka)
-	rec.request = r.matcher.Request(reply.Request{
-		ID: parts.id(r.plan.Request, r.plan.Reply), Slot: rec.slot, Intended: clock.Unix(rec.intended),
-		Filtered: !r.when.Hold(parts), Saved: r.expect.Save(parts),
-	}, clock.Unix(now))
-	r.checkDecoded(parts)
+func (rs replyReaders) request(rec *record, now time.Duration) {
+	clock, parts := rec.shard.run.clocks.Load, rec.shard.run.parts(&rec.kafka)
+	rec.requests = rec.requests[:0]
+	for _, r := range rs {
+		request := r.rules.Request(parts)
+		request.Slot, request.Intended = rec.slot, clock.Unix(rec.intended)
+		rec.requests = append(rec.requests, r.matcher.Request(request, clock.Unix(now)))
+		r.checkDecoded(parts)
+	}
 }
 
-// cancelRequest records that the record is not in the log for the application to answer.
-func (rec *record) cancelRequest() {
-	if r := rec.shard.replies; r != nil {
-		r.matcher.Cancel(rec.request)
+// cancelRequest records that the record was rejected or aborted.
+func (rec *record) cancelRequest(aborted bool) {
+	for i, request := range rec.requests {
+		rec.shard.replies[i].matcher.Cancel(request, aborted)
 	}
 }
 
 // sample adds the outcomes since the last sample to a row.
-func (r *replyReader) sample(row *report.Second) {
-	r.matcher.Expire(r.run.clocks.NowNs())
-	now := reply.Sum(r.matcher.Result().Slots)
-	row.Replies.Answered, row.Replies.Missing, row.Replies.Repeated = now.Answered-r.sampled.Answered,
-		now.Missing-r.sampled.Missing, now.Repeated-r.sampled.Repeated
-	row.Replies.Wrong = now.Wrong - r.sampled.Wrong
-	r.sampled = now
+func (rs replyReaders) sample(row *report.Second) {
+	for _, r := range rs {
+		r.matcher.Expire(r.run.clocks.NowNs())
+		now := reply.Sum(r.matcher.Result().Slots)
+		row.Replies = row.Replies.Plus(report.ReplySecond{
+			Answered: now.Answered - r.sampled.Answered, Missing: now.Missing - r.sampled.Missing,
+			Repeated: now.Repeated - r.sampled.Repeated, Wrong: now.Wrong - r.sampled.Wrong,
+		})
+		r.sampled = now
+	}
 }
 
-// drain waits out the timeout of the last request, because its reply may still be repeated. It returns at once after an
-// interrupt, and the unanswered requests then stay pending. A search goes on once all requests are answered, because its
-// next trial sees the repeats.
-func (r *replyReader) drain(ctx context.Context) {
-	for r.matcher.Expire(r.run.clocks.NowNs()) > 0 && !died(r.run.opts.Dead) {
-		if pace.Sleep(ctx, replyPollInterval) != nil || (r.run.plan.Searches() && r.matcher.Result().Pending == 0) {
-			return
+// waitWhile waits until no reader is busy, ctx has ended, or the broker has died.
+func (rs replyReaders) waitWhile(ctx context.Context, busy func(m *reply.Matcher, now int64) bool) {
+	for _, r := range rs {
+		for busy(r.matcher, r.run.clocks.NowNs()) {
+			if died(r.run.opts.Dead) || pace.Sleep(ctx, replyPollInterval) != nil {
+				return
+			}
 		}
 	}
 }
 
-// awaitIdle waits until the application has sent the replies that were too late for a trial, or has sent none for the
-// timeout. It does nothing on a nil reader.
-func (r *replyReader) awaitIdle(ctx context.Context) {
-	for r != nil && time.Duration(r.run.clocks.NowNs()-r.lastReply.Load()) < r.plan.Timeout {
-		got := r.matcher.Result()
-		if got.Unmatched+got.Anonymous >= reply.Sum(got.Slots).Missing || pace.Sleep(ctx, replyPollInterval) != nil {
-			return
-		}
-	}
+// drain waits until each request is answered or missing. After an interrupt, the unanswered requests stay pending.
+func (rs replyReaders) drain(ctx context.Context) {
+	rs.waitWhile(ctx, func(m *reply.Matcher, now int64) bool { return m.Expire(now) > 0 && m.Result().Pending > 0 })
 }
 
-// reset discards the counts while the sampler is stopped. It does nothing on a nil reader.
-func (r *replyReader) reset() {
-	if r != nil {
-		r.matcher.Reset()
+// awaitIdle waits until the application has sent its late replies, or has sent none for the timeout.
+func (rs replyReaders) awaitIdle(ctx context.Context) { rs.waitWhile(ctx, (*reply.Matcher).CatchingUp) }
+
+// finish judges the replies that follow the drain. It waits out the timeout of the last request, whose reply may still be
+// repeated, and then for late replies until the deadline. It returns a finding for each flow that it could not read to
+// its end.
+func (rs replyReaders) finish(ctx context.Context, deadline time.Time) (findings []report.Finding) {
+	rs.waitWhile(ctx, func(m *reply.Matcher, now int64) bool { return m.Expire(now) > 0 })
+	rs.waitWhile(ctx, func(m *reply.Matcher, now int64) bool { return m.CatchingUp(now) && time.Now().Before(deadline) })
+	for _, r := range rs {
+		if died(r.run.opts.Dead) {
+			break
+		}
+		work, cancel := context.WithTimeout(ctx, max(time.Until(deadline), r.run.opts.Grace))
+		err := r.readToEnd(work)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			findings = append(findings, report.Finding{Name: "replies read from " + r.plan.Name(), Required: "all", Measured: err.Error()})
+		}
+	}
+	return findings
+}
+
+// totals returns the counts so far.
+func (rs replyReaders) totals() (t reply.Totals) {
+	for _, r := range rs {
+		t.Add(r.matcher.Result())
+	}
+	return t
+}
+
+// take returns the counts and resets them. The sampler must be stopped.
+func (rs replyReaders) take() (t reply.Totals) {
+	for _, r := range rs {
+		t.Add(r.matcher.Take())
 		r.sampled = reply.Counts{}
 	}
+	return t
 }
 
-// close stops reading. It is idempotent and does nothing on a nil reader.
-func (r *replyReader) close() {
-	if r != nil {
+// close stops reading. It is idempotent.
+func (rs replyReaders) close() {
+	for _, r := range rs {
 		r.client.Close()
 		r.reading.Wait()
 	}

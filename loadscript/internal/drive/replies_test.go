@@ -3,6 +3,7 @@ package drive
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -100,7 +101,8 @@ func TestRepliesAreCounted(t *testing.T) {
 		})
 		expect(t, res, plan.ExitThreshold)
 		s := &res.Scenarios[0]
-		if want := (report.Replies{Answered: 291, Missing: 9, Repeated: 12, Unmatched: 3}); *s.Replies != want {
+		if want := (report.Replies{Answered: 291, Missing: 9, Repeated: 12, Unmatched: 3, Received: 312,
+			Topics: []report.ReplyTopic{{Topic: "replies", Replies: 306}}}); !reflect.DeepEqual(*s.Replies, want) {
 			t.Errorf("%s: %+v, want %+v", by, *s.Replies, want)
 		}
 		if reasons := strings.Join(s.Reasons, "\n"); !strings.Contains(reasons, "reply.missing <= 0: 9") ||

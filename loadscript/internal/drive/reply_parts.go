@@ -2,6 +2,7 @@ package drive
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,6 +27,10 @@ type recordParts struct {
 	err      error // Why a field could not be read.
 }
 
+func (x *execution) parts(rec *kgo.Record) *recordParts {
+	return &recordParts{Record: rec, topic: rec.Topic, decode: x.opts.Decode}
+}
+
 // Part implements reply.Record.
 func (r *recordParts) Part(l plan.Locator) []byte {
 	switch l.Kind {
@@ -39,13 +44,17 @@ func (r *recordParts) Part(l plan.Locator) []byte {
 	if r.document == nil && r.err == nil {
 		r.document, r.err = r.toJSON(r.topic+"-value", r.Value, schema.ValueHeader)
 	}
-	field, _ := gen.Field(r.document, gen.FieldPath(l.Name))
+	path, inItems, ofList := strings.Cut(l.Name, "[].")
+	field, _ := gen.Field(r.document, gen.FieldPath(path))
+	if ofList {
+		return gen.ItemFields(field, gen.FieldPath(inItems))
+	}
 	return field
 }
 
-// id returns the correlation ID, which the other record has at peer. A header has no schema, so a key that is copied to
+// ID returns the correlation ID, which the other record has at peer. A header has no schema, so a key that is copied to
 // or from one is compared as bytes.
-func (r *recordParts) id(own, peer plan.Locator) []byte {
+func (r *recordParts) ID(own, peer plan.Locator) []byte {
 	if own.Kind == "key" && peer.Kind == "header" {
 		return r.Key
 	}

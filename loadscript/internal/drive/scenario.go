@@ -34,7 +34,7 @@ type scenario struct {
 	consumers consumers
 	watched   watchedGroups
 	incidents incidents
-	replies   *replyReader // nil without replies(…)
+	replies   replyReaders // nil without replies(…)
 
 	meter   *meter
 	partial *distributed.Writer
@@ -61,6 +61,7 @@ type execution struct {
 	metrics  *measure.Metrics
 	sampler  *measure.Sampler
 	timeline *measure.Timeline
+	inputs   *inputLog // nil without a verify hook
 }
 
 // position locates a scenario in the plan, for the live display.
@@ -138,6 +139,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	}
 	s.stopClients(context.WithoutCancel(ctx))
 	err := s.verify(ctx)
+	s.runVerifyHook(ctx)
 	s.addNotes()
 	s.checkSchemas()
 	s.checkFiles()
@@ -205,6 +207,10 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	}
 	notes, err := s.links.open()
 	if s.outcome.Notes = append(s.outcome.Notes, notes...); err != nil {
+		return err
+	}
+	s.checkRepeatedIDs()
+	if err := s.openInputs(); err != nil {
 		return err
 	}
 	if err := s.openProducers(); err != nil {
@@ -288,6 +294,7 @@ func (s *scenario) stopClients(ctx context.Context) {
 func (s *scenario) close() {
 	s.stopClients(context.Background())
 	s.links.close()
+	s.inputs.close()
 	if w := s.incidents.watcher; w != nil {
 		w.Close()
 	}

@@ -36,9 +36,11 @@ type search struct {
 	firstEvent int // index of the current trial's first event
 
 	watched            watchedGroups
-	replies            *replyReader
+	replies            replyReaders
 	awaitApplication   func(context.Context) (wait func())
 	collectApplication func(*evaluate.Outcome)
+	// unmeasured holds the replies that came before each trial.
+	unmeasured []reply.Totals
 }
 
 // newSearch requires that the scenario's clients are open.
@@ -112,6 +114,17 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		x.outcome.Notes = append(x.outcome.Notes, note)
 	}
 	x.restore(kept)
+	if len(b.Trials) > 0 {
+		x.finishReplies(ctx)
+	}
+}
+
+// finishReplies adds the wrong and repeated replies that came before, between and after the trials to the results.
+func (x *search) finishReplies(ctx context.Context) {
+	x.outcome.Findings = append(x.outcome.Findings, x.replies.finish(ctx, time.Now())...)
+	for _, t := range append(x.unmeasured, x.replies.take()) {
+		x.outcome.Replies.AddUnmeasured(t)
+	}
 }
 
 // warmUp runs the warm-up before the first trial.
@@ -148,7 +161,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
 	x.schedule.SetStages(stages, 0)
 	x.watched.reset(ctx)
-	x.replies.reset()
+	x.unmeasured = append(x.unmeasured, x.replies.take())
 	x.clocks.Start(x.plan.Start)
 	x.reset()
 	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, plan.FormatRate(rate)), time.Now())
@@ -158,6 +171,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	stop()
 
 	x.collectApplication(x.outcome)
+	x.outcome.Replies = x.replies.take()
 	evaluator := x.collect(ctx)
 	r := evaluate.Describe(x.schedule, x.outcome.Topics)
 	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
@@ -199,7 +213,7 @@ type measurement struct {
 	counts       pace.Counts
 	drain        report.Drain
 	watched      map[string]watch.Result
-	replies      reply.Result
+	replies      reply.Totals
 	first, end   int // range of its events in the timeline
 }
 

@@ -203,19 +203,3 @@ func TestDeliveryTimeoutCountsFromTheSendTime(t *testing.T) {
 		}
 	}
 }
-
-func TestRepeatedIDsAreExplained(t *testing.T) {
-	t.Parallel()
-	for args, want := range map[string]string{
-		`key = gen.uuid()), watch("g")`:                               "",
-		`key = gen.seq()), seed = 1`:                                  "",
-		`key = gen.uuid()), watch("g"), seed = 1`:                     "the seed is given",
-		`value = {"id": gen.seq()}), watch("g")`:                      "sequences start at the same number",
-		`value = gen.custom(lambda i: str(i), pool = 9)), watch("g")`: "the records come from a file or a pool",
-	} {
-		p := scripted(t, `produce(t, `+args+`, rate = 5, duration = "9s"`, plan.Defaults{})
-		if got, _, _ := strings.Cut(p.Scenarios[0].RepeatedIDs(), ":"); got != want {
-			t.Errorf("%s: %q, want %q", args, got, want)
-		}
-	}
-}

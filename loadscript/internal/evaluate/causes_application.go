@@ -44,7 +44,7 @@ func (d *diagnosis) faultyApplication() string {
 	// If the cluster lost or duplicated requests, the replies only show that.
 	if n := r.Replies; n != nil && !slices.ContainsFunc(r.Invariants, func(v report.Invariant) bool { return v.Count > 0 }) {
 		if r.Fails("reply.wrong") {
-			addCount(&found, n.Wrong, "request", "got a wrong reply")
+			addCount(&found, n.Wrong, "output", "failed a check")
 		}
 		if r.Fails("reply.repeated") && d.ev.outcome.Replies.ReusedID == 0 {
 			addCount(&found, n.Repeated, "duplicate", "followed a first reply")
@@ -52,6 +52,9 @@ func (d *diagnosis) faultyApplication() string {
 		if r.Fails("reply.missing") && n.Unmatched+r.Totals.Unknown == 0 && !r.Warns(report.NotSustained) {
 			addCount(&found, n.Missing, "acknowledged request", "got no reply, not even a late one")
 		}
+	}
+	if r.Fails(hookCheck) && !r.Warns(report.NotSustained) {
+		found = append(found, "the verify hook did not accept its output")
 	}
 	if len(found) == 0 {
 		return ""

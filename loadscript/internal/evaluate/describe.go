@@ -68,7 +68,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		}
 		r.Flows = append(r.Flows, line+f.ClientSettings())
 	}
-	if f := c.Plan.Replies; f != nil {
+	for _, f := range c.Plan.AllReplies() {
 		r.Flows = append(r.Flows, "replies "+f.Describe())
 	}
 	var at time.Duration

@@ -65,6 +65,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		ev.addImplied(r, ev.outcome.Interrupted)
 		ev.impliedDrain(r)
 		ev.replies(r)
+		ev.verifyHook(r)
 	}
 	notes, findings := ev.watchedGroups(r)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)

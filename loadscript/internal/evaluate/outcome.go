@@ -29,7 +29,8 @@ type Outcome struct {
 	Topics    []Topic // in script order
 	Consumers Consumers
 	Watched   map[string]watch.Result // only groups that could be measured
-	Replies   reply.Result            // for a scenario with replies(…)
+	Replies   reply.Totals            // for a scenario with replies(…)
+	Hook      *HookResult             // nil without a verify hook
 
 	ShareGroups []ledger.ShareVerdict // in script order
 

@@ -24,7 +24,7 @@ func (ev *Evaluator) replyStat(metric string, lo, hi int) float64 {
 	case "reply.wrong":
 		return float64(c.Wrong)
 	case "reply.wrong_rate":
-		return float64(c.Wrong) / float64(max(c.Answered, 1))
+		return float64(c.Wrong) / float64(max(c.Received, 1))
 	}
 	return float64(c.Missing) / float64(max(c.Answered+c.Missing, 1))
 }
@@ -44,27 +44,56 @@ func addCount(list *[]string, n int64, noun, format string, a ...any) {
 
 // replies adds the totals, implied thresholds, validity findings and notes of a scenario with replies(…).
 func (ev *Evaluator) replies(r *report.Scenario) {
-	flow, got := ev.plan.Replies, &ev.outcome.Replies
-	if flow == nil {
+	got := &ev.outcome.Replies
+	if ev.plan.Replies == nil {
 		return
 	}
 	all := reply.Sum(got.Slots)
 	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated, Wrong: all.Wrong,
-		Filtered: got.Filtered, Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending}
+		Filtered: got.Filtered, Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending, Received: all.Received}
 	r.Thresholds = append(r.Thresholds, ev.impliedReplies()...)
 	ev.outcome.Findings = append(ev.outcome.Findings, ev.replyFindings()...)
 
-	addCount(&r.Notes, got.Anonymous, "record", "in %s had no %s: check match and reply_match", flow.Topic, flow.Reply)
-	addCount(&r.Notes, got.Unmatched, "record",
-		"in %s matched no request of the last %s: late replies, or replies to other clients", flow.Topic, plan.FormatDuration(flow.Timeout))
-	addCount(&r.Notes, got.Skipped, "request", "had the ID of an unanswered probe: not counted as answered or missing")
+	for i, got := range got.Flows {
+		flow := ev.plan.AllReplies()[i]
+		for _, topic := range flow.Topics() {
+			r.Replies.Topics = append(r.Replies.Topics, report.ReplyTopic{Topic: topic, Replies: got.ByTopic[topic]})
+		}
+		addCount(&r.Notes, got.Unmatched, "record",
+			"in %s matched no request of the last %s: late replies, or replies to other clients", flow.Name(), plan.FormatDuration(flow.Timeout))
+		addCount(&r.Notes, got.Skipped, "request", "had the ID of an unanswered probe: not counted as answered or missing")
+		addCount(&r.Notes, got.Undecodable, "record", "could not be decoded: %s", got.DecodeError)
+	}
 	addCount(&r.Notes, got.Pending, "request", "still awaited a reply when the run stopped")
-	addCount(&r.Notes, got.Undecodable, "record", "could not be decoded: %s", got.DecodeError)
+}
+
+// neverExpected reports whether a flow's when or count excluded every request, as a misspelled path does.
+func neverExpected(flow *plan.Replies, got *reply.Result) bool {
+	all := reply.Sum(got.Slots)
+	return !flow.ExpectsNone() && got.Filtered > 0 && all.Answered+all.Missing+got.Pending == 0
+}
+
+// expectedReplies reports whether a request of any flow expected a reply.
+func (ev *Evaluator) expectedReplies() bool {
+	all := reply.Sum(ev.outcome.Replies.Slots)
+	return all.Answered+all.Missing+ev.outcome.Replies.Pending > 0
 }
 
 // replyFindings checks that the counts of replies describe the application.
-func (ev *Evaluator) replyFindings() []report.Finding {
-	flow, got := ev.plan.Replies, &ev.outcome.Replies
+func (ev *Evaluator) replyFindings() (list []report.Finding) {
+	flows := ev.plan.AllReplies()
+	for i, got := range ev.outcome.Replies.Flows {
+		for _, f := range ev.flowFindings(flows[i], &got) {
+			if len(flows) > 1 {
+				f.Name += " for " + flows[i].Name()
+			}
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+func (ev *Evaluator) flowFindings(flow *plan.Replies, got *reply.Result) []report.Finding {
 	var untracked []string
 	addCount(&untracked, got.NoID, "request", "had no %s", flow.Request)
 	addCount(&untracked, got.ReusedID, "request", "reused the %s of another within the timeout", flow.Request)
@@ -72,13 +101,20 @@ func (ev *Evaluator) replyFindings() []report.Finding {
 	if replays && len(untracked) > 0 {
 		untracked = append(untracked, "match by a field or header that replay(…) sets to gen.uuid(), or exclude such records with when")
 	}
+	if flow.Count != nil {
+		addCount(&untracked, got.NoCount, "request", "had neither a list nor a number up to %d in %s, which count names", plan.MaxReplyCount, flow.Count.Part)
+	}
 	addCount(&untracked, got.Overflow, "request", "exceeded the limit of %s or %s awaiting a reply; lower the timeout",
 		plan.FormatCount(reply.MaxTracked), plan.FormatSize(reply.MaxSaved))
 	list := []report.Finding{{Name: "requests tracked", Required: "all, each by a unique ID",
 		Measured: cmp.Or(strings.Join(untracked, "; "), "all"), Pass: len(untracked) == 0}}
 	all := reply.Sum(got.Slots)
-	if got.Filtered > 0 && all.Answered+all.Missing+got.Pending == 0 {
-		list = append(list, report.Finding{Name: "requests that meet when", Required: "> 0", Measured: "0 of " + plan.FormatCount(got.Filtered)})
+	if neverExpected(flow, got) && !ev.expectedReplies() {
+		name := "requests that meet when"
+		if len(flow.When) == 0 {
+			name = "requests with a count above 0"
+		}
+		list = append(list, report.Finding{Name: name, Required: "> 0", Measured: "0 of " + plan.FormatCount(got.Filtered)})
 	}
 	// A few undecodable replies are the application's fault, and count as missing or wrong.
 	if got.Undecodable > 0 && got.Undecodable >= all.Answered {
@@ -89,7 +125,7 @@ func (ev *Evaluator) replyFindings() []report.Finding {
 }
 
 // impliedReplies returns a failed threshold for each counter that is above zero where the script sets no limit. A cold
-// application may be late in the warm-up, but not wrong.
+// application may be late in the warm-up, but must not send wrong or repeated replies.
 func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 	for _, metric := range []string{"reply.missing", "reply.repeated", "reply.wrong"} {
 		if metric == "reply.repeated" && ev.outcome.Replies.ReusedID > 0 {
@@ -102,7 +138,9 @@ func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 			})
 		}
 		var n float64
-		if metric == "reply.wrong" && !limited("") {
+		// The script's thresholds exclude the warm-up, so one that tolerates nothing must not hide a failure in it.
+		hidden := ev.toleratesNone(metric) && ev.replyStat(metric, 1, len(ev.plan.Stages)+1) == 0
+		if metric != "reply.missing" && (!limited("") || hidden) {
 			n = ev.replyStat(metric, 0, 1)
 		}
 		for i, st := range ev.plan.Stages {
@@ -113,11 +151,19 @@ func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 		if n > 0 {
 			list = append(list, report.Threshold{
 				Expr: metric + " <= 0", Value: n, Shown: plan.FormatCount(int64(n)), Examples: ev.replyExamples(metric),
-				Detail: "implied: every request gets exactly one correct reply unless the script sets a limit",
+				Detail: "implied: every request gets exactly its expected replies unless the script sets a limit",
 			})
 		}
 	}
 	return list
+}
+
+// toleratesNone reports whether a threshold on the whole run requires that a counter, or its rate, is 0.
+func (ev *Evaluator) toleratesNone(metric string) bool {
+	return slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool {
+		return strings.HasPrefix(t.Metric, metric) && t.During == "" && isUpper(t.Op) &&
+			(t.Value == 0 || (t.Metric == metric && !compare(1, t.Op, t.Value)))
+	})
 }
 
 // ReplyFailures lists why the replies fail a trial of a search, apart from its SLO. defective is set if overload does not

@@ -26,6 +26,22 @@ func Field(value []byte, path []string) (member []byte, ok bool) {
 	return []byte(text), true
 }
 
+// ItemFields returns a JSON array of the field at path in each item of a JSON array that has it. It returns nil if list
+// is no array.
+func ItemFields(list []byte, path []string) []byte {
+	var items []json.RawMessage
+	if json.Unmarshal(list, &items) != nil {
+		return nil
+	}
+	var fields [][]byte
+	for _, item := range items {
+		if raw := rawField(item, path); raw != nil {
+			fields = append(fields, raw)
+		}
+	}
+	return append(append([]byte{'['}, bytes.Join(fields, []byte{','})...), ']')
+}
+
 // rawField returns the JSON of the field at path, or nil.
 func rawField(value []byte, path []string) []byte {
 	s := scanner{value}

@@ -294,8 +294,8 @@ func (s *Scenario) chartTotals(out *chartWriter) {
 	for _, w := range s.Watch {
 		row("watch", "%s", w.Describe(s.Drain))
 	}
-	if s.Replies != nil {
-		row("replies", "%s", s.Replies.Describe())
+	for _, r := range s.AllReplies() {
+		row("replies", "%s", r.Describe())
 	}
 	row("verify", "%s", describeVerify(s.Verify))
 	name := "thresholds"

@@ -53,7 +53,7 @@ func ParseCondition(expr string) (c Condition, err error) {
 		if operand != "" {
 			err = fmt.Errorf("nothing may follow %s", c.Op)
 		}
-	case ofRequest && c.Op != "in" && c.Op != "matches":
+	case ofRequest && c.Op != "matches":
 		c.Request, err = parsePart(part)
 	default:
 		c.Literals, err = parseLiterals(c.Op, operand)

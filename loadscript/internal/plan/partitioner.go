@@ -57,6 +57,6 @@ func (p *Plan) WithPartitioners(drill bool) *Plan {
 
 // needsEveryPartition reports whether the scenario looks for an outage or a stuck member, which an idle partition hides.
 func (s *Scenario) needsEveryPartition() bool {
-	return len(s.Faults) > 0 || s.testsApplication() || s.LimitsRecovery() ||
+	return len(s.Faults) > 0 || s.TestsApplication() || s.LimitsRecovery() ||
 		slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Metric == "produce.unavailable" })
 }

@@ -72,6 +72,10 @@ type Scenario struct {
 	Stream int `json:"stream,omitempty"`
 	// CorrectnessOnly makes missed latency and throughput a warning, and any rejected record a failure.
 	CorrectnessOnly bool `json:"correctness_only,omitempty"`
+	// MoreReplies holds the replies(…) flows after the first, which result files store as an object. See AllReplies.
+	MoreReplies []*Replies `json:"more_replies,omitempty"`
+	// AllowRepeatedIDs says that the application does not deduplicate by anything that each run repeats.
+	AllowRepeatedIDs bool `json:"allow_repeated_ids,omitempty"`
 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.

@@ -23,7 +23,71 @@ type Replies struct {
 	Expect    []Condition `json:"expect,omitempty"`
 	When      []Condition `json:"when,omitempty"`
 	ReplyWhen []Condition `json:"reply_when,omitempty"`
+
+	// Alternatives are further topics on which a reply may come instead of Topic.
+	Alternatives []Output `json:"alternatives,omitempty"`
+	// Count is nil if a request gets one reply. Distinct, if set, is the part in which its replies differ.
+	Count    *ReplyCount `json:"count,omitempty"`
+	Distinct Locator     `json:"distinct,omitzero"`
 }
+
+// Output is one of the topics of a replies(…) flow. Its fields are as in Replies.
+type Output struct {
+	Topic  string      `json:"topic"`
+	Reply  Locator     `json:"reply"`
+	Expect []Condition `json:"expect,omitempty"`
+}
+
+// ReplyCount says how many replies a request gets: the number or the length of the list at Part if that is set, or else
+// Fixed.
+type ReplyCount struct {
+	Fixed int     `json:"fixed"`
+	Part  Locator `json:"part,omitzero"`
+}
+
+// MaxReplyCount limits the replies that a number can ask for.
+const MaxReplyCount = 100_000
+
+// AllReplies returns the scenario's replies(…) flows in script order.
+func (s *Scenario) AllReplies() []*Replies {
+	if s.Replies == nil {
+		return nil
+	}
+	return append([]*Replies{s.Replies}, s.MoreReplies...)
+}
+
+// Outputs returns the flow's first topic and its alternatives.
+func (r *Replies) Outputs() []Output {
+	return append([]Output{{r.Topic, r.Reply, r.Expect}}, r.Alternatives...)
+}
+
+// Topics returns the names of the Outputs.
+func (r *Replies) Topics() (names []string) {
+	for _, o := range r.Outputs() {
+		names = append(names, o.Topic)
+	}
+	return names
+}
+
+// Name identifies the flow in messages: "invoices or rejects".
+func (r *Replies) Name() string { return strings.Join(r.Topics(), " or ") }
+
+// ReplyIDs says where the replies carry their ID: "field order or key".
+func (r *Replies) ReplyIDs() string {
+	var places []string
+	for _, o := range r.Outputs() {
+		places = append(places, o.Reply.String())
+	}
+	return strings.Join(slices.Compact(places), " or ")
+}
+
+// FansOut reports whether a request can expect several replies.
+func (r *Replies) FansOut() bool {
+	return r.Count != nil && (r.Count.Fixed > 1 || r.Count.Part.Kind != "")
+}
+
+// ExpectsNone reports whether every reply is wrong.
+func (r *Replies) ExpectsNone() bool { return r.Count != nil && *r.Count == ReplyCount{} }
 
 // MaxReplyTimeout is the highest latency that the histograms resolve.
 const MaxReplyTimeout = time.Minute
@@ -45,12 +109,29 @@ func (l Locator) String() string { return strings.TrimSpace(l.Kind + " " + l.Nam
 // Describe returns a line about the flow, for the plan and the report.
 func (r *Replies) Describe() string {
 	by := r.Request.String()
-	if r.Reply != r.Request {
-		by += " in the request and " + r.Reply.String() + " in the reply"
+	if r.ReplyIDs() != by {
+		by += " in the request and " + r.ReplyIDs() + " in the reply"
 	}
-	return fmt.Sprintf("%s: requests in %s, matched by %s, timeout %s", r.Topic, r.To, by, FormatDuration(r.Timeout)) +
-		describeConditions("only for requests with", r.When) + describeConditions("only records with", r.ReplyWhen) +
-		describeConditions("expecting", r.Expect)
+	text := fmt.Sprintf("%s: requests in %s, matched by %s, timeout %s", r.Name(), r.To, by, FormatDuration(r.Timeout))
+	switch {
+	case r.Count == nil:
+	case r.Count.Part.Kind != "":
+		text += ", counted by the request's " + r.Count.Part.String()
+	default:
+		text += fmt.Sprintf(", %d per request", r.Count.Fixed)
+	}
+	if r.Distinct.Kind != "" {
+		text += ", each with its own " + r.Distinct.String()
+	}
+	text += describeConditions("only for requests with", r.When) + describeConditions("only records with", r.ReplyWhen)
+	for _, o := range r.Outputs() {
+		label := "expecting"
+		if len(r.Alternatives) > 0 {
+			label = "in " + o.Topic + " expecting"
+		}
+		text += describeConditions(label, o.Expect)
+	}
+	return text
 }
 
 func describeConditions(label string, list []Condition) (text string) {
@@ -61,17 +142,30 @@ func describeConditions(label string, list []Condition) (text string) {
 	return text
 }
 
-// ChecksContent reports whether a reply can be wrong.
-func (r *Replies) ChecksContent() bool { return len(r.Expect)+len(r.When) > 0 }
-
-// NeedsRegistry reports whether the scenario reads a field of requests that only a schema registry lets it decode.
-func (s *Scenario) NeedsRegistry() bool {
-	r := s.Replies
-	if r == nil {
-		return false
+// expected returns the conditions on the replies of all topics.
+func (r *Replies) expected() (list []Condition) {
+	for _, o := range r.Outputs() {
+		list = append(list, o.Expect...)
 	}
-	readsField := r.Request.Kind == "field" || slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part.Kind == "field" }) ||
-		slices.ContainsFunc(r.Expect, func(c Condition) bool { return c.Request.Kind == "field" })
+	return list
+}
+
+// ChecksReplies reports whether the scenario has conditions that make a reply wrong.
+func (s *Scenario) ChecksReplies() bool {
+	return slices.ContainsFunc(s.AllReplies(), func(r *Replies) bool { return len(r.expected())+len(r.When) > 0 })
+}
+
+// canReplyWrongly also considers the requests that a count of 0 or an aborted transaction leaves without a reply.
+func (s *Scenario) canReplyWrongly() bool {
+	return s.ChecksReplies() || slices.ContainsFunc(s.AllReplies(), func(r *Replies) bool { return r.Count != nil }) ||
+		slices.ContainsFunc(s.Produce, func(p Produce) bool { return p.Transaction != nil })
+}
+
+// NeedsRegistry reports whether a flow of the scenario reads a field of requests that only a schema registry lets it decode.
+func (s *Scenario) NeedsRegistry(r *Replies) bool {
+	readsField := r.Request.Kind == "field" || (r.Count != nil && r.Count.Part.Kind == "field") ||
+		slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part.Kind == "field" }) ||
+		slices.ContainsFunc(r.expected(), func(c Condition) bool { return c.Request.Kind == "field" })
 	return readsField && slices.ContainsFunc(s.Produce, func(p Produce) bool {
 		return p.Topic.Name == r.To && p.Value.Schema != nil && p.Value.Schema.Kind != "json"
 	})
@@ -79,12 +173,27 @@ func (s *Scenario) NeedsRegistry() bool {
 
 const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header:id")`
 
-// replies validates a scenario's replies(…) flow.
+// replies validates a scenario's replies(…) flows.
 func (c *flowChecker) replies(s *Scenario) {
-	r := s.Replies
-	if r == nil {
-		return
+	flows := s.AllReplies()
+	for i, r := range flows {
+		c.replyFlow(s, r)
+		for _, topic := range r.Topics() {
+			if slices.ContainsFunc(s.Topics(), func(t Topic) bool { return t.Name == topic }) {
+				c.add(r.Pos, "topic", fmt.Sprintf("another flow of scenario %q uses topic %q: the replies need a topic that only the application writes",
+					s.Name, topic), repliesExample)
+			}
+			if slices.ContainsFunc(flows[:i], func(other *Replies) bool {
+				return other.To == r.To && slices.Contains(other.Topics(), topic) && len(other.ReplyWhen)+len(r.ReplyWhen) == 0
+			}) {
+				c.add(r.Pos, "topic", fmt.Sprintf("two replies(…) would both judge every record of topic %q: say which records belong to each", topic),
+					`reply_when = ["header:type == 'invoice'"]`)
+			}
+		}
 	}
+}
+
+func (c *flowChecker) replyFlow(s *Scenario, r *Replies) {
 	var produced []string
 	for i := range s.Produce {
 		p := &s.Produce[i]
@@ -102,10 +211,6 @@ func (c *flowChecker) replies(s *Scenario) {
 		c.report(Problem{Pos: r.Pos, Arg: "to", Wrong: r.To, Among: produced,
 			Message: fmt.Sprintf("scenario %q does not produce to topic %q", s.Name, r.To)})
 	}
-	if slices.ContainsFunc(s.Topics(), func(t Topic) bool { return t.Name == r.Topic }) {
-		c.add(r.Pos, "topic", fmt.Sprintf("another flow of scenario %q uses topic %q: the replies need a topic that only the application writes",
-			s.Name, r.Topic), repliesExample)
-	}
 	if r.Timeout <= 0 || r.Timeout > MaxReplyTimeout {
 		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout),
 			FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
@@ -117,7 +222,8 @@ func (c *flowChecker) requestID(r *Replies, p *Produce) {
 	switch r.Request.Kind {
 	case "key":
 		if slices.Contains([]string{"none", "uniform", "zipf", "hot"}, p.Key.Kind) {
-			c.add(r.Pos, "match", fmt.Sprintf("matching by key needs a unique key in each request, but the keys of %q are %s",
+			c.add(r.Pos, "match", fmt.Sprintf("matching by key needs a unique key in each request, but the keys of %q are %s; "+
+				"check an aggregate per key with --hook verify=COMMAND",
 				r.To, p.Key.describe()),
 				fmt.Sprintf("produce(%q, key = keys.sequential())", r.To))
 		}
@@ -141,7 +247,7 @@ func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
 	case !m.Replies:
 	case c.s.Replies == nil:
 		c.add(pos, "", fmt.Sprintf("%s needs a replies(…), and scenario %q has none", m.Name, c.s.Name), repliesExample)
-	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.Replies.ChecksContent():
+	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.canReplyWrongly():
 		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["field:status == 'OK'"])`)
 	case sampled && !m.PerSecond:
 		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window or outside_faults, and only a count can abort",

@@ -55,24 +55,25 @@ func (s *Scenario) RecordSeed() uint64 {
 	return s.RepeatingSeed() + uint64(s.Stream)*0xd1342543de82ef95
 }
 
-// RepeatedIDs returns why the next run will send the same IDs to the application under test, with the remedy. It returns ""
-// if they will be new, or if the scenario tests no application.
-func (s *Scenario) RepeatedIDs() string {
-	if !s.testsApplication() {
+// RepeatedIDs returns why each run of a flow may send the same IDs, with the remedy, or "" if it does not. A gen.uuid()
+// elsewhere in the record does not help, because only the user knows by which part the application deduplicates.
+func (s *Scenario) RepeatedIDs(p *Produce) string {
+	switch {
+	case s.AllowRepeatedIDs:
 		return ""
-	}
-	for i := range s.Produce {
-		p := &s.Produce[i]
-		switch {
-		case s.SeedGiven:
-			return "the seed is given: omit it for new IDs"
-		case p.Key.Kind == "sequential" || p.has(func(v *Value) bool { return v.Kind == ValueSeq }):
-			return "sequences start at the same number: use gen.uuid() for IDs"
-		case p.has(func(v *Value) bool { return v.Rows() > 0 }) && !p.has(func(v *Value) bool { return v.Kind == ValueUUID }):
-			return "the records come from a file or a pool: use gen.uuid() for IDs"
-		}
+	case p.Replay != nil:
+		return `a replay repeats its capture: replace the IDs, as in fields = {"id": gen.uuid()}`
+	case p.Key.Kind == "sequential" || p.Key.Kind == "round_robin" || p.has(func(v *Value) bool { return v.Kind == ValueSeq }):
+		return "sequences start at the same number: use gen.uuid() for IDs"
+	case p.Key.Kind == "file" || p.has(func(v *Value) bool { return v.Rows() > 0 }):
+		return "the records come from a file or a pool: use gen.uuid() for IDs, outside any pool"
+	case s.SeedGiven:
+		return "the seed is given: omit it for new IDs"
 	}
 	return ""
 }
 
-func (s *Scenario) testsApplication() bool { return len(s.Watch) > 0 || s.Replies != nil }
+// TestsApplication reports whether the scenario observes or restarts an application of the user.
+func (s *Scenario) TestsApplication() bool {
+	return len(s.Watch) > 0 || s.Replies != nil || s.Injects(OnApplication)
+}

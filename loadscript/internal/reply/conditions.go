@@ -93,6 +93,15 @@ func (c *condition) holds(got, ofRequest []byte) bool {
 		return true
 	case c.pattern != nil:
 		return c.pattern.Match(got)
+	case c.Request.Kind != "" && c.Op == "in":
+		var items []json.RawMessage
+		return json.Unmarshal(ofRequest, &items) == nil && slices.ContainsFunc(items, func(item json.RawMessage) bool {
+			var text string
+			if item[0] == '"' && json.Unmarshal(item, &text) == nil {
+				return text == string(got)
+			}
+			return c.compare(got, item, false)
+		})
 	case c.Request.Kind != "":
 		return ofRequest != nil && c.compare(got, ofRequest, false)
 	}

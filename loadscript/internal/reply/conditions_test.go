@@ -25,7 +25,7 @@ func violation(expr string, request, reply Record) (string, error) {
 }
 
 func TestConditions(t *testing.T) {
-	request := fields{"n": "10.50", "id": "9007199254740992", "zip": "01234", "o": `{"a":1,"b":[2]}`, "empty": ""}
+	request := fields{"l": `[null, "OK", 10.50]`, "n": "10.50", "id": "9007199254740992", "zip": "01234", "o": `{"a":1,"b":[2]}`, "empty": ""}
 	reply := fields{"s": "OK", "n": "10.5", "id": "9007199254740993", "zip": "1234", "o": `{"b": [2.0], "a": 1}`, "empty": ""}
 	for expr, want := range map[string]bool{
 		`field:s == "OK"`: true, `field:s=='OK'`: true, `field:s != 'OK'`: false, `field:s == 'ok'`: false,
@@ -34,6 +34,8 @@ func TestConditions(t *testing.T) {
 		`field:n == 1.05e1`: true, `field:n == "10.50"`: false, `field:n >= 10.5`: true, `field:n > 10.5`: false, `field:n < 9`: false,
 		`field:n == request.field:n`: true, `field:id == request.field:id`: false, `field:id > request.field:id`: true,
 		`field:zip == request.field:zip`: false, `field:o == request.field:o`: true, `field:empty == request.field:empty`: true,
+		`field:s in request.field:l`: true, `field:n in request.field:l`: true, `field:empty in request.field:l`: false,
+		`field:n in request.field:n`: false, `field:s in request.field:x`: false,
 		`field:empty exists`: true, `field:x exists`: false, `field:x missing`: true, `field:s missing`: false,
 		`field:x != 'ERROR'`: false, `field:x == request.field:x`: false, `field:s != request.field:x`: false,
 	} {

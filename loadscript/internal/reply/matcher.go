@@ -1,84 +1,49 @@
 // Package reply matches an application's replies to the requests that a run produced. It does no I/O and reads no
 // clock.
 //
-//	loadscript --request--> topic --> the user's application --> topic --reply--> loadscript
+//	loadscript --request--> topic --> the user's application --> topics --replies--> loadscript
 //
-// A request is tracked from its send until the timeout after its intended send time. In that window the first reply
-// with its ID answers it, and a request without a reply by then is missing. Further replies are repeats, also after the
-// timeout (history.go), and any other reply is unmatched. Memory has a fixed limit, whatever the length of the run.
+// Each request expects a number of replies, which may be 0. It is answered if all of them arrive within the timeout
+// after its intended send time, and missing otherwise. The timeout decides nothing else. Whenever a reply arrives, it is
+// repeated if it exceeds the expected ones, and wrong if it fails its check, or if its request expects none or was
+// aborted. Memory has a fixed limit, whatever the length of the run (history.go), and the replies that this limit may
+// have kept from being judged are counted.
 package reply
 
 import (
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 )
 
-// MaxTracked is the limit on tracked requests in a run.
+// MaxTracked is the limit on the requests that are within their timeout.
 const MaxTracked = 2_000_000
 
 // MaxSaved is the limit on the bytes that unanswered requests keep for checks and examples.
 const MaxSaved = 256 << 20
-
-// maxExamples is how many examples each kind of failure gets.
-const maxExamples = 5
-
-// ID is the hash of a correlation ID. At MaxTracked requests, one lookup in 10^13 collides.
-type ID uint64
-
-// Counts holds the outcomes of the requests of one slot.
-type Counts struct {
-	Answered, Missing int64 // requests
-	Repeated          int64 // replies after the first
-	Wrong             int64 // the part of Answered whose first reply failed a check
-}
-
-// Sum adds up the counts of several slots.
-func Sum(slots []Counts) (sum Counts) {
-	for _, c := range slots {
-		sum = Counts{sum.Answered + c.Answered, sum.Missing + c.Missing, sum.Repeated + c.Repeated, sum.Wrong + c.Wrong}
-	}
-	return sum
-}
-
-// Result is what a Matcher has counted.
-type Result struct {
-	Slots     []Counts
-	Pending   int64 // requests whose reply may still arrive in time
-	Unmatched int64 // replies that came after the timeout or answer another client's request
-	Anonymous int64 // replies without an ID
-	Skipped   int64 // requests with the ID of an unanswered probe: a reply could belong to either
-	Filtered  int64 // requests that must not get a reply
-
-	// Undecodable counts the records whose fields could not be read, and DecodeError says why for the first.
-	Undecodable int64
-	DecodeError string
-
-	Examples Examples
-
-	// Requests that could not be tracked. Any of them makes the other figures unreliable.
-	NoID, ReusedID, Overflow int64
-}
-
-// Examples describes the first failures of each kind.
-type Examples struct{ Missing, Repeated, Wrong []string }
 
 // Request is a record that the run is about to send.
 type Request struct {
 	ID       []byte
 	Slot     int
 	Intended int64
-	// Filtered is set if the application must not answer.
+	// Want is the number of replies that it expects, or negative if that is unknown.
+	Want int32
+	// Filtered is set if Want is 0 because the request does not meet when. It then needs no ID.
 	Filtered bool
-	// Saved is passed to the check of the reply.
+	// Saved is passed to the check of each reply.
 	Saved []byte
 }
 
 // Reply is a record that the application wrote.
 type Reply struct {
-	ID        []byte
+	ID []byte
+	// Item tells the replies to one request apart. If it is nil, they are only counted.
+	Item      []byte
+	Topic     string
 	Partition int32
 	Offset    int64
 	// Check returns what is wrong with the reply, or "". It may be nil.
@@ -86,72 +51,132 @@ type Reply struct {
 }
 
 func (r *Reply) String() string {
-	return fmt.Sprintf("the reply to %s at partition %d, offset %d", quote(r.ID), r.Partition, r.Offset)
+	return fmt.Sprintf("the reply to %s in %s at partition %d, offset %d", quote(r.ID), r.Topic, r.Partition, r.Offset)
 }
 
-type state uint8
+// phase says whether a request still lacks replies.
+type phase uint8
 
 const (
-	pending state = iota
-	answered
-	cancelled
-	filtered
+	settled phase = iota // It has them all, or needs none.
+	probing              // It is a probe, which has no timeout.
+	pending              // It is within its timeout.
+	overdue              // It has been counted as missing.
 )
 
-type request struct {
-	intended int64 // Unix nanoseconds
-	slot     int32
-	state    state
-	// While the request is pending, saved holds idLength bytes of its ID, and then Request.Saved.
-	idLength uint8
-	saved    string
+// Tracked is a request that a Matcher knows. The matcher's lock guards it.
+type Tracked struct {
+	// key is the hash of the ID. At MaxTracked requests, one lookup in 10^13 collides.
+	key      uint64
+	intended int64
+	// id holds the start of the ID, for examples.
+	id, saved string
+	// items holds the hashes of the replies' items until the request is settled.
+	items           map[uint64]bool
+	slot, want, got int32
+	// accepted counts the replies that have not been counted as wrong.
+	accepted int32
+	phase    phase
+
+	probe, filtered, aborted, expired, contentEvicted bool
+	// shared marks a probe that stands for several requests with its ID, whose replies cannot be told apart.
+	shared bool
+}
+
+// forbidden returns why the request must get no reply, or "".
+func (r *Tracked) forbidden() string {
+	switch {
+	case r.aborted:
+		return "the request's transaction was aborted; the application must set isolation.level=read_committed"
+	case r.want > 0:
+		return ""
+	case r.filtered:
+		return "the request does not meet when"
+	}
+	return "the request's count is 0"
 }
 
 // Matcher tracks requests and classifies replies. It is safe for concurrent use. Times are Unix nanoseconds.
 type Matcher struct {
 	seed    maphash.Seed
+	topics  string
 	timeout int64
 	limit   int
 
-	mu       sync.Mutex
-	requests map[ID]request // guarded by mu, as below
-	order    []ID           // the keys of requests, oldest first
-	probes   map[ID]int     // unanswered probes
-	saved    int            // bytes in all requests
-	history  history
-	started  bool
-	result   Result
+	mu        sync.Mutex
+	requests  map[uint64]*Tracked // guarded by mu, as below; the latest request with each ID
+	active    fifo                // the requests within their timeout
+	inPhase   [overdue + 1]int    // requests; not meaningful for settled
+	saved     int                 // bytes in pending requests
+	history   history
+	evicted   bool // the history has evicted a request
+	started   bool
+	lastReply int64
+	result    Result
 }
 
-// NewMatcher returns a matcher that tracks at most limit requests at a time.
-func NewMatcher(slots int, timeout time.Duration, limit int) *Matcher {
+// NewMatcher returns a matcher that tracks at most limit requests within their timeout. topics names the topics of the
+// replies in examples.
+func NewMatcher(topics string, slots int, timeout time.Duration, limit int) *Matcher {
 	return &Matcher{
-		seed: maphash.MakeSeed(), timeout: int64(timeout), limit: limit,
-		requests: map[ID]request{}, probes: map[ID]int{}, result: Result{Slots: make([]Counts, slots)},
+		seed: maphash.MakeSeed(), topics: topics, timeout: int64(timeout), limit: limit, requests: map[uint64]*Tracked{},
+		history: history{maxRequests: MaxHistory, maxBytes: maxContent}, result: Result{Slots: make([]Counts, slots)},
 	}
 }
 
-// hash never returns 0, which stands for an untracked request.
-func (m *Matcher) hash(id []byte) ID { return ID(max(maphash.Bytes(m.seed, id), 1)) }
+func (m *Matcher) newTracked(r Request) *Tracked {
+	id := r.ID[:min(len(r.ID), maxQuoted+1)]
+	t := &Tracked{key: maphash.Bytes(m.seed, r.ID), intended: r.Intended, slot: int32(r.Slot), want: r.Want, filtered: r.Filtered}
+	if r.Want > 0 {
+		t.id, t.saved = string(id), string(r.Saved)
+	}
+	return t
+}
 
-// Probe tracks a request that is sent before the load. Its reply is not measured.
-func (m *Matcher) Probe(id []byte) {
+// move changes a request's phase, and accounts for its memory.
+func (m *Matcher) move(r *Tracked, to phase) {
+	if r.phase == pending {
+		m.saved -= len(r.id) + len(r.saved)
+		m.history.keepContent(r)
+	}
+	switch to {
+	case pending:
+		m.saved += len(r.id) + len(r.saved)
+	case settled:
+		r.items = nil
+	}
+	m.inPhase[r.phase]--
+	m.inPhase[to]++
+	r.phase = to
+}
+
+// Probe tracks a request that is sent before the load. Its replies are checked, but not measured.
+func (m *Matcher) Probe(request Request) {
+	if len(request.ID) == 0 || request.Want < 0 {
+		// The requests of the load report the mistake.
+		return
+	}
+	r := m.newTracked(request)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.probes[m.hash(id)]++
+	if earlier := m.requests[r.key]; earlier != nil {
+		earlier.want, earlier.shared = earlier.want+r.want, true
+		r = earlier
+	}
+	r.probe, m.requests[r.key] = true, r
+	if r.got < r.want {
+		m.move(r, probing)
+	}
 }
 
 // PendingProbes returns the number of unanswered probes.
-func (m *Matcher) PendingProbes() (n int) {
+func (m *Matcher) PendingProbes() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, count := range m.probes {
-		n += count
-	}
-	return n
+	return m.inPhase[probing]
 }
 
-// Start ends the probing. Until then, replies to other clients are not counted.
+// Start ends the probing. Until then, duplicates and replies to other clients are not counted.
 func (m *Matcher) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -159,63 +184,60 @@ func (m *Matcher) Start() {
 }
 
 // Request tracks a request. Call it before the send, because a reply may overtake the acknowledgement. It returns the
-// ID for Cancel, or 0 if no reply is expected.
-func (m *Matcher) Request(r Request, now int64) ID {
-	key, id := m.hash(r.ID), r.ID[:min(len(r.ID), maxQuoted+1)]
+// argument for Cancel, which is nil if no reply is expected.
+func (m *Matcher) Request(request Request, now int64) *Tracked {
+	r := m.newTracked(request)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.expire(now)
-	if len(m.order) >= m.limit && m.requests[m.order[0]].state != pending {
-		m.removeOldest()
+	if len(m.active) >= m.limit && m.active[0].phase != pending {
+		m.expireOldest()
 	}
-	switch earlier, reused := m.requests[key]; {
-	case r.Filtered && (len(id) == 0 || reused):
+	earlier := m.requests[r.key]
+	reused := earlier != nil && !earlier.expired && !earlier.probe
+	switch {
+	case (r.filtered && len(request.ID) == 0) || (r.want == 0 && reused):
 		// A tombstone or a further event of one entity needs no ID of its own. A reply with that ID counts as repeated.
 		m.result.Filtered++
-	case len(id) == 0:
+	case len(request.ID) == 0:
 		m.result.NoID++
-	case m.probes[key] > 0:
-		if !r.Filtered {
-			m.probes[key]++
-		}
+	case r.want < 0:
+		m.result.NoCount++
+	case earlier != nil && earlier.phase == probing:
+		earlier.want, earlier.shared = earlier.want+r.want, true
 		m.result.Skipped++
-	case reused && earlier.state != filtered:
+	case reused && earlier.want > 0:
 		m.result.ReusedID++
-	case len(m.order) >= m.limit || m.saved > MaxSaved:
+	case len(m.active) >= m.limit || m.saved > MaxSaved:
 		m.result.Overflow++
-	case r.Filtered:
-		m.requests[key], m.order = request{intended: r.Intended, slot: int32(r.Slot), state: filtered}, append(m.order, key)
-		m.result.Filtered++
 	default:
-		saved := string(id) + string(r.Saved)
-		m.requests[key] = request{intended: r.Intended, slot: int32(r.Slot), idLength: uint8(len(id)), saved: saved}
-		if !reused {
-			m.order = append(m.order, key)
+		m.requests[r.key], m.active = r, append(m.active, r)
+		if r.want > 0 {
+			m.move(r, pending)
+			return r
 		}
-		m.saved += len(saved)
-		m.result.Pending++
-		return key
+		m.result.Filtered++
 	}
-	return 0
+	return nil
 }
 
-// Cancel records that a request was rejected or aborted, so that no reply is expected.
-func (m *Matcher) Cancel(key ID) {
+// Cancel records that a request failed, so that it needs no reply. It may still get one, because a client also fails the
+// records behind a rejected one. If its transaction was aborted, all its replies are wrong, including those that came first.
+func (m *Matcher) Cancel(r *Tracked, aborted bool) {
+	if r == nil {
+		return
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if r, ok := m.requests[key]; ok && r.state == pending {
-		m.settle(key, r, cancelled)
+	m.move(r, settled)
+	r.aborted = aborted
+	if aborted && r.accepted > 0 {
+		m.result.Slots[r.slot].Wrong += int64(r.accepted)
+		r.accepted = 0
+		addExample(&m.result.Examples.Wrong, func() string {
+			return fmt.Sprintf("the reply to %s in %s: expected no reply, because %s", quote([]byte(r.id)), m.topics, r.forbidden())
+		})
 	}
-}
-
-// settle gives a request its final state.
-func (m *Matcher) settle(key ID, r request, final state) {
-	if r.state == pending {
-		m.result.Pending--
-	}
-	m.saved -= len(r.saved)
-	r.state, r.saved = final, ""
-	m.requests[key] = r
 }
 
 // Undecodable counts a record whose fields could not be read.
@@ -228,99 +250,169 @@ func (m *Matcher) Undecodable(topic string, err error) {
 	}
 }
 
-// Reply classifies a reply. If it is the first for a request, Reply returns that request's slot and the latency.
-func (m *Matcher) Reply(reply Reply, now int64) (slot int, latency time.Duration, first bool) {
-	r, first := m.match(&reply, now)
-	if !first {
-		return 0, 0, false
-	}
-	// The check may wait for a schema registry, so it runs without the lock that producers need.
-	var wrong string
-	if r.state == filtered {
-		wrong = "expected no reply, because the request does not meet when"
-	} else if reply.Check != nil {
-		wrong = reply.Check([]byte(r.saved[r.idLength:]))
-	}
-	if wrong != "" {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.result.Slots[r.slot].Wrong++
-		if list := &m.result.Examples.Wrong; len(*list) < maxExamples {
-			*list = append(*list, reply.String()+": "+wrong)
-		}
-	}
-	return int(r.slot), time.Duration(now - r.intended), true
-}
-
-// match counts a reply. If it is the first for a request, match returns that request as it was before.
-func (m *Matcher) match(reply *Reply, now int64) (_ request, first bool) {
-	key := m.hash(reply.ID)
+// Reply judges a reply. If it is the last that a request expects, and in time, Reply returns that request's slot and the
+// latency.
+func (m *Matcher) Reply(reply Reply, now int64) (slot int, latency time.Duration, answered bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, tracked := m.requests[key]
-	if !tracked {
-		r.state = answered
-		r.slot, tracked = m.history.find(key)
+	r := m.find(&reply)
+	if r == nil {
+		return 0, 0, false
 	}
+	m.lastReply = now
+	r.accepted++
+	var wrong string
+	if why := r.forbidden(); why != "" {
+		wrong = "expected no reply, because " + why
+	} else {
+		answered = m.count(r, &reply, now)
+		wrong = m.check(r, &reply)
+	}
+	// An abort during the check has already counted the reply as wrong.
+	if wrong != "" && r.accepted > 0 {
+		r.accepted--
+		m.result.Slots[r.slot].Wrong++
+		addExample(&m.result.Examples.Wrong, func() string { return reply.String() + ": " + wrong })
+	}
+	return int(r.slot), time.Duration(now - r.intended), answered
+}
+
+// find counts a reply as received and returns its request, or counts why it has none.
+func (m *Matcher) find(reply *Reply) *Tracked {
+	r := m.requests[maphash.Bytes(m.seed, reply.ID)]
 	switch {
 	case len(reply.ID) == 0:
 		m.result.Anonymous++
-	case m.probes[key] > 0:
-		m.probes[key]--
-	case !m.started:
-	case !tracked || r.state == cancelled || (r.state != answered && now-r.intended > m.timeout):
-		m.result.Unmatched++
-	case r.state == answered:
-		m.result.Slots[r.slot].Repeated++
-		if list := &m.result.Examples.Repeated; r.slot > 0 && len(*list) < maxExamples {
-			*list = append(*list, reply.String()+" is a duplicate")
+	case r != nil:
+		m.result.Slots[r.slot].Received++
+		if !r.probe {
+			if m.result.ByTopic == nil {
+				m.result.ByTopic = map[string]int64{}
+			}
+			m.result.ByTopic[reply.Topic]++
 		}
-	default:
-		m.settle(key, r, answered)
-		m.result.Slots[r.slot].Answered++
-		return r, true
+	case m.started:
+		m.result.Unmatched++
+		if m.evicted {
+			m.result.Unchecked++
+		}
 	}
-	return request{}, false
+	return r
 }
 
-// Expire stops tracking the requests whose timeout has passed, and returns how many are still tracked.
-func (m *Matcher) Expire(now int64) (tracked int) {
+// count counts a reply as expected or repeated, and reports whether it completes its request in time.
+func (m *Matcher) count(r *Tracked, reply *Reply, now int64) (answered bool) {
+	counts, item := &m.result.Slots[r.slot], maphash.Bytes(m.seed, reply.Item)
+	distinct := reply.Item != nil && !r.shared
+	if r.got == r.want || (distinct && r.items[item]) {
+		if m.started {
+			counts.Repeated++
+			addExample(&m.result.Examples.Repeated, func() string { return reply.String() + " is a duplicate" })
+		}
+		return false
+	}
+	if r.phase == pending && now-r.intended > m.timeout {
+		m.miss(r)
+	}
+	if r.phase == overdue {
+		m.result.Unmatched++
+	}
+	r.got++
+	if r.got < r.want {
+		if distinct {
+			if r.items == nil {
+				r.items = map[uint64]bool{}
+			}
+			r.items[item] = true
+		}
+		return false
+	}
+	switch r.phase {
+	case pending:
+		counts.Answered++
+		answered = true
+	case overdue:
+		counts.Late++
+	}
+	m.move(r, settled)
+	return answered
+}
+
+// check returns what is wrong with a reply's content. That may wait for a schema registry, so check releases the lock,
+// which the producers need.
+func (m *Matcher) check(r *Tracked, reply *Reply) string {
+	if reply.Check == nil || r.shared {
+		return ""
+	}
+	if r.contentEvicted {
+		m.result.Unchecked++
+		return ""
+	}
+	saved := []byte(r.saved)
+	m.mu.Unlock()
+	defer m.mu.Lock()
+	return reply.Check(saved)
+}
+
+// miss counts a pending request as missing.
+func (m *Matcher) miss(r *Tracked) {
+	m.move(r, overdue)
+	m.result.Slots[r.slot].Missing++
+	if r.slot == 0 {
+		return
+	}
+	addExample(&m.result.Examples.Missing, func() string {
+		got := "no reply"
+		if r.want > 1 {
+			got = fmt.Sprintf("%d of %d replies", r.got, r.want)
+		}
+		return fmt.Sprintf("the request %s, due at %s, got %s within %s in %s", quote([]byte(r.id)),
+			time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST"), got, time.Duration(m.timeout), m.topics)
+	})
+}
+
+// Expire counts the unanswered requests whose timeout has passed, and returns how many requests are still within theirs.
+func (m *Matcher) Expire(now int64) (active int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.expire(now)
-	return len(m.order)
+	return len(m.active)
 }
 
 // expire works in send order. A request that was sent late waits for those before it, but Reply checks its own timeout.
 func (m *Matcher) expire(now int64) {
-	for len(m.order) > 0 && now-m.requests[m.order[0]].intended > m.timeout {
-		m.removeOldest()
+	for len(m.active) > 0 && now-m.active[0].intended > m.timeout {
+		m.expireOldest()
 	}
 }
 
-func (m *Matcher) removeOldest() {
-	key := m.order[0]
-	m.history.remove(key)
-	switch r := m.requests[key]; r.state {
-	case answered:
-		m.history.add(key, r.slot)
-	case pending:
-		m.result.Slots[r.slot].Missing++
-		if list := &m.result.Examples.Missing; r.slot > 0 && len(*list) < maxExamples {
-			*list = append(*list, fmt.Sprintf("the request %s, due at %s, got no reply within %s", quote([]byte(r.saved[:r.idLength])),
-				time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST"), time.Duration(m.timeout)))
-		}
-		m.settle(key, r, cancelled)
+func (m *Matcher) expireOldest() {
+	r := m.active.pop()
+	if r.phase == pending {
+		m.miss(r)
 	}
-	delete(m.requests, key)
-	m.order = m.order[1:]
+	r.expired = true
+	if old := m.history.add(r); old != nil && m.requests[old.key] == old {
+		delete(m.requests, old.key)
+		m.evicted = true
+	}
 }
 
-// Reset discards the counts, for the next trial of a search. It keeps tracking the requests, whose replies may yet repeat.
-func (m *Matcher) Reset() {
+// CatchingUp reports whether missing requests may yet get their replies, because the application has sent one within the
+// timeout.
+func (m *Matcher) CatchingUp(now int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.result = Result{Slots: make([]Counts, len(m.result.Slots)), Pending: m.result.Pending}
+	return m.inPhase[overdue] > 0 && now-m.lastReply < m.timeout
+}
+
+// Take returns the counts and resets them, for the next trial of a search. The requests stay known.
+func (m *Matcher) Take() Result {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r := m.result
+	r.Pending, m.result = int64(m.inPhase[pending]), Result{Slots: make([]Counts, len(r.Slots))}
+	return r
 }
 
 // Result returns the counts so far.
@@ -328,6 +420,6 @@ func (m *Matcher) Result() Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.result
-	r.Slots = slices.Clone(r.Slots)
+	r.Pending, r.Slots, r.ByTopic = int64(m.inPhase[pending]), slices.Clone(r.Slots), maps.Clone(r.ByTopic)
 	return r
 }

@@ -105,7 +105,7 @@ func replyCards(s *Scenario) (list []card) {
 	r := s.Replies
 	wrong := card{"Wrong replies", "not checked", "replies(…) has no expect", "weak"}
 	if s.checksReplies() {
-		wrong = card{"Wrong replies", formatCount(r.Wrong), "of " + formatCount(r.Answered) + " replies", s.classOf("reply.wrong", "")}
+		wrong = card{"Wrong replies", formatCount(r.Wrong), "of " + formatCount(max(r.Received, r.Answered)) + " replies", s.classOf("reply.wrong", "")}
 	}
 	return append(list,
 		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests",

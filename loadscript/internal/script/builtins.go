@@ -66,6 +66,8 @@ var scenarioTables = []*Builtin{
 					"auto allows 50,000 records and 256 MiB, or 32 MiB with a streamed file"},
 			{Name: "drain", Type: typeDuration, Default: starlark.String("60s"),
 				Doc: "how long consumers may take to catch up after the last stage, and how long verification may make no progress"},
+			{Name: "allow_repeated_ids", Type: typeBool, Default: starlark.False, Example: "True",
+				Doc: "your application does not deduplicate by what each run repeats (sequences, files, pools, replays, a given seed), so the run need not warn of that"},
 		},
 	},
 	{

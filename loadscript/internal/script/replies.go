@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"go.starlark.net/starlark"
@@ -14,31 +15,116 @@ var repliesTable = &Builtin{
 	Name: "replies", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildReplies,
 	Doc: "Checks the output of your own application, and measures the latency through it. The scenario produces requests, the application answers on this topic, and " +
 		"loadscript matches the two by a unique ID. Thresholds use reply.latency, reply.missing, reply.repeated and reply.wrong. " +
-		"A missing, repeated or wrong reply fails the run unless a threshold allows it.",
+		"A missing, repeated or wrong reply fails the run unless a threshold allows it. A scenario can have several, and each must hold.",
 	Example: `replies("responses", match = "header:correlation_id", timeout = "5s")`,
 	Params: []Param{
-		{Name: "topic", Type: typeName,
-			Doc: "existing topic that the application writes its replies to; the run only reads it", Example: `"responses"`},
+		{Name: "topic", Type: typeReplyTopics,
+			Doc: "existing topic that the application writes its replies to, or a list of topics on any of which a reply may come; the run only reads them", Example: `"responses"`},
 		{Name: "to", Type: optional(typeTopic), Default: starlark.None,
 			Doc: "topic of the requests; None: the only topic that the scenario produces to", Example: `"requests"`},
 		{Name: "match", Type: typeString, Default: starlark.String("key"),
 			Doc: `where a request carries its ID: "key", "header:NAME", or "field:PATH" in a JSON value or one with a registered schema`, Example: `"field:order.id"`},
-		{Name: "reply_match", Type: optional(typeString), Default: starlark.None,
-			Doc: "where a reply carries that ID; None: as in the request", Example: `"field:request_id"`},
+		{Name: "reply_match", Type: optional(byTopic(typeString)), Default: starlark.None,
+			Doc: "where a reply carries that ID, or a dict of that by topic; None: as in the request", Example: `"field:request_id"`},
 		{Name: "timeout", Type: typeDuration, Default: starlark.String("10s"),
 			Doc:     "time from the intended send after which a reply is missing, at most 1m; the run waits this long after its last request",
 			Example: `"5s"`},
 		{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_committed"),
 			Doc: "isolation.level: whether replies in open and aborted transactions count"},
-		{Name: "expect", Type: optional(typeConditions), Default: starlark.None,
+		{Name: "expect", Type: optional(byTopic(typeConditions)), Default: starlark.None,
 			Doc: "conditions that each reply must meet: key, value, header:NAME or field:PATH, then ==, !=, <, <=, >, >=, in, matches, " +
-				"exists or missing, then a constant or a part of the request",
+				"exists or missing, then a constant or a part of the request; or a dict of such lists by topic",
 			Example: `["field:status == 'OK'", "field:total == request.field:amount"]`},
 		{Name: "when", Type: optional(typeConditions), Default: starlark.None,
 			Doc: "conditions under which a request gets a reply; a reply to any other request is wrong", Example: `["field:amount >= 100"]`},
 		{Name: "reply_when", Type: optional(typeConditions), Default: starlark.None,
 			Doc: "conditions under which a record of the topic is a reply; other records are ignored", Example: `["header:type == 'invoice'"]`},
+		{Name: "count", Type: typeReplyCount, Default: starlark.MakeInt(1), Example: `"field:items"`,
+			Doc: `replies to each request: a number, which may be 0, or the "field:PATH" or "header:NAME" of the request that holds a number or a list`},
+		{Name: "distinct", Type: optional(typeString), Default: starlark.None, Example: `"field:line"`,
+			Doc: `with count, the part in which the replies to one request differ, so that a duplicate cannot replace a missing one; as in match, or "value"`},
 	},
+}
+
+const (
+	wantReplyTopics = "a topic's name, or a list of them"
+	wantReplyCount  = `a number, or a part of the request such as "field:items"`
+)
+
+var (
+	typeReplyTopics = &argType{name: "names", want: wantReplyTopics, example: `"responses"`, unpack: unpackReplyTopics}
+	typeReplyCount  = &argType{name: "number or part", want: wantReplyCount, example: `"field:items"`, unpack: unpackReplyCount}
+)
+
+func unpackReplyTopics(c *conv, v starlark.Value) any {
+	var names []string
+	add := func(v starlark.Value) {
+		name, _ := unpackName(c, v).(string)
+		if slices.Contains(names, name) {
+			c.reject(problem{off: -1, msg: fmt.Sprintf("lists %q twice", name)})
+		}
+		names = append(names, name)
+	}
+	if _, ok := v.(starlark.String); ok {
+		add(v)
+	} else {
+		items(c, v, wantReplyTopics, add)
+	}
+	return names
+}
+
+func unpackReplyCount(c *conv, v starlark.Value) any {
+	text, _ := starlark.AsString(v)
+	if part, ok := plan.ParseLocator(text); ok {
+		return plan.ReplyCount{Part: part}
+	}
+	n, err := starlark.AsInt32(v)
+	if err != nil || n < 0 || n > plan.MaxReplyCount {
+		c.reject(problem{off: -1, msg: fmt.Sprintf(`must be a number from 0 to %d, or a part of the request such as "field:items"`, plan.MaxReplyCount)})
+	}
+	return plan.ReplyCount{Fixed: n}
+}
+
+// byTopic returns a type that also accepts a dict from topics to values of t. topicArgs reads such an argument.
+func byTopic(t *argType) *argType {
+	either := *t
+	either.unpack = func(c *conv, v starlark.Value) any {
+		dict, ok := v.(*starlark.Dict)
+		if !ok {
+			return t.unpack(c, v)
+		}
+		values := map[string]any{}
+		for key, value := range dict.Entries() {
+			var entry conv
+			topic, _ := unpackName(&entry, key).(string)
+			values[topic] = t.unpack(&entry, value)
+			c.broken = c.broken || entry.broken
+			for _, p := range entry.problems {
+				c.reject(problem{off: -1, msg: fmt.Sprintf("must be %s, or a dict of that by topic; for topic %s: %s", t.want, key, p.msg)})
+			}
+		}
+		return values
+	}
+	return &either
+}
+
+// topicArgs returns the value of a byTopic argument for each of the topics that has one.
+func topicArgs[T any](c *call, param string, topics []string) map[string]T {
+	values := map[string]T{}
+	switch given := arg[any](c, param).(type) {
+	case map[string]any:
+		for _, topic := range slices.Sorted(maps.Keys(given)) {
+			if !slices.Contains(topics, topic) {
+				c.reject(param, fmt.Sprintf("has the key %q, which is not among the topics %q", topic, topics), "", "")
+			}
+			values[topic], _ = given[topic].(T)
+		}
+	case T:
+		for _, topic := range topics {
+			values[topic] = given
+		}
+	}
+	return values
 }
 
 const wantConditions = `a list of conditions such as ["field:status == 'OK'"]`
@@ -79,18 +165,44 @@ func (c *call) filter(param string) []plan.Condition {
 
 func buildReplies(c *call) (any, error) {
 	r := &plan.Replies{
-		Pos: c.pos, Topic: arg[string](c, "topic"), To: arg[topicUse](c, "to").Name, Request: c.locator("match"),
-		Timeout: c.positive("timeout"), Isolation: arg[string](c, "isolation"),
-		Expect: arg[[]plan.Condition](c, "expect"), When: c.filter("when"), ReplyWhen: c.filter("reply_when"),
+		Pos: c.pos, To: arg[topicUse](c, "to").Name, Request: c.locator("match", arg[string](c, "match")),
+		Timeout: c.positive("timeout"), Isolation: arg[string](c, "isolation"), When: c.filter("when"), ReplyWhen: c.filter("reply_when"),
 	}
-	if r.Reply = r.Request; c.has("reply_match") {
-		r.Reply = c.locator("reply_match")
+	topics := arg[[]string](c, "topic")
+	if len(topics) == 0 {
+		c.reject("topic", "must name a topic", "", c.table.Example)
+	}
+	matches, expect := topicArgs[string](c, "reply_match", topics), topicArgs[[]plan.Condition](c, "expect", topics)
+	for i, topic := range topics {
+		o := plan.Output{Topic: topic, Reply: r.Request, Expect: expect[topic]}
+		if text, ok := matches[topic]; ok {
+			o.Reply = c.locator("reply_match", text)
+		}
+		if i == 0 {
+			r.Topic, r.Reply, r.Expect = o.Topic, o.Reply, o.Expect
+		} else {
+			r.Alternatives = append(r.Alternatives, o)
+		}
+	}
+	if count := arg[plan.ReplyCount](c, "count"); count.Fixed != 1 {
+		r.Count = &count
+	}
+	if r.ExpectsNone() && len(r.When)+len(expect) > 0 {
+		c.reject("count", "is 0, which makes every reply wrong: remove when and expect", "", `replies("dead-letters", count = 0)`)
+	}
+	switch distinct := arg[string](c, "distinct"); {
+	case !c.has("distinct"):
+	case !r.FansOut():
+		c.reject("distinct", "needs a count that allows several replies", "", `count = "field:items", distinct = "field:line"`)
+	case distinct == "value":
+		r.Distinct.Kind = distinct
+	default:
+		r.Distinct = c.locator("distinct", distinct)
 	}
 	return flow{replies: r}, nil
 }
 
-func (c *call) locator(param string) plan.Locator {
-	text := arg[string](c, param)
+func (c *call) locator(param, text string) plan.Locator {
 	l, ok := plan.ParseLocator(text)
 	if !ok {
 		c.reject(param, fmt.Sprintf(`must be "key", "header:NAME" or "field:PATH", not %q`, text), "", param+` = "header:correlation_id"`)
@@ -98,22 +210,22 @@ func (c *call) locator(param string) plan.Locator {
 	return l
 }
 
-// addReplies adds the replies(…) flow, after the produce flows whose topic it may default to.
+// addReplies adds the replies(…) flows, after the produce flows whose topic they may default to.
 func addReplies(c *call, s *plan.Scenario) {
 	for _, v := range c.rest {
 		f := v.(*built).value.(flow)
 		if f.replies == nil {
 			continue
 		}
-		if s.Replies != nil {
-			c.reject("", "a scenario takes one replies(…): put the other in a scenario that runs beside it", "",
-				`scenario("refunds", …, beside = "orders")`)
-		}
 		r := *f.replies
 		if r.To == "" && len(s.Produce) > 0 && !slices.ContainsFunc(s.Produce,
 			func(p plan.Produce) bool { return p.Topic.Name != s.Produce[0].Topic.Name }) {
 			r.To = s.Produce[0].Topic.Name
 		}
-		s.Replies = &r
+		if s.Replies == nil {
+			s.Replies = &r
+		} else {
+			s.MoreReplies = append(s.MoreReplies, &r)
+		}
 	}
 }

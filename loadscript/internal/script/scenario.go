@@ -45,6 +45,7 @@ func buildScenario(c *call) (any, error) {
 	if c.has("seed") {
 		s.Seed, s.SeedGiven = uint64(arg[units.Count](c, "seed")), true
 	}
+	s.AllowRepeatedIDs = arg[bool](c, "allow_repeated_ids")
 	s.Stream = c.stream(s.Seed)
 	c.s.excuseConversions(s.Name)
 	addLoad(c, &s)
