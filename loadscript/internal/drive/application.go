@@ -54,7 +54,7 @@ func (s *scenario) checkRepeatedIDs() {
 			text := fmt.Sprintf("topic %s already has records, and an application that deduplicates may skip this run's, because %s; "+
 				"if it does not deduplicate by what repeats, set allow_repeated_ids = True in the scenario", flow.Topic.Name, why)
 			s.opts.Note("warning: %s", text)
-			s.outcome.Warnings = append(s.outcome.Warnings, report.Warning{Kind: report.NotChecked, Check: "IDs are new", Text: text})
+			s.outcome.Warnings = append(s.outcome.Warnings, report.Warning{Kind: report.NotChecked, Check: report.CheckNewIDs, Text: text})
 			return
 		}
 		note = "an application that deduplicates may skip records that it knows from an earlier run, because " + why

@@ -50,10 +50,10 @@ func (d *diagnosis) faultyApplication() string {
 			addCount(&found, n.Repeated, "duplicate", "followed a first reply")
 		}
 		if r.Fails("reply.missing") && n.Unmatched+r.Totals.Unknown == 0 && !r.Warns(report.NotSustained) {
-			addCount(&found, n.Missing, "acknowledged request", "got no reply, not even a late one")
+			addCount(&found, n.Missing, "acknowledged request", "lacked a reply, and none came late")
 		}
 	}
-	if r.Fails(hookCheck) && !r.Warns(report.NotSustained) {
+	if r.Fails(hookCheck) && !slices.ContainsFunc(r.Watched, func(g report.Consumer) bool { return g.Undrained > 0 }) {
 		found = append(found, "the verify hook did not accept its output")
 	}
 	if len(found) == 0 {

@@ -51,7 +51,7 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 		list = append(list, report.Warning{Kind: report.NotChecked, Check: check, Text: fmt.Sprintf(format, a...)})
 	}
 	if ev.plan.TestsApplication() && len(ev.plan.Produce) > 0 && ev.plan.Replies == nil && ev.outcome.Hook == nil {
-		warn("output checked", "the application's output was not checked: add replies(…) for a topic, "+
+		warn(report.CheckOutput, "the application's output was not checked: add replies(…) for a topic, "+
 			"or --hook verify=COMMAND for a database or an aggregate")
 	}
 	for i, got := range ev.outcome.Replies.Flows {

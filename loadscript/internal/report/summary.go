@@ -422,6 +422,8 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	mark := p.good("PASS")
 	if !r.Verdict.Pass {
 		mark = p.bad(fmt.Sprintf("FAIL %d", r.Verdict.ExitCode))
+	} else if slices.ContainsFunc(r.Scenarios, func(s Scenario) bool { return len(s.ApplicationWarnings()) > 0 }) {
+		mark += " with warnings"
 	}
 	var b strings.Builder
 	for i := range r.Scenarios {

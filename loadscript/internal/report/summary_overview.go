@@ -19,6 +19,8 @@ func (t *textWriter) overview(r *Results) {
 		}
 		verdict := "FAIL"
 		switch {
+		case s.passed() && len(s.ApplicationWarnings()) > 0:
+			verdict = "PASS with warnings"
 		case s.passed():
 			verdict = "PASS"
 		case s.Ran && s.ExitCode == 0 && s.Warns(NotSustained):

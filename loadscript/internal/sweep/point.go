@@ -38,6 +38,7 @@ type run struct {
 	status   Status
 	code     plan.ExitCode // its share of the sweep's exit code
 	detail   string
+	warnings []string // that the application may have skipped its work
 	started  time.Time
 	reused   bool
 	incident bool // a broker or a leader changed during the run
@@ -68,6 +69,10 @@ func classify(res *report.Results) run {
 		r.code = plan.Worse(r.code, plan.ExitSignal)
 	case r.code == plan.ExitPass || r.code == plan.ExitThreshold || r.code == plan.ExitInvalid:
 		r.status, r.code, r.detail = classifyMeasured(s)
+	}
+	r.warnings = s.ApplicationWarnings()
+	if r.status == Passed {
+		r.detail = strings.Join(r.warnings, "; ")
 	}
 	var incidents []string
 	for _, rec := range s.Recoveries {

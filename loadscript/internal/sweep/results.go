@@ -121,9 +121,24 @@ func (s *Sweep) slo() string {
 	return all[0]
 }
 
+// warnings returns the distinct warnings of all runs.
+func (s *Sweep) warnings() (list []string) {
+	for _, l := range s.lines {
+		for _, p := range l.points {
+			for _, r := range p.runs {
+				list = append(list, r.warnings...)
+			}
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
 // verdict returns the outcome in one word, and its meaning.
 func (s *Sweep) verdict() (word, meaning string) {
 	switch code := s.ExitCode(); {
+	case code == plan.ExitPass && len(s.warnings()) > 0:
+		return "PASS", "with warnings: " + strings.Join(s.warnings(), "; ")
 	case code == plan.ExitPass:
 		return "PASS", "every variant has a rate within the SLO, and no run failed"
 	case code == plan.ExitSignal:

@@ -424,3 +424,15 @@ func TestTextStaysText(t *testing.T) {
 		t.Errorf("runs/ holds %v", dirs)
 	}
 }
+
+func TestRepeatedIDsQualifyTheVerdict(t *testing.T) {
+	const advice = "use gen.uuid()"
+	s := sweepOf(t, t.Context(), Options{Rates: []float64{10}}, Variant{Name: "app", Plan: load(10),
+		Run: func(context.Context, *plan.Plan, string) (*report.Results, plan.ExitCode) {
+			return &report.Results{Scenarios: []report.Scenario{{Ran: true, Drain: report.Drain{Converged: true},
+				Warnings: []report.Warning{{Kind: report.NotChecked, Check: report.CheckNewIDs, Text: advice}}}}}, plan.ExitPass
+		}})
+	if text := s.summaryText(120); !strings.Contains(text, "PASS  with warnings: "+advice) || s.lines[0].points[0].worst().detail != advice {
+		t.Error(text)
+	}
+}
