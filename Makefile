@@ -56,6 +56,8 @@ test-e2e test-nightly test-release test-docs test-clients test-clients-once test
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
+# The race run checks a quarter of their cases, as testenv.Rounds does for the other random tests.
+test-race: export RAPID_CHECKS ?= 25
 endif
 
 # Many tests wait for elections and timeouts, so more of them run at a time than there are cores.
@@ -109,8 +111,9 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,replicas/inflight replicas/topics/admit security/acl console/aclclient security/certs) \
 	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format recovery/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
-	$(addprefix engine/internal/,compact core epochs erased index logdir logstate producer recovery seal txn volume watermark) \
-	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
+	$(addprefix engine/internal/,compact core digest diskmodel epochs erased index logdir logstate producer recovery seal txn volume watermark) \
+	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload) \
+	$(addprefix loadscript/internal/,maxrate stamps sweep topiccheck tuning)
 # The race tests of package broker are in broker/tests.
 CONCURRENT = $(filter-out ./broker $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...)))
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // countedFS counts the bytes that are written to new files.
@@ -98,6 +99,7 @@ func (x *besideIdle) compact(tb testing.TB) int64 {
 }
 
 func TestCompactionCostIgnoresIdleLogs(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	if small, large := openBesideIdle(t, 20).compact(t), openBesideIdle(t, 200).compact(t); large > 2*small {
 		t.Errorf("a compaction wrote %d bytes beside 20 idle logs, and %d beside 200", small, large)
 	}

@@ -30,6 +30,9 @@ import (
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(16)
+	if testenv.Race { // The heartbeats of that many clusters would take all of a busy machine's CPU time.
+		testenv.SetParallel(6)
+	}
 	goleak.VerifyTestMain(m)
 }
 

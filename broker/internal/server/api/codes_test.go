@@ -32,6 +32,7 @@ var handledEarlier = map[string]string{
 
 // A new error of a package that handlers call needs a code, or clients get UNKNOWN_SERVER_ERROR and do not retry.
 func TestEveryExportedErrorHasACode(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		if err != nil {

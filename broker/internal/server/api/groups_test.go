@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -196,6 +197,7 @@ func TestDuplicatesDoNotGrowResponses(t *testing.T) {
 
 // A topic's partitions are scanned once, however often a request names it.
 func TestDuplicateTopicsAreScannedOnce(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	f := newFixture(t)
 	name := "a-topic-of-many-partitions"
 	f.create(t, name)

@@ -75,6 +75,7 @@ func TestPartitionsWithoutBatches(t *testing.T) {
 
 // Too many elements, in any number of lists, close the connection before a response is built.
 func TestTooManyElements(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	f := newFixture(t)
 	half := make([]int32, maxElements/2)
 	for _, c := range []struct {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -38,6 +39,7 @@ func firstArray(m wire.Message) reflect.Value {
 
 // The sizes are a thirty-second of those in 256 MiB: 48,000 names are answered, and 105,000 or 220,000 are refused.
 func TestTooManyNamesAreRefusedOneByOne(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	f := newFixture(t)
 	f.limitMemory(2 << 20)
 	call := func(k wire.Key, names int) wire.Message {

@@ -77,6 +77,7 @@ func setQuotas(tb testing.TB, f *fixture, n int) (set func(user int, rate float6
 
 // A small change allocates at most twice as much in an installation of ten times the size.
 func TestSmallChangesStaySmall(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, c := range smallChanges {
 		allocated := func(n int) uint64 {
 			change, least := c.prepare(t, newFixture(t), n), ^uint64(0)
