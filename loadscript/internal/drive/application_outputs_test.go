@@ -215,12 +215,30 @@ func TestOutputsAreJudged(t *testing.T) {
 		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "field:typo < 4")`}, pass, "no request expected a reply in dead"},
 		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, pass, "had no field id"},
 
+		"few dead letters":        {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 3%"]`}, pass, ""},
+		"too many dead letters":   {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 2%"]`}, fail, "2.5%"},
+		"mostly alternatives":     {outputTest{handle: billExcept(9, purchase.reject), checks: `bills(["dead", "out"])`}, pass, "most replies came in an alternative to dead"},
+		"two topics lack replies": {outputTest{handle: purchase.ignore, checks: `bills(), out("dead")`}, fail, "within 2s in dead"},
+
 		"no check":       {outputTest{handle: purchase.ignore, checks: `watch("shop")`}, pass, "output was not checked"},
 		"the hook fails": {outputTest{handle: purchase.ignore, checks: `watch("shop")`, verify: refuse}, fail, "exit status 3"},
 		"no inputs": {outputTest{handle: purchase.ignore, produce: `acks = "0"`, checks: `watch("shop")`, verify: refuse},
 			plan.ExitInvalid, "no input was acknowledged"},
 	} {
 		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), c.code, c.says) })
+	}
+}
+
+// Replies that lost their ID are missing and leave reply.latency without samples, but nothing was slow.
+func TestRepliesWithTheWrongIDAreNoDelay(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, value := range []string{`{}`, `{"order": "another"}`} {
+		app := outputTest{handle: func(o purchase) { o.send("out", "%s", value) }, checks: `bills(), thresholds = ["reply.latency.p50 < 1s"]`}
+		b := app.test(t, 1).Scenarios[0].Bottleneck
+		if b == nil || !strings.HasSuffix(b.Text, "40 acknowledged requests lacked a reply, and none came late.") {
+			t.Errorf("replies of %s: got %+v", value, b)
+		}
 	}
 }
 

@@ -71,7 +71,7 @@ func (ev *Evaluator) bottleneck(r *report.Scenario) *report.Bottleneck {
 	slow, failed := ev.fellBehind(r), false
 	for i, t := range r.Thresholds {
 		// A threshold without a value states its own reason, and shows no bottleneck.
-		if !t.Failed() || t.Shown == notMeasured {
+		if !t.Failed() || t.Shown == notMeasured || (t.Shown == noSamples && !slow) {
 			continue
 		}
 		if i >= len(ev.plan.Thresholds) {
@@ -100,7 +100,7 @@ func (ev *Evaluator) fellBehind(r *report.Scenario) bool {
 		}
 	}
 	timedOut := r.Fails("errors.rate") && r.Totals.Unknown > 0
-	lateReplies := r.Fails("reply.missing") && r.Replies != nil && r.Replies.Unmatched > 0
+	lateReplies := r.Fails("reply.missing") && ev.outcome.Replies.CameLate()
 	// The prefixes are those of the implied thresholds on drops, the drain and watched groups, and of an unread backlog.
 	unfinished := slices.ContainsFunc([]string{"dropped", "converged", "group ", "consume.catch_up"}, r.Fails)
 	return r.Warns(report.NotSustained) || generatorFailed(r.Validity) || timedOut || lateReplies || unfinished

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -46,10 +47,13 @@ func (d *diagnosis) faultyApplication() string {
 		if r.Fails("reply.wrong") {
 			addCount(&found, n.Wrong, "output", "failed a check")
 		}
+		if r.Fails("reply.diverted_rate") {
+			addCount(&found, reply.Sum(d.ev.outcome.Replies.Slots).Diverted, "output", "went to an alternative topic")
+		}
 		if r.Fails("reply.repeated") && d.ev.outcome.Replies.ReusedID == 0 {
 			addCount(&found, n.Repeated, "duplicate", "followed a first reply")
 		}
-		if r.Fails("reply.missing") && n.Unmatched+r.Totals.Unknown == 0 && !r.Warns(report.NotSustained) {
+		if r.Fails("reply.missing") && !d.ev.outcome.Replies.CameLate() && r.Totals.Unknown == 0 && !r.Warns(report.NotSustained) {
 			addCount(&found, n.Missing, "acknowledged request", "lacked a reply, and none came late")
 		}
 	}

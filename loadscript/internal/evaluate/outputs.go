@@ -54,6 +54,7 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 		warn(report.CheckOutput, "the application's output was not checked: add replies(…) for a topic, "+
 			"or --hook verify=COMMAND for a database or an aggregate")
 	}
+	limitsDiverted := slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool { return t.Metric == "reply.diverted_rate" })
 	for i, got := range ev.outcome.Replies.Flows {
 		flow := ev.plan.AllReplies()[i]
 		in, all := " in "+flow.Name(), reply.Sum(got.Slots)
@@ -71,6 +72,8 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 		}
 		if all.Answered > 0 && got.ByTopic[flow.Topic] == 0 {
 			warn("replies in "+flow.Topic, "no reply came in %s: the application sent them all to its alternatives", flow.Topic)
+		} else if 2*all.Diverted > all.Received && !limitsDiverted {
+			warn("replies in "+flow.Topic, `most replies came in an alternative to %s: set a limit, such as "reply.diverted_rate < 5%%"`, flow.Topic)
 		}
 		if neverExpected(flow, &got) && ev.expectedReplies() {
 			warn("replies expected"+in, "no request expected a reply%s: check when and count, or send more requests", in)

@@ -25,6 +25,14 @@ func (ev *Evaluator) replyStat(metric string, lo, hi int) float64 {
 		return float64(c.Wrong)
 	case "reply.wrong_rate":
 		return float64(c.Wrong) / float64(max(c.Received, 1))
+	case "reply.diverted_rate":
+		// A sum would let the replies of other flows dilute the fraction.
+		var highest float64
+		for _, flow := range ev.outcome.Replies.Flows {
+			c := reply.Sum(flow.Slots[lo:hi])
+			highest = max(highest, float64(c.Diverted)/float64(max(c.Received, 1)))
+		}
+		return highest
 	}
 	return float64(c.Missing) / float64(max(c.Answered+c.Missing, 1))
 }

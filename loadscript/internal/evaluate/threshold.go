@@ -306,7 +306,7 @@ func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, kno
 		return float64(c.Dropped), true
 	case "late":
 		return float64(c.Late), true
-	case "reply.missing", "reply.missing_rate", "reply.repeated", "reply.wrong", "reply.wrong_rate":
+	case "reply.missing", "reply.missing_rate", "reply.repeated", "reply.wrong", "reply.wrong_rate", "reply.diverted_rate":
 		return ev.replyStat(metric, lo, hi), true
 	}
 	return 0, false

@@ -100,7 +100,7 @@ func byTime(t plan.Threshold) bool { return t.Window > 0 || t.OutsideFaults }
 // bySlot reports whether the slots, which group records by intended time, provide the metric.
 func bySlot(metric string) bool {
 	switch metric {
-	case "errors.rate", "dropped", "late", "reply.missing", "reply.missing_rate", "reply.repeated", "reply.wrong", "reply.wrong_rate":
+	case "errors.rate", "dropped", "late", "reply.missing", "reply.missing_rate", "reply.repeated", "reply.wrong", "reply.wrong_rate", "reply.diverted_rate":
 		return true
 	}
 	return isLatency(metric)

@@ -85,6 +85,8 @@ var metrics = []Metric{
 		Doc: "replies(…): replies that fail expect, or answer a request that was aborted or expects none; the default threshold is \"reply.wrong <= 0\""},
 	{Name: "reply.wrong_rate", Unit: UnitPercent, Bare: true, Replies: true,
 		Doc: "replies(…): reply.wrong as a fraction of the replies"},
+	{Name: "reply.diverted_rate", Unit: UnitPercent, Bare: true, Replies: true,
+		Doc: "replies(…) with a list of topics: the fraction of its replies that are not in the first, such as dead letters; with several lists, the highest"},
 	{Name: "share.redeliveries", Unit: UnitCount, Bare: true, Shares: true, Groups: true,
 		Doc: "share_consume(…): deliveries after a record's first, warm-up included"},
 	{Name: "share.redelivery_rate", Unit: UnitPercent, Bare: true, Shares: true, Groups: true,

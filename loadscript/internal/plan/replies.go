@@ -249,6 +249,8 @@ func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
 		c.add(pos, "", fmt.Sprintf("%s needs a replies(…), and scenario %q has none", m.Name, c.s.Name), repliesExample)
 	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.canReplyWrongly():
 		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["field:status == 'OK'"])`)
+	case m.Name == "reply.diverted_rate" && !slices.ContainsFunc(c.s.AllReplies(), func(r *Replies) bool { return len(r.Alternatives) > 0 }):
+		c.add(pos, "", m.Name+" needs a replies(…) with a list of topics", `replies(["invoices", "dead"])`)
 	case sampled && !m.PerSecond:
 		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window or outside_faults, and only a count can abort",
 			fmt.Sprintf(`threshold("%s <= 0", during = "peak")`, m.Name))

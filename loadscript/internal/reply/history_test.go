@@ -2,6 +2,7 @@ package reply
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -92,5 +93,16 @@ func TestRepliesBeyondTheHistoryAreUnchecked(t *testing.T) {
 	}
 	if got := m.Result(); got.Slots[0].Repeated != 5 || got.Slots[0].Wrong != 2 || got.Unchecked != 6 {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestAbortAfterTheTimeoutNamesTheRequestByItsTime(t *testing.T) {
+	m, id := NewMatcher("out", 1, 10, 100), []byte("order")
+	r := m.Request(Request{ID: id, Want: 1}, 0)
+	m.Reply(Reply{ID: id}, 1)
+	m.Expire(20)
+	m.Cancel(r, true)
+	if got := m.Result().Examples.Wrong; r.id != "" || len(got) != 1 || !strings.Contains(got[0], "due at 00:00:00.000") {
+		t.Errorf("the history keeps the ID %q, and the examples are %q", r.id, got)
 	}
 }

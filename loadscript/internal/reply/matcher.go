@@ -46,6 +46,8 @@ type Reply struct {
 	Topic     string
 	Partition int32
 	Offset    int64
+	// Diverted is set if Topic is an alternative to the flow's first topic.
+	Diverted bool
 	// Check returns what is wrong with the reply, or "". It may be nil.
 	Check func(saved []byte) string
 }
@@ -69,7 +71,7 @@ type Tracked struct {
 	// key is the hash of the ID. At MaxTracked requests, one lookup in 10^13 collides.
 	key      uint64
 	intended int64
-	// id holds the start of the ID, for examples.
+	// id holds the start of the ID, for examples. It is dropped at the timeout, to keep the history small.
 	id, saved string
 	// items holds the hashes of the replies' items until the request is settled.
 	items           map[uint64]bool
@@ -82,6 +84,8 @@ type Tracked struct {
 	// shared marks a probe that stands for several requests with its ID, whose replies cannot be told apart.
 	shared bool
 }
+
+func (r *Tracked) due() string { return time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST") }
 
 // forbidden returns why the request must get no reply, or "".
 func (r *Tracked) forbidden() string {
@@ -235,7 +239,11 @@ func (m *Matcher) Cancel(r *Tracked, aborted bool) {
 		m.result.Slots[r.slot].Wrong += int64(r.accepted)
 		r.accepted = 0
 		addExample(&m.result.Examples.Wrong, func() string {
-			return fmt.Sprintf("the reply to %s in %s: expected no reply, because %s", quote([]byte(r.id)), m.topics, r.forbidden())
+			request := quote([]byte(r.id))
+			if r.expired {
+				request = "the request due at " + r.due()
+			}
+			return fmt.Sprintf("the reply to %s in %s: expected no reply, because %s", request, m.topics, r.forbidden())
 		})
 	}
 }
@@ -285,6 +293,9 @@ func (m *Matcher) find(reply *Reply) *Tracked {
 		m.result.Anonymous++
 	case r != nil:
 		m.result.Slots[r.slot].Received++
+		if reply.Diverted {
+			m.result.Slots[r.slot].Diverted++
+		}
 		if !r.probe {
 			if m.result.ByTopic == nil {
 				m.result.ByTopic = map[string]int64{}
@@ -367,7 +378,7 @@ func (m *Matcher) miss(r *Tracked) {
 			got = fmt.Sprintf("%d of %d replies", r.got, r.want)
 		}
 		return fmt.Sprintf("the request %s, due at %s, got %s within %s in %s", quote([]byte(r.id)),
-			time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST"), got, time.Duration(m.timeout), m.topics)
+			r.due(), got, time.Duration(m.timeout), m.topics)
 	})
 }
 
@@ -391,7 +402,7 @@ func (m *Matcher) expireOldest() {
 	if r.phase == pending {
 		m.miss(r)
 	}
-	r.expired = true
+	r.expired, r.id = true, ""
 	if old := m.history.add(r); old != nil && m.requests[old.key] == old {
 		delete(m.requests, old.key)
 		m.evicted = true

@@ -10,6 +10,7 @@ type Counts struct {
 	Answered, Missing int64 // requests with and without all their replies within the timeout
 	Late              int64 // missing requests that got all their replies after the timeout
 	Received          int64 // replies
+	Diverted          int64 // replies in an alternative topic
 	Repeated          int64 // replies beyond the expected ones
 	Wrong             int64 // replies that failed a check, or whose request must get none
 }
@@ -19,6 +20,7 @@ func (c *Counts) add(other Counts) {
 	c.Missing += other.Missing
 	c.Late += other.Late
 	c.Received += other.Received
+	c.Diverted += other.Diverted
 	c.Repeated += other.Repeated
 	c.Wrong += other.Wrong
 }
@@ -56,7 +58,9 @@ type Result struct {
 type Examples struct{ Missing, Repeated, Wrong []string }
 
 func (e *Examples) add(other Examples) {
-	first := func(a, b []string) []string { return slices.Concat(a, b)[:min(len(a)+len(b), maxExamples)] }
+	first := func(a, b []string) []string {
+		return slices.Concat(a, b)[:min(len(a)+len(b), max(len(a), maxExamples))]
+	}
 	*e = Examples{first(e.Missing, other.Missing), first(e.Repeated, other.Repeated), first(e.Wrong, other.Wrong)}
 }
 
@@ -91,7 +95,16 @@ func (t *Totals) Add(r Result) {
 	t.Anonymous += r.Anonymous
 	t.Filtered += r.Filtered
 	t.ReusedID += r.ReusedID
-	t.Examples.add(r.Examples)
+	// Each matcher keeps its examples, so that the failures in one topic do not hide those in another.
+	t.Examples.Missing = append(t.Examples.Missing, r.Examples.Missing...)
+	t.Examples.Repeated = append(t.Examples.Repeated, r.Examples.Repeated...)
+	t.Examples.Wrong = append(t.Examples.Wrong, r.Examples.Wrong...)
+}
+
+// CameLate reports whether a missing request got its replies after the timeout, or may have. Replies to other clients
+// and those without an ID are also unmatched, but are no sign of a delay.
+func (t *Totals) CameLate() bool {
+	return slices.ContainsFunc(t.Flows, func(r Result) bool { return Sum(r.Slots).Late+r.Unchecked > 0 })
 }
 
 // AddUnmeasured adds the wrong and repeated replies of a period outside the measurement to slot 0.

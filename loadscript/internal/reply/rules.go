@@ -101,5 +101,5 @@ func (r *Rules) Reply(output int, rec Identified) (_ Reply, ok bool) {
 		}
 		return r.expect[output].Violation(rec, r.section(saved, output))
 	}
-	return Reply{ID: rec.ID(o.Reply, r.flow.Request), Item: item, Topic: o.Topic, Check: check}, true
+	return Reply{ID: rec.ID(o.Reply, r.flow.Request), Item: item, Topic: o.Topic, Diverted: output > 0, Check: check}, true
 }

@@ -112,6 +112,9 @@ func (l *Live) Figures(sc *plan.Scenario) (list []Figure) {
 	groups := append([]string{""}, slices.Sorted(maps.Keys(l.last.Lags))...)
 	for _, m := range plan.Metrics() {
 		f := Figure{Metric: m.Name, Unit: m.Unit}
+		if m.Name == "reply.wrong" && l.counts[m.Name] == 0 && !sc.ChecksReplies() {
+			continue // As in the results, 0 would claim that the content was checked.
+		}
 		if n, counted := l.counts[m.Name]; counted && sc.HasFlowsFor(m) {
 			f.Value, f.Cumulative = float64(n), true
 			list = append(list, f)

@@ -27,3 +27,18 @@ func TestEveryMetricHasASource(t *testing.T) {
 		}
 	}
 }
+
+func TestLiveFiguresOmitUncheckedContent(t *testing.T) {
+	for _, c := range []struct {
+		expect []plan.Condition
+		wrong  int64
+		shown  bool
+	}{{nil, 0, false}, {nil, 1, true}, {[]plan.Condition{{}}, 0, true}} {
+		var live Live
+		live.Add(Second{WidthNs: 1e9, Replies: ReplySecond{Wrong: c.wrong}})
+		figures := live.Figures(&plan.Scenario{Replies: &plan.Replies{Expect: c.expect}})
+		if slices.ContainsFunc(figures, func(f Figure) bool { return f.Metric == "reply.wrong" }) != c.shown {
+			t.Errorf("%+v: got %v", c, figures)
+		}
+	}
+}
