@@ -26,8 +26,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 // flushes is a commit.Target that reports the size of each flushed group.
 type flushes chan int
 
-func (f flushes) Write([]commit.Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
-func (f flushes) Confirm([]commit.Entry) (bool, error)                    { return true, nil }
+func (f flushes) Write([]commit.Entry, disk.Queue) (commit.Placement, error) {
+	return commit.Placement{}, nil
+}
+
+func (f flushes) Confirm([]commit.Entry) (bool, error) { return true, nil }
 
 func (f flushes) Flushed(_ commit.LSN, group []commit.Entry) error { f <- len(group); return nil }
 
