@@ -58,12 +58,11 @@ var programs = map[string]program{
 	"python": {"bin/clients/python/bin/python3", `PATH=$PWD/bin/clients/python/bin:$PATH`},
 	"node":   {"bin/clients/node/node_modules/kafkajs", `export NODE_PATH=$PWD/bin/clients/node/node_modules`},
 	"go":     {"go.mod", `cp bin/../go.mod bin/../go.sum .`},
-	"module": {"go.mod", `export GOFLAGS="${GOFLAGS-} -vet=off"; cp bin/../go.mod bin/../go.sum . && ` +
-		`go mod edit -module example.com/orders ` +
-		`-require github.com/streambus/streambus@v0.0.0 -replace "github.com/streambus/streambus=$(realpath bin/..)"`},
-	"weed":  {"bin/seaweedfs/bin/weed", `PATH=$PWD/bin/seaweedfs/bin:$PATH`},
-	"junit": {"bin/clients/junit/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/junit libs`},
-	"java":  {"bin/clients/kafka-4/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/kafka-4 libs`},
+	// A workspace shares the checkout's compiled packages. With a replace directive, -trimpath would compile them again.
+	"module": {"go.mod", `export GOFLAGS="${GOFLAGS-} -vet=off"; go mod init example.com/orders && go work init . "$(realpath bin/..)"`},
+	"weed":   {"bin/seaweedfs/bin/weed", `PATH=$PWD/bin/seaweedfs/bin:$PATH`},
+	"junit":  {"bin/clients/junit/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/junit libs`},
+	"java":   {"bin/clients/kafka-4/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/kafka-4 libs`},
 }
 
 var (
