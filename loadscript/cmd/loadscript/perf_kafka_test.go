@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/tools/testenv"
@@ -48,6 +49,13 @@ func perfGrid() (grid []perfLoad) {
 		}
 	}
 	return grid
+}
+
+// perfRuns has three rounds of the loads without a linger, whose medians count. Their batches hold whatever has piled up
+// during a pause, so one pause of the machine or of the JVM changes a round's result.
+func perfRuns() []perfLoad {
+	repeated := slices.DeleteFunc(perfGrid(), func(l perfLoad) bool { return l.linger > 0 })
+	return slices.Concat(perfGrid(), repeated, repeated)
 }
 
 func (l perfLoad) records() int {
@@ -107,13 +115,14 @@ func TestPerfTestBatchesLikeKafka(t *testing.T) {
 	}
 	java := append(strings.Fields("-Xmx512m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+launch.QuickJVM), "-cp", jars+"/*",
 		"testdata/applications/PerfTests.java", strings.Join(prepare("warm-up", perfLoad{5000, 100, 0, "none"}), "\n"))
-	for i, l := range perfGrid() {
+	for i, l := range perfRuns() {
 		java = append(java, strings.Join(prepare(fmt.Sprint("kafka-", i), l), "\n"))
 	}
 	if out, err := exec.CommandContext(t.Context(), "java", java...).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for i, l := range perfGrid() {
+	batchRatios, sizeRatios := map[perfLoad][]float64{}, map[perfLoad][]float64{}
+	for i, l := range perfRuns() {
 		var out bytes.Buffer
 		code := execute(t.Context(), append([]string{"producer-perf-test"}, prepare(fmt.Sprint("own-", i), l)...), &out, &out)
 		if code != plan.ExitPass && code != plan.ExitInvalid {
@@ -124,6 +133,10 @@ func TestPerfTestBatchesLikeKafka(t *testing.T) {
 		batches, size := got.batches/want.batches, got.bytes/want.bytes
 		t.Logf("%+v: %.2f times the batches and %.2f times the bytes of Kafka's tool, whose batches have %.1f records",
 			l, batches, size, 1/want.batches)
+		batchRatios[l], sizeRatios[l] = append(batchRatios[l], batches), append(sizeRatios[l], size)
+	}
+	for _, l := range perfGrid() {
+		batches, size := stats.Median(batchRatios[l]), stats.Median(sizeRatios[l])
 		if max(batches, 1/batches) > 1.5 || math.Abs(size-1) > 0.1 {
 			t.Errorf("%+v: want the batches within a factor of 1.5, and the bytes within 10 %%", l)
 		}
