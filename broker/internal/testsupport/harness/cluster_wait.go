@@ -22,7 +22,9 @@ func CreateReplicated(t *testing.T, adm *kadm.Client, partitions int32, topics .
 	for _, topic := range topics {
 		testenv.Eventually(t, topic+" is created", func() bool {
 			_, err := adm.CreateTopic(Context(t), partitions, 3, nil, topic)
-			if kerr.IsRetriable(err) || errors.Is(err, kerr.InvalidReplicationFactor) { // a broker is fenced
+			// An isolated broker closes its connections, and franz-go does not retry the first request of one.
+			fenced, isolated := errors.Is(err, kerr.InvalidReplicationFactor), errors.As(err, new(*kgo.ErrFirstReadEOF))
+			if kerr.IsRetriable(err) || fenced || isolated {
 				t.Logf("create %s: %v", topic, err)
 				return false
 			}
