@@ -172,7 +172,8 @@ func (a application) testShop(t *testing.T) {
 		atLeastOnce = `thresholds = ["reply.repeated <= 1k"],`
 		items       = `outputs(out, count = "field:items", distinct = "field:sku", expect = ["field:sku in request.field:items[].sku"]),`
 		routes      = `invoices(out, when = ["field:amount > 0"]), outputs(dead, when = ["field:amount <= 0"]),`
-		either      = `invoices([out, dead]),`
+		either      = `invoices([out, dead]), thresholds = ["reply.diverted_rate < 100%"],`
+		eitherAgain = `invoices([out, dead]), thresholds = ["reply.diverted_rate < 100%", "reply.repeated <= 1k"],`
 		hook        = "verify hook"
 	)
 	// A case without checks has the verify hook. The evidence is in the examples of the failure, or in the hook's output.
@@ -186,7 +187,7 @@ func (a application) testShop(t *testing.T) {
 		{"dead-letter", "drops", routes, "reply.missing", "-dead\""},
 		{"dead-letter", "bills-rejects", routes, "reply.wrong", "does not meet when"},
 		{"dead-letter", "bills-rejects", either, "reply.repeated", "is a duplicate"},
-		{"dead-letter", "retries-double", either + atLeastOnce, "reply.wrong", "expected field:total"},
+		{"dead-letter", "retries-double", eitherAgain, "reply.wrong", "expected field:total"},
 		{"count", "correct", "", "", ""},
 		{"count", "counts-twice", "", hook, "the counts grew by"},
 		{"sink", "correct", "", "", ""},
