@@ -179,7 +179,8 @@ type scriptFlags struct {
 	// randomBytes says that a run without a script has --size, which overrides the check of its topic.
 	randomBytes bool
 
-	masking maskFlags
+	masking        maskFlags
+	trustSchemaIDs bool
 }
 
 // namedBrokers returns the brokers of the flags and files. A script can name others.
@@ -214,7 +215,7 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 		if err != nil {
 			return s, err
 		}
-		replays := replayCheck{flags: &f.masking, registry: registry, progress: o.WithDefaults().Print}
+		replays := replayCheck{flags: &f.masking, trustIDs: f.trustSchemaIDs, registry: registry, progress: o.WithDefaults().Print}
 		err = replays.run(ctx, s.Plan)
 		s.Notes = append(s.Notes, replays.notes...)
 		return s, err
@@ -250,6 +251,8 @@ func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.seed, "seed", 0, "repeat the run that printed this `number`, or override every scenario's seed")
 	addAllowRead(flags, &f.allowRead)
 	f.masking.add(flags)
+	flags.BoolVar(&f.trustSchemaIDs, "trust-schema-ids", false,
+		"mask a capture without schemas by those of --schema-registry; if its IDs mean others there, original values are sent")
 }
 
 func addAllowRead(flags *pflag.FlagSet, paths *[]string) {

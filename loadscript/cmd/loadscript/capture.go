@@ -34,8 +34,9 @@ only the Read ACL on the topics. The file also has each topic's codec, its setti
 and with --schema-registry its schemas, which a replay needs to translate their IDs for another registry.
 
 --mask replaces personal data by pseudonyms before anything is written. Equal values get equal pseudonyms. A path is
-value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PATH? lets records lack the field, and
-PATH=JSON sets a constant. A record that cannot be masked fails the capture.
+value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, and PATH=JSON sets a constant.
+The topics are read twice. The capture fails if a record cannot be masked, or lacks a field and may have its data under
+another name. PATH? accepts the latter risk.
 
 A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
 "2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.
@@ -147,6 +148,10 @@ func (f *captureFlags) options(args []string, now time.Time) (o recorder.Options
 	if len(o.Mask) == 0 && (masking.secretFile != "" || masking.skip) {
 		return o, usagef("--mask-secret-file and --skip-unmaskable mask nothing by themselves: name the data, as in --mask value.email")
 	}
+	if err := masking.checkAllowCopies(o.Mask); err != nil {
+		return o, err
+	}
+	mask.AllowCopies(o.Mask, masking.allowCopies)
 	if err := masking.readSecret(); err != nil {
 		return o, err
 	}

@@ -22,15 +22,27 @@ import (
 
 // maskFlags are the flags for masking that captures and replays share.
 type maskFlags struct {
-	secretFile string
-	skip       bool
-	secret     []byte
+	secretFile  string
+	skip        bool
+	allowCopies []string
+	secret      []byte
 }
 
 func (f *maskFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.secretFile, "mask-secret-file", "",
 		"`file` with the secret from which masked values are derived (default: a random secret that is not stored)")
 	flags.BoolVar(&f.skip, "skip-unmaskable", false, "omit the captured records that cannot be masked, instead of refusing them all")
+	flags.StringArrayVar(&f.allowCopies, "allow-copies", nil,
+		"accept that the originals of this replaced `path` remain elsewhere in their records, such as an ID in the key; can be repeated")
+}
+
+func (f *maskFlags) checkAllowCopies(rules []mask.Rule) error {
+	for _, name := range f.allowCopies {
+		if !slices.ContainsFunc(rules, func(r mask.Rule) bool { return r.IsNamed(name) }) {
+			return usagef("--allow-copies: %q is not replaced: write the path as mask or fields has it", name)
+		}
+	}
+	return nil
 }
 
 // readSecret reads the file once, because it may be a pipe.
@@ -57,9 +69,12 @@ func (f *maskFlags) readSecret() error {
 // registry or the secret.
 type replayCheck struct {
 	flags    *maskFlags
+	trustIDs bool
 	registry *schema.Registry
 	progress io.Writer
 	notes    []plan.Problem
+	// rules holds those of all replays.
+	rules []mask.Rule
 }
 
 func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
@@ -93,20 +108,20 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
 	if !replaces && (c.flags.secret != nil || c.flags.skip) {
 		return usagef(`--mask-secret-file and --skip-unmaskable mask nothing by themselves: write replay(…, mask = ["value.email"])`)
 	}
-	return nil
+	return c.flags.checkAllowCopies(c.rules)
 }
 
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
 func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
-	audit, renames := &mask.Audit{Skip: c.flags.skip}, mask.NewRenames()
+	audit := &mask.Audit{Skip: c.flags.skip, Survey: true}
 	for _, flow := range flows {
-		flow.Replay.Secret, flow.Replay.SkipUnmaskable = c.flags.secret, c.flags.skip
+		flow.Replay.Secret, flow.Replay.SkipUnmaskable, flow.Replay.AllowCopies = c.flags.secret, c.flags.skip, c.flags.allowCopies
 		source, err := datafile.Decode(flow.Value.File.Source[0])
 		if err == nil && c.registry != nil && !source.Selection.Metadata.Registry {
 			err = c.assumeSchemas(ctx, flow, source)
 		}
 		if err == nil && flow.Masks() {
-			err = c.tryMasks(ctx, s, flow, source, audit, renames)
+			err = c.tryMasks(ctx, s, flow, source, audit)
 		}
 		if err != nil {
 			return err
@@ -118,7 +133,9 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	for _, note := range audit.Notes() {
 		c.note(flows[0], note)
 	}
-	return cmp.Or(audit.Unmatched(), renames.Err())
+	rules, err := gen.MaskRules(flows[0])
+	c.rules = append(c.rules, rules...)
+	return cmp.Or(err, audit.Err())
 }
 
 // note adds a note for the terminal and for the report.
@@ -165,10 +182,6 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 		}
 		return foreign
 	})
-	// JSON names its own fields, so another schema cannot misplace them.
-	flow.Replay.MasksByAssumedSchema = flow.Masks() && slices.ContainsFunc(m.Schemas, func(s capture.Schema) bool {
-		return s.Definition.Type != "JSON" && (s.Part == capture.Value || len(flow.Replay.Mask) > 0)
-	})
 	if len(m.Schemas) > 0 {
 		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
 	}
@@ -177,16 +190,13 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 }
 
 // tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
-func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source,
-	audit *mask.Audit, renames *mask.Renames,
-) error {
+func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
 	const triedRecords = 1000
 	masker, err := gen.NewMasker(flow, source.Selection.Metadata.Schemas)
 	if err != nil {
 		return err
 	}
 	audit.Maskers = append(audit.Maskers, masker)
-	renames.Watch(masker)
 	var kept int64
 	err = c.each(ctx, flow, source, func(r *capture.Record) error {
 		keep, err := audit.Apply(masker, r)
@@ -202,22 +212,15 @@ func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan
 		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Notes()[0])
 	}
 	s.ShortenReplay(flow, kept)
-	flow.Replay.Lacking = masker.Lacking()
-	flow.Replay.SchemaDeclared = declaresSchemas(flow.Replay, source.Selection.Metadata.Schemas) && !renames.Misplaced()
+	if !source.Selection.Metadata.Registry && !c.trustIDs {
+		flow.Replay.SchemaDependent = masker.SchemaDependent()
+	}
 	records, err := gen.NewRecords(flow, gen.SampleSeed, 0, 0, 1)
 	for n := min(kept, triedRecords); n > 0 && err == nil; n-- {
 		records.Sample(gen.SampleTime)
 		err = records.Values.Err()
 	}
 	return err
-}
-
-// declaresSchemas reports whether a replay edits only fields of values, and names the subject of all their schemas. A registry
-// need not list the subjects of a schema.
-func declaresSchemas(r *plan.Replay, schemas []capture.Schema) bool {
-	return r.Subject != "" && len(r.Mask) == 0 && !slices.ContainsFunc(schemas, func(s capture.Schema) bool {
-		return s.Part == capture.Value && len(s.Subjects) > 0 && s.Subjects[r.Subject] == 0
-	})
 }
 
 // resolveSchemas gives the plan's generated and captured records the schema IDs of the run's registry.

@@ -185,20 +185,45 @@ func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) 
 	swapped := listRegistry(t, avroRecord("t-value", "U", "city", "email"))
 	production.expect(d.capture(), plan.ExitPass, "")
 	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": "x"}`, declared + `mask = ["value.email"]`,
-		declared + `fields = {"email": gen.email()}`} {
-		staging.expect(d.run(`replay("c", `+change+`)`)+swapped, plan.ExitConfig, `(?s)wrong\s+fields.*--skip-topic-check`)
+		declared + `fields = {"email": gen.email()}`, declared + `fields = {"email?": "x"}`, declared + `fields = {"city": gen.name()}`} {
+		staging.expect(d.run(`replay("c", `+change+`)`)+swapped+" --skip-topic-check", plan.ExitConfig, `(?s)originals.*--trust-schema-ids`)
 	}
 	if n := len(staging.records()); n != 0 {
 		t.Fatalf("%d records were sent", n)
 	}
-	for change, want := range map[string]string{`mask = ["value.email"]`: "replaced fields", ``: "schema IDs"} {
-		staging.expect(d.run(`replay("c", speed = "max", `+change+`)`)+swapped+fmt.Sprint(" --skip-topic-check=", change != ""), plan.ExitPass, "")
-		var results struct{ Verdict struct{ Warnings []string } }
-		data, _ := os.ReadFile(d.path + "/out/results.json")
-		if err := json.Unmarshal(data, &results); err != nil || !strings.Contains(fmt.Sprint(results), want) {
-			t.Errorf("warnings %v, want one about the %s; %v", results, want, err)
-		}
+	same, command := listRegistry(t, avroRecord("t-value", "U", "email", "city")), `replay("c", speed = "max", fields = {"city": "x"})`
+	production.expect(d.run(command)+same+" --allow-captured-topic", plan.ExitPass, "")
+	staging.expect(d.run(command)+same+" --trust-schema-ids", plan.ExitPass, "")
+	if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(1, "ada@real.test", "x")) {
+		t.Errorf("the topic has %v", got)
 	}
+	var results struct{ Verdict struct{ Warnings []string } }
+	data, _ := os.ReadFile(d.path + "/out/results.json")
+	if err := json.Unmarshal(data, &results); err != nil || !strings.Contains(fmt.Sprint(results), "schema IDs") {
+		t.Errorf("warnings %v, want one about the schema IDs; %v", results, err)
+	}
+}
+
+func TestACopyIsPassedOnOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	c, d := newTopicCluster(t, kgo.KeyStringRecord("o-4711", `{"id":"o-4711"}`)), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+" --mask value.id --allow-copies id", plan.ExitConfig, "is not replaced")
+	c.expect(d.capture()+" --mask value.id --allow-copies value.id", plan.ExitPass, "")
+	c.expect(d.capture(), plan.ExitPass, "")
+	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": "x"})`)
+	staging.expect(command, plan.ExitScript, `--allow-copies "id"`)
+	staging.expect(command+" --allow-copies id --allow-copies di", plan.ExitConfig, "is not replaced")
+	staging.expect(command+" --allow-copies id", plan.ExitPass, "")
+	if got := staging.records(); len(got) != 1 || string(got[0].Key)+string(got[0].Value) != `o-4711{"id":"x"}` {
+		t.Errorf("the topic has %v", got)
+	}
+}
+
+func TestACaptureIsRefusedForALateRename(t *testing.T) {
+	t.Parallel()
+	c, d := newTopicCluster(t, kgo.StringRecord(`{"name":"Ada"}`), kgo.StringRecord(`{"who":"Bob"}`)), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+" --mask value.name", plan.ExitConfig, `offset 1 .* lacks "value.name".*no file was written`)
+	c.expect(d.capture()+" --mask value.name --mask value.who", plan.ExitPass, "")
 }
 
 func TestCaptureHasTheCodecAndSettingsButNoUnmaskableRecord(t *testing.T) {
@@ -230,6 +255,7 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	for _, bad := range []struct{ last, fields, want string }{
 		{`{}`, `"phone?": 1`, `no captured record has "phone`},
 		{`{"contact":"Ada Real"}`, `"name": gen.name()`, `lacks "name"`},
+		{`{"contact":"Bob Other"}`, `"name": gen.name()`, `lacks "name".*write "name\?"`},
 		{`{"contact":"Ada Real"}`, `"name": "x"`, `lacks "name"`},
 		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
 		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": "x"`, `has a copy of "email"`},
@@ -260,14 +286,14 @@ func TestAFieldMayBeAbsentButNotRenamed(t *testing.T) {
 	t.Parallel()
 	const click, renamed = `{"page":"/home"}`, `{"mail":"bob@real.test"}`
 	for _, c := range []struct {
-		first, fields  string
-		refused, warns bool
+		first, fields string
+		refused       bool
 	}{
-		{first: click, fields: `"email": gen.email()`, warns: true},
-		{first: click, fields: `"email": "x"`, warns: true},
-		{first: click, fields: `"email": gen.int(1, 9)`, warns: true},
+		{first: click, fields: `"email": gen.email()`},
+		{first: click, fields: `"email": "x"`},
+		{first: click, fields: `"email": gen.int(1, 9)`},
 		{first: click, fields: `"email?": gen.email()`},
-		{first: renamed, fields: `"email": gen.email(), "mail": gen.email()`, warns: true},
+		{first: renamed, fields: `"email": gen.email(), "mail": gen.email()`},
 		{first: renamed, fields: `"email": gen.uuid()`, refused: true},
 	} {
 		cluster, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
@@ -282,10 +308,6 @@ func TestAFieldMayBeAbsentButNotRenamed(t *testing.T) {
 		if len(got) != 2 || (c.first == click && string(got[0].Value) != click) ||
 			bytes.Contains(slices.Concat(got[0].Value, got[1].Value), []byte("real.test")) {
 			t.Errorf("%+v: the topic has %v", c, got)
-		}
-		results, err := os.ReadFile(d.path + "/out/results.json")
-		if err != nil || bytes.Contains(results, []byte("under another name")) != c.warns {
-			t.Errorf("%+v: the warning is wrong; %v", c, err)
 		}
 	}
 }

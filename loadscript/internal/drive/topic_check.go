@@ -88,6 +88,11 @@ func (c *topicCheck) run(p *plan.Plan) error {
 	c.warnings = map[*plan.Scenario][]report.Warning{}
 	for i := range p.Scenarios {
 		for _, w := range writers(&p.Scenarios[i]) {
+			if r := p.Scenarios[i].Produce[w.source].Replay; r != nil && r.SchemaDependent != "" && !c.isSource(r) {
+				return fmt.Errorf("%w: nothing was sent, because the capture has no schemas of topic %s, and if its IDs mean others in "+
+					"this registry, the originals of %q remain: capture with the --schema-registry of its cluster, "+
+					"or pass --trust-schema-ids if this registry has the same IDs", setup.ErrMismatch, r.Topic, r.SchemaDependent)
+			}
 			if err := c.check(&p.Scenarios[i], w); err != nil {
 				return fmt.Errorf("%w: nothing was sent, because of topic %s: %w; --skip-topic-check sends the records anyway",
 					setup.ErrMismatch, w.topic, err)
@@ -100,19 +105,6 @@ func (c *topicCheck) run(p *plan.Plan) error {
 func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	flow, held := &s.Produce[w.source], c.profiles[w.topic]
 	existing, exists := c.existing[w.topic]
-	if r := flow.Replay; r != nil && r.MasksByAssumedSchema && !c.isSource(r) {
-		const risk = "the capture has no schemas, and if its IDs mean others in this registry, the wrong fields are replaced"
-		if !r.SchemaDeclared && !c.opts.SkipTopicCheck && !c.opts.Dedicated {
-			return errors.New(risk + ": capture with the --schema-registry of its cluster")
-		}
-		c.warn(s, "replaced fields of topic "+r.Topic, risk)
-	}
-	if r := flow.Replay; r != nil {
-		for _, path := range r.Lacking {
-			c.warn(s, fmt.Sprintf("records of topic %s without %q", r.Topic, path),
-				fmt.Sprintf("they may have that data under another name; write %q if the field is optional", path+"?"))
-		}
-	}
 	switch {
 	case c.opts.SkipTopicCheck:
 		return nil

@@ -53,15 +53,15 @@ func resolver(schemas []capture.Schema, t capture.Translator) mask.Resolver {
 	}
 }
 
-// NewMasker returns the masker for the mask and the fields of a replay.
-func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, error) {
+// MaskRules returns the rules for the mask and the fields of a replay.
+func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
 	replay := flow.Replay
 	rules, err := mask.ParseRules(replay.Mask)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range flow.Value.Fields {
-		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Sparse: true}
+		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Address: f.Value.Kind == plan.ValueEmail}
 		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
 		if !rule.Deferred {
 			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {
@@ -69,6 +69,17 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 			}
 		}
 		rules = append(rules, rule)
+	}
+	mask.AllowCopies(rules, replay.AllowCopies)
+	return rules, nil
+}
+
+// NewMasker returns the masker for the MaskRules of a replay.
+func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, error) {
+	replay := flow.Replay
+	rules, err := MaskRules(flow)
+	if err != nil {
+		return nil, err
 	}
 	return mask.New(mask.Options{
 		Topic: replay.Topic, Rules: rules, Secret: replay.Secret, Resolve: resolver(schemas, capture.Translator{}),

@@ -72,6 +72,19 @@ func (c *Codec) format() schema.Type {
 	return c.schema.Type()
 }
 
+// isPositional reports whether the current data has no field names of its own, and an ID that can mean another schema in
+// another registry. A GUID is derived from its schema.
+func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
+
+// message identifies the schema and the message of the current Protobuf data. It is empty for other formats.
+func (c *Codec) message() string {
+	if c.format() != schema.Protobuf {
+		return ""
+	}
+	name, _ := c.schema.RecordName(c.frame) // The data was decoded with that message.
+	return c.frame.String() + " " + name
+}
+
 // Decode makes the record's part the current document.
 func (c *Codec) Decode(r *capture.Record) (err error) {
 	data, header := *r.Data(c.part), r.SchemaHeader(c.part)

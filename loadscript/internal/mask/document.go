@@ -18,6 +18,7 @@ var (
 	errDeep     = fmt.Errorf("is nested more than %d levels deep", maxDepth)
 	errLarge    = fmt.Errorf("makes the document larger than %dMiB", maxDocument>>20)
 	errEmbedded = errors.New("leads into JSON inside a string: mask that whole string")
+	errMapKeys  = errors.New("would keep the e-mail addresses that are the keys of a map: replace the whole map, as with ={}")
 	errObject   = errors.New("is an object: name its fields, or all of them with .*, or replace it with =JSON")
 )
 
@@ -35,6 +36,18 @@ type edit struct {
 	// set if it ended at a null or an empty array.
 	found, absent bool
 	err           error
+
+	// lacks, unless it is nil, is called wherever absent is set. element is then the innermost value on the way that is
+	// one of several: an element of an array, or a member that * matches.
+	lacks   func(depth int)
+	element []byte
+}
+
+func (e *edit) setAbsent(depth int) {
+	e.absent = true
+	if e.lacks != nil {
+		e.lacks(depth)
+	}
 }
 
 func (e *edit) apply(dst, value []byte, path string, depth int) []byte {
@@ -51,7 +64,7 @@ func (e *edit) apply(dst, value []byte, path string, depth int) []byte {
 	case bytes.HasPrefix(value, []byte(`"{`)), bytes.HasPrefix(value, []byte(`"[`)):
 		e.err = errEmbedded
 	case kind != 'n':
-		e.absent = true
+		e.setAbsent(depth)
 	}
 	return append(dst, value...)
 }
@@ -69,9 +82,16 @@ func (e *edit) container(dst, value []byte, path string, depth int) []byte {
 		if !matches && e.format == schema.Avro && m.only && isBranch(m.name, value[m.start], path) {
 			rest, matches = path, true
 		}
+		if path == "*" && hasAddress(m.name) {
+			e.err = errMapKeys
+		}
 		if matches {
+			outer := e.element
+			if isArray || strings.HasPrefix(path, "*") {
+				e.element = value[m.start:m.end]
+			}
 			dst = e.apply(append(dst, value[copied:m.start]...), value[m.start:m.end], rest, depth+1)
-			copied = m.end
+			copied, e.element = m.end, outer
 		}
 	}
 	switch {
@@ -79,7 +99,7 @@ func (e *edit) container(dst, value []byte, path string, depth int) []byte {
 	case path == "":
 		e.err = errObject
 	case path[0] != '*':
-		e.absent = true
+		e.setAbsent(depth)
 	}
 	return append(dst, value[copied:]...)
 }

@@ -31,6 +31,9 @@ var definitions = map[byte]registryclient.Version{
 	3: {Type: schema.JSON, Schema: `{"properties":{"email":{"pattern":"test$"}},"required":["n"]}`},
 	4: {Schema: `["null",{"type":"record","name":"x.A","fields":[]},{"type":"record","name":"x.B","fields":[{"name":"email","type":"string"}]}]`},
 	5: {Schema: `"string"`},
+	6: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { oneof o { string name = 1; string team = 2; } }`},
+	7: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string who = 1; }`},
+	8: {Schema: `{"type":"record","name":"R","fields":[{"name":"email","type":"string"},{"name":"b","type":"string"},{"name":"n","type":"int"}]}`},
 }
 
 func masker(t testing.TB, paths string) *Masker {
@@ -67,9 +70,6 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"ID in a header":   {value: "\x0a\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02", want: "\x0a\x1c$" + id + "\x02\x02\x02"},
 	"invalid before":   {value: id + "\x03" + `{"email":"$"}`, want: id + "\x03" + `{"email":"$"}`},
 	"invalid after":    {value: id + "\x03" + `{"email":"$","n":1}`, refusal: "does not match the schema 3"},
-	"renamed":          {value: `{"mail":"$"}`, refusal: `lacks "value.email"`},
-	"one element":      {value: `[{"email":""},{"mail":"$"}]`, refusal: "lacks"},
-	"no header":        {paths: "header.h", header: "g=$", refusal: "lacks"},
 	"truncated JSON":   {value: `{"email":"$"`, refusal: "not a JSON"},
 	"two documents":    {value: `{"email":""}{"email":"$"}`, refusal: "not a JSON"},
 	"embedded JSON":    {paths: "value.a.email?", value: `{"a":"{\"email\":\"$\"}"}`, refusal: "inside a string"},
@@ -78,7 +78,6 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"too many":         {value: `{"email":[` + strings.Repeat(`"$",`, 15000) + "0]}", refusal: "too many"},
 	"unknown schema":   {value: id + "\x09\x1a$", refusal: "--schema-registry"},
 	"corrupt Avro":     {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
-	"a deleted row":    {paths: "value.after.e", value: `{"before":{"e" :"$"},"after":null}`, refusal: `another field named "e"`},
 	"both rows":        {paths: "value.a.e value.b.e", value: `{"b":{"e":"$"},"a":null}`, want: `{"b":{"e":"$"},"a":null}`},
 	"unrelated names":  {paths: "value.a.e? value.a.f", value: `{"e":"f","a":null}`, want: `{"e":"f","a":null}`},
 	"copy in capitals": {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "the key has a copy"},
@@ -87,6 +86,12 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"a similar name":   {paths: "value.customer=0", value: `{"customer":"Customer"}`, want: `{"customer":0}`},
 	"copy in a field":  {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
 	"copy in the key":  {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
+	"in an Avro key":   {key: id + "\x05\x08real", value: `{"email":"real"}`, refusal: "the key has a copy"},
+	"of a binary key":  {paths: "key", key: "\x01\x00\x00\x00", value: `{"id":16777216}`, refusal: "the value has a copy"},
+	"of an object":     {paths: "value.a=null", key: "$", value: `{"a":{"b":["$"]}}`, refusal: "the key has a copy"},
+	"a short copy":     {value: `{"email":"real","b":"real"}`, refusal: "the value has a copy"},
+	"a short name":     {paths: "value.a=0", value: `{"a":"user","user":"users"}`, want: `{"a":0,"user":"users"}`},
+	"keys of a map":    {paths: "value.*", value: `{"$":1}`, refusal: "keys of a map"},
 	"copy in a header": {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
 }
 
@@ -166,7 +171,8 @@ func FuzzMasker(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte, rule string) {
 		_, _ = ParseRules([]string{rule})
 		r := capture.Record{Key: key, Value: value}
-		if m.Apply(&r) == nil && len(value) > 0 && m.codecs[capture.Value].Decode(&r) != nil {
+		keep, _ := (&Audit{Survey: true}).Apply(m, &r)
+		if keep && len(value) > 0 && m.codecs[capture.Value].Decode(&r) != nil {
 			t.Errorf("got %q", r.Value)
 		}
 	})

@@ -38,8 +38,6 @@ type Masker struct {
 	rules   []activeRule
 	// originals holds what was replaced in the current record.
 	originals []original
-	// renames can be nil.
-	renames *Renames
 }
 
 type activeRule struct {
@@ -48,9 +46,10 @@ type activeRule struct {
 	found, absent bool
 	// matches and misses count the records that were masked.
 	matches, misses int64
-	// lacked says that one of them lacked the field, if only in one element of an array.
-	lacked bool
-	raw    rawKind
+	raw             rawKind
+	// shortNumbers counts the originals for which isShortNumber holds, and coincidences their copies.
+	shortNumbers, coincidences int64
+	evidence
 }
 
 type original struct {
@@ -64,9 +63,13 @@ func New(o Options) *Masker {
 	for p := range capture.Parts {
 		m.codecs[p], m.buffers[p] = NewCodec(p, o.Resolve), []byte{}
 	}
+	for i, r := range o.Rules {
+		m.rules[i] = activeRule{Rule: r, evidence: evidence{
+			distinct: map[fieldID]bool{}, declaring: map[string]bool{}, candidates: map[candidate]position{},
+		}}
+	}
 	for _, deferred := range []bool{false, true} {
 		for i, r := range o.Rules {
-			m.rules[i].Rule = r
 			switch {
 			case r.Deferred != deferred || !r.appliesTo(o.Topic):
 			case r.Header != "":
@@ -82,9 +85,6 @@ func New(o Options) *Masker {
 // Apply masks a record, which is then valid until the next call. After an error, the record has no content.
 func (m *Masker) Apply(r *capture.Record) error {
 	m.originals = m.originals[:0]
-	if m.renames != nil {
-		m.renames.written = m.renames.written[:0]
-	}
 	for i := range m.rules {
 		m.rules[i].found, m.rules[i].absent = false, false
 	}
@@ -94,27 +94,17 @@ func (m *Masker) Apply(r *capture.Record) error {
 	}
 	for i := range m.rules {
 		rule := &m.rules[i]
-		rule.lacked = rule.lacked || rule.absent
 		if rule.found {
 			rule.matches++
 		} else if rule.absent {
 			rule.misses++
 		}
 	}
-	if m.renames != nil {
-		m.renames.addRecord(m)
-	}
 	return nil
 }
 
-// Lacking returns the rules whose field some record lacked, although they are not Optional.
-func (m *Masker) Lacking() (names []string) {
-	for _, rule := range m.rules {
-		if rule.lacked && !rule.Optional {
-			names = append(names, rule.Name)
-		}
-	}
-	return names
+func (m *Masker) dropsHeader(name []byte) bool {
+	return m.opts.DropsHeader != nil && m.opts.DropsHeader(name)
 }
 
 func (m *Masker) mask(r *capture.Record) (err error) {
@@ -134,9 +124,6 @@ func (m *Masker) mask(r *capture.Record) (err error) {
 			}
 		}
 		rule.absent = !rule.found
-		if rule.absent && !rule.Optional {
-			return errAbsent(rule)
-		}
 	}
 	if m.opts.DropsKey {
 		remaining[capture.Key] = nil
@@ -161,11 +148,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 	}
 	for i, rule := range rules {
 		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte {
-			out := m.replace(rule, dst, value)
-			if m.renames != nil {
-				m.renames.addReplacement(rule, value, out[len(dst):])
-			}
-			return out
+			return m.replace(rule, dst, value)
 		}}
 		c.edit(&e, rule.Path)
 		if e.err != nil {
@@ -180,45 +163,17 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 			*data = m.buffers[p]
 		}
 	}
-	for _, rule := range rules {
-		switch {
-		case rule.Optional:
-		case rule.Sparse && !isElsewhere(rule, rules, c.document):
-		case rule.absent:
-			return nil, errAbsent(rule)
-		case !rule.found && !rule.Deferred && isElsewhere(rule, rules, c.document):
-			return nil, fmt.Errorf("it has no %q, but another field named %q: mask that too, or write %q if it is unrelated",
-				rule.Name, rule.field(), rule.Name+"?")
-		}
-	}
 	return c.document, nil
-}
-
-func errAbsent(rule *activeRule) error {
-	return fmt.Errorf("it lacks %q, and may have that data under another name: correct the path, or write %q if it is optional",
-		rule.Name, rule.Name+"?")
-}
-
-// isElsewhere reports whether a document has the field of a rule at a path that no rule masks. A change event for a
-// deleted row has it under "before", while "after" is null.
-func isElsewhere(rule *activeRule, all []*activeRule, document []byte) bool {
-	if slices.ContainsFunc(all, func(r *activeRule) bool { return r.found && (r.field() == rule.field() || r.field() == "*") }) {
-		return false
-	}
-	return slices.ContainsFunc(bytes.Split(document, []byte(`"`+rule.field()+`"`))[1:], func(rest []byte) bool {
-		return bytes.HasPrefix(bytes.TrimSpace(rest), []byte(":"))
-	})
 }
 
 // replace appends the replacement of a JSON value.
 func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
 	start, text := len(dst), Text(value)
 	switch kind := value[0]; {
-	case rule.Deferred && kind == '"' && emailSyntax.Match(text):
-		// An address is personal data whatever replaces it, so findCopies searches for it.
-		dst = append(dst, "null"...)
-	case rule.Deferred || kind == 'n':
+	case kind == 'n':
 		return append(dst, "null"...)
+	case rule.Deferred:
+		dst = append(dst, "null"...)
 	case rule.With != nil:
 		dst = rule.With(dst, text)
 	case kind == 't' || kind == 'f':
@@ -229,7 +184,9 @@ func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
 		m.pseudonyms.start(text)
 		dst = m.pseudonyms.number(dst, numberSyntax.FindSubmatch(text))
 	}
-	m.remember(rule, text, dst[start:])
+	for _, f := range scalars(value) {
+		m.remember(rule, f.text, dst[start:])
+	}
 	if len(text) < len(value)-len(`""`) {
 		m.remember(rule, value[1:len(value)-1], dst[start:])
 	}
@@ -258,6 +215,9 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 		}
 	}
 	m.remember(rule, data, out)
+	if integer {
+		m.remember(rule, decimal(data), out)
+	}
 	return out, nil
 }
 
@@ -279,57 +239,90 @@ func (k *rawKind) classify(data []byte) (integer, consistent bool) {
 	return k.integer && len(data) == k.length, k.integer || k.varies || !isBinaryInteger(data)
 }
 
-// Short texts recur by chance. An original counts as a copy if it is a whole key or header of minWholeCopy bytes, or has
-// minCopy bytes. maxSearch limits the bytes that the search reads for one record.
+// Short texts recur by chance. An original counts as a copy if it has minCopy bytes, or minWholeCopy and is a whole
+// header, key, field of the key, or string with letters. maxSearch limits the bytes that the search reads for one record.
 const (
 	minWholeCopy = 4
 	minCopy      = 8
 	maxSearch    = 1 << 32
 )
 
+// isShortNumber reports whether an original, such as an amount, can equal a key by chance. Only an Audit can tell.
+func isShortNumber(text []byte) bool { return len(text) < minCopy && numberSyntax.Match(text) }
+
 func (m *Masker) remember(rule *activeRule, text, replacement []byte) {
-	if len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
+	if !rule.AllowCopies && len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
 		m.originals = append(m.originals, original{bytes.Clone(text), rule})
+		if isShortNumber(text) {
+			rule.shortNumbers++
+		}
 	}
 }
 
 // findCopies enforces M2.
 func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) error {
+	if len(m.originals) == 0 {
+		return nil
+	}
 	if int64(len(m.originals))*int64(r.Size()) > maxSearch {
-		return errors.New("it has too many masked fields to search it for their copies: replace their array with =[]")
+		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
 	}
 	for p, data := range remaining {
 		if rule := m.copyIn(data); rule != nil {
-			return fmt.Errorf("the %s has a copy of %q: mask that too", capture.Part(p), rule.Name)
+			return errCopy("the "+capture.Part(p).String(), rule)
+		}
+	}
+	// The codec still has the document of a key that was masked.
+	key := m.codecs[capture.Key]
+	if len(remaining[capture.Key]) > 0 && (len(m.byPart[capture.Key]) > 0 || key.Decode(r) == nil) {
+		for _, f := range scalars(key.document) {
+			if rule := m.copyIn(f.text); rule != nil {
+				return errCopy("the key", rule)
+			}
 		}
 	}
 	for i, h := range r.Headers {
 		rule := cmp.Or(m.copyIn(h.Name), m.copyIn(h.Value))
-		if rule != nil && (m.opts.DropsHeader == nil || !m.opts.DropsHeader(h.Name)) {
-			return fmt.Errorf("header number %d has a copy of %q: mask that too", i+1, rule.Name)
+		if rule != nil && !m.dropsHeader(h.Name) {
+			return errCopy(fmt.Sprint("header number ", i+1), rule)
 		}
 	}
 	return nil
 }
 
+func errCopy(place string, rule *activeRule) error {
+	return fmt.Errorf("%s has a copy of %q: mask that too, or accept it with --allow-copies %[2]q", place, rule.Name)
+}
+
 // copyIn returns a rule whose original is in data, or nil. Only e-mail addresses match in any letter case, because other
-// text would then match field names and enums.
+// text would then match field names and enums. It only counts short numbers.
 func (m *Masker) copyIn(data []byte) *activeRule {
-	if len(m.originals) == 0 {
-		return nil
-	}
 	has := func(data, text []byte) bool {
-		return bytes.Equal(data, text) || (len(text) >= minCopy && bytes.Contains(data, text))
+		return bytes.Equal(data, text) || (bytes.Contains(data, text) && (len(text) >= minCopy || (isWord(text) && hasString(data, text))))
 	}
 	plain := unescape(data)
+	if isBinaryInteger(data) {
+		plain = decimal(data)
+	}
+	decoded := !bytes.Equal(plain, data)
 	lower := bytes.ToLower(plain)
 	for _, o := range m.originals {
 		isAddress := bytes.IndexByte(o.text, '@') > 0 && isText(o.text)
-		if has(data, o.text) || (len(plain) < len(data) && has(plain, o.text)) || (isAddress && has(lower, bytes.ToLower(o.text))) {
-			return o.rule
+		if has(data, o.text) || (decoded && has(plain, o.text)) || (isAddress && has(lower, bytes.ToLower(o.text))) {
+			if !isShortNumber(o.text) {
+				return o.rule
+			}
+			o.rule.coincidences++
 		}
 	}
 	return nil
+}
+
+// hasString reports whether JSON has the text as a whole string that is not the name of a member.
+func hasString(document, text []byte) bool {
+	return slices.ContainsFunc(bytes.Split(document, fmt.Appendf(nil, `"%s"`, text))[1:], func(rest []byte) bool {
+		return !bytes.HasPrefix(bytes.TrimSpace(rest), []byte(":"))
+	})
 }
 
 var escapeSyntax = regexp.MustCompile(`(\\u[[:xdigit:]]{4})+|\\["\\/bfnrt]|%[[:xdigit:]]{2}`)

@@ -166,6 +166,14 @@ func isText(data []byte) bool {
 
 func isBinaryInteger(data []byte) bool { return (len(data) == 4 || len(data) == 8) && !isText(data) }
 
+// decimal returns a big-endian integer of 4 or 8 bytes as text.
+func decimal(data []byte) []byte {
+	if len(data) == 4 {
+		return strconv.AppendInt(nil, int64(int32(binary.BigEndian.Uint32(data))), 10)
+	}
+	return strconv.AppendInt(nil, int64(binary.BigEndian.Uint64(data)), 10)
+}
+
 // binaryInteger returns the pseudonym of a big-endian integer of 4 or 8 bytes.
 func (p *Pseudonyms) binaryInteger(original []byte) []byte {
 	if len(original) == 4 {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
@@ -20,11 +21,12 @@ type Rule struct {
 	Part   capture.Part
 	Path   string
 
-	// Optional lets a record lack the field.
+	// Optional accepts that a record without the field may have its data under another name.
 	Optional bool
-	// Sparse lets a value lack the field, unless it has the field's name elsewhere. The caller must check with Renames that
-	// the data has no other name either.
-	Sparse bool
+	// AllowCopies accepts that an original remains elsewhere in its record.
+	AllowCopies bool
+	// Address says that the user expects e-mail addresses in the field.
+	Address bool
 	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
 	With func(dst, original []byte) []byte
 	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.
@@ -54,6 +56,18 @@ func ParseRules(texts []string) (rules []Rule, err error) {
 		rules = append(rules, r)
 	}
 	return rules, nil
+}
+
+// IsNamed reports whether name is the rule's, with or without a question mark.
+func (r *Rule) IsNamed(name string) bool {
+	return strings.TrimSuffix(name, "?") == strings.TrimSuffix(r.Name, "?")
+}
+
+// AllowCopies sets Rule.AllowCopies in the rules with the given names.
+func AllowCopies(rules []Rule, names []string) {
+	for i := range rules {
+		rules[i].AllowCopies = slices.ContainsFunc(names, rules[i].IsNamed)
+	}
 }
 
 func (r *Rule) appliesTo(topic string) bool { return r.Topic == "" || r.Topic == topic }

@@ -54,14 +54,13 @@ type Replay struct {
 	// The command sets the remaining fields after the script has run. An empty Secret stands for a random one.
 	Secret         []byte `json:"-"`
 	SkipUnmaskable bool   `json:"skip_unmaskable,omitempty"`
+	// AllowCopies holds the paths whose originals may remain elsewhere in their records.
+	AllowCopies []string `json:"allow_copies,omitempty"`
 	// SchemaIDs holds the replacements of the keys' and the values' schema IDs.
 	SchemaIDs [2]map[string][]byte `json:"-"`
-	// MasksByAssumedSchema says that the capture has no schemas, so that those of the run's registry locate the fields.
-	MasksByAssumedSchema bool `json:"-"`
-	// SchemaDeclared says that the script names the subject of those schemas, and that the records do not contradict it.
-	SchemaDeclared bool `json:"-"`
-	// Lacking holds the paths of fields that some records lack, although they are not marked as optional.
-	Lacking []string `json:"-"`
+	// SchemaDependent is a path whose originals could be sent if the capture, which has no schemas, is from a cluster with
+	// other schema IDs. It is empty if there is none, or the user accepts that risk.
+	SchemaDependent string `json:"-"`
 	// Notes go into the report.
 	Notes []string `json:"-"`
 }

@@ -80,21 +80,27 @@ func (c *content) admit(ctx context.Context, r *capture.Record, codec uint8) (bo
 	return keep, nil
 }
 
-// rehearse reads without writing until every rule has matched. With a mistyped optional path, the originals would
+// rehearse masks all records without writing them. The originals in a renamed field or behind a mistyped path would
 // otherwise be on the disk by the time that the capture is refused.
 func (r *recorder) rehearse(ctx context.Context) error {
-	trial := *r
-	trial.content, trial.spans, trial.opts.Progress = newContent(ctx, r.opts), nil, func(float64) {}
+	if len(r.opts.Mask) == 0 {
+		return nil
+	}
+	trial, progress := *r, r.opts.Progress
+	trial.content, trial.spans = newContent(ctx, r.opts), nil
+	trial.content.audit.Survey = true
+	trial.opts.Progress = func(done float64) { progress(done / 2) }
+	r.opts.Progress = func(done float64) { progress((1 + done) / 2) }
 	for _, s := range r.spans {
 		trial.spans = append(trial.spans, new(*s))
 	}
 	if trial.remaining() == 0 {
 		return nil
 	}
-	if err := trial.copy(ctx, func() bool { return trial.content.audit.Unmatched() == nil }); err != nil {
+	if err := trial.copy(ctx); err != nil {
 		return err
 	}
-	if err := trial.content.audit.Unmatched(); err != nil {
+	if err := trial.content.audit.Err(); err != nil {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	return nil

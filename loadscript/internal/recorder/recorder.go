@@ -106,7 +106,7 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	if r.writer, err = capture.NewWriter(out, source); err != nil {
 		return Result{}, err
 	}
-	if err := r.copy(ctx, func() bool { return false }); err != nil {
+	if err := r.copy(ctx); err != nil {
 		return Result{}, err
 	}
 	err = r.writer.Close(r.metadata(ctx))
@@ -195,10 +195,10 @@ func (r *recorder) remaining() (n int64) {
 	return n
 }
 
-// copy fetches until all spans are read, or it has read enough. It follows leader changes.
-func (r *recorder) copy(ctx context.Context, enough func() bool) error {
+// copy fetches until all spans are read. It follows leader changes.
+func (r *recorder) copy(ctx context.Context) error {
 	total, advanced := r.remaining(), time.Now()
-	for left := total; left > 0 && !enough(); {
+	for left := total; left > 0; {
 		retriable, err := r.fetch(ctx)
 		if err != nil {
 			return err
