@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 )
 
 // situation is something that happens to a cluster while applications use it.
@@ -69,6 +71,12 @@ var situations = []situation{
 			r.expireProducers(r.output)
 			r.send(pipelined)
 		},
+	},
+	{
+		name: "overtaken-batch", exclusive: true,
+		what: "A producer's second batch reaches a new leader before its first, and the partition [may have forgotten]" +
+			"(guarantees.md#order-of-batches) the producer.",
+		run: overtakeFirstBatch,
 	},
 	{
 		name: "below-min-isr", roles: "idempotent txn consumer", exclusive: true,
@@ -174,6 +182,28 @@ func compactShortSegments(r *trial) {
 	}
 	r.subscribe(r.input)
 	r.await(r.consumers, func(name string) bool { return r.reporters.hasConsumed(name, 5) })
+}
+
+// overtakeFirstBatch sends what a new leader gets from a Java producer whose first batch was in flight to the old leader.
+func overtakeFirstBatch(r *trial) {
+	// With this expiration, StreamBus treats every ID as that of a long-running producer.
+	r.configure("", "producer.id.expiration.ms", "299000")
+	defer r.configure("", "producer.id.expiration.ms", "86400000")
+	r.createTopic(r.output, allOn(1, 2, 3))
+	r.write(r.output, kgo.DisableIdempotentWrite())
+	id, _, err := r.client().ProducerID(r.ctx)
+	harness.Must(r.t, err)
+	r.moveLeaders(r.output, allOn(2, 1, 3))
+	leader := harness.Dial(r.t, r.cluster.nodes[2].Client)
+	for _, sequence := range []batch.Sequence{1, 0, 2} {
+		b := batch.Builder{ProducerID: batch.ProducerID(id), BaseSequence: sequence, Sequenced: true}
+		b.Add(time.Now(), nil, nil) // Kafka expires a producer by its records' timestamps.
+		request := harness.ProduceRequest(r.output, 0, b.Batch())
+		request.TimeoutMs = 60_000
+		var response wire.ProduceResponse
+		leader.Call(9, request, &response)
+		r.operatorFacts = append(r.operatorFacts, fmt.Sprintf("sequence %d %v", sequence, response.Topics[0].Partitions[0].ErrorCode))
+	}
 }
 
 func fallBelowMinISR(r *trial) {

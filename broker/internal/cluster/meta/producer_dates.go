@@ -21,7 +21,8 @@ import (
 //   - The latest blocks have dates. No log can have expired or evicted a producer whose ID is only minutes old.
 //
 // A highest forgotten ID in each log was rejected. Brokers assign from different blocks at once, so it would soon exceed the IDs of
-// most new producers, and one ID of another cluster could exceed them all.
+// most new producers, and one ID of another cluster could exceed them all. Nor would it help a producer that is older than any
+// forgotten one. Only the set of all forgotten IDs would, and expiration exists to bound that set.
 
 // datesNode is the broker ID whose settings record holds Image.producerDates. As with autopilotNode, earlier releases keep the
 // record without reading it. A key is a producer ID, and its value is the Unix time since which it and all higher IDs were allocated.
