@@ -5,7 +5,6 @@ package operations
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"strings"
@@ -51,12 +50,18 @@ func TestProducerWindowGrows(t *testing.T) {
 	for _, size := range []string{"-1", "200000"} { // The default of net.core.rmem_max allows no more.
 		t.Run(size, func(t *testing.T) {
 			p := newCgroup(t).spawn(t, t.TempDir(), "socket.receive.buffer.bytes="+size)
-			for range 20 { // Idle connections must not cost others their windows.
-				harness.Dial(t, p.Endpoint)
-			}
 			c := harness.Dial(t, p.Endpoint)
 			c.CreateTopic("t", 1)
 			produceUntilWindow(t, c, 100_000)
+			if !sockets.CanPauseAutotuning() {
+				t.Skip("the kernel lacks SO_BUF_LOCK")
+			}
+			// Idle connections use up the initial buffers. That must cost nobody a connection or a window.
+			for range 500 {
+				harness.Must(t, harness.SendAPIVersions(harness.Dial(t, p.Endpoint)))
+			}
+			testenv.Eventually(t, "the broker logs it", func() bool { return strings.Contains(p.Log.String(), "smaller receive buffers") })
+			produceUntilWindow(t, harness.Dial(t, p.Endpoint), 200_000)
 		})
 	}
 }
@@ -64,49 +69,33 @@ func TestProducerWindowGrows(t *testing.T) {
 // stallMemory is the broker's memory limit in the tests of a disk stall. Only the full size brings it near its cgroup's limit.
 func stallMemory() int { return testenv.Size(cgroupLimit/4, cgroupLimit) }
 
-// Producers fill the socket buffers while the disk stalls. Afterwards the log must have exactly the records that were
-// acknowledged, since a client retries the others. With acks=0 it must have all.
+// Producers fill the socket buffers while the disk stalls. Each must keep its connection, and the log must get each record once.
 func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
-	t.Run("acks=-1", func(t *testing.T) {
-		s := newStalledBroker(t, -1)
-		for range stallMemory() / (5 << 19) {
-			s.records.Add(produceUntilWindow(t, s.addProducer(t).conn, 500_000))
-		}
-		s.flood(t)
-		s.awaitShedding(t)
-		s.peak.check(t, cgroupLimit/8*3)
-		s.checkRecords(t)
-	})
-	t.Run("acks=0", func(t *testing.T) {
-		s := newStalledBroker(t, 0, "queued.max.request.bytes=4194304")
-		if !sockets.CanPauseAutotuning(s.admin.Conn.(*net.TCPConn)) {
-			t.Skip("the kernel lacks SO_BUF_LOCK")
-		}
-		for range stallMemory() / (4 << 20) {
-			p := s.addProducer(t)
-			for range 5 { // This makes the kernel enlarge the receive buffer.
-				p.conn.SendBytes(p.frame)
-				s.records.Add(1)
+	for _, acks := range []int16{-1, 0} {
+		t.Run(fmt.Sprint("acks=", acks), func(t *testing.T) {
+			s := newStalledBroker(t, acks, largeProduceRequest())
+			for range stallMemory() / (4 << 20) {
+				p := s.addProducer(t)
+				for range 3 { // This makes the kernel enlarge the buffer. KafkaJS can change acks on a connection.
+					p.conn.Call(9, largeProduceRequest(), new(wire.ProduceResponse))
+					s.records.Add(1)
+				}
 			}
-			harness.Must(t, harness.SendAPIVersions(p.conn))
+			s.flood(t)
+			s.checkRecords(t)
+			produceUntilWindow(t, s.producers[0].conn, 100_000)
+		})
+	}
+	// Buffers of the configured size would exceed the whole memory limit.
+	t.Run("many producers", func(t *testing.T) {
+		request := harness.ProduceRequest("t", 0, harness.Batch(batch.NoProducerID, 0, 0, strings.Repeat("v", 60_000)))
+		s := newStalledBroker(t, 0, request, "socket.receive.buffer.bytes=200000")
+		for range stallMemory() / (384 << 10) {
+			harness.Must(t, s.addProducer(t).conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
 		}
 		s.flood(t)
-		s.peak.check(t, float64(stallMemory()/2))
 		s.checkRecords(t)
 	})
-}
-
-// If even the initial buffers do not fit, the broker sheds producers with acks=0 before the kernel kills it.
-func TestDiskStallHoldsBoundedSocketMemory(t *testing.T) {
-	s := newStalledBroker(t, 0, "socket.receive.buffer.bytes=200000")
-	for range stallMemory() / (512 << 10) {
-		harness.Must(t, s.addProducer(t).conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
-	}
-	s.flood(t)
-	s.awaitShedding(t)
-	s.peak.check(t, cgroupLimit/2)
-	harness.Must(t, harness.SendAPIVersions(s.admin))
-	s.Kill() // That spares it from writing the backlog.
 }
 
 // stalledBroker is a broker whose disk stalls, with producers that have filled its sockets.
@@ -123,13 +112,16 @@ type stalledBroker struct {
 	peak      socketPeak
 }
 
-func newStalledBroker(t *testing.T, acks int16, set ...string) *stalledBroker {
+func newStalledBroker(t *testing.T, acks int16, request *wire.ProduceRequest, set ...string) *stalledBroker {
 	g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
 	s := &stalledBroker{acks: acks, cgroup: g, metrics: metrics}
-	s.Process, s.faults = spawnWithFailpoints(t, g, append(set, "http.listeners=http://"+metrics.String())...)
+	set = append(set, "http.listeners=http://"+metrics.String())
+	if acks == 0 { // More of the requests then stay in the sockets.
+		set = append(set, "queued.max.request.bytes=4194304")
+	}
+	s.Process, s.faults = spawnWithFailpoints(t, g, set...)
 	s.admin = harness.Dial(t, s.Endpoint)
 	s.admin.CreateTopic("t", 1)
-	request := largeProduceRequest()
 	request.Acks = acks
 	s.frame = wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
 	return s
@@ -137,11 +129,12 @@ func newStalledBroker(t *testing.T, acks int16, set ...string) *stalledBroker {
 
 func (s *stalledBroker) addProducer(t *testing.T) floodingProducer {
 	p := floodingProducer{conn: harness.Dial(t, s.Endpoint), frame: s.frame}
+	harness.Must(t, harness.SendAPIVersions(p.conn))
 	s.producers = append(s.producers, p)
 	return p
 }
 
-// flood stalls the disk, and has each producer send up to 4.5 MB.
+// flood stalls the disk, has each producer send up to five requests, and checks the sockets' memory.
 func (s *stalledBroker) flood(t *testing.T) {
 	s.faults.Send("delay=1h full=false skew=0s")
 	s.faults.Recv()
@@ -152,25 +145,16 @@ func (s *stalledBroker) flood(t *testing.T) {
 		s.peak.measure(t, s.cgroup, s.metrics)
 		return s.peak.counted > 0
 	})
+	s.peak.check(t, float64(stallMemory()/8*3))
 }
 
 func (s *stalledBroker) offer(t *testing.T) {
 	for i := range s.producers {
 		s.producers[i].offer(t)
-		if i%5 == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
+		if i%(len(s.producers)/4) == 0 { // This also keeps the test from outrunning a broker that gets no CPU time.
 			s.peak.measure(t, s.cgroup, s.metrics)
 		}
 	}
-}
-
-func (s *stalledBroker) awaitShedding(t *testing.T) {
-	testenv.Eventually(t, "the broker sheds a producer", func() bool {
-		shed := strings.Contains(s.Log.String(), "unread requests discarded")
-		if !shed {
-			s.offer(t)
-		}
-		return shed
-	})
 }
 
 // checkRecords ends the stall, and compares the log with what the producers know.
@@ -222,7 +206,6 @@ func (p *floodingProducer) offer(t *testing.T) {
 
 // finish completes the current request, and returns the number of records that a client would not send again.
 func (p *floodingProducer) finish(t *testing.T, acks int16) (records int64) {
-	defer p.conn.Close()
 	requests := int64(p.sent/len(p.frame) + 1)
 	_, err := p.conn.Write(p.frame[p.sent%len(p.frame):])
 	if acks == 0 {
@@ -234,9 +217,7 @@ func (p *floodingProducer) finish(t *testing.T, acks int16) (records int64) {
 	}
 	for ; records < requests; records++ {
 		if _, err := wire.ReadFrame(p.conn, 1<<10, nil); err != nil {
-			if !errors.Is(err, io.EOF) {
-				t.Error(err)
-			}
+			t.Error(err)
 			break
 		}
 	}

@@ -26,7 +26,7 @@ type Plan struct {
 }
 
 // bytesPerConnection is how much of the limit allows one connection. A connection takes less than half of it: two
-// stacks, its buffers and its allowance. The default max.connections fits in 1 GiB.
+// stacks, its buffers and its allowance. Its smallest receive buffer takes a sixth. The default max.connections fits in 1 GiB.
 const bytesPerConnection = 96 << 10
 
 // Divide reduces the wanted sizes to fit a limit. The budgets stay below it in total even if it comes from GOMEMLIMIT,

@@ -2,13 +2,14 @@ package sockets
 
 import (
 	"net"
+	"syscall"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-func control(c *net.TCPConn, f func(fd int)) {
+func control(c syscall.Conn, f func(fd int)) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}
@@ -42,31 +43,70 @@ func LimitUnsent(c *net.TCPConn, bytes int64) {
 	control(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(bytes)) })
 }
 
-// CanPauseAutotuning reports whether the kernel is sizing the receive buffer, and supports PauseAutotuning (Linux 5.15).
-func CanPauseAutotuning(c *net.TCPConn) (can bool) {
-	control(c, func(fd int) {
-		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
-		can = err == nil && locks&unix.SOCK_RCVBUF_LOCK == 0
-	})
-	return can
+// CanPauseAutotuning reports whether the kernel supports PauseAutotuning, as it does from Linux 5.15.
+func CanPauseAutotuning() bool {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	return receiveBuffer(fd).Autotuned
 }
 
 // PauseAutotuning keeps the receive buffer at its current size, or lets it grow again.
 func PauseAutotuning(c *net.TCPConn, paused bool) {
-	control(c, func(fd int) {
-		locks, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK) // If this fails, so does the next call.
-		locks &^= unix.SOCK_RCVBUF_LOCK
-		if paused {
-			locks |= unix.SOCK_RCVBUF_LOCK
-		}
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks)
-	})
+	control(c, func(fd int) { lockReceiveBuffer(fd, paused) })
 }
 
-// DiscardReceived empties the receive buffer without copying it. It does not wait, and ignores the read deadline.
-func DiscardReceived(c *net.TCPConn) {
-	control(c, func(fd int) {
-		_, _, _ = unix.Syscall6(unix.SYS_RECVFROM, uintptr(fd), 0, 1<<30, unix.MSG_TRUNC|unix.MSG_DONTWAIT, 0, 0)
+func lockReceiveBuffer(fd int, locked bool) {
+	locks, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK) // If this fails, so does the next call.
+	locks &^= unix.SOCK_RCVBUF_LOCK
+	if locked {
+		locks |= unix.SOCK_RCVBUF_LOCK
+	}
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks)
+}
+
+func receiveBuffer(fd int) ReceiveBuffer {
+	size, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF) // Every socket has this option.
+	locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+	return ReceiveBuffer{Size: int64(size), Autotuned: err == nil && locks&unix.SOCK_RCVBUF_LOCK == 0}
+}
+
+// ReceiveBufferOf describes a connection's receive buffer.
+func ReceiveBufferOf(c *net.TCPConn) (b ReceiveBuffer) {
+	control(c, func(fd int) { b = receiveBuffer(fd) })
+	return b
+}
+
+// controlListener calls f for each TCP socket of a listener.
+func controlListener(ln net.Listener, f func(fd int)) {
+	switch ln := ln.(type) {
+	case *net.TCPListener:
+		control(ln, f)
+	case *dualListener:
+		controlListener(ln.Listener, f)
+		controlListener(ln.v6, f)
+	}
+}
+
+// InheritedBuffer returns the receive buffer of a listener's next connection, or zeros unless it is a TCP listener.
+func InheritedBuffer(ln net.Listener) (b ReceiveBuffer) {
+	controlListener(ln, func(fd int) { b = receiveBuffer(fd) })
+	return b
+}
+
+// maxWindow is the largest window that TCP can advertise (RFC 7323).
+const maxWindow = 65535 << 14
+
+// SetInheritedBuffer sets the receive buffer of a listener's later connections. The size is fixed regardless without
+// CanPauseAutotuning, and for a connection whose handshake falls between the system calls.
+func SetInheritedBuffer(ln net.Listener, b ReceiveBuffer) {
+	controlListener(ln, func(fd int) {
+		Buffers{Receive: int(b.Size / 2)}.set(fd)
+		lockReceiveBuffer(fd, !b.Autotuned)
+		// The window scale must allow for growth, even if the kernel derives a clamp from SO_RCVBUF.
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, maxWindow)
 	})
 }
 

@@ -14,13 +14,19 @@ func InfoOf(*net.TCPConn) Info { return Info{} }
 func LimitUnsent(*net.TCPConn, int64) {}
 
 // CanPauseAutotuning returns false.
-func CanPauseAutotuning(*net.TCPConn) bool { return false }
+func CanPauseAutotuning() bool { return false }
 
 // PauseAutotuning does nothing.
 func PauseAutotuning(*net.TCPConn, bool) {}
 
-// DiscardReceived does nothing.
-func DiscardReceived(*net.TCPConn) {}
+// ReceiveBufferOf returns zeros.
+func ReceiveBufferOf(*net.TCPConn) ReceiveBuffer { return ReceiveBuffer{} }
+
+// InheritedBuffer returns zeros.
+func InheritedBuffer(net.Listener) ReceiveBuffer { return ReceiveBuffer{} }
+
+// SetInheritedBuffer does nothing.
+func SetInheritedBuffer(net.Listener, ReceiveBuffer) {}
 
 // Capped returns false.
 func (Buffers) Capped() bool { return false }

@@ -283,11 +283,7 @@ func produce(r *request) (listen.Pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	if req.Acks == 0 {
-		r.frame.Declare(listen.UnackedProduce)
-	} else {
-		r.frame.Declare(listen.AckedProduce)
-	}
+	r.frame.Declare(listen.Produce)
 	names := 0
 	for i := range req.Topics {
 		names += len(req.Topics[i].Name)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/sockets"
-	"github.com/streambus/streambus/internal/sleep"
 )
 
 // conn is one connection: a reader goroutine (run) and a writer goroutine, which run waits for.
@@ -40,11 +39,8 @@ type conn struct {
 	work      Work
 	socket    socketState
 	traffic   traffic
-	shedding  atomic.Bool // stopped, and its input is discarded
-	closing   bool        // a final response was sent, so close gracefully; owned by the reader
-
-	growthLimited bool // see autotuning; owned by the reader
-	unmeasured    int  // bytes read since the receive buffer was measured; owned by the reader
+	buffer    receiveBuffer
+	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
 	inline    Inliner    // the only pending response, unless the writer has it
@@ -130,11 +126,7 @@ func (c *conn) linger() {
 	if !ok || tcp.CloseWrite() != nil || c.s.ctx.Err() != nil {
 		return
 	}
-	// A shed client is busy writing, and may read its responses only afterwards. A later Drain interrupts that wait.
-	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.o.WriteTimeout))
-	if !c.shedding.Load() || c.s.accepting.Err() != nil {
-		_ = c.nc.SetReadDeadline(time.Now().Add(lingerTime))
-	}
+	_ = c.nc.SetReadDeadline(time.Now().Add(lingerTime))
 	_, _ = io.Copy(io.Discard, c.nc) // ends by EOF, the deadline, or close
 }
 
@@ -148,7 +140,7 @@ func (c *conn) closeNotify() {
 // close closes the connection immediately. It is idempotent and safe for concurrent use.
 func (c *conn) close() {
 	c.cancel(ErrClientGone)
-	if !c.stopped.Load() || c.shedding.Load() {
+	if !c.stopped.Load() {
 		c.socket.discardUnsent()
 	}
 	_ = c.nc.Close() // it may be closed already
@@ -160,22 +152,7 @@ func (c *conn) drain() {
 	c.timeout.interrupt() // wakes a blocked read; read sees stopped
 }
 
-// shed drains a TCP connection and discards its unread requests, which the client retries on a new connection. The
-// requests that were dispatched still get their responses, however long those take.
-func (c *conn) shed() {
-	c.shedding.Store(true)
-	c.drain()
-	c.s.wg.Go(func() {
-		// A read in progress must not see the bytes after a gap. Reads exclude each other, so this one waits for it.
-		_, _ = c.nc.Read(nil)
-		for {
-			sockets.DiscardReceived(c.socket.tcp)
-			if sleep.For(c.ctx, shortSampleInterval) != nil {
-				return
-			}
-		}
-	})
-}
+func (c *conn) noteRead(bytes int) { c.s.buffers.noteRead(&c.buffer, bytes) }
 
 // guard recovers from a panic in f (L4).
 func (c *conn) guard(f func() error) error { return c.s.guard(c.nc.RemoteAddr(), f) }
@@ -210,7 +187,6 @@ func (c *conn) read() error {
 	in.tlsSocket, in.work, in.onRead = c.tlsSocket, &c.work, c.noteRead
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
 	for dispatched := false; ; dispatched = true {
-		c.limitAutotuning()
 		if err := c.applyRestrictions(&fr); err != nil {
 			return err
 		}

@@ -28,14 +28,13 @@
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
 //	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
 //	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.
-//	L10 Unread requests cannot keep the kernel's socket buffers above four times their budget. Bounding those buffers
-//	    never drops the response to a produce request (socket_memory.go), nor a request of an acks=0 producer while the
-//	    initial buffers fit in the budget (autotuning.go).
+//	L10 Bounding the kernel's socket buffers never discards an unread request, nor the response to a produce request. Beyond
+//	    16 KiB each, the receive buffers stay within twice Options.SocketBytes, except for the kernel's last step of growth.
 //
 // # Locks
 //
 // tlsSocket.mu, shared by a TLS connection's reader and writer, is held during socket writes, inside crypto/tls's own
 // lock. conn.mu is held while an Inliner is finished and written, neither of which blocks; it is taken before the
-// budgets' locks. Server.mu, autotuning.mu and the budgets' locks are taken one at a time, and are never held across I/O,
+// budgets' locks. Server.mu, receiveBuffers.mu and the budgets' locks are taken one at a time, and are never held across I/O,
 // a blocking channel operation or a call into a Session.
 package listen

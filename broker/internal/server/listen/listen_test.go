@@ -46,7 +46,7 @@ func (f *fake) Serve(_ context.Context, fr *Frame) (Pending, error) {
 	if strings.HasSuffix(body, "handshake") {
 		fr.Declare(Handshake)
 	} else if strings.HasSuffix(body, "produce") {
-		fr.Declare(AckedProduce)
+		fr.Declare(Produce)
 	}
 	f.dispatched <- body
 	switch {

@@ -141,7 +141,11 @@ func (s *Server) accept(d *acceptor) {
 // admit starts serving a connection once its rate allows, or closes it if a limit is reached.
 func (s *Server) admit(d *acceptor, nc net.Conn) {
 	c := newConn(s, d, nc)
-	s.initSocket(&c.socket)
+	err := s.initSocket(c)
+	if err != nil {
+		s.refuse(c, err)
+		return
+	}
 	switch delay, err := s.throttle(c); {
 	case err != nil:
 		s.refuse(c, err)
@@ -168,10 +172,11 @@ func (s *Server) start(c *conn) {
 
 func (s *Server) refuse(c *conn, err error) {
 	s.turnAway(c, "connection refused", err)
-	if errors.Is(err, ErrShutdown) {
+	if errors.Is(err, ErrShutdown) || errors.Is(err, errBufferTooLarge) {
 		c.socket.resetOnClose() // See ErrReset.
 	}
 	_ = c.nc.Close() // nothing was sent or read
+	s.buffers.remove(&c.buffer)
 }
 
 // turnAway counts and reports a connection that a limit closes.
@@ -203,7 +208,7 @@ func (s *Server) register(c *conn) error {
 }
 
 func (s *Server) unregister(c *conn) {
-	s.autotuning.remove(&c.socket)
+	s.buffers.remove(&c.buffer)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(c)

@@ -1,107 +1,170 @@
 package listen
 
 import (
+	"errors"
+	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
-// autotuning bounds the growth of the receive buffers that may hold requests with acks=0. No client retries those, so the
-// buffers must fit in memory when a stall fills them all.
+// receiveBuffers grants the kernel only receive buffers that fit in memory when a stall fills them all (L10). TCP's flow
+// control then does the rest. A buffer gets its initial size from the listener, and grows by the kernel's autotuning. Each
+// has its own allowance, so that idle connections cannot keep a distant producer's buffer from growing, and busy ones leave
+// later connections their initial size.
 //
-// The kernel enlarges a buffer only as far as its client's rate and distance need, and never reduces it. It may do so
-// while the buffer is below a quarter of the remaining allowance, so early connections leave some for later ones, and idle
-// ones take none. Pausing changes neither a buffer's size nor its window, and so drops no packet.
-type autotuning struct {
-	mu      sync.Mutex
-	left    int64 // bytes of growth
-	buffers map[*socketState]*tunedBuffer
+// Two ways to take memory back were rejected. Discarding unread requests loses those with acks=0. Reducing a buffer makes
+// the kernel drop packets for which it has advertised room, and the client's retransmission timeout then doubles throughout
+// a stall, until it exceeds Options.BodyTimeout.
+type receiveBuffers struct {
+	listeners []net.Listener
+	usual     sockets.ReceiveBuffer // as the listeners were opened
+	warnings  *logLimiter
+
+	mu              sync.Mutex
+	initial, growth allowance
+	offered         sockets.ReceiveBuffer // to new connections
+	tuned           map[*receiveBuffer]struct{}
 }
 
-type tunedBuffer struct {
-	size   int64
-	paused bool
+const (
+	// minReceiveBuffer needs no allowance, because the connection limit provides for it (memory.Plan).
+	minReceiveBuffer = 16 << 10
+	// defaultReceiveBuffer is the default of net.ipv4.tcp_rmem.
+	defaultReceiveBuffer = 128 << 10
+)
+
+// allowance is memory that buffers keep until their connections close.
+type allowance struct{ total, used int64 }
+
+// limit returns the size up to which one buffer may draw on the allowance. It begins at a sixteenth, and falls with the
+// square of what is left, so that early connections leave some for many later ones.
+func (a allowance) limit() int64 {
+	left := float64(max(a.total-a.used, 0))
+	return int64(left * left / float64(a.total) / 16)
 }
 
-// measureEvery is after how many bytes a reader measures its buffer. Reads make it grow, faster than watchSockets samples.
-const measureEvery = 32 << 10
+// receiveBuffer is the buffer of one connection.
+type receiveBuffer struct {
+	tcp     *net.TCPConn // nil unless the buffer is counted
+	initial int64
+	size    atomic.Int64 // changes under receiveBuffers.mu
+	paused  bool         // guarded by receiveBuffers.mu
 
-// add begins to limit a buffer, unless its size is configured or the kernel cannot pause its autotuning.
-func (a *autotuning) add(k *socketState) {
-	if !sockets.CanPauseAutotuning(k.tcp) {
+	unmeasured int64 // bytes read since the size was measured; owned by the reader
+}
+
+func (b *receiveBuffer) initialCharge() int64 { return max(b.initial-minReceiveBuffer, 0) }
+
+// newReceiveBuffers gives each allowance so many bytes. The TCP listeners must have equal buffers.
+func newReceiveBuffers(bytes int64, listeners []Listener, warnings *logLimiter) *receiveBuffers {
+	r := &receiveBuffers{initial: allowance{total: bytes}, growth: allowance{total: bytes}, warnings: warnings,
+		tuned: map[*receiveBuffer]struct{}{}}
+	for _, l := range listeners {
+		if usual := sockets.InheritedBuffer(l.Socket); usual.Size > 0 {
+			r.listeners, r.usual, r.offered = append(r.listeners, l.Socket), usual, usual
+		}
+	}
+	r.chargeInitial(0)
+	return r
+}
+
+var errBufferTooLarge = errors.New("too many clients connected at once for their receive buffers to fit in memory; " +
+	"the client gets a smaller buffer when it reconnects")
+
+// add counts a new connection's buffer. It returns errBufferTooLarge only for one that entered the listen backlog while
+// the listener offered a larger size.
+func (r *receiveBuffers) add(b *receiveBuffer, tcp *net.TCPConn) error {
+	got := sockets.ReceiveBufferOf(tcp)
+	b.initial = got.Size
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.initial.used+b.initialCharge() > r.initial.total {
+		return errBufferTooLarge
+	}
+	b.tcp = tcp
+	b.size.Store(got.Size)
+	r.chargeInitial(b.initialCharge())
+	if got.Autotuned {
+		r.tuned[b] = struct{}{}
+		b.pauseFrom(r.growth.limit())
+	}
+	return nil
+}
+
+// remove returns a closed connection's buffer to the allowances.
+func (r *receiveBuffers) remove(b *receiveBuffer) {
+	if b.tcp == nil {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.buffers[k] = &tunedBuffer{size: k.initialBuffer}
-	a.enforce(k, a.buffers[k])
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.tuned, b)
+	r.chargeInitial(-b.initialCharge())
+	r.chargeGrowth(b.initial - b.size.Load())
 }
 
-// remove leaves a buffer to the kernel again, and returns its growth to the allowance.
-func (a *autotuning) remove(k *socketState) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if b := a.buffers[k]; b != nil {
-		delete(a.buffers, k)
-		b.pause(k, false)
-		a.charge(k.initialBuffer - b.size)
+// noteRead follows each read from a connection. Reads make a buffer grow, faster than watchSockets samples.
+func (r *receiveBuffers) noteRead(b *receiveBuffer, bytes int) {
+	b.unmeasured += int64(bytes)
+	if b.tcp != nil && b.unmeasured >= min(b.size.Load(), defaultReceiveBuffer)/4 {
+		b.unmeasured = 0
+		r.observe(b, sockets.MemoryOf(b.tcp).ReceiveBuffer)
 	}
 }
 
-// observe records a buffer's size.
-func (a *autotuning) observe(k *socketState, size int64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if b := a.buffers[k]; b != nil && size > b.size {
-		grown := size - b.size
-		b.size = size
-		a.charge(grown)
+// observe records a buffer's size, which the kernel never reduces.
+func (r *receiveBuffers) observe(b *receiveBuffer, size int64) {
+	if size <= b.size.Load() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, tuned := r.tuned[b]; tuned && size > b.size.Load() {
+		r.chargeGrowth(size - b.size.Swap(size))
 	}
 }
 
-// charge takes bytes from the allowance. The caller holds mu.
-func (a *autotuning) charge(bytes int64) {
+// chargeInitial also makes the listeners offer a size within the new limit. The caller holds mu.
+func (r *receiveBuffers) chargeInitial(bytes int64) {
+	r.initial.used += bytes
+	offer := r.usual
+	if limit := max(r.initial.limit(), minReceiveBuffer); offer.Size > limit {
+		offer = sockets.ReceiveBuffer{Size: floorPowerOfTwo(min(limit, defaultReceiveBuffer)), Autotuned: true}
+	}
+	if offer == r.offered {
+		return
+	}
+	if offer.Size < r.offered.Size {
+		r.warnings.warn("initial buffers", "new connections start with smaller receive buffers; raise the memory limit if "+
+			"producers are slow", "bytes", offer.Size, "usual_bytes", r.usual.Size)
+	}
+	r.offered = offer
+	for _, ln := range r.listeners {
+		sockets.SetInheritedBuffer(ln, offer)
+	}
+}
+
+// chargeGrowth also pauses or resumes each buffer's autotuning by the new limit. The caller holds mu.
+func (r *receiveBuffers) chargeGrowth(bytes int64) {
 	if bytes == 0 {
 		return
 	}
-	a.left -= bytes
-	for k, b := range a.buffers {
-		a.enforce(k, b)
+	r.growth.used += bytes
+	limit := r.growth.limit()
+	if bytes > 0 && limit <= defaultReceiveBuffer {
+		r.warnings.warn("buffer growth", "receive buffers have stopped growing; raise the memory limit if producers are slow")
+	}
+	for b := range r.tuned {
+		b.pauseFrom(limit)
 	}
 }
 
-func (a *autotuning) enforce(k *socketState, b *tunedBuffer) { b.pause(k, b.size >= a.left/4) }
-
-func (b *tunedBuffer) pause(k *socketState, paused bool) {
-	if paused != b.paused {
+// pauseFrom changes neither the buffer's size nor its window, and so drops no packet.
+func (b *receiveBuffer) pauseFrom(limit int64) {
+	if paused := b.size.Load() >= limit; paused != b.paused {
 		b.paused = paused
-		sockets.PauseAutotuning(k.tcp, paused)
-	}
-}
-
-// limitAutotuning applies the limit to every connection but that of a producer that retries. The reader calls it before
-// each request.
-func (c *conn) limitAutotuning() {
-	limited := c.socket.tcp != nil && c.s.o.SocketBytes > 0 && c.traffic.kind() != AckedProduce
-	if limited == c.growthLimited {
-		return
-	}
-	c.growthLimited = limited
-	if limited {
-		c.s.autotuning.add(&c.socket)
-	} else {
-		c.s.autotuning.remove(&c.socket)
-	}
-}
-
-// noteRead follows each read from the connection.
-func (c *conn) noteRead(bytes int) {
-	if !c.growthLimited {
-		return
-	}
-	c.unmeasured += bytes
-	if c.unmeasured >= measureEvery {
-		c.unmeasured = 0
-		c.s.autotuning.observe(&c.socket, sockets.MemoryOf(c.socket.tcp).ReceiveBuffer)
+		sockets.PauseAutotuning(b.tcp, paused)
 	}
 }

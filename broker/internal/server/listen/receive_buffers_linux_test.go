@@ -1,60 +1,116 @@
 package listen
 
 import (
+	"errors"
+	"log/slog"
 	"net"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
-// tunableSocket returns a socket whose receive buffer the kernel sizes, with a nominal initial size of 10.
-func tunableSocket(t *testing.T) *socketState {
-	s, _ := serveFake(t, newFake(t), Options{})
-	k := &socketState{tcp: connect(t, s).Conn.(*net.TCPConn), initialBuffer: 10}
-	if !sockets.CanPauseAutotuning(k.tcp) {
-		t.Skip("the kernel lacks SO_BUF_LOCK")
-	}
-	return k
+const testAllowance = 4 << 20
+
+// bufferFixture is a listener whose connections the test accepts itself.
+type bufferFixture struct {
+	*receiveBuffers
+	t *testing.T
 }
 
-func wantAutotuning(t *testing.T, want bool, all ...*socketState) {
-	t.Helper()
-	for i, k := range all {
-		if sockets.CanPauseAutotuning(k.tcp) != want {
-			t.Errorf("socket %d: autotuning is %v", i, !want)
+func newBufferFixture(t *testing.T, configured int) bufferFixture {
+	if !sockets.CanPauseAutotuning() {
+		t.Skip("the kernel lacks SO_BUF_LOCK")
+	}
+	ln, err := sockets.Buffers{Receive: configured}.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	return bufferFixture{newReceiveBuffers(testAllowance, []Listener{{Socket: ln}}, &logLimiter{log: slog.New(slog.DiscardHandler)}), t}
+}
+
+func (f bufferFixture) handshake() *net.TCPConn {
+	client, err := net.Dial("tcp", f.listeners[0].Addr().String())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { client.Close() })
+	server, err := f.listeners[0].Accept()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { server.Close() })
+	return server.(*net.TCPConn)
+}
+
+func (f bufferFixture) connect() *receiveBuffer {
+	b := new(receiveBuffer)
+	if err := f.add(b, f.handshake()); err != nil {
+		f.t.Fatal(err)
+	}
+	return b
+}
+
+func (f bufferFixture) wantAutotuned(want bool, all ...*receiveBuffer) {
+	f.t.Helper()
+	for i, b := range all {
+		if sockets.ReceiveBufferOf(b.tcp).Autotuned != want {
+			f.t.Errorf("socket %d: autotuning is %v", i, !want)
 		}
 	}
 }
 
 func TestAutotuningSharesItsAllowance(t *testing.T) {
-	a := autotuning{left: 1000, buffers: map[*socketState]*tunedBuffer{}}
-	large, small, late, fixed := tunableSocket(t), tunableSocket(t), tunableSocket(t), tunableSocket(t)
-	if err := fixed.tcp.SetReadBuffer(100_000); err != nil {
-		t.Fatal(err)
-	}
-	a.add(large)
-	a.add(small)
-	a.add(fixed)
-	a.observe(large, 200)
-	wantAutotuning(t, true, large, small)
-	a.observe(small, 100)
-	wantAutotuning(t, false, large)
-	wantAutotuning(t, true, small)
-	a.observe(small, 800)
-	a.add(late)
-	wantAutotuning(t, false, large, small, late)
-	a.remove(small)
-	a.remove(fixed)
-	wantAutotuning(t, true, large, small, late)
-	wantAutotuning(t, false, fixed)
+	f := newBufferFixture(t, -1)
+	large, small := f.connect(), f.connect()
+	f.wantAutotuned(true, large, small)
+	f.observe(large, testAllowance/16)
+	f.wantAutotuned(false, large)
+	f.wantAutotuned(true, small)
+	f.observe(large, 2*testAllowance)
+	late := f.connect()
+	f.wantAutotuned(false, large, small, late)
+	f.remove(large)
+	f.observe(large, 3*testAllowance) // The sampler may be late.
+	f.wantAutotuned(true, small, late)
 }
 
-func TestAutotuningIsUnlimitedForProducersThatRetry(t *testing.T) {
-	s := &Server{o: Options{SocketBytes: 1}, autotuning: autotuning{buffers: map[*socketState]*tunedBuffer{}}}
-	c := &conn{s: s, socket: *tunableSocket(t)}
-	for _, kind := range []RequestKind{Handshake, ordinary, AckedProduce, UnackedProduce} {
-		(&Frame{from: &c.traffic}).Declare(kind)
-		c.limitAutotuning()
-		wantAutotuning(t, kind == AckedProduce, &c.socket)
+func TestInitialBuffersFitTheirAllowance(t *testing.T) {
+	for _, configured := range []int{-1, 102400} {
+		f := newBufferFixture(t, configured)
+		var all []*receiveBuffer
+		var total int64
+		for range 100 {
+			b := f.connect()
+			all, total = append(all, b), total+sockets.ReceiveBufferOf(b.tcp).Size
+		}
+		if total > testAllowance+100*minReceiveBuffer {
+			t.Errorf("with a setting of %d, the buffers have %d bytes", configured, total)
+		}
+		f.wantAutotuned(configured < 0, all[0])
+		f.wantAutotuned(true, all[99])
+		for _, b := range all {
+			f.remove(b)
+		}
+		if got := sockets.ReceiveBufferOf(f.connect().tcp); got != f.usual {
+			t.Errorf("after the others have closed, a connection gets %+v, want %+v", got, f.usual)
+		}
+	}
+}
+
+func TestBacklogBeyondTheAllowanceMustReconnect(t *testing.T) {
+	f := newBufferFixture(t, 102400)
+	var backlog []*net.TCPConn
+	for range 30 {
+		backlog = append(backlog, f.handshake())
+	}
+	const fitting = testAllowance / (2*102400 - minReceiveBuffer)
+	for i, tcp := range backlog {
+		if err := f.add(new(receiveBuffer), tcp); errors.Is(err, errBufferTooLarge) != (i >= fitting) {
+			t.Errorf("connection %d: %v", i, err)
+		}
+	}
+	for range backlog[fitting:] {
+		f.connect()
 	}
 }

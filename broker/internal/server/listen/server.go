@@ -62,7 +62,7 @@ type Options struct {
 	OnRefused func(listener, ip, why string)
 	Refusals  *problem.Refusals // is told when a limit that all clients share is reached; may be nil
 
-	SocketBytes int64 // for the kernel's buffers of all connections; default: unlimited
+	SocketBytes int64 // for the kernel's buffers of all connections (L10); default: unlimited
 }
 
 func (o *Options) defaults() {
@@ -102,9 +102,9 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	inline    atomic.Int32 // connections that wait for an inline response
 
-	autotuning         autotuning
-	socketBytes        atomic.Int64 // in the kernel's buffers, at the last sample
-	socketsMayOverflow atomic.Bool  // full receive buffers would make the server shed connections
+	buffers        *receiveBuffers // nil without Options.SocketBytes
+	socketBytes    atomic.Int64    // in the kernel's buffers, at the last sample
+	socketCapacity atomic.Int64    // the same if all receive buffers were full
 
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc
@@ -133,18 +133,18 @@ func Serve(listeners []Listener, o Options) *Server {
 	o.defaults()
 	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
 	s.warnings.log, s.scratch.size = o.Logger, o.BudgetBytes/16
-	s.autotuning.left, s.autotuning.buffers = maxGrowth*o.SocketBytes, map[*socketState]*tunedBuffer{}
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})
 	s.accepting, s.drained = context.WithCancel(context.Background())
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	if o.SocketBytes > 0 {
+		s.buffers = newReceiveBuffers(o.SocketBytes, listeners, &s.warnings)
+		s.wg.Go(s.watchSockets)
+	}
 	for _, d := range listeners {
 		s.listeners = append(s.listeners, &acceptor{Listener: d})
 	}
 	for _, d := range s.listeners {
 		s.wg.Go(func() { s.accept(d) })
-	}
-	if o.SocketBytes > 0 {
-		s.wg.Go(s.watchSockets)
 	}
 	return s
 }

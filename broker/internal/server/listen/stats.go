@@ -28,8 +28,8 @@ func (s *Server) Stats() Stats {
 	}
 	out.SocketUsed, out.SocketBytes = s.socketBytes.Load(), s.o.SocketBytes
 	out.SocketReserved = out.SocketUsed
-	if s.socketsMayOverflow.Load() {
-		out.SocketReserved = max(out.SocketUsed, shedAbove*s.o.SocketBytes)
+	if capacity := s.socketCapacity.Load(); capacity > s.o.SocketBytes {
+		out.SocketReserved = max(out.SocketUsed, capacity)
 	}
 	u := s.budget.usage()
 	out.BudgetUsed, out.BudgetBytes, out.BudgetWaiting = u.Used, u.Size, u.Waiting

@@ -10,10 +10,8 @@ const (
 	Handshake RequestKind = iota
 	// ordinary is a request whose kind the Session does not declare.
 	ordinary
-	// AckedProduce is a produce request with a response. If that is lost, the client's retry may duplicate the records.
-	AckedProduce
-	// UnackedProduce is a produce request with acks=0, which the client never retries.
-	UnackedProduce
+	// Produce is a produce request. With acks=0 the client never retries it, and otherwise a retry may duplicate the records.
+	Produce
 )
 
 // Declare sets the kind of a request, unless it has one. A Session calls it in Serve, before the request takes effect.

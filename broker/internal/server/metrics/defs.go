@@ -79,7 +79,7 @@ var Native = []*Def{
 		"Request memory limit: queued.max.request.bytes, or half of the available memory. At the limit the broker stops reading from connections."),
 	def("streambus_request_memory_waiting", Gauge, "Connections waiting for request memory."),
 	def("streambus_socket_memory_bytes", Gauge, "Memory in the kernel's send and receive buffers of client connections."),
-	def("streambus_socket_memory_limit_bytes", Gauge, "Socket memory limit: an eighth of the broker's memory limit."),
+	def("streambus_socket_memory_limit_bytes", Gauge, "Socket memory above which stalled consumers are reset: an eighth of the broker's memory limit."),
 	def("streambus_response_memory_bytes", Gauge, "Memory reserved for decoded requests and unsent responses."),
 	def("streambus_response_memory_limit_bytes", Gauge, "Response memory limit: a quarter of the broker's memory limit, at most 4 GiB."),
 	def("streambus_response_memory_waiting", Gauge, "Requests waiting for response memory."),

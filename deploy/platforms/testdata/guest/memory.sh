@@ -6,5 +6,5 @@ echo 188000 251000 376000 >/proc/sys/net/ipv4/tcp_mem
 export TEST_BIN=$PWD/bin TMPDIR=$PWD
 prints '^PASS' ./operations.test -test.v -test.run '^Test(StalledClients|PausedConsumers|FloodOfState|ProducerWindow)'
 fails grep -E 'SKIP|charged 0 MiB' "$work/output"
-prints '^PASS' env TEST_NIGHTLY=1 ./operations.test -test.v -test.run '^TestDiskStall(Loses|Holds)'
+prints '^PASS' env TEST_NIGHTLY=1 ./operations.test -test.v -test.run '^TestDiskStallLoses'
 fails grep -E 'SKIP|charged 0 MiB' "$work/output"
