@@ -117,6 +117,9 @@ func (l Leader) awaitCommit(r *Role, end batch.Offset, w Waiter) {
 	if lost && failed == nil { // the other waiters have already been failed
 		failed = ErrNotLeader
 	}
+	if end <= l.core.flushed {
+		reportFlushed(w)
+	}
 	if !ready && failed == nil {
 		l.waiters.committed.add(pendingAppend{end, w})
 	}

@@ -108,7 +108,12 @@ func (p *Partition) SetRole(r Role) {
 // step runs the core and notifies waiters outside the lock. err is the cause of a Failed event.
 func (p *Partition) step(e Event, err error) {
 	p.mu.Lock()
+	flushed := p.core.flushed
 	fx := p.core.Step(e)
+	if fx.Flushed > flushed {
+		p.waiters.committed.reportFlushed(flushed, fx.Flushed)
+		p.waiters.local.reportFlushed(flushed, fx.Flushed)
+	}
 	n := p.waiters.collect(fx)
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
 	p.publishSettled()
@@ -206,6 +211,9 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	}
 	if !lost && !a.Duplicate {
 		p.core.Step(Appended{a.Last + 1}) // has no effects: only a flush completes waiters
+	}
+	if a.Last < p.core.flushed {
+		reportFlushed(w)
 	}
 	if w != nil && !ready && failed == nil {
 		q := &p.waiters.local

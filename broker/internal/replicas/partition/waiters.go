@@ -12,6 +12,19 @@ type Waiter interface {
 	Done(err error)
 }
 
+// FlushWaiter is a Waiter that also wants to know when this broker has flushed its records.
+type FlushWaiter interface {
+	Waiter
+	// Flushed is called at most once, and always before a successful Done. The Partition's lock is held.
+	Flushed()
+}
+
+func reportFlushed(w Waiter) {
+	if f, ok := w.(FlushWaiter); ok {
+		f.Flushed()
+	}
+}
+
 type pendingAppend struct {
 	until  batch.Offset
 	waiter Waiter
@@ -29,9 +42,22 @@ func (q *waitQueue) add(w pendingAppend) {
 	*q = slices.Insert(*q, i, w)
 }
 
+// count returns the number of waiters at or below end.
+func (q waitQueue) count(end batch.Offset) int {
+	n, _ := slices.BinarySearchFunc(q, end+1, func(w pendingAppend, o batch.Offset) int { return int(w.until - o) })
+	return n
+}
+
+// reportFlushed tells the waiters that the flushed end has passed on its way from one offset to another.
+func (q waitQueue) reportFlushed(from, to batch.Offset) {
+	for _, w := range q[q.count(from):q.count(to)] {
+		reportFlushed(w.waiter)
+	}
+}
+
 // take removes and returns the waiters at or below end.
 func (q *waitQueue) take(end batch.Offset) []pendingAppend {
-	n, _ := slices.BinarySearchFunc(*q, end+1, func(w pendingAppend, o batch.Offset) int { return int(w.until - o) })
+	n := q.count(end)
 	if n == 0 {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -57,6 +58,9 @@ func (m *Manager) Live() *config.Live { return m.live }
 
 // Plug makes the appends to all partitions until Unplug share one flush (engine.Engine.Plug).
 func (m *Manager) Plug() engine.Plug { return m.engine.Plug() }
+
+// Flushing calls engine.Engine.Flushing.
+func (m *Manager) Flushing() time.Duration { return m.engine.Flushing() }
 
 // Store returns the metadata store.
 func (m *Manager) Store() *meta.Store { return m.store }

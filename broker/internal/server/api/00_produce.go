@@ -53,6 +53,7 @@ type pendingProduce struct {
 	throttleTime time.Duration
 	remaining    atomic.Int32  // uncommitted batches, plus one while appending
 	done         chan struct{} // capacity 1
+	phases       producePhases
 
 	listener string
 	deadline time.Time   // for replication; zero: no replicas to wait for
@@ -90,6 +91,7 @@ func (a *ack) Done(err error) {
 
 func (p *pendingProduce) release() {
 	if p.remaining.Add(-1) == 0 {
+		p.phases.committed = time.Since(p.phases.began)
 		ready := p.order.ready
 		p.settle() // first: after done, p may be reused by another request
 		p.done <- struct{}{}
@@ -140,9 +142,22 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	o.SetBytes(wire.AppendResponseFrame(o.Bytes(), p.corr, &p.resp, p.version))
 	p.s.Requests.Response(wire.KeyProduce, &p.resp)
 	if complete { // otherwise the partitions still hold its acks
-		p.recycle()
+		p.resp.Reset() // a slow client must not pin the frame through its names
+		clear(p.acks)
+		o.Hold((*unsentProduce)(p))
 	}
 	return nil
+}
+
+// unsentProduce is a complete request whose response is being sent.
+type unsentProduce pendingProduce
+
+// Release implements listen.Releaser.
+func (p *unsentProduce) Release() {
+	if !p.failed.Load() {
+		p.phases.observe(&p.s.Requests.Produce)
+	}
+	(*pendingProduce)(p).recycle()
 }
 
 // wait waits until every batch is committed or has failed. complete is false if the request times out first.
@@ -299,6 +314,8 @@ func produce(r *request) (listen.Pending, error) {
 	p.work = r.session.work
 	p.build(req)
 	p.remaining.Store(1)
+	p.phases = producePhases{began: r.began}
+	p.phases.unflushed.Store(int32(len(p.acks)))
 	p.order.produces.Add(1)
 	if r.s.Cluster != nil && req.Acks < 0 {
 		p.deadline = time.Now().Add(time.Duration(req.TimeoutMs) * time.Millisecond)

@@ -212,7 +212,8 @@ func (f *fixture) do(ctx context.Context, frame []byte) (out []byte, ok bool) {
 	if err := p.Finish(ctx, &o); err != nil {
 		return nil, false
 	}
-	return o.Bytes(), true
+	defer o.Discard()
+	return slices.Clone(o.Bytes()), true
 }
 
 func frameOf(version int16, m wire.Message) []byte {

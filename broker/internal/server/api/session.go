@@ -52,6 +52,7 @@ type request struct {
 	corr         int32
 	body         []byte
 	frame        *listen.Frame
+	began        time.Time     // when its last byte was read
 	throttleTime time.Duration // from the mutation quota
 
 	memory         reservation
@@ -116,7 +117,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	c.caller.refreshACLs()
 	c.caller.client, c.caller.key = c.header.ClientID, c.header.Key
 	r := &request{
-		caller: c.caller, ctx: ctx, s: c.s, body: body, frame: f,
+		caller: c.caller, ctx: ctx, s: c.s, body: body, frame: f, began: begin,
 		version: c.header.Version, corr: c.header.CorrelationID,
 	}
 	if r.key == wire.KeyAPIVersions {

@@ -47,6 +47,8 @@ var Native = []*Def{
 	def("streambus_requests_in_flight", Gauge, "Requests received and awaiting a response.", "api"),
 	def("streambus_request_seconds", Histogram,
 		"Request latency, from the request's last byte until the response is built. Includes waiting for the flush (Produce), for data (Fetch) and for members (JoinGroup).", "api"),
+	def("streambus_produce_phase_seconds", Histogram,
+		"Time of successful produce requests in four consecutive phases: queue, flush, replication, response. Omits acks=0 and duplicates.", "phase"),
 	def("streambus_requests_malformed_total", Counter,
 		"Requests that caused their connection to be closed: they could not be decoded, or failed with acks=0, which has no response."),
 	def("streambus_requests_unanswered_total", Counter, "Requests whose connection closed before the response."),

@@ -65,6 +65,10 @@ func (e *emitter) requests(r *Requests) {
 			}
 		}
 	}
+	e.seconds("streambus_produce_phase_seconds", r.Produce.Queue.Snapshot(), "queue")
+	e.seconds("streambus_produce_phase_seconds", r.Produce.Flush.Snapshot(), "flush")
+	e.seconds("streambus_produce_phase_seconds", r.Produce.Replication.Snapshot(), "replication")
+	e.seconds("streambus_produce_phase_seconds", r.Produce.Response.Snapshot(), "response")
 	e.num("streambus_requests_malformed_total", float64(r.Malformed.Load()))
 	e.num("streambus_requests_unanswered_total", float64(r.Unanswered.Load()))
 }

@@ -21,7 +21,11 @@ type Requests struct {
 	Malformed, Unanswered, Panics atomic.Uint64
 
 	Followers Followers
+	Produce   ProducePhases
 }
+
+// ProducePhases divides the time of each successful produce request into consecutive phases.
+type ProducePhases struct{ Queue, Flush, Replication, Response timing.Histogram }
 
 // Followers counts follower fetches. They are also included in the counters of Fetch.
 type Followers struct {
