@@ -23,8 +23,35 @@ func newCompressor(flow *plan.Produce) (kgo.Compressor, error) {
 	case flow.JavaBatch && flow.Compression == "zstd":
 		encoder, err := zstdEncoder()
 		return zstdCompressor{encoder}, err
+	case flow.Compression == "zstd":
+		return defaultZstd()
 	}
 	return kgo.DefaultCompressor(codec(flow.Compression))
+}
+
+// defaultZstd is shared by all producers. On a small batch, zstd mostly waits for cache misses in its hash tables, which
+// take over 1 MiB for each encoder at the default level, and a fifth of that at the fastest.
+var defaultZstd = sync.OnceValues(func() (kgo.Compressor, error) {
+	small, err := kgo.DefaultCompressor(kgo.ZstdCompression().WithLevel(int(zstd.SpeedFastest)))
+	if err != nil {
+		return nil, err
+	}
+	large, err := kgo.DefaultCompressor(kgo.ZstdCompression())
+	return sizedCompressor{small, large}, err
+})
+
+// smallBatchBytes is the size below which a batch is small.
+const smallBatchBytes = 8 << 10
+
+// sizedCompressor chooses a compressor by the size of the batch.
+type sizedCompressor struct{ small, large kgo.Compressor }
+
+// Compress implements kgo.Compressor.
+func (c sizedCompressor) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	if len(src) < smallBatchBytes {
+		return c.small.Compress(dst, src, flags...)
+	}
+	return c.large.Compress(dst, src, flags...)
 }
 
 // zstdEncoder is shared by all producers, and has a state for each core.
