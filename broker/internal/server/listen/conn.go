@@ -35,7 +35,7 @@ type conn struct {
 	queued    atomic.Int32 // responses handed to the writer and not yet sent
 	stopped   atomic.Bool  // draining: read no more, send the pending responses
 	active    atomic.Int64 // Server.Received at its last request, which orders connections by idleness
-	timeout   readDeadline
+	timeout   sockets.ReadDeadline
 	work      Work
 	socket    socketState
 	traffic   traffic
@@ -51,7 +51,7 @@ type conn struct {
 }
 
 func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
-	c := &conn{s: s, listener: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
+	c := &conn{s: s, listener: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: sockets.ReadDeadline{Conn: nc}}
 	c.socket.tcp, _ = nc.(*net.TCPConn)
 	if tcp, ok := sockets.ClientAddr(d.Socket, nc).(*net.TCPAddr); ok {
 		c.ip = tcp.IP.String()
@@ -149,7 +149,7 @@ func (c *conn) close() {
 // drain stops the reader after its current request.
 func (c *conn) drain() {
 	c.stopped.Store(true)
-	c.timeout.interrupt() // wakes a blocked read; read sees stopped
+	c.timeout.Interrupt() // wakes a blocked read; read sees stopped
 }
 
 func (c *conn) noteRead(bytes int) { c.s.buffers.noteRead(&c.buffer, bytes) }
@@ -274,7 +274,7 @@ func (c *conn) deadline(d time.Duration) {
 	if !c.authDeadline.IsZero() && c.authDeadline.Before(at) {
 		at = c.authDeadline
 	}
-	c.timeout.set(at)
+	c.timeout.Set(at)
 }
 
 func (c *conn) armBody(left int) {

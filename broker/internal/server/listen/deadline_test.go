@@ -7,16 +7,18 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 func TestRequestsDoNotMoveTheSocketsDeadline(t *testing.T) {
 	in, _ := pair(t)
 	c := &deadlines{TCPConn: in.conn.(*net.TCPConn)}
-	d, now := readDeadline{conn: c}, time.Now()
+	d, now := sockets.ReadDeadline{Conn: c}, time.Now()
 	for range 100 {
 		now = now.Add(time.Millisecond)
 		for _, timeout := range []time.Duration{10 * time.Minute, 10 * time.Second, 30 * time.Second} { // idle, prefix, body
-			d.set(now.Add(timeout))
+			d.Set(now.Add(timeout))
 		}
 	}
 	if n := c.reads.Load(); n != 2 {
@@ -34,10 +36,10 @@ func TestReadsEndAtTheLastDeadlineSet(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			here, there := net.Pipe()
 			defer there.Close()
-			d, begin := &readDeadline{conn: here}, time.Now()
-			d.set(begin.Add(c.first))
-			d.set(begin.Add(c.last))
-			defer time.AfterFunc(c.interrupt, d.interrupt).Stop()
+			d, begin := &sockets.ReadDeadline{Conn: here}, time.Now()
+			d.Set(begin.Add(c.first))
+			d.Set(begin.Add(c.last))
+			defer time.AfterFunc(c.interrupt, d.Interrupt).Stop()
 			if err := newInput(here, nil, d).wait(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(begin) != c.want {
 				t.Errorf("%s: %v after %v, want a timeout after %v", name, err, time.Since(begin), c.want)
 			}

@@ -12,8 +12,8 @@
 // only for the first Pending, and a waiting request needs no goroutine. A connection's only pending response may bypass
 // the writer (Inliner).
 //
-// While the client keeps up, a request allocates no buffer and moves no runtime timer (deadline.go, sender.arm), and
-// without TLS its reads and writes bypass the scheduler (socket.go).
+// While the client keeps up, a request allocates no buffer and moves no runtime timer (sockets.ReadDeadline, sender.arm), and
+// without TLS its reads and writes bypass the scheduler (socket_linux.go).
 //
 // # Invariants
 //

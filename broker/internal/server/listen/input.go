@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // input is a buffered reader, so that the prefix and body of a small request take one system call. Large bodies bypass
@@ -19,7 +21,7 @@ type input struct {
 	tlsSocket *tlsSocket      // nil: no TLS
 	work      *Work
 	onRead    func(bytes int) // may be nil
-	deadline  *readDeadline
+	deadline  *sockets.ReadDeadline
 	buf       *[readAhead]byte // pooled; nil if nothing is buffered
 	left      []byte           // the unread part of buf
 	first     [1]byte
@@ -35,7 +37,7 @@ const readAhead = 4 << 10
 
 var buffers = sync.Pool{New: func() any { return new([readAhead]byte) }}
 
-func newInput(conn net.Conn, raw syscall.RawConn, deadline *readDeadline) *input {
+func newInput(conn net.Conn, raw syscall.RawConn, deadline *sockets.ReadDeadline) *input {
 	in := &input{conn: conn, raw: raw, deadline: deadline}
 	in.callback = in.receive
 	return in
@@ -87,7 +89,7 @@ func (in *input) read(b []byte) (n int, err error) {
 		if in.onRead != nil {
 			in.onRead(n)
 		}
-		if n > 0 || !in.deadline.extend(err) {
+		if n > 0 || !in.deadline.Extend(err) {
 			return n, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -35,7 +36,7 @@ func pair(t *testing.T) (*input, net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newInput(here, raw, &readDeadline{conn: here}), there
+	return newInput(here, raw, &sockets.ReadDeadline{Conn: here}), there
 }
 
 // Reads of any size return the bytes sent, with or without wait, from a socket or a pipe.
@@ -53,7 +54,7 @@ func TestInputReturnsSentBytes(t *testing.T) {
 	for what, c := range map[string]struct {
 		in *input
 		to net.Conn
-	}{"socket": {socket, there}, "pipe": {newInput(here, nil, &readDeadline{conn: here}), other}} {
+	}{"socket": {socket, there}, "pipe": {newInput(here, nil, &sockets.ReadDeadline{Conn: here}), other}} {
 		cuts := rand.New(rand.NewPCG(seed, 1))
 		go func() {
 			defer c.to.Close()
