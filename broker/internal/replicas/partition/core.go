@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -246,7 +247,7 @@ func (c *Core) Step(e Event) Effects {
 		fx.Fail = !c.failed
 		c.failed = true
 	default:
-		panic(fmt.Sprintf("partition: unknown event %T", e))
+		panic("partition: unknown event " + reflect.TypeOf(e).String()) // %T would move every event to the heap
 	}
 	if high := c.committable(); high > c.high {
 		c.high = high
