@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -28,13 +29,14 @@ type Conn struct {
 	idle     *idleReader
 	header   wire.RequestHeader
 	out      []byte
-	received int32 // correlation ID of the last response
+	sendBy   time.Time // the write deadline of c
+	received int32     // correlation ID of the last response
 	closed   atomic.Bool
 	onClose  func()
 }
 
 func newConn(c net.Conn, clientID string) *Conn {
-	idle := &idleReader{Conn: c}
+	idle := &idleReader{Conn: c, deadline: sockets.ReadDeadline{Conn: c}}
 	return &Conn{
 		c: c, r: bufio.NewReaderSize(idle, 64<<10), idle: idle,
 		header: wire.RequestHeader{ClientID: clientID, HasClientID: true},
@@ -44,7 +46,8 @@ func newConn(c net.Conn, clientID string) *Conn {
 // idleReader fails a read when no byte arrives within the timeout.
 type idleReader struct {
 	net.Conn
-	timeout time.Duration // 0: none
+	timeout  time.Duration // 0: none
+	deadline sockets.ReadDeadline
 }
 
 // Read implements io.Reader.
@@ -53,8 +56,16 @@ func (r *idleReader) Read(b []byte) (int, error) {
 	if r.timeout > 0 {
 		deadline = time.Now().Add(r.timeout)
 	}
-	_ = r.SetReadDeadline(deadline) // the read reports any error
-	return r.Conn.Read(b)
+	r.deadline.Set(deadline)
+	for {
+		n, err := r.Conn.Read(b)
+		if !r.deadline.Extend(err) {
+			return n, err
+		}
+		if n > 0 {
+			return n, nil
+		}
+	}
 }
 
 // Close closes the connection without blocking, and fails the calls that wait on it.
@@ -76,15 +87,21 @@ func transferTime(n int) time.Duration { return time.Duration(n>>17) * time.Seco
 
 // Send sends a request without waiting for the response. It must finish by ctx's deadline plus the transferTime.
 func (c *Conn) Send(ctx context.Context, m wire.Message, version int16) error {
+	deadline, _ := ctx.Deadline()
+	return c.SendBy(deadline, m, version)
+}
+
+// SendBy is Send with a deadline; zero means none. Repeating the last deadline saves moving a runtime timer.
+func (c *Conn) SendBy(deadline time.Time, m wire.Message, version int16) error {
 	c.header.CorrelationID++
 	c.header.Version = version
 	c.out = wire.AppendRequestFrame(c.out[:0], c.header, m)
-	deadline, ok := ctx.Deadline()
-	if ok {
+	if !deadline.IsZero() {
 		deadline = deadline.Add(transferTime(len(c.out)))
 	}
-	if err := c.c.SetWriteDeadline(deadline); err != nil {
-		return fmt.Errorf("broker connection: %w", err)
+	if !deadline.Equal(c.sendBy) {
+		c.sendBy = deadline
+		_ = c.c.SetWriteDeadline(deadline) // the write reports any error
 	}
 	if _, err := c.c.Write(c.out); err != nil {
 		return fmt.Errorf("send %v to a broker: %w", m.Key(), err)

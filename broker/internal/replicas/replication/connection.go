@@ -8,55 +8,64 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// connection is a connection to a leader. Its own goroutine reads the responses, one at a time.
+// connection is a connection to a leader. Its own goroutine reads the responses and applies them, one at a time.
 type connection struct {
-	conn     *transport.Conn
-	opened   time.Time
-	response wire.FetchResponse
-	buffer   *buffer       // holds the records of response
-	received chan error    // a response has arrived, or the connection failed
-	next     chan struct{} // the fetcher is done with response
-	stopped  chan struct{}
+	conn    *transport.Conn
+	opened  time.Time
+	sendBy  time.Time
+	status  chan error // gets nil after the first response, and the error that ends the reader
+	stopped chan struct{}
 }
 
+// applyFunc applies a response, whose records are in the buffer. An error ends the connection.
+type applyFunc func(*wire.FetchResponse, *buffer) error
+
 // newConnection starts reading responses. The caller must call close.
-func newConnection(conn *transport.Conn, timeout time.Duration, budget *memory.Budget) *connection {
-	c := &connection{
-		conn: conn, opened: time.Now(),
-		received: make(chan error, 1), next: make(chan struct{}, 1), stopped: make(chan struct{}),
-	}
-	c.next <- struct{}{}
-	go c.readLoop(timeout, budget)
+func newConnection(conn *transport.Conn, timeout time.Duration, budget *memory.Budget, apply applyFunc) *connection {
+	c := &connection{conn: conn, opened: time.Now(), status: make(chan error, 2), stopped: make(chan struct{})}
+	go func() {
+		defer close(c.stopped)
+		c.status <- c.readLoop(timeout, budget, apply)
+	}()
 	return c
 }
 
-func (c *connection) readLoop(timeout time.Duration, budget *memory.Budget) {
-	defer close(c.stopped)
+func (c *connection) readLoop(timeout time.Duration, budget *memory.Budget, apply applyFunc) error {
+	var response wire.FetchResponse
+	var buf *buffer
 	alloc := func(size int) []byte {
-		if c.buffer = newBuffer(budget, size); c.buffer == nil {
+		buf = newBuffer(budget, size)
+		if buf == nil {
 			return nil
 		}
-		return c.buffer.memory.B
+		return buf.memory.B
 	}
-	for range c.next {
-		err := c.conn.ReceiveInto(timeout, &c.response, fetchVersion, alloc)
-		c.received <- err
+	for first := true; ; first = false {
+		buf = nil
+		err := c.conn.ReceiveInto(timeout, &response, fetchVersion, alloc)
+		if err == nil {
+			err = apply(&response, buf)
+		}
+		buf.Release()
 		if err != nil {
-			return
+			return err
+		}
+		if first {
+			c.status <- nil
 		}
 	}
 }
 
-// done releases the current response and lets the next one be read.
-func (c *connection) done() {
-	c.buffer.Release()
-	c.buffer = nil
-	c.next <- struct{}{}
+// send sends a fetch. The fetches of one second share a deadline.
+func (c *connection) send(req *wire.FetchRequest) error {
+	if time.Until(c.sendBy) < requestTimeout {
+		c.sendBy = time.Now().Add(requestTimeout + time.Second)
+	}
+	return c.conn.SendBy(c.sendBy, req, fetchVersion)
 }
 
+// close closes the connection. No response is applied after it returns.
 func (c *connection) close() {
 	c.conn.Close()
-	close(c.next)
 	<-c.stopped
-	c.buffer.Release()
 }

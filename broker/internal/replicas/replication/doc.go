@@ -28,7 +28,7 @@
 //
 //	manager.go       Manager: which partition is fetched from which leader, in which lane
 //	fetcher.go       one lane: the fetch loop, and the goroutines of realignments
-//	connection.go    the connection, and its reader
+//	connection.go    the connection, and its reader, which applies the responses
 //	buffer.go        pooled response buffers, from which the engine borrows batches
 //	reachability.go  logging of an unreachable leader
 //

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/alarm"
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
@@ -18,14 +19,18 @@ import (
 const fetchVersion = 17
 
 // fetcher is the shell around one Core: the goroutine, the connection to the leader, the clock and the lock.
+//
+// The fetch loop sends, and the connection's reader applies the responses. So the loop normally wakes only once for a
+// response, to acknowledge its flush.
 type fetcher struct {
 	manager *Manager
 	leader  int32
-	woken   chan struct{}     // partitions were added or removed, or a realignment has ended
+	woken   chan struct{}     // a fetch may be due
 	reader  *partition.Reader // woken by the flushes that the core awaits
 
-	mu   sync.Mutex // held while a response is applied, so that remove waits for that; not held during a realignment
-	core *Core
+	mu    sync.Mutex // held while a response is applied, so that remove waits for that; not held during a realignment
+	core  *Core
+	alarm *alarm.Alarm // wakes the loop at the end of the next delay; created by run
 
 	// Used only by the fetch loop.
 	conn         *connection // nil if not connected
@@ -98,37 +103,31 @@ func (f *fetcher) adopt(p *partition.Partition, h Handover) {
 
 // run is the fetch loop. It ends when the Manager is closed.
 func (f *fetcher) run() {
+	f.alarm = alarm.New(f.wake)
+	defer f.alarm.Stop()
 	defer f.disconnect()
 	for f.manager.ctx.Err() == nil {
-		wait, err := f.maybeFetch()
-		if err != nil {
+		if err := f.maybeFetch(); err != nil {
 			f.fail(err)
 			continue
 		}
-		timer := time.NewTimer(wait)
-		var responses <-chan error
+		var status <-chan error
 		if f.conn != nil {
-			responses = f.conn.received
+			status = f.conn.status
 		}
 		select {
-		case err := <-responses:
-			if err == nil {
-				err = f.handleResponse(&f.conn.response, f.conn.buffer)
-			}
+		case err := <-status:
 			if err != nil {
 				f.fail(err)
-				break
+			} else {
+				f.reachability.recovered(f)
 			}
-			f.reachability.recovered(f)
-			f.conn.done()
 		case <-f.reader.C:
 			f.reader.TakeReady(1 << 20)
 			f.acknowledgeFlushed()
-		case <-timer.C:
 		case <-f.woken:
 		case <-f.manager.ctx.Done():
 		}
-		timer.Stop()
 	}
 }
 
@@ -169,32 +168,40 @@ func (f *fetcher) disconnect() {
 	f.core.Disconnected()
 }
 
-// maybeFetch sends a fetch if one is due. wait is the time until the next delay ends.
-func (f *fetcher) maybeFetch() (wait time.Duration, err error) {
+// poll reports whether a fetch is due, and sets the alarm. Callers hold mu.
+func (f *fetcher) poll() (due bool) {
+	now := time.Now()
+	due, wait := f.core.Poll(now, f.manager.o.BrokerEpoch())
+	f.alarm.Set(now, now.Add(wait))
+	f.startRealignments()
+	return due
+}
+
+// maybeFetch sends a fetch if one is due.
+func (f *fetcher) maybeFetch() error {
 	f.mu.Lock()
-	due, wait := f.core.Poll(time.Now(), f.manager.o.BrokerEpoch())
+	due := f.poll()
 	if f.core.Len() == 0 { // the leader has been replaced
 		f.reachability = reachability{}
 	}
-	f.startRealignments()
 	f.mu.Unlock()
 	if !due {
-		return wait, nil
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(f.manager.ctx, requestTimeout)
-	defer cancel()
 	if f.conn == nil {
-		if err := f.connect(ctx); err != nil {
-			return wait, err
+		if err := f.connect(); err != nil {
+			return err
 		}
 	}
-	return wait, f.conn.conn.Send(ctx, f.request(), fetchVersion)
+	return f.conn.send(f.request())
 }
 
 // requestTimeout limits connecting, sending, and a response's delay beyond MaxWait.
 const requestTimeout = 10 * time.Second
 
-func (f *fetcher) connect(ctx context.Context) error {
+func (f *fetcher) connect() error {
+	ctx, cancel := context.WithTimeout(f.manager.ctx, requestTimeout)
+	defer cancel()
 	leader := f.manager.o.Target(f.leader)
 	if leader.Address == "" {
 		return fmt.Errorf("address of broker %d is unknown", f.leader)
@@ -204,7 +211,7 @@ func (f *fetcher) connect(ctx context.Context) error {
 		return err
 	}
 	f.manager.o.Connected(f.leader)
-	f.conn = newConnection(conn, f.manager.o.MaxWait+requestTimeout, f.manager.budget)
+	f.conn = newConnection(conn, f.manager.o.MaxWait+requestTimeout, f.manager.budget, f.receive)
 	return nil
 }
 
@@ -212,6 +219,19 @@ func (f *fetcher) request() *wire.FetchRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.core.Request()
+}
+
+// receive is the connection's applyFunc.
+func (f *fetcher) receive(response *wire.FetchResponse, buf *buffer) error {
+	if err := f.handleResponse(response, buf); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.poll() {
+		f.wake()
+	}
+	return nil
 }
 
 // handleResponse applies a fetch response, whose records are in buf.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/alarm"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/replication"
 	"github.com/streambus/streambus/broker/internal/server/listen"
@@ -20,6 +21,7 @@ import (
 type feed struct {
 	s      *Server
 	reader *partition.Reader
+	alarm  *alarm.Alarm // wakes reader; set by the connection's writer
 	open   atomic.Int32 // fetches awaiting a response
 
 	mu      sync.Mutex // the connection's reader records positions, and its writer sends
@@ -53,6 +55,7 @@ func (f *feed) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.session.Close()
+	f.alarm.Stop()
 }
 
 // replicaFetch is a follower's fetch that waits for records.
@@ -76,6 +79,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	f := r.session.feed
 	if f == nil || req.SessionEpoch == 0 {
 		f = &feed{s: r.s, reader: partition.NewReader()}
+		f.alarm = alarm.New(f.reader.Wake)
 		f.session = replication.NewSession[*partition.Partition](r.s.NodeID, f)
 		r.session.feed = f
 		context.AfterFunc(r.ctx, f.close)
@@ -91,7 +95,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	}
 	return &replicaFetch{
 		s: r.s, feed: f, corr: r.corr, version: r.version, maxBytes: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
-		deadline: time.Now().Add(time.Duration(req.MaxWaitMs) * time.Millisecond),
+		deadline: r.began.Add(time.Duration(req.MaxWaitMs) * time.Millisecond),
 	}, nil
 }
 
@@ -103,33 +107,8 @@ func (x *replicaFetch) throttle(time.Duration) {}
 // Finish implements listen.Pending.
 func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
 	defer x.feed.open.Add(-1)
-	for {
-		if x.fill(); len(x.resp.Topics) > 0 {
-			break
-		}
-		if x.feed.open.Load() > replication.MaxWaitingFetches {
-			x.addHighWatermarks()
-			break
-		}
-		timer := time.NewTimer(x.waitTime())
-		expired := false
-		select {
-		case <-x.feed.reader.C:
-		case <-timer.C:
-			expired = true
-		case <-x.s.Draining:
-			expired = true
-		case <-ctx.Done():
-			timer.Stop()
-			return context.Cause(ctx)
-		}
-		timer.Stop()
-		if expired {
-			x.addHighWatermarks()
-		}
-		if expired && (len(x.resp.Topics) > 0 || x.waitTime() <= 0 || draining(x.s)) {
-			break
-		}
+	if err := x.poll(ctx); err != nil {
+		return err
 	}
 	var buf []byte
 	buf, x.cuts = wire.AppendFetchFrame(o.Bytes(), nil, x.corr, &x.resp, x.version)
@@ -142,18 +121,50 @@ func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
 	return nil
 }
 
+// poll fills the response, and waits while it is empty. Error: the context's.
+func (x *replicaFetch) poll(ctx context.Context) error {
+	until := x.deadline // the end of the current wait
+	for {
+		x.fill()
+		if len(x.resp.Topics) > 0 {
+			return nil
+		}
+		if x.feed.open.Load() > replication.MaxWaitingFetches || draining(x.s) {
+			x.addHighWatermarks()
+			return nil
+		}
+		now := time.Now()
+		if !now.Before(until) {
+			x.addHighWatermarks()
+			if len(x.resp.Topics) > 0 || !now.Before(x.deadline) {
+				return nil
+			}
+			until = x.deadline
+		}
+		if end := x.waitEnd(now); end.Before(until) {
+			until = end
+		}
+		x.feed.alarm.Set(now, until)
+		select {
+		case <-x.feed.reader.C:
+		case <-x.s.Draining:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
 // highWatermarkDelay bounds how long a follower's consumers wait for the last records of an otherwise idle partition.
 const highWatermarkDelay = 20 * time.Millisecond
 
-// waitTime returns how long to wait for records before checking for high watermark updates.
-func (x *replicaFetch) waitTime() time.Duration {
-	left := time.Until(x.deadline)
+// waitEnd returns until when to wait for records before checking for high watermark updates.
+func (x *replicaFetch) waitEnd(now time.Time) time.Time {
 	x.feed.mu.Lock()
 	defer x.feed.mu.Unlock()
 	if x.s.FetchFromFollower && x.feed.session.Behind() {
-		return min(left, highWatermarkDelay)
+		return now.Add(min(x.deadline.Sub(now), highWatermarkDelay))
 	}
-	return left
+	return x.deadline
 }
 
 func draining(s *Server) bool {
