@@ -115,8 +115,10 @@ func (p *pendingProduce) settle() {
 // Ready implements listen.Pending.
 func (p *pendingProduce) Ready() bool { return len(p.done) > 0 }
 
-// Inline implements listen.Inliner. A wait for replicas needs the writer's timer, and an error may need a topic lookup.
-func (p *pendingProduce) Inline() bool { return p.deadline.IsZero() && !p.failed.Load() }
+// Inline implements listen.Inliner. A short timeout needs the writer's timer, and an error may need a topic lookup.
+func (p *pendingProduce) Inline() bool {
+	return !p.failed.Load() && (p.deadline.IsZero() || p.deadline.Sub(p.phases.began) >= listen.MaxInlineWait)
+}
 
 func (p *pendingProduce) throttle(d time.Duration) { p.throttleTime = max(p.throttleTime, d) }
 

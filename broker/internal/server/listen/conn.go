@@ -42,9 +42,10 @@ type conn struct {
 	buffer    receiveBuffer
 	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
-	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
-	inline    Inliner    // the only pending response, unless the writer has it
-	inlineOut Out
+	mu          sync.Mutex // guards the next three, and the sender while an inline response is written
+	inline      Inliner    // the only pending response, unless the writer has it
+	inlineOut   Out
+	inlineTimer *time.Timer // calls endInlineWait; nil unless it runs
 
 	unauthenticated bool      // counted in Server.unauthenticated; owned by the reader
 	authDeadline    time.Time // zero: none; owned by the reader
@@ -96,7 +97,7 @@ func (c *conn) finish(err error, written <-chan struct{}) {
 		c.report("connection closed", err)
 		c.cancel(ErrClientGone)
 	}
-	c.queueInline()
+	c.endInlineWait()
 	close(c.queue)
 	<-written
 	defer c.send.loans.endAllBut(0)

@@ -1,20 +1,22 @@
 package listen
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 )
 
 // Inliner is a Pending whose response may be written by the goroutine that makes it ready, so that the connection's
 // writer is not woken at all. That is done for a client that waits for each response, on a bare socket:
 //
 //	reader: nothing is queued ──▶ conn.inline ──▶ Peer.Ready: Finish, one write that never blocks ──▶ what is left goes to the queue
-//	                                   └──▶ the next request comes, or the reader ends ──▶ the queue
+//	                                   └──▶ the next request comes, MaxInlineWait passes, or the reader ends ──▶ the queue
 type Inliner interface {
 	Pending
-	// Inline reports that Peer.Ready will be called once the Pending is Ready, that it needs no timeout until then, and
-	// that Finish then adds no spans and takes no lock that the caller of Peer.Ready may hold. It is called when the
-	// request is dispatched and again when it is Ready.
+	// Inline reports that Peer.Ready will be called once the Pending is Ready, that it has no timeout below
+	// MaxInlineWait, and that Finish then adds no spans and takes no lock that the caller of Peer.Ready may hold. It is
+	// called when the request is dispatched and again when it is Ready.
 	Inline() bool
 }
 
@@ -22,6 +24,9 @@ type Inliner interface {
 // that delay a goroutine which completes many requests at once, such as the committer; the other connections' writers
 // work in parallel.
 const maxInline = 2
+
+// MaxInlineWait is the longest time before the writer takes over an inline response, so that its Finish can time out.
+const MaxInlineWait = time.Second
 
 // enqueue takes a response in order of arrival. It blocks at the in-flight limit. Only the reader calls it.
 func (c *conn) enqueue(p Pending) {
@@ -35,6 +40,9 @@ func (c *conn) enqueue(p Pending) {
 	c.mu.Lock()
 	c.inline = in
 	c.s.inline.Add(1)
+	if c.inlineTimer == nil { // one timer serves all requests until it fires, since an early handover is harmless
+		c.inlineTimer = time.AfterFunc(cmp.Or(c.s.o.inlineWait, MaxInlineWait), c.endInlineWait)
+	}
 	c.mu.Unlock()
 	c.ready() // it may be ready already
 }
@@ -54,6 +62,17 @@ func (c *conn) queueInline() {
 		c.push(c.inline) // the queue is empty
 		c.inline = nil
 	}
+}
+
+// endInlineWait stops the timer and calls queueInline.
+func (c *conn) endInlineWait() {
+	c.mu.Lock()
+	if c.inlineTimer != nil {
+		c.inlineTimer.Stop()
+		c.inlineTimer = nil
+	}
+	c.mu.Unlock()
+	c.queueInline()
 }
 
 // ready is Peer.Ready. While there is an inline response the queue is empty, and the writer does not use the sender.

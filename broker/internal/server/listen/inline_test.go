@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -57,6 +58,9 @@ func (p *inlined) Ready() bool {
 
 func (p *inlined) Finish(ctx context.Context, o *Out) error {
 	defer p.finished.Add(1)
+	if p.body == "timeout" {
+		close(p.done)
+	}
 	select {
 	case <-p.done:
 	case <-ctx.Done():
@@ -81,14 +85,17 @@ type inlineServer struct {
 	dispatched chan *inlined
 }
 
-func serveInline(t *testing.T) *inlineServer {
+func serveInline(t *testing.T) *inlineServer { return serveInlineFor(t, time.Hour) }
+
+func serveInlineFor(t *testing.T, wait time.Duration) *inlineServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &inlineServer{t: t, dispatched: make(chan *inlined, 1000)}
-	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.dispatched} }}}, Options{})
+	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.dispatched} }}},
+		Options{inlineWait: wait})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -150,6 +157,17 @@ func TestInlineResponsesKeepTheirOrder(t *testing.T) {
 			if got := c.recv(); got != fmt.Sprint(i+j) {
 				t.Fatalf("got response %s, want %d", got, i+j)
 			}
+		}
+	}
+}
+
+// A response that never becomes ready reaches its Finish, which applies the request's timeout.
+func TestInlineResponsesCanTimeOut(t *testing.T) {
+	c := connect(t, serveInlineFor(t, time.Millisecond).Server)
+	for _, body := range []string{"timeout", "timeout", "ready", "timeout"} {
+		c.send(body)
+		if got := c.recv(); got != body {
+			t.Errorf("got %q, want %q", got, body)
 		}
 	}
 }

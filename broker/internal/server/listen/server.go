@@ -63,6 +63,8 @@ type Options struct {
 	Refusals  *problem.Refusals // is told when a limit that all clients share is reached; may be nil
 
 	SocketBytes int64 // for the kernel's buffers of all connections (L10); default: unlimited
+
+	inlineWait time.Duration // replaces MaxInlineWait in tests
 }
 
 func (o *Options) defaults() {
