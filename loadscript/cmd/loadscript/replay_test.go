@@ -336,3 +336,12 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 	empty.expect(d.run(`produce("t")`+load)+registry, plan.ExitConfig, "subject t-value")
 	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
 }
+
+func TestANewIDLeavesTheOldOneInTheKey(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[string]int{"order-4711": plan.ExitPass, "ann@example.com": plan.ExitScript} {
+		c, d := newTopicCluster(t, kgo.KeyStringRecord(id, `{"id":"`+id+`"}`)), replayDir{t, t.TempDir()}
+		c.expect(d.capture(), plan.ExitPass, "")
+		stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max", fields = {"id": gen.uuid()})`), want, "")
+	}
+}

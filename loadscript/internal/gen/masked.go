@@ -62,6 +62,7 @@ func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
 	}
 	for _, f := range flow.Value.Fields {
 		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Address: f.Value.Kind == plan.ValueEmail}
+		rule.NewID = f.Value.Kind == plan.ValueUUID
 		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
 		if !rule.Deferred {
 			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {

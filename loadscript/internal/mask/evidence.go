@@ -207,7 +207,7 @@ func (rule *activeRule) locate(sections []section, texts *recurrences) match {
 func (rule *activeRule) addRemaining(f *field, m *match, at position) {
 	id := f.id()
 	if len(m.originals) > 0 && !m.lacking[f] {
-		if !rule.distinct[id] && len(rule.distinct) < maxFields && (rule.AllowCopies || !m.originals[string(bytes.ToLower(f.text))]) {
+		if !rule.distinct[id] && len(rule.distinct) < maxFields && (rule.allowsCopyOf(f.text) || !m.originals[string(bytes.ToLower(f.text))]) {
 			rule.distinct[id] = true
 		}
 		return

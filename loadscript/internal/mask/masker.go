@@ -251,7 +251,7 @@ const (
 func isShortNumber(text []byte) bool { return len(text) < minCopy && numberSyntax.Match(text) }
 
 func (m *Masker) remember(rule *activeRule, text, replacement []byte) {
-	if !rule.AllowCopies && len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
+	if !rule.allowsCopyOf(text) && len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
 		m.originals = append(m.originals, original{bytes.Clone(text), rule})
 		if isShortNumber(text) {
 			rule.shortNumbers++

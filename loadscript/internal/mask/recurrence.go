@@ -36,7 +36,7 @@ func textHash(f *field) (hash uint64, ok bool) {
 
 func (c *recurrences) addOriginal(f *field, rule *activeRule) {
 	hash, ok := textHash(f)
-	if !ok || rule.AllowCopies {
+	if !ok || rule.allowsCopyOf(f.text) {
 		return
 	}
 	if at, remains := c.remaining[hash]; remains {

@@ -1,6 +1,7 @@
 package mask
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -25,12 +26,19 @@ type Rule struct {
 	Optional bool
 	// AllowCopies accepts that an original remains elsewhere in its record.
 	AllowCopies bool
+	// NewID says that the rule makes an ID unique, and hides nothing: the key or other fields may keep the old one.
+	NewID bool
 	// Address says that the user expects e-mail addresses in the field.
 	Address bool
 	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
 	With func(dst, original []byte) []byte
 	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.
 	Deferred bool
+}
+
+// allowsCopyOf reports whether an original may remain in unmasked data. An e-mail address is never a mere ID.
+func (r *Rule) allowsCopyOf(original []byte) bool {
+	return r.AllowCopies || r.NewID && !bytes.Contains(original, []byte("@"))
 }
 
 var ruleSyntax = regexp.MustCompile(`^(?:([\w.-]+):)?(?:(key|value)((?:\.[^.?]+)*)|header\.([^?]+))(\?)?$`)
