@@ -55,7 +55,8 @@ func BenchmarkStorage_Write(b *testing.B) {
 	}
 	for _, io := range backEnds() {
 		cases = append(cases, writeCase{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Fsync, io, true},
-			writeCase{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.Fsync, io, false})
+			writeCase{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.Fsync, io, false},
+			writeCase{"batch=16KiB", 16, 1 << 10, 200, 13, 200, engine.Fsync, io, true}) // what 64 Java producers have in flight
 	}
 	w := &writeEngines{owner: b, open: map[string]*engine.Engine{}}
 	for _, c := range cases {
