@@ -16,7 +16,7 @@ import (
 )
 
 // cacheBytes and coldReadBytes are the engine's defaults, used if memory allows.
-const cacheBytes, coldReadBytes = 64 << 20, 128 << 20
+const cacheBytes, coldReadBytes = 256 << 20, 128 << 20
 
 // responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
 const responseBytes = 4 << 30

@@ -17,6 +17,7 @@ func (e *Engine) openCaches() (err error) {
 	if e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true); err != nil {
 		e.io.noDirect.set(err) // the engine works without this one
 	}
+	e.cache.SetMinimum(minSmallCache)
 	e.large.SetMinimum(minLargeCache)
 	e.reader = cold.New(cold.Options{FS: e.o.FS, Bytes: int(max(e.o.ColdReadBytes, 0)), Direct: e.o.IO != "buffered",
 		Busy: e.noteCachesUsed})

@@ -139,10 +139,11 @@ func (c *catalog) capture(p *commit.Checkpoint, clean bool) (work []checkpointWo
 	for _, d := range c.drops {
 		p.LSN = min(p.LSN, d.at)
 	}
+	snapshots := snapshotBudget{all: clean}
 	for id, s := range c.known {
 		if l := c.logs[s.Name]; l != nil && l.id == id {
 			var d checkpointWork
-			s, d = l.ckpt.capture(clean)
+			s, d = l.ckpt.capture(&snapshots)
 			work = append(work, d)
 		}
 		p.Logs = append(p.Logs, s)
@@ -157,6 +158,6 @@ func (c *catalog) captureLog(l *Log) (s commit.LogState, work checkpointWork, ok
 	if _, known := c.known[l.id]; !known || c.logs[l.name] != l {
 		return s, work, false
 	}
-	s, work = l.ckpt.capture(false)
+	s, work = l.ckpt.capture(new(snapshotBudget))
 	return s, work, true
 }

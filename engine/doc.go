@@ -27,7 +27,7 @@
 //	                                      …                        pending, or after a second: write it
 //	                                                               to the segment (page cache)
 //
-// The checkpoint goroutine writes pending batches, syncs the segments written since the last checkpoint, writes the
+// The checkpoint goroutine awaits pending batches, syncs the segments written since the last checkpoint, writes the
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
 // scrub, and write dirty pages back (writeback.go). One pacer (internal/pace) spreads their I/O over time.
 //
@@ -35,7 +35,7 @@
 // segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Truncate) write it first.
+// (writebehind.go). Operations that need it in the file (a lagging read, Trim, Truncate) write it first (writeout.go).
 // Logs without pending batches cost nothing.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second

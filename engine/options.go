@@ -30,7 +30,7 @@ type Options struct {
 	WriteOnceBytes int64
 	Disk           DiskLimits // default: estimated; see also SetDiskLimits
 	QueueBytes     int64      // maximum queued for the committer, beyond which Append blocks; default 64 MiB
-	CacheBytes     int64      // memory for the newest small batches of all logs; default 64 MiB; -1 = none
+	CacheBytes     int64      // memory for the newest small batches of all logs; default 256 MiB; -1 = none
 	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	LargeCacheBytes     int64
 	ColdReadBytes       int64            // memory for reads from the disk and read-ahead; default 128 MiB; -1 = none
@@ -72,7 +72,7 @@ func (o *Options) defaults() {
 	setDefault(&o.WriteOnceBytes, 256<<10)
 	setDefault(&o.QueueBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 64<<20)
-	setDefault(&o.CacheBytes, 64<<20)
+	setDefault(&o.CacheBytes, 256<<20)
 	setDefault(&o.LargeCacheBytes, 1<<30)
 	setDefault(&o.ColdReadBytes, 128<<20)
 	setDefault(&o.ScrubInterval, 24*time.Hour)

@@ -17,7 +17,7 @@ type urgency struct {
 
 func (u *urgency) of(t pace.Task) bool {
 	switch t {
-	case pace.WriteBack: // a checkpoint also lets expired segments be deleted
+	case pace.WriteBack, pace.Checkpoint: // a checkpoint also lets expired segments be deleted
 		return u.e.checkpoints.awaited.Load() > 0 || u.e.committer.Short() || u.spaceIsShort()
 	case pace.Seal, pace.Delete, pace.Upload: // sealing frees preallocated space, and uploads let segments expire
 		return u.spaceIsShort()

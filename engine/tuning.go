@@ -11,13 +11,21 @@ import (
 const (
 	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
 	writeBackPiece = 256 << 10
+	// leastPiece replaces it for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s then spends at
+	// most 1,000 IOPS on write-back.
+	leastPiece = 64 << 10
+	rareWrites = 100 * time.Millisecond
 	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
 	// at least that much of the load. Otherwise it would fall behind, and become urgent.
 	pieceTime = 8 * time.Millisecond
 	// urgentPiece replaces both while the work is urgent, so that a disk with a high latency reaches its throughput.
 	urgentPiece = 64 * writeBackPiece
-	// syncBytes is what the pacer charges for syncing a file or a directory, besides its dirty bytes.
+	// syncBytes is the least that the pacer charges for syncing a file or a directory, besides its dirty bytes.
 	syncBytes = writeBackPiece / 8
+	// A checkpoint spreads its syncs over the commit log's room divided by roomDivisor.
+	roomDivisor = 4
+	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
+	pendingPoll = 10 * time.Millisecond
 
 	// Space is short if less than spareBytes, plus spareSeconds of the current load, is free beyond the reserve.
 	spareBytes         = 256 << 20
@@ -43,8 +51,12 @@ const (
 	// less CPU, but occupies a processor for a millisecond on fresh pages, which raised the p99 acknowledgement latency
 	// by half.
 	writeBytes = 64 << 10
-	// maxWriteDelay is the longest that a batch stays in the queue.
-	maxWriteDelay = time.Second
+	// From manyLogs on, a log waits for a whole writeBackPiece instead. Its bytes then wait in the cache, and not as dirty
+	// pages, which any sync would write in one burst.
+	manyLogs = 64
+	// A log is written after maxWriteDelay in the queue, or writeDelaySlack later, so that idle logs share a wake-up.
+	maxWriteDelay   = time.Second
+	writeDelaySlack = 20 * time.Millisecond
 	// minWriteBehindBytes is the soft limit if the cache is small or off.
 	minWriteBehindBytes = 8 << 20
 )
@@ -59,14 +71,22 @@ const (
 // checkpointInterval bounds what a restart must replay when little is written.
 const checkpointInterval = time.Minute
 
-// snapshotBytes is how much a log must grow before a checkpoint writes another snapshot.
-const snapshotBytes = 1 << 20
+// A log gets another snapshot when it has grown by snapshotBytes, which a start after a crash would have to read. Beyond
+// snapshotsPerCheckpoint, it waits for a later checkpoint, until it has grown by overdueSnapshotBytes.
+const (
+	snapshotBytes          = 1 << 20
+	overdueSnapshotBytes   = 4 << 20
+	snapshotsPerCheckpoint = 128
+)
 
 // A chunk is the most that a cache evicts at once, and the largest batch that it holds.
 const (
 	maxSmallChunk = 1 << 20
 	maxLargeChunk = 8 << 20
 )
+
+// minSmallCache is how much of the small-batch cache is used unless pending batches or lagging readers need more.
+const minSmallCache = 64 << 20
 
 // minLargeCache is how much of the large-batch cache is used while no reader lags: a full queue and two groups.
 const minLargeCache = 128 << 20

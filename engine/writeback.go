@@ -12,21 +12,41 @@ import (
 // durable. It keeps the syncs of checkpoints and seals short, and likewise a sync by another program, because no file
 // ever has much to write.
 
-// nextPiece takes the next bytes to write back, up to most, and none at or above end. The caller holds the log's lock.
+// nextPiece takes the next bytes to write back, up to about most, and none at or above end. The caller holds the log's lock.
 func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
 	off = p.writtenBack &^ (disk.PageSize - 1)
 	if p.writtenBack >= end {
 		return off, 0
 	}
-	p.writtenBack = min(end, (off+most)&^(writeBackPiece-1))
+	p.writtenBack = pieceEnd(off, end, most)
 	return off, p.writtenBack - off
 }
 
-// wholePieces is where the last whole piece ends. The page cache may hold the bytes around that point in one folio,
-// which the next append would make dirty again. The caller holds the log's lock.
-func (p *logSegment) wholePieces() int64 { return p.seg.Size() &^ (writeBackPiece - 1) }
+// pieceEnd returns where a piece of [off, end) ends. It takes a small rest along, which would cost an operation of its own.
+func pieceEnd(off, end, most int64) int64 {
+	if end-off < most+leastPiece {
+		return end
+	}
+	return (off + most) &^ (writeBackPiece - 1)
+}
 
-// writeBackLater queues the segment if it has a whole piece to write back. The caller holds the log's lock.
+// noteDirty decides how much of the segment is worth writing back after a write, which has followed the previous one
+// after the given pause. The caller holds the log's lock.
+func (p *logSegment) noteDirty(pause time.Duration) {
+	size := p.seg.Size()
+	switch {
+	case pause < rareWrites:
+		// More will follow soon. The page cache may hold the bytes around the end in one folio, which that would make
+		// dirty again, so only whole pieces are due.
+		p.writeBackTo = max(p.writeBackTo, size&^(writeBackPiece-1))
+	case size-p.writtenBack >= leastPiece:
+		// Hundreds of logs that each wait for a whole piece would leave a sync hundreds of megabytes to write.
+		p.writeBackTo = size &^ (disk.PageSize - 1)
+	}
+	p.writeBackLater()
+}
+
+// writeBackLater queues the segment if it has a piece to write back. The caller holds the log's lock.
 func (p *logSegment) writeBackLater() {
 	if e := p.log.e; !p.writingBack && p.hasPiece() {
 		e.pacer.AddBacklog(pace.WriteBack, writeBackPiece)
@@ -34,8 +54,8 @@ func (p *logSegment) writeBackLater() {
 	}
 }
 
-// hasPiece reports whether the segment has a whole piece to write back. The caller holds the log's lock.
-func (p *logSegment) hasPiece() bool { return p.writtenBack < p.wholePieces() }
+// hasPiece reports whether the segment has a piece to write back. The caller holds the log's lock.
+func (p *logSegment) hasPiece() bool { return p.writtenBack < p.writeBackTo }
 
 // writeBackOnce writes back one piece, and queues the segment behind the others for the next.
 func (p *logSegment) writeBackOnce() {
@@ -44,18 +64,20 @@ func (p *logSegment) writeBackOnce() {
 	l.mu.Lock()
 	due := p.hasPiece() // false if a checkpoint has written it, which has charged the pacer for it
 	p.writingBack = due
+	end := pieceEnd(p.writtenBack, p.writeBackTo, writeBackPiece)
+	cost := end - p.writtenBack
 	l.mu.Unlock()
 	if !due {
 		return
 	}
-	ok := e.pacer.Wait(pace.WriteBack, writeBackPiece, e.vol.Failed())
+	ok := e.pacer.Wait(pace.WriteBack, cost, e.vol.Failed())
 	l.mu.Lock()
 	p.writingBack = false
 	if !ok || !p.hasPiece() || !slices.Contains(l.segments.list, p) {
 		l.mu.Unlock()
 		return
 	}
-	off, n := p.nextPiece(p.wholePieces(), writeBackPiece)
+	off, n := p.nextPiece(p.writeBackTo, writeBackPiece)
 	p.writeBackLater()
 	p.seg.Acquire()
 	l.mu.Unlock()

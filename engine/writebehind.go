@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,89 +22,107 @@ type pending struct {
 	at      commit.LSN // of its frame
 }
 
-// writeBehind tracks the logs with pending batches. One goroutine writes them, several batches at a time, because with
-// many logs a system call per batch would dominate the cost. Waiting is safe, since the commit log has the batches, and
-// only memory limits it. Lock order: writeBehind.mu is a leaf.
+// writeBehind tracks the logs with pending batches, and decides when the segment writer writes each. Waiting makes the
+// writes larger. It is safe, since the commit log has the batches, and only memory limits it.
+// Lock order: writeBehind.mu is a leaf.
 type writeBehind struct {
 	soft, hard int64 // bytes above which logs are written, and above which commits wait
+	began      time.Time
 
 	mu      lock.Mutex
 	space   sync.Cond // signaled when bytes falls to hard, and on stop
 	bytes   int64     // of all logs
-	queued  logQueue  // logs with pending batches, oldest first
-	urgent  logQueue  // logs with enough for one write
-	timed   bool      // the segment goroutine's timer is running
-	stopped bool      // the segment goroutine has exited
+	queued  logQueue  // logs with pending batches
+	urgent  []*Log    // logs that have enough for one write, or borrowed batches
+	timed   bool      // the segment writer's timer is running
+	stopped bool      // the segment writer has exited
 
 	wake chan struct{}
-	busy atomic.Int64 // nanoseconds that the segment goroutine has spent writing
+	busy atomic.Int64 // nanoseconds that the segment writer has spent writing
 }
 
 // backlog is a log's entry in writeBehind, whose lock guards it.
 type backlog struct {
-	bytes          int64
-	queued, urgent bool // whether the log is in each queue
+	bytes          int64         // negative while a portion is written but not yet added
+	queued, urgent bool          // whether the log is in each queue
+	since          time.Duration // when it was queued
+	prev, next     *Log          // in that queue
 }
 
 // newWriteBehind sets the soft limit to a quarter of the cache. A cache chunk is freed only when every log that uses it
 // is written, and by then as much again has arrived.
 func newWriteBehind(cacheBytes int64) *writeBehind {
-	q := &writeBehind{soft: max(cacheBytes/4, minWriteBehindBytes), wake: make(chan struct{}, 1)}
+	q := &writeBehind{soft: max(cacheBytes/4, minWriteBehindBytes), began: time.Now(), wake: make(chan struct{}, 1)}
 	q.hard = 2 * q.soft
 	q.space.L = &q.mu
 	return q
 }
 
-// logQueue is a FIFO queue of logs.
+func (q *writeBehind) now() time.Duration { return time.Since(q.began) }
+
+// logQueue is a list of logs, linked through their backlogs. The log that has waited longest is first.
 type logQueue struct {
-	logs []*Log
-	head int
+	first, last *Log
+	len         int
 }
 
-func (q *logQueue) len() int { return len(q.logs) - q.head }
-
-func (q *logQueue) push(l *Log) {
-	if q.head > 0 && len(q.logs) == cap(q.logs) {
-		n := copy(q.logs, q.logs[q.head:])
-		clear(q.logs[n:])
-		q.logs, q.head = q.logs[:n], 0
+func (q *logQueue) push(l *Log, now time.Duration) {
+	b := &l.backlog
+	b.queued, b.since, b.prev = true, now, q.last
+	if q.last == nil {
+		q.first = l
+	} else {
+		q.last.backlog.next = l
 	}
-	q.logs = append(q.logs, l)
+	q.last = l
+	q.len++
 }
 
-func (q *logQueue) pop() *Log {
-	l := q.logs[q.head]
-	q.logs[q.head] = nil
-	q.head++
-	return l
+func (q *logQueue) remove(l *Log) {
+	b := &l.backlog
+	if b.prev == nil {
+		q.first = b.next
+	} else {
+		b.prev.backlog.next = b.next
+	}
+	if b.next == nil {
+		q.last = b.prev
+	} else {
+		b.next.backlog.prev = b.prev
+	}
+	b.queued, b.prev, b.next = false, nil, nil
+	q.len--
 }
 
-// add records a group's portions, and reports whether the segment goroutine must wake to write or to start its timer.
+// add records a group's portions, and reports whether the segment writer must wake to write or to start its timer.
 func (q *writeBehind) add(portions []portion) (due bool) {
+	now := q.now()
 	q.mu.Lock()
+	defer q.mu.Unlock()
+	enough := int64(writeBytes)
+	if q.crowded() {
+		enough = writeBackPiece
+	}
 	for i := range portions {
 		g := &portions[i]
 		if g.placed {
 			continue
 		}
-		l := g.log
+		b := &g.log.backlog
 		q.bytes += g.bytes
-		l.backlog.bytes += g.bytes
-		if !l.backlog.queued {
-			l.backlog.queued = true
-			q.queued.push(l)
+		b.bytes += g.bytes
+		if !b.queued && b.bytes > 0 {
+			q.queued.push(g.log, now)
 		}
-		if !l.backlog.urgent && (l.backlog.bytes >= writeBytes || g.borrows) {
-			l.backlog.urgent = true
-			q.urgent.push(l)
+		if !b.urgent && (b.bytes >= enough || g.borrows) {
+			b.urgent = true
+			q.urgent = append(q.urgent, g.log)
 		}
 	}
-	due = q.urgent.len() > 0 || q.bytes > q.soft || !q.timed && q.queued.len() > 0
-	q.mu.Unlock()
-	return due
+	return len(q.urgent) > 0 || q.bytes > q.soft || !q.timed && q.queued.len > 0
 }
 
-// signal wakes the segment goroutine.
+// signal wakes the segment writer.
 func (q *writeBehind) signal() {
 	select {
 	case q.wake <- struct{}{}:
@@ -111,11 +130,17 @@ func (q *writeBehind) signal() {
 	}
 }
 
-// release subtracts n bytes from a log's backlog.
+// release subtracts n bytes from a log's backlog. With any left, the log goes to the end of the queue.
 func (q *writeBehind) release(l *Log, n int64) {
 	q.mu.Lock()
 	l.backlog.bytes -= n
 	q.bytes -= n
+	if l.backlog.queued {
+		q.queued.remove(l)
+	}
+	if l.backlog.bytes > 0 {
+		q.queued.push(l, q.now())
+	}
 	fits := q.bytes <= q.hard
 	q.mu.Unlock()
 	if fits {
@@ -132,46 +157,35 @@ func (q *writeBehind) throttle() {
 	}
 }
 
-// next returns a log to write, or nil. late counts down the waiting logs to return even below the soft limit.
-func (q *writeBehind) next(late *int) *Log {
+// next returns a log to write. If none is due, it returns how long the segment writer may sleep, or 0 if it needs no
+// timer: add then reports the next log.
+func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.urgent.len() > 0 {
-		l := q.urgent.pop()
-		l.backlog.urgent = false
-		return l
+	if len(q.urgent) > 0 {
+		l = q.urgent[0]
+		l.backlog.urgent, q.urgent = false, slices.Delete(q.urgent, 0, 1)
+		return l, 0
 	}
-	if q.queued.len() > 0 && (q.bytes > q.soft || *late > 0) {
-		*late = max(*late-1, 0)
-		l := q.queued.pop()
-		l.backlog.queued = false
-		return l
+	l = q.queued.first
+	q.timed = l != nil
+	if l == nil {
+		return nil, 0
 	}
-	return nil
+	if left := l.backlog.since + maxWriteDelay - now; left > 0 && q.bytes <= q.soft {
+		return nil, max(left, writeDelaySlack)
+	}
+	return l, 0
 }
 
-// requeue queues a log again after a failed write.
-func (q *writeBehind) requeue(l *Log) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if !l.backlog.queued {
-		l.backlog.queued = true
-		q.queued.push(l)
-	}
-}
+// crowded reports whether so many logs are pending that each should wait for a whole piece. The caller holds mu.
+func (q *writeBehind) crowded() bool { return q.queued.len >= manyLogs }
 
-func (q *writeBehind) waiting() int {
+// holdsBurst reports whether writing all that has been pending since a given time would be a burst.
+func (q *writeBehind) holdsBurst(since time.Duration) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.queued.len()
-}
-
-// needsTimer reports whether a log waits. If none does, add reports the next one.
-func (q *writeBehind) needsTimer() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.timed = q.queued.len() > 0
-	return q.timed
+	return q.crowded() && q.queued.first.backlog.since < since
 }
 
 // stop releases all current and future waiters.
@@ -182,33 +196,28 @@ func (q *writeBehind) stop() {
 	q.space.Broadcast()
 }
 
-// run is the segment goroutine. It writes pending batches until the engine stops or the disk fails.
+// run is the segment writer. It writes pending batches until the engine stops or the disk fails.
 func (q *writeBehind) run(vol *volume.Volume) {
 	defer q.stop()
 	var tick <-chan time.Time // nil while no log waits, so that an idle engine does not wake up
-	for late := 0; ; {
-		if l := q.next(&late); l != nil {
-			began := time.Now()
-			err := l.writeOut()
-			q.busy.Add(int64(time.Since(began)))
-			if fault.Transient(err) {
-				q.requeue(l)
-				if vol.Backoff() {
-					continue
-				}
+	for {
+		now := q.now()
+		l, sleep := q.next(now)
+		if l != nil {
+			err := l.writeOut() // after an error, the log stays queued
+			q.busy.Add(int64(q.now() - now))
+			if fault.Transient(err) && vol.Backoff() || err == nil {
+				continue
 			}
-			if err != nil {
-				return
-			}
-			continue
+			return
 		}
-		if tick == nil && q.needsTimer() {
-			tick = time.After(maxWriteDelay)
+		if tick == nil && sleep > 0 {
+			tick = time.After(sleep)
 		}
 		select {
 		case <-q.wake:
 		case <-tick:
-			tick, late = nil, q.waiting()
+			tick = nil
 		case <-vol.Stopped():
 			return
 		case <-vol.Failed():

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"math"
 	"sync"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 )
 
@@ -24,10 +26,17 @@ func (w writeBackLock) unlock() { w.l.locks.unlock(core.WriteBackLock) }
 // writeOut writes the batches that were pending at the call to the log's segments, in the page cache, and makes them
 // readable there. Any goroutine may call it, without the log's lock. Errors come from Volume.Classify. After an error
 // the batches stay readable in memory, and if the error was transient, the next call writes them.
-func (l *Log) writeOut() error {
+func (l *Log) writeOut() error { return l.writeOutBelow(math.MaxUint64) }
+
+// writeOutBelow is writeOut for the batches whose frames lie below an LSN.
+func (l *Log) writeOutBelow(end commit.LSN) error {
 	l.mu.Lock()
 	w := l.locks.lockWriteBack()
-	batches, err := l.unwritten, error(nil)
+	n := len(l.unwritten)
+	for n > 0 && l.unwritten[n-1].at >= end {
+		n--
+	}
+	batches, err := l.unwritten[:n], error(nil)
 	if len(batches) > 0 {
 		err = l.e.Err()
 	}
@@ -37,7 +46,9 @@ func (l *Log) writeOut() error {
 		l.mu.Unlock()
 		return err
 	}
-	l.unwritten = l.spare[:0]
+	later := l.unwritten[n:]
+	l.unwritten = append(l.spare[:0], later...)
+	clear(later)
 	l.mu.Unlock()
 	defer w.unlock()
 	return w.write(batches)
@@ -83,10 +94,11 @@ func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
 		return err
 	}
 	l.mu.Lock()
+	previous := p.touched
 	w.wrote(p, run, p.seg.Append)
 	l.behind -= size
 	p.dirty = true
-	p.writeBackLater()
+	p.noteDirty(p.touched - previous)
 	l.mu.Unlock()
 	for i := range run {
 		if run[i].own != nil {

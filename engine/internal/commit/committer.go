@@ -173,9 +173,12 @@ func (c *Committer) Counts() Counts {
 	return n
 }
 
-// Short reports whether the commit log is more than half full, or waits for a file. Any goroutine may call it.
+// Room returns how many more bytes the commit log takes before it must wait for a checkpoint. Any goroutine may call it.
+func (c *Committer) Room() int64 { return c.files.room(c.Durable()) }
+
+// Short reports whether the commit log is more than two thirds full, or waits for a file. Any goroutine may call it.
 func (c *Committer) Short() bool {
-	return c.files.awaited.Load() || 2*int64(c.durable.Load()-c.covered.Load()) > c.FileBytes()*int64(c.o.Files)
+	return c.files.awaited.Load() || int64(c.durable.Load()-c.covered.Load()) > 2*c.Room()
 }
 
 // Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if

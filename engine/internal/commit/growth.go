@@ -94,6 +94,18 @@ func (s *supply) sizes() (smallest, ready int64) {
 	return smallest, ready
 }
 
+// room returns the bytes after an LSN in the files that are in use or prepared, and in those that may follow them. Files
+// never shrink, so each of those counts as large as the newest.
+func (s *supply) room(at LSN) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	newest, more := s.used[len(s.used)-1], s.o.Files-len(s.used)
+	if s.backingOff {
+		more = 0
+	}
+	return int64(newest.end-at) + int64(more)*newest.size
+}
+
 // enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has room. It
 // returns false if no file is prepared, or zeros are being written to it.
 func (s *supply) enlargeReady(size int64) bool {

@@ -19,19 +19,20 @@ type Task int
 
 // The tasks.
 const (
-	WriteBack Task = iota // writing the dirty pages of segments, and a checkpoint's syncs and snapshots
+	WriteBack Task = iota // writing the dirty pages of segments
 	Seal                  // reading rolled segments
 	Delete                // freeing the blocks of deleted segments
 	Upload                // reading segments for tiered storage
 	ZeroFill              // preparing commit-log files
 	Compaction
-	Scrub  // also reading for digests that nobody waits for
-	Digest // reading for the other digests
-	Tasks  // their number
+	Scrub      // also reading for digests that nobody waits for
+	Digest     // reading for the other digests
+	Checkpoint // syncs and snapshots
+	Tasks      // their number
 )
 
 func (t Task) String() string {
-	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub", "digest"}[t]
+	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub", "digest", "checkpoint"}[t]
 }
 
 // Totals is what a Task has done since New.

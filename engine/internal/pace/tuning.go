@@ -17,6 +17,7 @@ var rates = [Tasks]struct {
 	Compaction: {floor: 64 << 20, shared: true}, // the engine sets a limit for these two
 	Scrub:      {floor: 16 << 20},
 	Digest:     {floor: 128 << 20},
+	Checkpoint: {floor: 16 << 20, ofLoad: 1.25},
 }
 
 const (
