@@ -18,6 +18,7 @@ func (e *Engine) openCaches() (err error) {
 		e.io.noDirect.set(err) // the engine works without this one
 	}
 	e.cache.SetMinimum(minSmallCache)
+	e.cache.IgnoreLag() // the page cache has what a lagging reader needs
 	e.large.SetMinimum(minLargeCache)
 	e.reader = cold.New(cold.Options{FS: e.o.FS, Bytes: int(max(e.o.ColdReadBytes, 0)), Direct: e.o.IO != "buffered",
 		Busy: e.noteCachesUsed})

@@ -78,7 +78,7 @@ func (x maintenanceLock) compact(c *compaction) error {
 	l.mu.Lock()
 	l.ckpt.compacted = true
 	// the last snapshot may end in a segment that is about to be replaced
-	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, snapshotBytes)
+	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, overdueSnapshotBytes)
 	l.mu.Unlock()
 	if err := l.e.checkpoints.awaitLog(l); err != nil {
 		return err

@@ -15,7 +15,7 @@
 //
 // All logs share one write-ahead log, the commit log. Each group commit appends one frame to it.
 //
-//	caller's goroutine            committing goroutine            segment goroutine
+//	caller's goroutine            committing goroutine            segment writer
 //	 Append: copy the
 //	  batch to a cache;
 //	  check sequence and space,
@@ -35,7 +35,7 @@
 // segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (writebehind.go). Operations that need it in the file (a lagging read, Trim, Truncate) write it first (writeout.go).
+// (writebehind.go). Operations that need it in the file (a large read, Trim, Truncate) write it first (writeout.go).
 // Logs without pending batches cost nothing.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second

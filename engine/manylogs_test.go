@@ -85,17 +85,6 @@ func TestManyBusyLogsLeaveNoDirtyPages(t *testing.T) {
 	})
 }
 
-func TestPendingBatchesAreReadWithoutAWrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := newBusyLogs(t)
-		x.appendUntil(func() bool { return x.batches == 800 })
-		got := values(t, x.logs[0], 0, 1<<20)
-		if written, _ := x.writtenBytes(); len(got) != 8 || written > 0 {
-			t.Errorf("read %d of 8 records, and wrote %d bytes", len(got), written)
-		}
-	})
-}
-
 func TestACheckpointOfManyLogsIsNoBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newBusyLogs(t)

@@ -266,7 +266,7 @@ func (r *readOp) verifiedRecent() (s Span, ok, behind bool) {
 }
 
 // recent serves the read from the newest batches, without I/O. ok is false if from is not among them. behind reports
-// that some are still pending and not served from memory; s.next is then their end.
+// that some are still pending and too large to serve from memory; s.next is then their end.
 func (r *readOp) recent() (s Span, ok, behind bool) {
 	l := r.l
 	l.mu.Lock()
@@ -295,9 +295,7 @@ func (r *readOp) recent() (s Span, ok, behind bool) {
 	}
 	for i := len(l.segments.list) - 1; i >= 0 && s.size > 0; i-- {
 		if p := l.segments.list[i]; p.seg.Base == head.Segment && len(p.corrupt) == 0 {
-			if s.size <= hotBytes || head.Base >= l.core.Written { // sendfile would need a premature write
-				l.segments.pin(&s, first, last)
-			}
+			l.segments.pin(&s, first, last)
 			if behind || s.hot != nil {
 				return s, s.hot != nil, s.hot == nil
 			}
@@ -349,9 +347,12 @@ func (r *readOp) copyPending(why error) (s Span, err error) {
 	return s, nil
 }
 
-// pin attaches a span's cached bytes, if the span is fully cached. The caller holds mu.
+// pin attaches a span's cached bytes, if the span is small and fully cached. The caller holds mu.
 func (x *segmentList) pin(s *Span, first, last int) {
 	l := x.l
+	if s.size > hotBytes {
+		return
+	}
 	h := hots.Get().(*tail.Pinned)
 	for i := first; i <= last; i++ {
 		if !h.Pin(l.recent.Get(i).Ref) {

@@ -307,7 +307,7 @@ func (c *truncation) persist() error {
 	}
 	l.mu.Lock()
 	l.ckpt.truncating = false
-	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, snapshotBytes) // the existing snapshot covers removed batches
+	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, overdueSnapshotBytes) // the existing snapshot covers removed batches
 	l.mu.Unlock()
 	l.e.checkpoints.due.Store(true)
 	if l.opts().Durability != Fsync {

@@ -12,7 +12,7 @@ const (
 	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
 	writeBackPiece = 256 << 10
 	// leastPiece replaces it for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s then spends at
-	// most 1,000 IOPS on write-back.
+	// most 1,000 IOPS on the write-back of what it writes twice.
 	leastPiece = 64 << 10
 	rareWrites = 100 * time.Millisecond
 	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
@@ -85,7 +85,7 @@ const (
 	maxLargeChunk = 8 << 20
 )
 
-// minSmallCache is how much of the small-batch cache is used unless pending batches or lagging readers need more.
+// minSmallCache is how much of the small-batch cache is used unless pending batches need more.
 const minSmallCache = 64 << 20
 
 // minLargeCache is how much of the large-batch cache is used while no reader lags: a full queue and two groups.

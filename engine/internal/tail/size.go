@@ -16,6 +16,7 @@ const (
 // sizing decides how many chunks a Cache uses. The Cache's lock guards what is not atomic.
 type sizing struct {
 	least int          // chunks that the ring may use without any reader
+	fixed bool         // readers do not count
 	fills atomic.Int64 // chunks filled so far
 	lag   atomic.Int64 // the most chunks that a read in this period was behind, plus 1; 0: there was no read
 
@@ -32,7 +33,12 @@ func (s *sizing) read(fill int64) {
 }
 
 // wanted returns the number of chunks that the ring should have.
-func (s *sizing) wanted() int { return max(s.least, 2*int(max(s.lag.Load(), slices.Max(s.lags[:])))) }
+func (s *sizing) wanted() int {
+	if s.fixed {
+		return s.least
+	}
+	return max(s.least, 2*int(max(s.lag.Load(), slices.Max(s.lags[:]))))
+}
 
 // endPeriod returns the number of chunks to keep.
 func (s *sizing) endPeriod() int {
@@ -52,6 +58,13 @@ func (s *sizing) endPeriod() int {
 func (c *Cache) SetMinimum(bytes int) {
 	if n := c.ChunkBytes(); n > 0 {
 		c.size.least = min(bytes/n, len(c.chunks))
+	}
+}
+
+// IgnoreLag lets only pinned chunks take the cache beyond its minimum. Call it before anything else.
+func (c *Cache) IgnoreLag() {
+	if c != nil {
+		c.size.fixed = true
 	}
 }
 

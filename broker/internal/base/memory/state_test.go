@@ -84,7 +84,7 @@ func TestLastingStateLeavesRoomForRunningClients(t *testing.T) {
 
 func TestRequestsGiveWayToState(t *testing.T) {
 	for _, limit := range []int64{256 << 20, 1 << 30, 24 << 30} {
-		p := Divide(limit, Sizes{Requests: 512 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Replication: 128 << 20, ColdReads: 128 << 20})
+		p := Divide(limit, Sizes{Requests: 512 << 20, Cache: 256 << 20, LargeCache: 64 << 20, Replication: 128 << 20, ColdReads: 128 << 20})
 		state := StateBytes(limit) / 4 * 5
 		if full := p.Holding(state); full.Heap < state || full.Requests < min(p.Requests, limit/8) || p.Holding(limit/32) != p {
 			t.Errorf("%d bytes of state: %+v", state, full)

@@ -181,7 +181,7 @@ var Native = []*Def{
 	def("streambus_commit_linked_syncs", Gauge,
 		"1 if each direct write has its own sync, because flushes are fast; 0 if the syncs of a group commit start together."),
 	def("streambus_background_bytes_total", Counter,
-		"Bytes of paced background I/O: write_back, checkpoint, seal, delete, upload, zero_fill, compaction, scrub, digest.", "task"),
+		"Bytes of paced background I/O: write_back, seal, delete, upload, zero_fill, compaction, scrub, digest. For checkpoint, a nominal cost of its syncs and snapshots.", "task"),
 	def("streambus_background_urgent_bytes_total", Counter,
 		"Bytes of background I/O that skipped their wait, because disk space or the commit log was short, or a request needed a checkpoint. They raise the latency of writes.", "task"),
 	def("streambus_background_delay_seconds_total", Counter, "Time that background I/O waited for the pacer.", "task"),
