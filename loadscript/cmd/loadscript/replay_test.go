@@ -339,7 +339,7 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 
 func TestANewIDLeavesTheOldOneInTheKey(t *testing.T) {
 	t.Parallel()
-	for id, want := range map[string]int{"order-4711": plan.ExitPass, "ann@example.com": plan.ExitScript} {
+	for id, want := range map[string]plan.ExitCode{"order-4711": plan.ExitPass, "ann@example.com": plan.ExitScript} {
 		c, d := newTopicCluster(t, kgo.KeyStringRecord(id, `{"id":"`+id+`"}`)), replayDir{t, t.TempDir()}
 		c.expect(d.capture(), plan.ExitPass, "")
 		stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max", fields = {"id": gen.uuid()})`), want, "")
