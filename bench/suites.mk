@@ -120,6 +120,15 @@ benchmark-replicated: build ## latency and throughput of three brokers against t
 	sh bench/peers/install.sh
 	@$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
 
+.PHONY: benchmark-scenarios
+benchmark-scenarios: BENCHTIME ?= 30s
+benchmark-scenarios: COUNT ?= 3
+benchmark-scenarios: WARMUP ?= 10m
+benchmark-scenarios: build ## the throughput, spike, soak and stress scenarios on three brokers against three Apache Kafka nodes, up to 30 minutes; BENCHTIME=30s COUNT=3 WARMUP=10m BENCH=regexp SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+	@echo '== scenarios: two warmed-up clusters on the same disk, in interleaved rounds'
+	sh bench/peers/install.sh
+	@$(KEPT) -name scenarios -exec -- bin/peers -loads scenarios -round $(BENCHTIME) -count $(COUNT) -warm-up $(WARMUP) -mib 1024 $(if $(value BENCH),-bench '$(value BENCH)') $(if $(SETTLE),-settle $(SETTLE)) kafka
+
 .PHONY: benchmark-share
 benchmark-share: COUNT ?= 5
 benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1

@@ -22,7 +22,7 @@ func (p *plan) backedBytes() int64 {
 	_ = unix.Sysinfo(&info) // cannot fail with a valid pointer
 	free := int64(info.Freeram)*int64(info.Unit) - bare.LeaveFree
 	want := 2*p.bytes + 4<<30
-	if p.only(replicatedLoad) {
+	if p.clustered() {
 		want = replicas * (p.bytes + 2<<30)
 	}
 	return max(min(want, free), 0) / hugePage * hugePage

@@ -18,6 +18,9 @@
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	sweep.go       latency against throughput, drawn by `loadscript sweep`; it runs only if -loads names it
 //	replicated.go  three brokers against three Kafka nodes; it runs only as -loads replicated
+//	scenarios.go   loadscript's four scenarios on the same clusters; it runs only as -loads scenarios
+//	warmup.go      the warm-up for the scenarios, and the rule for stable figures
+//	outcome.go     the verdict and the figures of one run of a scenario
 //	release.go     a grid of rates and partition counts against -baseline; it runs only as -loads release
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters

@@ -45,7 +45,8 @@ type plan struct {
 	idleTime      time.Duration // of the memory load
 	count         int
 	limit         time.Duration // for repeating what the load release leaves undecided
-	cells         regexp.Regexp // selects among the loads of release
+	cells         regexp.Regexp // selects among the loads of release and scenarios
+	warmUpLimit   time.Duration // of the load scenarios
 	bytes         int64         // per sustained load
 	loads         []string
 	baselineLoads []string
@@ -58,6 +59,11 @@ type plan struct {
 // only reports whether the run consists of one load.
 func (p *plan) only(load string) bool { return slices.Equal(p.loads, []string{load}) }
 
+// clustered reports whether the sides are clusters of three brokers.
+func (p *plan) clustered() bool {
+	return slices.Contains(p.loads, replicatedLoad) || slices.Contains(p.loads, scenariosLoad)
+}
+
 // shortLoads names the loads of short.go in -loads.
 const shortLoads = "short"
 
@@ -65,16 +71,17 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	p, all := &plan{}, append([]string{shortLoads}, loadNames()...)
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(errs)
-	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 30 times as long")
+	f.DurationVar(&p.round, "round", time.Second, "duration of each short load or scenario; the rate and steady loads take 30 times as long")
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle; 0 skips that measurement")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.DurationVar(&p.limit, "limit", 30*time.Minute, "how long the load release repeats undecided rows after -count rounds")
-	f.TextVar(&p.cells, "bench", regexp.MustCompile(""), "`regexp` that narrows the load release, such as '20 MB/s, 16 partitions'")
+	f.TextVar(&p.cells, "bench", regexp.MustCompile(""), "`regexp` that narrows the load scenarios or release, such as '20 MB/s, 16 partitions'")
+	f.DurationVar(&p.warmUpLimit, "warm-up", 10*time.Minute, "how long the load scenarios waits for stable figures from Kafka; 0 skips all warm-up")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
-	optional := []string{codecsLoad, sweepLoad, replicatedLoad, releaseLoad}
+	optional := []string{codecsLoad, sweepLoad, replicatedLoad, scenariosLoad, releaseLoad}
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+strings.Join(optional, ", "))
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
 	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
@@ -92,8 +99,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(known, ", "))
 		}
 	}
-	if slices.Contains(p.loads, replicatedLoad) && (len(p.loads) > 1 || p.baseline != "") {
-		return nil, errors.New("the load replicated starts clusters of its own: run it without other loads and without -baseline")
+	if p.clustered() && (len(p.loads) > 1 || p.baseline != "") {
+		return nil, errors.New("the loads replicated and scenarios start clusters of their own: run each without other loads and without -baseline")
 	}
 	if slices.Contains(p.loads, releaseLoad) && (len(p.loads) > 1 || p.baseline == "") {
 		return nil, errors.New("the load release compares two builds: run it without other loads, and name the older build with -baseline")
@@ -174,6 +181,9 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	if p.only(releaseLoad) {
 		return s.release(ctx, out)
 	}
+	if p.only(scenariosLoad) {
+		return s.scenarios(ctx, out)
+	}
 	measure := s.sustained
 	if p.only(replicatedLoad) {
 		measure = s.replicated
@@ -187,7 +197,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 // chosen returns the sides for the selected peers and loads.
 func (p *plan) chosen() []side {
 	sides := p.sides()
-	if p.only(replicatedLoad) {
+	if p.clustered() {
 		sides = p.clusters()
 	}
 	return slices.DeleteFunc(sides, func(s side) bool {
@@ -234,6 +244,8 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	switch {
 	case p.only(replicatedLoad):
 		described, warmUp = replicatedSettings, replicatedWarmUp
+	case p.only(scenariosLoad):
+		described, warmUp = scenariosSettings, p.scenariosWarmUp()
 	case p.only(sweepLoad):
 		described = sweepSettings
 	case p.only(releaseLoad):
@@ -244,11 +256,15 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 		fmt.Fprintf(out, "# memory-before: %d MiB of free memory are touched first and stay backed by the host\n", backed>>20)
 	}
 	fmt.Fprintf(out, "# warm-up: %s\n", warmUp)
-	fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
-	fmt.Fprintf(out, "# overload: a round in which a record takes more than %v has latencies of +Inf\n", overloadLatency)
+	if p.only(scenariosLoad) {
+		fmt.Fprintf(out, "# round: %v\n# overload: a run is interrupted if its setup and drain exceed %v\n", p.round, scenarioOvertime)
+	} else {
+		fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
+		fmt.Fprintf(out, "# overload: a round in which a record takes more than %v has latencies of +Inf\n", overloadLatency)
+	}
 	for _, s := range sides {
 		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)
-		if s.name == "kafka" && !p.only(sweepLoad) && !p.only(codecsLoad) {
+		if s.name == "kafka" && !p.only(sweepLoad) && !p.only(codecsLoad) && !p.only(scenariosLoad) {
 			fmt.Fprintf(out, "# settings-sustained-%s: the same, with %s on its topics\n", kafkaFlush, flushSetting)
 		}
 		if s.name == streambus && slices.ContainsFunc(loads, func(l load) bool { return p.runs(pageCache, l) }) {

@@ -41,15 +41,17 @@ const replicatedSettings = "three brokers, replication factor 3, min.insync.repl
 
 var replicatedLoads = []load{{name: "replicated-rate", bytes: recordBytes, rounds: 10}, {name: "replicated-bulk"}}
 
-// clusters returns the sides of the replicated loads.
+// clusters returns the sides of the replicated loads and the scenarios.
 func (p *paths) clusters() []side {
 	const minISR = "min.insync.replicas=2"
+	// This restores the default, which harness.Kafka lowers for a single node.
+	const offsets = "offsets.topic.replication.factor=3"
 	return []side{
 		{name: streambus, settings: "defaults, " + minISR, open: openCluster, kafka: true, sustained: true,
 			cluster: func() ([]harness.Command, error) { return harness.StreamBusCluster(p.streambus, replicas, minISR) }},
 		{name: "kafka", open: openCluster, kafka: true, sustained: true,
 			settings: "defaults, three nodes (KRaft, combined mode) with an inter-broker listener, " + minISR + " " + kafkaSettings,
-			cluster:  func() ([]harness.Command, error) { return harness.KafkaCluster(p.jars, replicas, minISR) }},
+			cluster:  func() ([]harness.Command, error) { return harness.KafkaCluster(p.jars, replicas, minISR, offsets) }},
 	}
 }
 

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,22 @@ func TestReplicatedLoads(t *testing.T) {
 		"bulk/measure=ISR-replicas/better=more/peer=none\t1\t3 streambus"} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/load=replicated-"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+}
+
+// TestScenarios checks that the suite finds each of its figures in the results of the real loadscript.
+func TestScenarios(t *testing.T) {
+	t.Setenv("TMPDIR", testenv.MemDir(t))
+	var out, errs bytes.Buffer
+	args := []string{"-bin", testenv.Bin(t), "-loads", scenariosLoad, "-bench", "spike", "-round", "1500ms", "-count", "1",
+		"-warm-up", "0", "-fill=false", "-settle", "0", "none"}
+	if err := run(t.Context(), args, &out, &errs); err != nil {
+		t.Fatalf("%v\n%s", err, errs.String())
+	}
+	for _, unit := range scenarioUnits {
+		if !regexp.MustCompile(`\t[\d.e+-]+ ` + unit + `\t`).Match(out.Bytes()) {
+			t.Errorf("no finite %s in\n%s", unit, out.String())
 		}
 	}
 }

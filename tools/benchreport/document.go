@@ -61,6 +61,7 @@ func document(dir string) (string, error) {
 	required, stretch := checkTargets(s)
 	d.specification(required)
 	d.kafka()
+	d.scenarios()
 	d.sweep()
 	d.failover()
 	d.hardware()

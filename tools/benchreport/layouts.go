@@ -59,6 +59,8 @@ var layouts = []layout{
 	{"Broker_Start", "Startup, beside an empty broker", []labelled{{"s/start", "time"}, {"empty-s/start", "empty"}, {"x-empty", "ratio"}}},
 	{"Protocol_Compress", "Compression", []labelled{mbps, {"packed/plain", "relative size"}, timeOfOp}},
 	{"Load", "Load scripts", []labelled{{"p99-us", "ack p99"}, {"e2e-p99-us", "e2e p99"}, {"errors/op", "error rate"}, records}},
+	{"Scenarios", scenariosTitle, []labelled{records, {"e2e-p50-us", "e2e p50"}, {"e2e-p99-us", "e2e p99"}, {"cores", "cores"},
+		{"pass", "pass"}, {"fail", "fail"}, {"invalid", "invalid"}}},
 	{"Failover", "Time without writes",
 		[]labelled{{"kafka-p50-ms", "Kafka p50"}, {"kafka-p99-ms", "Kafka p99"}, {"p50-ms", "p50"}, {"p99-ms", "p99"}}},
 	{"Failover", "Throughput without a fault", []labelled{{"kafka-p50-records/s", "Kafka"}, {"p50-records/s", "records/s"}}},

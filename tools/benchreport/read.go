@@ -35,7 +35,7 @@ type result struct {
 var configKeys = []string{"incomplete", "commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
 	"filesystem", "disk", "volume", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
 	"settings-streambus-fsync", "settings-sustained-streambus-page-cache",
-	"settings-kafka", "settings-sustained-kafka-flush", "round", "overload",
+	"settings-kafka", "settings-sustained-kafka-flush", "round", "overload", "warm-up-kafka",
 	"idle", "version-kafka", "version-baseline", "command"}
 
 // factComment matches a fact of a run, "# commit: abc". Facts are comments so that benchstat ignores them.

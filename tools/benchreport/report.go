@@ -79,6 +79,8 @@ func answers(s set) []answer {
 	for _, w := range durabilities {
 		kafka.add("Three replicas: "+strings.ToLower(w.title), w.note, comparisonHeadings, w.rows(s, threeReplicas), true)
 	}
+	rows, note := scenarioRows(s)
+	kafka.add(scenariosTitle, note+".", scenarioHeadings, rows, false)
 	kafka.add("Failover", failoverNote+".", failoverHeadings, failoverRows(s), false)
 	hardware.add("Beside bare programs", "", hardwareHeadings, hardwareRows(s), false)
 	return slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
