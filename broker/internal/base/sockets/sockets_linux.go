@@ -96,6 +96,11 @@ func InheritedBuffer(ln net.Listener) (b ReceiveBuffer) {
 	return b
 }
 
+// SetBacklog changes how many connections may wait to be accepted, up to net.core.somaxconn.
+func SetBacklog(ln net.Listener, connections int) {
+	controlListener(ln, func(fd int) { _ = unix.Listen(fd, connections) }) // This cannot fail on a listening socket.
+}
+
 // maxWindow is the largest window that TCP can advertise (RFC 7323).
 const maxWindow = 65535 << 14
 

@@ -25,6 +25,9 @@ func ReceiveBufferOf(*net.TCPConn) ReceiveBuffer { return ReceiveBuffer{} }
 // InheritedBuffer returns zeros.
 func InheritedBuffer(net.Listener) ReceiveBuffer { return ReceiveBuffer{} }
 
+// SetBacklog does nothing.
+func SetBacklog(net.Listener, int) {}
+
 // SetInheritedBuffer does nothing.
 func SetInheritedBuffer(net.Listener, ReceiveBuffer) {}
 

@@ -141,11 +141,7 @@ func (s *Server) accept(d *acceptor) {
 // admit starts serving a connection once its rate allows, or closes it if a limit is reached.
 func (s *Server) admit(d *acceptor, nc net.Conn) {
 	c := newConn(s, d, nc)
-	err := s.initSocket(c)
-	if err != nil {
-		s.refuse(c, err)
-		return
-	}
+	s.initSocket(c)
 	switch delay, err := s.throttle(c); {
 	case err != nil:
 		s.refuse(c, err)
@@ -172,7 +168,7 @@ func (s *Server) start(c *conn) {
 
 func (s *Server) refuse(c *conn, err error) {
 	s.turnAway(c, "connection refused", err)
-	if errors.Is(err, ErrShutdown) || errors.Is(err, errBufferTooLarge) {
+	if errors.Is(err, ErrShutdown) {
 		c.socket.resetOnClose() // See ErrReset.
 	}
 	_ = c.nc.Close() // nothing was sent or read

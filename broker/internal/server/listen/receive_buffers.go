@@ -1,7 +1,7 @@
 package listen
 
 import (
-	"errors"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -64,25 +64,19 @@ func newReceiveBuffers(bytes int64, listeners []Listener, warnings *logLimiter) 
 	for _, l := range listeners {
 		if usual := sockets.InheritedBuffer(l.Socket); usual.Size > 0 {
 			r.listeners, r.usual, r.offered = append(r.listeners, l.Socket), usual, usual
+			sockets.SetBacklog(l.Socket, r.backlog())
 		}
 	}
 	r.chargeInitial(0)
 	return r
 }
 
-var errBufferTooLarge = errors.New("too many clients connected at once for their receive buffers to fit in memory; " +
-	"the client gets a smaller buffer when it reconnects")
-
-// add counts a new connection's buffer. It returns errBufferTooLarge only for one that entered the listen backlog while
-// the listener offered a larger size.
-func (r *receiveBuffers) add(b *receiveBuffer, tcp *net.TCPConn) error {
+// add counts a new connection's buffer. One that waited in the listen backlog may overdraw the allowance.
+func (r *receiveBuffers) add(b *receiveBuffer, tcp *net.TCPConn) {
 	got := sockets.ReceiveBufferOf(tcp)
 	b.initial = got.Size
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.initial.used+b.initialCharge() > r.initial.total {
-		return errBufferTooLarge
-	}
 	b.tcp = tcp
 	b.size.Store(got.Size)
 	r.chargeInitial(b.initialCharge())
@@ -90,7 +84,6 @@ func (r *receiveBuffers) add(b *receiveBuffer, tcp *net.TCPConn) error {
 		r.tuned[b] = struct{}{}
 		b.pauseFrom(r.growth.limit())
 	}
-	return nil
 }
 
 // remove returns a closed connection's buffer to the allowances.
@@ -143,7 +136,14 @@ func (r *receiveBuffers) chargeInitial(bytes int64) {
 	r.offered = offer
 	for _, ln := range r.listeners {
 		sockets.SetInheritedBuffer(ln, offer)
+		sockets.SetBacklog(ln, r.backlog())
 	}
+}
+
+// backlog returns how many connections may wait to be accepted. They have their buffers already, which must fit in half an
+// allowance. The kernel delays further handshakes, as it does beyond Kafka's backlog of 50, and refuses none.
+func (r *receiveBuffers) backlog() int {
+	return int(min(max(r.initial.total/2/max(r.offered.Size, defaultReceiveBuffer), 1), math.MaxInt32))
 }
 
 // chargeGrowth also pauses or resumes each buffer's autotuning by the new limit. The caller holds mu.

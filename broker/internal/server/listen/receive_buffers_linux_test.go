@@ -1,12 +1,12 @@
 package listen
 
 import (
-	"errors"
 	"log/slog"
 	"net"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/base/sockets"
+	"golang.org/x/sys/unix"
 )
 
 const testAllowance = 4 << 20
@@ -45,9 +45,7 @@ func (f bufferFixture) handshake() *net.TCPConn {
 
 func (f bufferFixture) connect() *receiveBuffer {
 	b := new(receiveBuffer)
-	if err := f.add(b, f.handshake()); err != nil {
-		f.t.Fatal(err)
-	}
+	f.add(b, f.handshake())
 	return b
 }
 
@@ -98,19 +96,21 @@ func TestInitialBuffersFitTheirAllowance(t *testing.T) {
 	}
 }
 
-func TestBacklogBeyondTheAllowanceMustReconnect(t *testing.T) {
+func TestBacklogFitsHalfTheAllowance(t *testing.T) {
 	f := newBufferFixture(t, 102400)
-	var backlog []*net.TCPConn
-	for range 30 {
-		backlog = append(backlog, f.handshake())
+	raw, err := f.listeners[0].(*net.TCPListener).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
 	}
-	const fitting = testAllowance / (2*102400 - minReceiveBuffer)
-	for i, tcp := range backlog {
-		if err := f.add(new(receiveBuffer), tcp); errors.Is(err, errBufferTooLarge) != (i >= fitting) {
-			t.Errorf("connection %d: %v", i, err)
+	for i := range 50 {
+		var info *unix.TCPInfo
+		_ = raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for range backlog[fitting:] {
-		f.connect()
+		backlog, size := int64(info.Sacked), f.connect().initial // A listener reports its backlog in that field.
+		if backlog < 10 || backlog*size > testAllowance/2 {
+			t.Fatalf("after %d connections, the backlog holds %d buffers of %d bytes", i, backlog, size)
+		}
 	}
 }

@@ -55,15 +55,15 @@ type socketState struct {
 
 func (k *socketState) held() int64 { return k.memory.Received + k.memory.Sent }
 
-// initSocket gives a new connection its share, and counts its receive buffer. Error: errBufferTooLarge.
-func (s *Server) initSocket(c *conn) error {
+// initSocket gives a new connection its share, and counts its receive buffer.
+func (s *Server) initSocket(c *conn) {
 	k := &c.socket
 	if k.tcp == nil || s.o.SocketBytes == 0 {
-		return nil
+		return
 	}
 	k.rtt = sockets.InfoOf(k.tcp).RTT
 	k.setShare(socketShare(s.o.SocketBytes, s.Conns()+1))
-	return s.buffers.add(&c.buffer, k.tcp)
+	s.buffers.add(&c.buffer, k.tcp)
 }
 
 func (k *socketState) setShare(share int64) {
