@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -38,6 +39,7 @@ type recorder struct {
 	gate    chan struct{}
 	flushed []string
 	groups  int
+	asked   int // calls of Full
 	err     error
 }
 
@@ -67,7 +69,11 @@ func (r *recorder) Flushed(_ LSN, group []Entry) error {
 	return nil
 }
 
-func (r *recorder) Full() {}
+func (r *recorder) Full() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.asked++
+}
 
 func (r *recorder) Failed(err error, _ []Entry) {
 	r.mu.Lock()
@@ -503,3 +509,27 @@ func FuzzFileHeader(f *testing.F) {
 
 // keepWaiting is an Admit callback that never cancels.
 func keepWaiting() error { return nil }
+
+func TestOneRequestForEachCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fileBytes = 1 << 20
+		r := newRecorder()
+		c, err := Start(Options{FS: newDisk(t), Dir: testDir, FileBytes: fileBytes, Files: 4, GroupBytes: fileBytes / 4,
+			QueueBytes: fileBytes, Target: r}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for checkpoint := 1; checkpoint <= 2; checkpoint++ {
+			for range 30 { // nearly two files
+				put(t, c, appendEntry(1, batch.Offset(r.numFlushed()), fileBytes/17))
+				time.Sleep(time.Second)
+			}
+			synctest.Wait()
+			if r.asked != checkpoint {
+				t.Fatalf("%d requests before checkpoint %d", r.asked, checkpoint)
+			}
+			c.Recycle(&Checkpoint{LSN: c.Durable(), File: c.File()})
+		}
+	})
+}

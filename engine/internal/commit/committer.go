@@ -98,6 +98,7 @@ type Committer struct {
 	newest   atomic.Uint32 // see File
 	durable  atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
 	covered  atomic.Uint64 // LSN of the last checkpoint passed to Recycle
+	asked    atomic.Bool   // for a checkpoint, since the last one
 	placed   atomic.Int64  // bytes placed since the last Recycle
 	smallest atomic.Int64  // see FileBytes
 	count    counters
@@ -341,6 +342,7 @@ func (c *Committer) Close() error {
 func (c *Committer) Recycle(p *Checkpoint) {
 	c.covered.Store(uint64(p.LSN))
 	c.placed.Store(0)
+	c.asked.Store(false)
 	c.files.recycle(p.LSN, p.File)
 }
 
@@ -488,7 +490,10 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	if now := c.smallest.Load(); logged > now { // the files have not grown to their full size
 		limit = now
 	}
-	if logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4 {
+	due := logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4
+	// Asking again during a long checkpoint would start a needless second one.
+	if due && !c.asked.Load() {
+		c.asked.Store(true)
 		c.sinceFull = 0
 		c.o.Target.Full()
 	}
