@@ -118,7 +118,7 @@ func (in *input) receive(fd uintptr) bool {
 		in.buf = buffers.Get().(*[readAhead]byte)
 		b = in.buf[:]
 	}
-	n, err := recvSocket(int(fd), b[:min(len(b), maxReadStep)])
+	n, err := sockets.Recv(int(fd), b[:min(len(b), maxReadStep)])
 	if in.n, in.err = n, nil; n > 0 {
 		if in.into == nil {
 			in.left = b[:n]

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"golang.org/x/sys/unix"
 )
 
@@ -143,7 +144,7 @@ func (s *sender) try(b []byte) (rest []byte) {
 // write sends what the socket accepts, and reports whether it is done waiting.
 func (s *sender) write(fd uintptr) bool {
 	for progress := false; len(s.unsent) > 0; {
-		n, err := sendSocket(int(fd), s.unsent[:min(len(s.unsent), maxWrite)], s.flags)
+		n, err := sockets.Send(int(fd), s.unsent[:min(len(s.unsent), maxWrite)], s.flags)
 		switch {
 		case errors.Is(err, unix.EAGAIN) && !s.noWait:
 			if progress || !s.armed {

@@ -2,7 +2,10 @@
 
 package listen
 
-import "golang.org/x/sys/unix"
+import (
+	"github.com/streambus/streambus/broker/internal/base/sockets"
+	"golang.org/x/sys/unix"
+)
 
 const msgMore = 0
 
@@ -15,7 +18,7 @@ func sendfile(socket, file int, pos *int64, n int) (int, error) {
 	if n <= 0 {
 		return 0, err
 	}
-	n, err = sendSocket(socket, buf[:n], 0)
+	n, err = sockets.Send(socket, buf[:n], 0)
 	*pos += int64(n)
 	return n, err
 }

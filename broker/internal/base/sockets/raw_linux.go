@@ -1,6 +1,6 @@
 //go:build !race && !portable
 
-package listen
+package sockets
 
 import (
 	"unsafe"
@@ -12,11 +12,11 @@ import (
 // monitor thread whenever the process was idle, which at moderate rates is once per request. The garbage collector has
 // to wait for a raw call to return, so callers bound the bytes of one call.
 
-// recvSocket reads into b, which must not be empty.
-func recvSocket(fd int, b []byte) (int, error) { return socketCall(unix.SYS_RECVFROM, fd, b, 0) }
+// Recv reads into b, which must not be empty.
+func Recv(fd int, b []byte) (int, error) { return socketCall(unix.SYS_RECVFROM, fd, b, 0) }
 
-// sendSocket writes from b, which must not be empty.
-func sendSocket(fd int, b []byte, flags int) (int, error) {
+// Send writes from b, which must not be empty.
+func Send(fd int, b []byte, flags int) (int, error) {
 	return socketCall(unix.SYS_SENDTO, fd, b, flags|unix.MSG_NOSIGNAL)
 }
 
