@@ -66,11 +66,11 @@ func (d *Dialer) dial(ctx context.Context, to Target, connect connector) (*Conn,
 	defer cancel()
 	address := cmp.Or(d.Overrides[to.Address], to.Address)
 	tcp, err := connect(ctx, address)
-	c := tcp
+	c := sockets.WithRawCalls(tcp)
 	if err == nil && d.TLS != nil {
-		if c, err = d.handshake(ctx, tcp, to.Address); err != nil && d.AllowPlaintext && isPlaintextPeer(err) {
+		if c, err = d.handshake(ctx, c, to.Address); err != nil && d.AllowPlaintext && isPlaintextPeer(err) {
 			tcp, err = connect(ctx, address)
-			c = tcp
+			c = sockets.WithRawCalls(tcp)
 		}
 	}
 	if err != nil {
