@@ -252,10 +252,10 @@ func Links(f File) (n int, known bool) {
 		return 0, false
 	}
 	// Avoid fstat: querying a file's times makes the kernel record a finer one on the next write. Avoid unix.Statx,
-	// which allocates the empty path.
+	// which allocates the empty path. With AT_STATX_DONT_SYNC there is no I/O, so the call can bypass the scheduler.
 	var x unix.Statx_t
 	var path byte
-	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)),
+	_, _, errno := unix.RawSyscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)),
 		unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
 	if errno != 0 || x.Mask&unix.STATX_NLINK == 0 {
 		return 0, false

@@ -68,6 +68,8 @@ type commitQueue struct {
 	onFailure func(error)
 	off       bool // the ring has failed (U7)
 	locked    bool // the owner is locked to its thread
+	noRaw     bool // the kernel lacks submitRaw
+	load      load
 
 	ops      []operation // since the last drain; the index is the tag
 	unsent   int         // pushed, and not taken by the kernel yet
@@ -129,10 +131,7 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 		return
 	}
 	if r.durable = op.Durable; r.durable && c.inFlight == 0 && !c.off {
-		// A group's only write has nothing to overlap with. The ring would pass it through kernel workers, which adds a
-		// tenth to a fast flush, and more when the CPUs are busy.
-		write.res = c.q.writeNow(r)
-		c.ops = append(c.ops, write)
+		c.writeAlone(write, r)
 		return
 	}
 	c.push(write, r)

@@ -87,36 +87,6 @@ func TestCommitQueueResults(t *testing.T) {
 	}
 }
 
-// TestLoneDurableWrite gives the system call each kind of result. Only one that did not finish is repeated, with a sync.
-func TestLoneDurableWrite(t *testing.T) {
-	const whole = 5
-	for res, want := range map[int32]struct {
-		err      error
-		repeated bool
-	}{whole: {}, 2: {repeated: true}, notRun: {repeated: true}, -int32(syscall.EIO): {err: syscall.EIO}} {
-		synced := false
-		s := newFS(disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
-			synced = synced || op == "sync"
-			return nil
-		}), newMemQueue(1, 1), 1)
-		f, err := s.Create(filepath.Join(t.TempDir(), "f"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ring := newMemQueue(1, commitEntries)
-		ring.syncResult = func(request) int32 { return res }
-		q, op := &commitQueue{q: ring}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
-		q.Write(&op)
-		q.Wait()
-		if !errors.Is(op.Err, want.err) || synced != want.repeated || ring.peak > 0 {
-			t.Errorf("result %d: error %v, synced %t, %d requests in the ring", res, op.Err, synced, ring.peak)
-		}
-		if err := errors.Join(f.Close(), s.Close()); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
 // oneByOne is a ring that takes one request per submission, which breaks every link.
 type oneByOne struct{ *memQueue }
 

@@ -35,6 +35,7 @@ type request struct {
 	length  int64
 	durable bool // of a write: RWF_DSYNC
 	linked  bool // the next request runs after this one, and only if this one is complete
+	async   bool // a kernel worker runs it, so submitting cannot block
 	tag     uint64
 }
 
@@ -55,8 +56,13 @@ type queue interface {
 	wait() error
 	// waitFor blocks the thread until there are n completions, and may return early. It ignores deadline and stop.
 	waitFor(n int) error
+	// submitRaw is submit and a wait of at most maxRawWait for one completion, in a system call that bypasses the Go
+	// scheduler. The requests must be async. Error: EINVAL before Linux 5.11.
+	submitRaw() (int, error)
 	// writeNow does a durable write by a system call, and returns what its completion would.
 	writeNow(r request) (res int32)
+	// processTime returns the CPU time that the process has used.
+	processTime() time.Duration
 	// allowWorkers raises the kernel's limit of workers for each submitting thread to n, since Linux 5.15.
 	allowWorkers(n int)
 	// hold makes the kernel keep a descriptor's file open until the ring is closed and all its requests have completed.

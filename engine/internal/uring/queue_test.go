@@ -102,6 +102,10 @@ func (q *memQueue) waitFor(int) error { return q.wait() }
 
 func (q *memQueue) writeNow(r request) int32 { return q.result(r) }
 
+func (q *memQueue) submitRaw() (int, error) { return q.submit() }
+
+func (q *memQueue) processTime() time.Duration { return 0 }
+
 func (q *memQueue) allowWorkers(int) {}
 
 func (q *memQueue) hold(int) error { return nil }

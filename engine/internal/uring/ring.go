@@ -33,6 +33,8 @@ type ring struct {
 	raw     syscall.RawConn
 	ready   func(uintptr) bool // reports completions; created once, so that wait does not allocate
 	stopped atomic.Bool
+
+	rawWait [2]int64 // submitRaw's __kernel_timespec. It is passed by an address in an integer, so it cannot be on a stack.
 }
 
 func openQueue(entries int) (queue, error) {
@@ -126,12 +128,38 @@ func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 	if q.linked {
 		sqe.Flags = giouring.SqeIOLink
 	}
+	if q.async {
+		sqe.Flags |= giouring.SqeAsync
+	}
 	sqe.UserData = q.tag
 }
 
 func (r *ring) submit() (int, error) {
 	n, err := r.g.Submit()
 	return int(n), err
+}
+
+// publish makes the prepared SQEs visible to the kernel, and returns how many it has yet to consume. giouring exports
+// this only together with an ordinary system call.
+//
+//go:linkname publish github.com/pawelgaczynski/giouring.(*Ring).internalFlushSQ
+func publish(*giouring.Ring) uint32
+
+func (r *ring) submitRaw() (int, error) {
+	r.rawWait = [2]int64{0, int64(maxRawWait)}
+	arg := [3]uint64{2: uint64(uintptr(unsafe.Pointer(&r.rawWait)))} // io_uring_getevents_arg without a signal mask
+	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), uintptr(publish(r.g)), 1,
+		uintptr(giouring.EnterGetEvents|giouring.EnterExtArg), uintptr(unsafe.Pointer(&arg)), unsafe.Sizeof(arg))
+	if errno != 0 { // Once a request is consumed, the kernel reports neither a timeout nor a signal.
+		return 0, errno
+	}
+	return int(n), nil
+}
+
+func (*ring) processTime() time.Duration {
+	var t unix.Timespec
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
+	return time.Duration(t.Nano())
 }
 
 func (r *ring) wait() error {

@@ -1,0 +1,121 @@
+package uring
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// fixedLoad returns a load whose window outlasts the test.
+func fixedLoad(light bool) load { return load{light: light, since: time.Now().Add(24 * time.Hour)} }
+
+// TestLoneDurableWrite gives both strategies each kind of result. Only one that did not finish is repeated, with a sync.
+func TestLoneDurableWrite(t *testing.T) {
+	t.Run("system call", func(t *testing.T) { testLoneWrite(t, false) })
+	t.Run("ring", func(t *testing.T) { testLoneWrite(t, true) })
+}
+
+func testLoneWrite(t *testing.T, light bool) {
+	const whole = 5
+	for res, want := range map[int32]struct {
+		err      error
+		repeated bool
+	}{whole: {}, 2: {repeated: true}, notRun: {repeated: true}, -int32(syscall.EIO): {err: syscall.EIO}} {
+		synced := false
+		s := newFS(disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
+			synced = synced || op == "sync"
+			return nil
+		}), newMemQueue(1, 1), 1)
+		f, err := s.Create(filepath.Join(t.TempDir(), "f"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ring := newMemQueue(1, commitEntries)
+		ring.syncResult = func(r request) int32 {
+			if !r.durable || r.async != light {
+				t.Errorf("request %+v", r)
+			}
+			return res
+		}
+		q, op := &commitQueue{q: ring, load: fixedLoad(light)}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
+		q.Write(&op)
+		q.Wait()
+		if !errors.Is(op.Err, want.err) || synced != want.repeated || (ring.peak > 0) != light {
+			t.Errorf("result %d: error %v, synced %t, %d requests in the ring", res, op.Err, synced, ring.peak)
+		}
+		if err := errors.Join(f.Close(), s.Close()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestLightLoad(t *testing.T) {
+	for name, c := range map[string]struct {
+		cpu, waited time.Duration // in 100 ns
+		processors  int
+		light       bool
+	}{
+		"a few small requests": {25, 25, 2, true},
+		"the only processor":   {25, 25, 1, false},
+		"busy consumers":       {150, 5, 2, false},
+		"a producer that waits for each acknowledgement": {15, 80, 8, false},
+	} {
+		l := load{since: time.Unix(1, 0), cpu: time.Hour, waited: c.waited}
+		l.endWindow(time.Unix(1, 100), time.Hour+c.cpu, c.processors)
+		if l.light != c.light || l.waited != 0 {
+			t.Errorf("%s: %+v", name, l)
+		}
+	}
+}
+
+// A full pipe stands for a stalled disk. The raw call must return without the completion, which arrives later.
+func TestRawWaitEndsDuringAStall(t *testing.T) {
+	q, err := openQueue(2)
+	if err != nil {
+		t.Skip(err)
+	}
+	defer q.exit()
+	defer q.stop()
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	defer writer.Close()
+	buf := make([]byte, 2<<20)
+	var held int
+	for wait := time.Millisecond; ; wait *= 2 { // A write that has begun fills the pipe before its deadline counts.
+		_ = writer.SetWriteDeadline(time.Now().Add(wait))
+		held, _ = writer.Write(buf)
+		if held > 0 {
+			break
+		}
+	}
+	runtime.LockOSThread() // U10
+	defer runtime.UnlockOSThread()
+	vec := []syscall.Iovec{{Base: new(byte), Len: 1}}
+	defer runtime.KeepAlive(vec) // U1
+	q.push(request{fd: int(writer.Fd()), vec: vec, async: true})
+	n, err := q.submitRaw()
+	if errors.Is(err, syscall.EINVAL) {
+		t.Skip("the kernel is older than 5.11")
+	}
+	var done [1]completion
+	if n != 1 || err != nil || q.reap(done[:]) != 0 {
+		t.Fatalf("submitted %d, completed %v: %v", n, done, err)
+	}
+	_, err = io.ReadFull(reader, buf[:held+1])
+	for err == nil && q.reap(done[:]) == 0 {
+		err = q.waitFor(1)
+	}
+	if err != nil || done[0].res != 1 {
+		t.Errorf("completed %v: %v", done, err)
+	}
+}
